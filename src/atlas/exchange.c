@@ -8,6 +8,8 @@
  * size leads to such a response. */
 #include "atlas/exchange_private.h"
 
+#include "base/min_max.h"
+
 #include <string.h>
 
 #define WINDOW_BYTES 65536
@@ -189,7 +191,7 @@ static void report_gap(struct exchange *e, const struct side *side, uint64_t fro
     bool is_first = at == 0 && !stream->has_begin;
     while (from < to) {
         uint64_t next = eski_stream_next(stream, from);
-        missing += (next < to ? next : to) - from;
+        missing += ESK_MIN(next, to) - from;
         from = next < to ? eski_stream_run_end(stream, next) : to;
     }
     if (is_first && bytes == 1 && to < stream->end)
@@ -416,9 +418,7 @@ void eski_exchange_each(struct eski_capture *c, struct eski_stream *client,
 enum eski_stream_role eski_exchange_classify(struct eski_capture *c, struct eski_stream *stream) {
     struct exchange e = {.capture = c};
     struct side side = {.stream = stream, .is_client = true, .is_classified = true};
-    uint64_t limit = stream->begin + CLASSIFIED_BYTES < stream->end
-                         ? stream->begin + CLASSIFIED_BYTES
-                         : stream->end;
+    uint64_t limit = ESK_MIN(stream->begin + CLASSIFIED_BYTES, stream->end);
     uint64_t found = search(&e, &side, stream->begin, limit);
     uint8_t head[REQUEST_BYTES_MIN];
     if (found == limit)

@@ -3,6 +3,7 @@
  * codec. */
 #include "atlas/json_in.h"
 #include "atlas/sink.h"
+#include "base/min_max.h"
 #include "wire/json/base64.h"
 #include "wire/kafka/codec.h"
 
@@ -244,7 +245,7 @@ static bool read_struct(struct reader *r, const struct esk_kafka_layout *layout,
                 return false;
         } else {
             esk_fail(r->error, ESK_ERR_INVALID, "%.*s: no such field in this version",
-                     (int)(key.size < 100 ? key.size : 100), (const char *)key.data);
+                     (int)ESK_MIN(key.size, 100), (const char *)key.data);
             return false;
         }
     }

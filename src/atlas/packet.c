@@ -4,6 +4,7 @@
  * Unsupported content is counted and reported at the end. */
 #include "atlas/packet_private.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -297,7 +298,7 @@ static void on_block_packet(struct walk *walk, const struct esk_buffer *links, u
         return;
     }
     on_packet(walk, esk_load_u16(links->data + interface * sizeof(uint16_t)),
-              esk_slice(block.data + skip, captured < room ? captured : room));
+              esk_slice(block.data + skip, ESK_MIN(captured, room)));
 }
 
 static void on_block(struct walk *walk, struct esk_buffer *links, struct esk_slice block,

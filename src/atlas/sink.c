@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements the atlas's buffered output, with HTML escaping and JSON formatting. */
 #include "atlas/sink.h"
+#include "base/min_max.h"
 #include "model/uuid.h"
 #include "wire/json/base64.h"
 #include "wire/kafka/utf8.h"
@@ -140,7 +141,7 @@ void esk_atlas_json_base64(struct esk_atlas_sink *sink, struct esk_slice bytes) 
     separate(sink);
     esk_atlas_put(sink, "\"", 1);
     while (bytes.size > 0) {
-        size_t size = bytes.size < BASE64_PIECE_BYTES ? bytes.size : BASE64_PIECE_BYTES;
+        size_t size = ESK_MIN(bytes.size, BASE64_PIECE_BYTES);
         size_t text_size = esk_base64_encoded_size(size);
         esk_base64_encode(esk_slice(bytes.data, size), esk_buffer_grow(&sink->buffer, text_size));
         sink->buffer.size += text_size;

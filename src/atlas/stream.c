@@ -4,6 +4,8 @@
  * sequence number, follows the stream's FIN or RST, or is far from the previous bytes. */
 #include "atlas/stream_private.h"
 
+#include "base/min_max.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -99,7 +101,7 @@ static void on_syn(struct eski_stream *stream, uint32_t sequence) {
 static void add_piece(struct eski_stream *stream, uint64_t position, uint64_t place, size_t size) {
     stream->is_disordered |= position < stream->end;
     while (size > 0) {
-        size_t part = size < PIECE_BYTES_MAX ? size : PIECE_BYTES_MAX;
+        size_t part = ESK_MIN(size, PIECE_BYTES_MAX);
         struct piece piece = {position, place << SIZE_BITS | part};
         esk_buffer_append(&stream->pieces, &piece, sizeof(piece));
         position += part;
@@ -191,7 +193,7 @@ static const struct piece *piece_at(struct eski_stream *stream, uint64_t positio
     size_t low = stream->cursor;
     /* Search the piece that was read last and its successor first, because reads are nearly always
      * sequential. */
-    size_t high = low + 2 < count ? low + 2 : count;
+    size_t high = ESK_MIN(low + 2, count);
     if (pieces[low].position > position || (high < count && pieces[high].position <= position)) {
         low = 0;
         high = count;
@@ -237,7 +239,7 @@ void eski_stream_copy(struct eski_stream *stream, const uint8_t *file, uint64_t 
     for (const struct piece *piece = piece_at(stream, position); size > 0; piece++) {
         size_t skip = (size_t)(position - piece->position);
         size_t part = (size_t)size_of(piece) - skip;
-        part = part < size ? part : size;
+        part = ESK_MIN(part, size);
         memcpy(out, file + file_position_of(piece) + skip, part);
         out += part;
         position += part;

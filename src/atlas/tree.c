@@ -2,6 +2,7 @@
 /* Prints the object tree of a message as aligned text, and prints the scanner's warnings. */
 #include "atlas/tree.h"
 #include "atlas/row.h"
+#include "base/min_max.h"
 
 #include <string.h>
 
@@ -51,7 +52,7 @@ static void make_cells(struct tree *tree, const struct esk_kafka_scan_node *node
 static void put_spaces(struct esk_atlas_sink *sink, size_t count) {
     static const char spaces[] = "                                ";
     for (count += COLUMN_GAP; count > 0;) {
-        size_t part = count < sizeof(spaces) - 1 ? count : sizeof(spaces) - 1;
+        size_t part = ESK_MIN(count, sizeof(spaces) - 1);
         esk_atlas_put(sink, spaces, part);
         count -= part;
     }
@@ -87,7 +88,7 @@ static void on_row(void *context, const struct esk_kafka_scan_node *node) {
     for (unsigned i = 0; i < COLUMNS; i++) {
         size_t width = characters(&tree->cells[i]);
         if (width > tree->widths[i])
-            tree->widths[i] = width < COLUMN_CHARS_MAX ? width : COLUMN_CHARS_MAX;
+            tree->widths[i] = ESK_MIN(width, COLUMN_CHARS_MAX);
     }
 }
 

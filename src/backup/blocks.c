@@ -5,6 +5,7 @@
 #include "backup/image_private.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -106,7 +107,7 @@ static enum esk_err capture_size(const struct eski_image *image, struct eski_ima
 }
 
 static size_t block_size(const struct eski_image_entry *entry, uint64_t position) {
-    return entry->size - position < ESKI_BLOCK_BYTES ? entry->size - position : ESKI_BLOCK_BYTES;
+    return ESK_MIN(entry->size - position, ESKI_BLOCK_BYTES);
 }
 
 static enum esk_err read_block_as(const struct eski_image *image,
@@ -166,8 +167,8 @@ void eski_image_preserve(struct eski_image *image, int descriptor, uint64_t from
     }
     pthread_mutex_lock(&entry->lock);
     err = capture_size(image, entry, &error);
-    to = to < entry->size ? to : entry->size;
-    from = from > entry->read_upto ? from : entry->read_upto;
+    to = ESK_MIN(to, entry->size);
+    from = ESK_MAX(from, entry->read_upto);
     for (; err == ESK_OK && from < to; from += ESKI_BLOCK_BYTES) {
         from -= from % ESKI_BLOCK_BYTES;
         if (!entry->is_set_aside[from / ESKI_BLOCK_BYTES]) {

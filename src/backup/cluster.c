@@ -2,6 +2,7 @@
 /* Writes the opening frames, offset partition snapshots and end frame of a cluster backup. */
 #include "backup/cluster.h"
 
+#include "base/min_max.h"
 #include "wire/backup/archive.h"
 
 #include <inttypes.h>
@@ -37,7 +38,7 @@ size_t esk_backup_put_offsets(struct esk_backup *backup, uint64_t group_id,
     }
     for (int i = 0; i < FRAMES_PER_READ && position < snapshot.size; i++) {
         size_t left = snapshot.size - position;
-        size_t size = left < frame_bytes ? left : frame_bytes;
+        size_t size = ESK_MIN(left, frame_bytes);
         append_frame(backup, ESK_ARCHIVE_DATA, position, esk_slice(snapshot.data + position, size));
         position += size;
     }

@@ -3,6 +3,8 @@
  * takes inode numbers from the folders instead of asking for each file's status. */
 #include "backup/image_private.h"
 
+#include "base/min_max.h"
+
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -158,7 +160,7 @@ static uint64_t estimate_bytes(const struct eski_image *image) {
     }
     size_t step = (image->count - at) / SAMPLED_FILES + 1;
     for (; at < image->count; at += step) {
-        size_t run = image->count - at < step ? image->count - at : step;
+        size_t run = ESK_MIN(image->count - at, step);
         random = random * UINT64_C(6364136223846793005) + 1; /* Knuth's MMIX multiplier. */
         bytes += run * file_bytes(image, &image->entries[at + (size_t)(random >> 32) % run]);
     }

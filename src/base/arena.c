@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/checked.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 
 #include <stdlib.h>
 
@@ -62,14 +63,14 @@ static bool add_chunk(struct esk_arena *arena, size_t size) {
         return false;
     }
     size_t bytes = arena->chunks ? arena->chunks->bytes * 2 : CHUNK_BYTES_FIRST;
-    bytes = bytes > CHUNK_BYTES_MAX ? CHUNK_BYTES_MAX : bytes;
-    bytes = bytes < needed ? needed : bytes;
+    bytes = ESK_MIN(bytes, CHUNK_BYTES_MAX);
+    bytes = ESK_MAX(bytes, needed);
     if (arena->limit_bytes) {
         size_t left = arena->limit_bytes > arena->bytes ? arena->limit_bytes - arena->bytes : 0;
         if (needed > left) {
             return false;
         }
-        bytes = bytes > left ? left : bytes;
+        bytes = ESK_MIN(bytes, left);
     }
     struct esk_arena_chunk *chunk = esk_alloc(bytes);
     chunk->older = arena->chunks;

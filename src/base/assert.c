@@ -2,6 +2,7 @@
 /* After a failed assertion the program's state cannot be trusted, so the process prints the
  * location and aborts. */
 #include "base/assert.h"
+#include "base/min_max.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -22,9 +23,7 @@ void esk_abort(const char *format, ...) {
     va_start(arguments, format);
     int length = vsnprintf(line, sizeof(line) - 1, format, arguments);
     va_end(arguments);
-    size_t size = length < 0                          ? 0
-                  : (size_t)length < sizeof(line) - 2 ? (size_t)length
-                                                      : sizeof(line) - 2;
+    size_t size = length < 0 ? 0 : ESK_MIN((size_t)length, sizeof(line) - 2);
     line[size] = '\n';
     esk_abort_writer(line, size + 1);
     abort();

@@ -2,6 +2,7 @@
 /* Creates and compares slices, and implements the reader and writer functions that are not worth
  * inlining. A reader or writer that has failed never advances again. */
 #include "base/bytes.h"
+#include "base/min_max.h"
 
 struct esk_slice esk_slice_text(const char *text) {
     return esk_slice(text, strlen(text));
@@ -12,7 +13,7 @@ bool esk_slice_equal(struct esk_slice a, struct esk_slice b) {
 }
 
 int esk_slice_compare(struct esk_slice a, struct esk_slice b) {
-    size_t common = a.size < b.size ? a.size : b.size;
+    size_t common = ESK_MIN(a.size, b.size);
     int order = common ? memcmp(a.data, b.data, common) : 0;
     return order ? order : (a.size > b.size) - (a.size < b.size);
 }

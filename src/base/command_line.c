@@ -3,6 +3,7 @@
 #include "base/command_line.h"
 
 #include "base/checked.h"
+#include "base/min_max.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -78,8 +79,8 @@ bool esk_quantity_read(const char *text, enum esk_quantity quantity, uint64_t *n
 /* --- Edit distance, for correcting mistyped words --- */
 
 static unsigned least(unsigned a, unsigned b, unsigned c) {
-    unsigned smaller = a < b ? a : b;
-    return smaller < c ? smaller : c;
+    unsigned smaller = ESK_MIN(a, b);
+    return ESK_MIN(smaller, c);
 }
 
 unsigned esk_edit_distance(struct esk_slice word, const char *known) {

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 
 #include <stdlib.h>
 
@@ -53,7 +54,7 @@ static void sift_down(struct esk_deadlines *d, size_t i, struct esk_deadlines_en
         if (first >= d->count) {
             break;
         }
-        size_t end = first + BRANCHES < d->count ? first + BRANCHES : d->count;
+        size_t end = ESK_MIN(first + BRANCHES, d->count);
         size_t least = first;
         for (size_t child = first + 1; child < end; child++) {
             if (before(&d->entries[child], &d->entries[least])) {

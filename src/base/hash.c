@@ -6,6 +6,7 @@
 #include "base/hash.h"
 
 #include "base/hash_private.h"
+#include "base/min_max.h"
 
 #include <isa-l/crc.h>
 
@@ -25,7 +26,7 @@
 /* isa-l selects the best implementation for the processor at run time. */
 uint32_t eski_crc32c_any(uint32_t state, const uint8_t *bytes, size_t size) {
     while (size > 0) {
-        size_t run = size < ISAL_BYTES_MAX ? size : ISAL_BYTES_MAX;
+        size_t run = ESK_MIN(size, ISAL_BYTES_MAX);
         /* crc32_iscsi only reads the buffer, although its declaration lacks const. */
         state = crc32_iscsi((unsigned char *)(uintptr_t)bytes, (int)run, state);
         bytes += run;

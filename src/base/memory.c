@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/checked.h"
+#include "base/min_max.h"
 
 #include <malloc.h>
 #include <stdarg.h>
@@ -76,8 +77,8 @@ uint8_t *esk_buffer_expand(struct esk_buffer *buffer, size_t more) {
     bool overflows = ESK_ADD_OVERFLOWS(buffer->size, more, &needed);
     ESK_ASSERT(!overflows && needed <= SIZE_MAX / 2);
     size_t capacity = buffer->capacity * 2;
-    capacity = capacity < FIRST_BUFFER_BYTES ? FIRST_BUFFER_BYTES : capacity;
-    buffer->capacity = capacity < needed ? needed : capacity;
+    capacity = ESK_MAX(capacity, FIRST_BUFFER_BYTES);
+    buffer->capacity = ESK_MAX(capacity, needed);
     buffer->data = esk_realloc(buffer->data, buffer->capacity);
     return buffer->data + buffer->size;
 }

@@ -3,6 +3,8 @@
  * snapshot recreates the keys. */
 #include "catalogue/catalogue.h"
 
+#include "base/min_max.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -136,7 +138,7 @@ static void a_snapshot_makes_the_same_keys(void **state) {
     struct esk_catalogue *catalogue = *state;
     for (uint64_t id = 9; id > 0; id--) {
         struct esk_key_description key = described(id, id % 2 ? &reads : &administers);
-        key.owner = id > 4 ? 4 : id;
+        key.owner = ESK_MIN(id, 4);
         key.replaces = id > 4 ? 4 : 0;
         key.expires_ms = id == 9 ? 5000 : 0;
         assert_int_equal(create(catalogue, &key), ESK_OK);

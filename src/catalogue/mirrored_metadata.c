@@ -3,6 +3,8 @@
  * Several mirrors can hold one ACL, which stays until the last of them removes it. */
 #include "catalogue/mirrored_metadata.h"
 
+#include "base/min_max.h"
+
 #include <stdlib.h>
 
 bool esk_mirrors_hold_acl(const struct esk_mirrors *mirrors, struct esk_slice stored) {
@@ -41,7 +43,7 @@ uint32_t esk_catalogue_next_schema_id(const struct esk_catalogue *catalogue) {
             break;
         }
     }
-    return id > schemas->next_id ? id : schemas->next_id;
+    return ESK_MAX(id, schemas->next_id);
 }
 
 /* --- ACLs --- */

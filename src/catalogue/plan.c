@@ -3,6 +3,7 @@
 #include "catalogue/plan_private.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "model/feature_level.h"
 
 #include <stdlib.h>
@@ -87,7 +88,7 @@ static uint32_t replicas_asked(const struct esk_topic_config *config) {
 
 static uint32_t voters_possible(const struct esk_catalogue *catalogue, uint32_t asked) {
     uint32_t odd = (esk_nodes_eligible_count(&catalogue->nodes) - 1) | 1;
-    return asked < odd ? asked : odd;
+    return ESK_MIN(asked, odd);
 }
 
 uint32_t esk_plan_topic_voter_count(const struct esk_catalogue *catalogue,
@@ -488,7 +489,7 @@ bool eski_plan_propose(struct esk_plan *plan, const struct esk_placement *old,
     for (uint32_t i = 0; i < next->count; i++) {
         if (esk_placement_on(old, next->replicas[i].node) == NULL) {
             struct esk_plan_node *node = esk_plan_node(plan, next->replicas[i].node);
-            node->free_bytes -= size < node->free_bytes ? size : node->free_bytes;
+            node->free_bytes -= ESK_MIN(size, node->free_bytes);
             node->arriving_bytes += size + size / 8;
         }
     }

@@ -9,6 +9,8 @@
  * partitions per pair of a leader and a follower. */
 #include "catalogue/plan_private.h"
 
+#include "base/min_max.h"
+
 #include <stdlib.h>
 
 #define TRIES_PER_PARTITION 64
@@ -119,7 +121,7 @@ void eski_plan_spread(struct esk_plan *plan, const struct esk_topic_groups *grou
         }
     }
     uint64_t tries = count * TRIES_PER_PARTITION;
-    tries = tries < TRIES_MAX ? tries : TRIES_MAX > 2 * count ? TRIES_MAX : 2 * count;
+    tries = tries < TRIES_MAX ? tries : ESK_MAX(TRIES_MAX, 2 * count);
     for (uint64_t i = 0; i < tries; i++) {
         uint64_t dice = eski_plan_scramble(groups->first << 32 | i);
         uint32_t p = (uint32_t)(i % count);

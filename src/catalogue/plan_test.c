@@ -2,6 +2,8 @@
 /* Tests revisions, placements and plans, on catalogues whose moves complete at once. */
 #include "catalogue/plan.h"
 
+#include "base/min_max.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -199,7 +201,7 @@ static void replicas_follow_the_number_of_nodes(void **state) {
         add_topic(1, -1);
         follow_plans();
         assert_int_equal(share_of(FIRST, 1, 0).votes, votes[nodes - 1]);
-        assert_int_equal(share_of(FIRST, 1, 0).replicas, nodes < 3 ? nodes : 3);
+        assert_int_equal(share_of(FIRST, 1, 0).replicas, ESK_MIN(nodes, 3));
         assert_int_equal(share_of(0, FIRST, 0).votes, FIRST * internal_votes[nodes - 1]);
         assert_int_equal(share_of(ESK_CATALOGUE_GROUP, 1, 0).replicas, nodes);
     }

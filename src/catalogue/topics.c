@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "catalogue/raft_groups_private.h"
 #include "model/limits.h"
 #include "model/names.h"
@@ -129,7 +130,7 @@ static enum esk_err apply_defined(struct esk_catalogue *catalogue,
     catalogue->partition_count += topic->groups.count;
     give_uuid(catalogue, topic, esk_uuid(defined->uuid_high, defined->uuid_low));
     uint64_t end = id + topic->partition_count;
-    catalogue->next_group = end > catalogue->next_group ? end : catalogue->next_group;
+    catalogue->next_group = ESK_MAX(end, catalogue->next_group);
     return ESK_OK;
 }
 

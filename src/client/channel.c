@@ -4,6 +4,7 @@
 #include "client/channel.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "client/socket/socket.h"
 
 #include <errno.h>
@@ -126,10 +127,10 @@ bool eski_channel_step(struct eski_channel *channel) {
 /* --- Reading from the socket --- */
 
 ssize_t eski_channel_read(struct eski_channel *channel, void *memory, size_t size) {
-    size = size < READ_CALL_BYTES_MAX ? size : READ_CALL_BYTES_MAX;
+    size = ESK_MIN(size, READ_CALL_BYTES_MAX);
     ssize_t count = esk_socket_receive(channel->fd, channel->session, memory, size);
     if (count > 0 || (count < 0 && errno == EAGAIN)) {
-        return count > 0 ? count : 0;
+        return ESK_MAX(count, 0);
     }
     (void)fail(channel, ESK_CLIENT_LOST,
                count == 0         ? "the broker closed the connection"
@@ -158,8 +159,7 @@ static ssize_t write_tls(struct eski_channel *channel, const struct iovec *parts
     gathered->size = 0;
     for (int i = 0; i < count && gathered->size < GATHERED_BYTES_MAX; i++) {
         size_t room = GATHERED_BYTES_MAX - gathered->size;
-        esk_buffer_append(gathered, parts[i].iov_base,
-                          parts[i].iov_len < room ? parts[i].iov_len : room);
+        esk_buffer_append(gathered, parts[i].iov_base, ESK_MIN(parts[i].iov_len, room));
     }
     int result = esk_tls_client_encrypt(channel->session, esk_buffer_slice(gathered));
     if (result < 0) {

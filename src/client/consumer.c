@@ -2,6 +2,7 @@
 /* A consumer reads in rounds. One WATCH request finds the assigned partitions that have records, or
  * waits for some; then each such partition is fetched once. A busy partition therefore cannot
  * starve the others, and an idle member costs one heartbeat and one WATCH per second. */
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "client/consumer_private.h"
 
@@ -65,7 +66,7 @@ static enum esk_client_code begin_round(struct esk_consumer *consumer, uint32_t 
             return code;
         }
         assignments += ESK_ES01_WATCHED_MAX;
-        wait_ms = wait_ms < PARTIAL_WAIT_MS_MAX ? wait_ms : PARTIAL_WAIT_MS_MAX;
+        wait_ms = ESK_MIN(wait_ms, PARTIAL_WAIT_MS_MAX);
     }
     return watch(consumer, assignments, left, count_with_records(consumer) ? 0 : wait_ms, error);
 }
@@ -118,8 +119,7 @@ enum esk_client_code esk_consumer_poll(struct esk_consumer *consumer, uint32_t w
         enum esk_client_code code = esk_consumer_keep_alive(consumer, error);
         bool is_new_round = consumer->next_assignment >= consumer->assignment_count;
         if (code == ESK_CLIENT_OK && is_new_round) {
-            uint64_t next_ns =
-                until_ns < consumer->heartbeat_ns ? until_ns : consumer->heartbeat_ns;
+            uint64_t next_ns = ESK_MIN(until_ns, consumer->heartbeat_ns);
             code = begin_round(consumer, ms_until(next_ns), error);
         }
         code = code ? code : read_next(consumer, topic, batch, error);

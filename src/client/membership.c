@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A consumer's group membership: joining, heartbeats, rejoining after a rebalance, and leaving. A
  * join that fails partway is repeated before anything is read. */
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "client/consumer_private.h"
 
@@ -117,8 +118,7 @@ static enum esk_client_code join(struct esk_consumer *consumer, struct esk_clien
     consumer->generation = reply.generation;
     consumer->is_joined = true;
     uint32_t heartbeat_ms = reply.duration_ms / HEARTBEATS_PER_TIMEOUT + 1;
-    consumer->heartbeat_interval_ns =
-        (heartbeat_ms < HEARTBEAT_MS_MAX ? heartbeat_ms : HEARTBEAT_MS_MAX) * ESK_NS_PER_MS;
+    consumer->heartbeat_interval_ns = ESK_MIN(heartbeat_ms, HEARTBEAT_MS_MAX) * ESK_NS_PER_MS;
     return ESK_CLIENT_OK;
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Parses a broker's responses. The input is untrusted: lengths and counts are checked against the
  * received bytes and the request, and any mismatch closes the connection. */
+#include "base/min_max.h"
 #include "client/pipeline_private.h"
 #include "wire/es01/consume.h"
 
@@ -170,7 +171,7 @@ static void take_error(struct esk_pipeline *pipeline, struct eski_slot *slot,
                        struct esk_slice payload) {
     struct esk_client_error error;
     enum esk_client_code code = eski_code_of_error(payload);
-    eski_client_fail(&error, code, "%.*s", (int)(payload.size < 500 ? payload.size : 500),
+    eski_client_fail(&error, code, "%.*s", (int)ESK_MIN(payload.size, 500),
                      payload.size ? (const char *)payload.data : "");
     if (slot) {
         eski_request_refused(pipeline, slot, code, error.text);
@@ -254,8 +255,7 @@ static bool take_welcome(struct esk_pipeline *pipeline, struct esk_slice bytes) 
         eski_client_fail(&pipeline->error,
                          is_key ? ESK_CLIENT_UNAUTHENTICATED : ESK_CLIENT_PROTOCOL,
                          "the broker refused the handshake (status %u)%s%.*s", welcome.status,
-                         welcome.message.size ? ": " : "",
-                         (int)(welcome.message.size < 400 ? welcome.message.size : 400),
+                         welcome.message.size ? ": " : "", (int)ESK_MIN(welcome.message.size, 400),
                          welcome.message.size ? (const char *)welcome.message.data : "");
         return false;
     }

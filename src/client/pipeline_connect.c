@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Manages a pipeline's connection: tries each address of each server until one responds, sends the
  * hello, and handles disconnects. */
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "client/pipeline_private.h"
 
 #include <sys/epoll.h>
 
 uint64_t eski_pipeline_pause_ns(struct esk_pipeline *pipeline, uint32_t number) {
-    uint64_t pause = pipeline->backoff_ns_min << (number < 30 ? number : 30);
+    uint64_t pause = pipeline->backoff_ns_min << (ESK_MIN(number, 30));
     if (pause > pipeline->backoff_ns_max || pause < pipeline->backoff_ns_min) {
         pause = pipeline->backoff_ns_max;
     }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The pipeline's I/O: reads and writes the channel, and makes the pipeline's descriptor readable
  * whenever there is work to do. */
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "client/pipeline_private.h"
 
@@ -31,7 +32,7 @@ static size_t make_room(struct esk_pipeline *pipeline) {
         pipeline->input_begin = 0;
     }
     if (input->capacity - input->size < READ_BYTES_MIN) {
-        (void)esk_buffer_grow(input, left > READ_BYTES_MIN ? left : READ_BYTES_MIN);
+        (void)esk_buffer_grow(input, ESK_MAX(left, READ_BYTES_MIN));
     }
     return input->capacity - input->size;
 }
@@ -166,7 +167,7 @@ static void watch(struct esk_pipeline *pipeline) {
 }
 
 static void earlier(uint64_t *due_ns, uint64_t at_ns) {
-    *due_ns = at_ns < *due_ns ? at_ns : *due_ns;
+    *due_ns = ESK_MIN(at_ns, *due_ns);
 }
 
 /* Sets the timer if it is unarmed or would fire too late. A timer that fires early is harmless. */

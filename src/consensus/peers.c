@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 
 #include <stdlib.h>
@@ -19,8 +20,7 @@ void eski_raft_peers_give_up(struct esk_raft_group *group) {
     peers->leader = 0;
     peers->held_first = peers->held_end;
     group->role = ESK_ROLE_FOLLOWER;
-    group->commit_index =
-        group->commit_index < group->last_index ? group->commit_index : group->last_index;
+    group->commit_index = ESK_MIN(group->commit_index, group->last_index);
 }
 
 void eski_raft_peers_create(struct esk_raft_group *group, struct eski_raft_start start) {

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 
 #include <stdlib.h>
@@ -26,7 +27,7 @@ static uint64_t commit_index_at_start(const struct esk_raft_group_start *start) 
             newest_index = start->applied_index + 1 + i;
         }
     }
-    return start->state->commit_index > commit_index ? start->state->commit_index : commit_index;
+    return ESK_MAX(start->state->commit_index, commit_index);
 }
 
 struct esk_raft_group *esk_raft_group_create(const struct esk_raft_group_start *start) {
@@ -67,7 +68,7 @@ void esk_raft_group_destroy(struct esk_raft_group *group) {
 /* --- Building the update for the caller --- */
 
 static uint64_t committed_here(const struct esk_raft_group *group) {
-    return group->commit_index < group->stored_index ? group->commit_index : group->stored_index;
+    return ESK_MIN(group->commit_index, group->stored_index);
 }
 
 void esk_raft_group_update(struct esk_raft_group *group, struct esk_raft_update *update) {

@@ -6,6 +6,7 @@
 
 #include "backup/backup.h"
 #include "backup/unpack.h"
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "base/version.h"
 #include "broker/broker.h"
@@ -125,12 +126,12 @@ static void resolve_resources(struct startup *startup) {
     esk_machine_read("", &machine);
     startup->shard_count = (uint32_t)number(startup, ESK_OPTION_SHARDS);
     if (startup->shard_count == 0) {
-        startup->shard_count = machine.cores < SHARDS_MAX ? machine.cores : SHARDS_MAX;
+        startup->shard_count = ESK_MIN(machine.cores, SHARDS_MAX);
     }
     startup->memory_bytes = number(startup, ESK_OPTION_MEMORY);
     if (startup->memory_bytes == 0) {
         uint64_t quarter = machine.memory_bytes / 4;
-        startup->memory_bytes = quarter > MEMORY_BYTES_MIN ? quarter : MEMORY_BYTES_MIN;
+        startup->memory_bytes = ESK_MAX(quarter, MEMORY_BYTES_MIN);
     }
     esk_machine_fit_allocator(startup->memory_bytes);
 }
@@ -449,7 +450,7 @@ static uint32_t kafka_connections_per_address(const struct startup *startup) {
     uint64_t by_memory = startup->memory_bytes / CONNECTION_BYTES;
     uint64_t by_files =
         esk_descriptors_divide(esk_descriptors_limit(), startup->shard_count).connections;
-    return (uint32_t)(given > 0 ? given : by_memory < by_files ? by_memory : by_files);
+    return (uint32_t)(given > 0 ? given : ESK_MIN(by_memory, by_files));
 }
 
 static void make_kafka(struct startup *startup) {

@@ -4,6 +4,7 @@
 #include "esker/tls.h"
 
 #include "base/hash.h"
+#include "base/min_max.h"
 
 #include <string.h>
 #include <sys/stat.h>
@@ -30,7 +31,7 @@ static void format_day(int64_t ms, char day[32]) {
  * because short-lived certificates are renewed late. */
 static int64_t warning_ms(const struct esk_certificates *certificates) {
     int64_t life = esk_certificates_until_ms(certificates) - esk_certificates_from_ms(certificates);
-    return life / 5 < WARNING_MS ? life / 5 : WARNING_MS;
+    return ESK_MIN(life / 5, WARNING_MS);
 }
 
 static void remind(const struct esk_log *log, const struct esk_tls_item *item, int64_t now_ms) {

@@ -8,6 +8,8 @@
  * 3. Unnecessary moves are undone, and the counts are turned into concrete partitions. */
 #include "groups/assign.h"
 
+#include "base/min_max.h"
+
 #include <stdlib.h>
 
 #define NO_EDGE UINT32_MAX
@@ -239,7 +241,7 @@ static uint32_t chain_room(const struct plan *plan, uint32_t source, uint32_t me
     uint32_t room = UINT32_MAX;
     while (member != source) {
         const struct edge *given = &plan->edges[plan->given[member]];
-        room = given->now < room ? given->now : room;
+        room = ESK_MIN(given->now, room);
         member = given->member;
     }
     return room;
@@ -277,8 +279,8 @@ static bool move_from_overloaded(struct plan *plan, uint32_t source) {
         uint32_t room = chain_room(plan, source, levels[i].edge);
         uint32_t more = plan->loads[source] > high ? plan->loads[source] - high : 0;
         uint32_t lack = levels[i].load < low ? low - levels[i].load : 0;
-        uint32_t amount = more < lack ? more : lack;
-        amount = amount < room ? amount : room;
+        uint32_t amount = ESK_MIN(more, lack);
+        amount = ESK_MIN(amount, room);
         if (amount == 0 && room > 0 && !gave) {
             give(plan, source, levels[i].edge, 1);
             gave = true;

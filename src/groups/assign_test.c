@@ -3,6 +3,7 @@
  * assignments are produced by membership edits (joins and leaves), which are tested with them. */
 #include "groups/assign.h"
 
+#include "base/min_max.h"
 #include "groups/edit.h"
 #include "model/limits.h"
 
@@ -235,12 +236,12 @@ static uint64_t most_kept(const struct esk_membership *before, const struct esk_
     uint32_t *loads = count_loads(before);
     for (uint32_t m = 0; m < before->member_count; m++) {
         if (esk_membership_find(after, before->members[m].id) < after->member_count) {
-            kept += loads[m] < low ? loads[m] : low;
+            kept += ESK_MIN(loads[m], low);
             above += loads[m] > low;
         }
     }
     free(loads);
-    return kept + (above < high_count ? above : high_count);
+    return kept + ESK_MIN(above, high_count);
 }
 
 static uint64_t kept_count(const struct esk_membership *before,
@@ -274,8 +275,8 @@ static void with_the_same_topics_counts_differ_by_one_and_moves_are_the_fewest(v
             uint32_t least = UINT32_MAX;
             uint32_t most = 0;
             for (uint32_t m = 0; m < world.membership.member_count; m++) {
-                least = loads[m] < least ? loads[m] : least;
-                most = loads[m] > most ? loads[m] : most;
+                least = ESK_MIN(loads[m], least);
+                most = ESK_MAX(loads[m], most);
             }
             assert_true(most <= least + 1);
             free(loads);

@@ -3,6 +3,7 @@
  * The JOSE library therefore cannot read another algorithm from the header than this file does. */
 #include "identity/jwt.h"
 
+#include "base/min_max.h"
 #include "identity/json_private.h"
 #include "wire/json/base64.h"
 
@@ -115,7 +116,7 @@ static bool read_time(const struct esk_json_value *value, int64_t *time_ms) {
                      : value->type == ESK_JSON_UINT64 ? SECONDS_MAX
                      : value->type == ESK_JSON_REAL   ? value->real
                                                       : -1;
-    *time_ms = seconds < 0 ? 0 : (int64_t)((seconds < SECONDS_MAX ? seconds : SECONDS_MAX) * 1000);
+    *time_ms = seconds < 0 ? 0 : (int64_t)(ESK_MIN(seconds, SECONDS_MAX) * 1000);
     return seconds >= 0;
 }
 

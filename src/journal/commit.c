@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "base/checked.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "platform/huge_page.h"
 
@@ -199,7 +200,7 @@ static uint8_t *put_entry(struct esk_journal *journal, struct eski_write_slot *s
     (void)eski_journal_group_enter(&journal->groups, group, append->entry.index,
                                    journal->rotation.current);
     uint64_t before = append->entry.index - 1;
-    eski_journal_group_commit(group, append->commit_index < before ? append->commit_index : before);
+    eski_journal_group_commit(group, ESK_MIN(append->commit_index, before));
     return at + payload->size;
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 
 #include <stdlib.h>
@@ -103,8 +104,7 @@ static bool is_rushed(const struct esk_journal *journal) {
     uint64_t end = current->prepared_bytes ? current->prepared_bytes : journal->options.file_bytes;
     uint64_t left = current->position < end ? end - current->position : 0;
     uint64_t since = now - journal->rotation.pace_since_ns;
-    double pace_ns =
-        (double)(journal->rotation.pace_ns > since ? journal->rotation.pace_ns : since);
+    double pace_ns = (double)ESK_MAX(journal->rotation.pace_ns, since);
     double steps = (double)left * PACE_STEPS / (double)journal->options.file_bytes;
     return steps * pace_ns < LEISURE_NS;
 }
@@ -376,7 +376,7 @@ void eski_files_make_room(struct esk_journal *journal) {
     }
     uint64_t left = current->prepared_bytes - current->position;
     uint64_t step = journal->options.file_bytes / CUT_STEPS;
-    journal->cut.bytes = current->prepared_bytes - (left < step ? left : step);
+    journal->cut.bytes = current->prepared_bytes - ESK_MIN(left, step);
     journal->cut.is_running = true;
     eski_evidence_withdraw(journal);
     journal->helper_jobs++;

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
 
@@ -116,7 +117,7 @@ double esk_journal_fullness(const struct esk_journal *journal) {
     if (esk_journal_is_erasing(journal) && fullness < ERASE_FULLNESS) {
         return ERASE_FULLNESS;
     }
-    return fullness > 1 ? 1 : fullness;
+    return ESK_MIN(fullness, 1);
 }
 
 const struct esk_raft_group_state *esk_journal_state(const struct esk_journal *journal,
@@ -238,7 +239,7 @@ static void timer_arm(struct esk_journal *journal) {
         uint64_t idle = needs_empty(journal)   ? journal->active_ns + EMPTY_FRAME_AFTER_NS
                         : has_buffers(journal) ? journal->active_ns + BUFFERS_AFTER_NS
                                                : UINT64_MAX;
-        due = idle < due ? idle : due;
+        due = ESK_MIN(idle, due);
     }
     if (due != UINT64_MAX && (journal->timer_due_ns == 0 || due < journal->timer_due_ns)) {
         journal->timer_due_ns = due;

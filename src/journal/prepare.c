@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
 
@@ -183,7 +184,7 @@ enum esk_err eski_release_run(struct esk_journal *journal, uint64_t number, bool
  * FILE_BYTES_LEAST. */
 static enum esk_err plan_size(struct esk_journal *journal, uint64_t bytes, uint64_t usual,
                               uint64_t *target, struct esk_error *error) {
-    uint64_t least = usual < FILE_BYTES_LEAST ? usual : FILE_BYTES_LEAST;
+    uint64_t least = ESK_MIN(usual, FILE_BYTES_LEAST);
     uint64_t free_bytes, total_bytes;
     *target = usual;
     if (bytes >= usual) {
@@ -195,7 +196,7 @@ static enum esk_err plan_size(struct esk_journal *journal, uint64_t bytes, uint6
     if (err != ESK_OK || share >= usual - bytes) {
         return err;
     }
-    *target = bytes + share > least ? bytes + share : least;
+    *target = ESK_MAX(bytes + share, least);
     if (*target > bytes && *target - bytes > free_bytes) {
         return esk_fail(error, ESK_ERR_NO_SPACE, "%" PRIu64 " bytes are free, %" PRIu64 " needed",
                         free_bytes, *target - bytes);

@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 
 #include <inttypes.h>
@@ -178,7 +179,7 @@ static enum esk_err read_files(struct esk_journal_recovery *recovery, size_t lef
         err = esk_fail(error, ESK_ERR_CORRUPT, "%s: file %016" PRIx64 " is missing",
                        recovery->folder, recovery->oldest_file);
     }
-    recovery->generation = generation > recovery->generation ? generation : recovery->generation;
+    recovery->generation = ESK_MAX(generation, recovery->generation);
     free(scan.files);
     return err;
 }

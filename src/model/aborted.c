@@ -4,6 +4,7 @@
 #include "model/aborted.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 
 #include <stdlib.h>
 
@@ -46,7 +47,7 @@ static void append_range(struct esk_aborted *aborted, const struct esk_aborted_r
 }
 
 static struct esk_aborted_range with_stable_up_to(struct esk_aborted_range range, uint64_t offset) {
-    range.stable_offset = range.stable_offset < offset ? range.stable_offset : offset;
+    range.stable_offset = ESK_MIN(range.stable_offset, offset);
     return range;
 }
 

@@ -5,14 +5,15 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "model/limits.h"
 
 #define FIRST_BLOCK_BYTES 256
 
 void esk_batch_builder_begin(struct esk_batch_builder *builder, int64_t timestamp_ms,
                              size_t size_hint) {
-    size_hint = size_hint < FIRST_BLOCK_BYTES ? FIRST_BLOCK_BYTES : size_hint;
-    size_hint = size_hint > ESK_BATCH_BYTES_MAX ? ESK_BATCH_BYTES_MAX : size_hint;
+    size_hint = ESK_MAX(size_hint, FIRST_BLOCK_BYTES);
+    size_hint = ESK_MIN(size_hint, ESK_BATCH_BYTES_MAX);
     *builder = (struct esk_batch_builder){
         .block = esk_block_create((uint32_t)size_hint),
         .timestamp_ms = timestamp_ms,
@@ -46,8 +47,8 @@ static inline struct esk_slice name_of(const struct esk_record_header *header) {
 
 static void make_room(struct esk_batch_builder *builder, uint64_t needed) {
     uint64_t capacity = (uint64_t)builder->block->capacity * 2;
-    capacity = capacity < needed ? needed : capacity;
-    capacity = capacity > ESK_BATCH_BYTES_MAX ? ESK_BATCH_BYTES_MAX : capacity;
+    capacity = ESK_MAX(capacity, needed);
+    capacity = ESK_MIN(capacity, ESK_BATCH_BYTES_MAX);
     builder->block = esk_block_grow(builder->block, (uint32_t)capacity);
 }
 

@@ -3,6 +3,7 @@
 #include "model/batch_cursor.h"
 
 #include "base/hash.h"
+#include "base/min_max.h"
 
 const char *esk_batch_cursor_peek(struct esk_batch_cursor *cursor, const uint8_t *head) {
     struct esk_batch_header *header = &cursor->header;
@@ -48,7 +49,7 @@ void esk_batch_stream_feed(struct esk_batch_stream *stream, struct esk_slice chu
         bool is_in_head = stream->fed_bytes < ESK_BATCH_HEADER_BYTES;
         size_t size =
             (is_in_head ? ESK_BATCH_HEADER_BYTES : header->size_bytes) - stream->fed_bytes;
-        size = size < chunk.size ? size : chunk.size;
+        size = ESK_MIN(size, chunk.size);
         if (is_in_head) {
             memcpy(stream->head + stream->fed_bytes, chunk.data, size);
         } else {

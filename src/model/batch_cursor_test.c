@@ -2,6 +2,8 @@
 /* Tests the verification of a segment's batches. */
 #include "model/batch_cursor.h"
 
+#include "base/min_max.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 
@@ -37,7 +39,7 @@ static struct esk_batch_stream audit_in_chunks(const struct esk_buffer *segment,
     struct esk_batch_stream verifier = {.cursor = cursor_over(segment, true)};
     for (size_t at = 0; at < segment->size; at += size) {
         size_t left = segment->size - at;
-        esk_batch_stream_feed(&verifier, esk_slice(segment->data + at, size < left ? size : left));
+        esk_batch_stream_feed(&verifier, esk_slice(segment->data + at, ESK_MIN(size, left)));
     }
     return verifier;
 }

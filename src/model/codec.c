@@ -4,6 +4,7 @@
 #include "model/codec.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "model/codec_private.h"
 
 #include <lz4frame.h>
@@ -34,8 +35,8 @@ static enum esk_err damaged(enum esk_codec codec, const char *reason, struct esk
  * from output that is too large. */
 static size_t offer_room(struct esk_buffer *output, size_t made, size_t input_size,
                          size_t limit_bytes) {
-    size_t room = made > input_size ? made : input_size;
-    room = room < STEP_BYTES_MIN ? STEP_BYTES_MIN : room;
+    size_t room = ESK_MAX(made, input_size);
+    room = ESK_MAX(room, STEP_BYTES_MIN);
     size_t left = limit_bytes - made;
     room = room > left ? left + 1 : room;
     esk_buffer_grow(output, room);

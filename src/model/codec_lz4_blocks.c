@@ -5,6 +5,8 @@
  * every other variant and names the errors. */
 #include "model/codec_private.h"
 
+#include "base/min_max.h"
+
 #include <lz4.h>
 
 #define XXH_INLINE_ALL
@@ -57,7 +59,7 @@ static bool append_block(struct esk_slice block, bool is_compressed, size_t most
         return block.size <= most;
     }
     size_t room = eski_inflater_first_room(output, block.size, most);
-    size_t worst = block.size * RATIO_MAX < most ? block.size * RATIO_MAX : most;
+    size_t worst = ESK_MIN(block.size * RATIO_MAX, most);
     return inflate_within(block, room, output) ||
            (room < worst && inflate_within(block, worst, output));
 }
@@ -76,7 +78,7 @@ static bool append_frame(struct esk_slice input, size_t limit_bytes, struct esk_
             ((frame.flags & ESKI_LZ4_BLOCK_CHECKSUMS) &&
              eski_read_little(&reader, 4) != XXH32(block.data, block.size, 0)) ||
             !append_block(block, !(field & ESKI_LZ4_UNCOMPRESSED_BLOCK),
-                          left < frame.block_bytes_max ? left : frame.block_bytes_max, output)) {
+                          ESK_MIN(left, frame.block_bytes_max), output)) {
             return false;
         }
     }

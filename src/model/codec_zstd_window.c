@@ -5,6 +5,8 @@
  * the sequences, without producing any output. The input is untrusted. */
 #include "model/codec_private.h"
 
+#include "base/min_max.h"
+
 enum block_type { BLOCK_RAW, BLOCK_RLE, BLOCK_COMPRESSED };
 enum literals_type { LITERALS_RAW, LITERALS_RLE };
 enum table_mode { MODE_PREDEFINED, MODE_RLE, MODE_FSE, MODE_REPEAT };
@@ -308,8 +310,7 @@ static bool block_fits(struct esk_slice content, struct fse_table *tables, uint6
 }
 
 bool eski_zstd_fits_window(struct esk_slice blocks, uint64_t window_bytes, uint64_t content_bytes) {
-    const uint64_t block_bytes_max =
-        window_bytes < BLOCK_BYTES_MAX ? window_bytes : BLOCK_BYTES_MAX;
+    const uint64_t block_bytes_max = ESK_MIN(window_bytes, BLOCK_BYTES_MAX);
     struct fse_table tables[FIELD_COUNT] = {0};
     struct esk_reader reader = esk_reader(blocks);
     for (bool is_last = false; !is_last;) {

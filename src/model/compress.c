@@ -4,6 +4,7 @@
 #include "model/codec.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 
 #include <lz4frame.h>
 #include <snappy-c.h>
@@ -45,7 +46,7 @@ static enum esk_err compress_snappy(struct esk_slice input, struct esk_buffer *o
                                     struct esk_error *error) {
     esk_buffer_append(output, "\x82SNAPPY\0\0\0\0\1\0\0\0\1", 16);
     while (input.size > 0) {
-        size_t size = input.size < XERIAL_BLOCK_BYTES ? input.size : XERIAL_BLOCK_BYTES;
+        size_t size = ESK_MIN(input.size, XERIAL_BLOCK_BYTES);
         size_t made = snappy_max_compressed_length(size);
         uint8_t *room = esk_buffer_grow(output, 4 + made);
         if (snappy_compress((const char *)input.data, size, (char *)room + 4, &made) != SNAPPY_OK) {

@@ -3,6 +3,7 @@
 #include "model/inflater.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "model/codec_private.h"
 
 #include <pthread.h>
@@ -73,7 +74,7 @@ void esk_inflater_keep_buffer(struct esk_buffer *buffer) {
 size_t eski_inflater_first_room(const struct esk_buffer *output, size_t input_size, size_t most) {
     size_t room = input_size > most / USUAL_RATIO_MAX ? most : input_size * USUAL_RATIO_MAX;
     size_t spare = output->capacity - output->size;
-    room = room < FIRST_ROOM_BYTES_MIN ? FIRST_ROOM_BYTES_MIN : room;
-    room = room < spare ? spare : room;
-    return room < most ? room : most;
+    room = ESK_MAX(room, FIRST_ROOM_BYTES_MIN);
+    room = ESK_MAX(room, spare);
+    return ESK_MIN(room, most);
 }

@@ -2,6 +2,7 @@
 /* Computes distances between offsets without the gaps of recoveries. */
 #include "model/offset_gaps.h"
 
+#include "base/min_max.h"
 #include "base/serde.h"
 
 void esk_offset_gaps_add(struct esk_offset_gaps *gaps, struct esk_offset_gap gap) {
@@ -24,8 +25,8 @@ uint64_t esk_offset_distance_estimate(uint64_t first, uint64_t end) {
 }
 
 static uint64_t skipped_within(const struct esk_offset_gap *gap, uint64_t first, uint64_t end) {
-    first = first > gap->first ? first : gap->first;
-    end = end < gap->end ? end : gap->end;
+    first = ESK_MAX(first, gap->first);
+    end = ESK_MIN(end, gap->end);
     if (first >= end) {
         return 0;
     }
@@ -33,7 +34,7 @@ static uint64_t skipped_within(const struct esk_offset_gap *gap, uint64_t first,
     if (gap->skipped < size && skipped < size) {
         skipped -= esk_offset_distance_estimate(first, end);
     }
-    return skipped < gap->skipped ? skipped : gap->skipped;
+    return ESK_MIN(skipped, gap->skipped);
 }
 
 uint64_t esk_offset_distance(const struct esk_offset_gaps *gaps, uint64_t first, uint64_t end) {

@@ -4,6 +4,7 @@
 #include "model/record_batch.h"
 
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "model/limits.h"
 
 static void read_header(const uint8_t *at, struct esk_batch_header *header) {
@@ -305,8 +306,8 @@ __attribute__((flatten)) enum esk_err esk_batch_stats(struct esk_slice records,
         }
         last_delta = record.offset_delta;
         seen.record_bytes += size;
-        seen.oldest_ms = timestamp < seen.oldest_ms ? timestamp : seen.oldest_ms;
-        seen.newest_ms = timestamp > seen.newest_ms ? timestamp : seen.newest_ms;
+        seen.oldest_ms = ESK_MIN(timestamp, seen.oldest_ms);
+        seen.newest_ms = ESK_MAX(timestamp, seen.newest_ms);
         seen.has_keyless |= record.key.data == NULL;
         if (compares_prefixes && record.value.data != NULL) {
             uint64_t prefix = has_headers ? UINT64_MAX : prefix_of(record.value);

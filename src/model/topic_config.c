@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/map.h"
+#include "base/min_max.h"
 
 bool esk_setting_values_parse(struct esk_setting_values *values, enum esk_setting_id id,
                               struct esk_slice text) {
@@ -96,8 +97,8 @@ void esk_topic_config_overlay(struct esk_topic_config *config,
         }
         union esk_setting_value value = values->of[id];
         if (setting->type != ESK_SETTING_TYPE_RATIO) {
-            value.number = value.number < setting->min ? setting->min : value.number;
-            value.number = value.number > setting->max ? setting->max : value.number;
+            value.number = ESK_MAX(value.number, setting->min);
+            value.number = ESK_MIN(value.number, setting->max);
         }
         esk_topic_config_put(config, id, value);
         config->given |= ESK_SETTING_BIT(id);

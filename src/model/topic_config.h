@@ -7,6 +7,7 @@
 
 #include "base/error.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 #include "model/topic_table.h"
 
 #define ESK_UNLIMITED (-1)
@@ -168,7 +169,7 @@ enum esk_err esk_topic_config_apply(const struct esk_slice *before,
  * setting is capped at their number. Returns 0 if a majority already satisfies the setting. */
 static inline uint32_t esk_min_in_sync_above_majority(const struct esk_topic_config *config,
                                                       uint32_t voters) {
-    int64_t required = config->min_insync_replicas < voters ? config->min_insync_replicas : voters;
+    int64_t required = ESK_MIN(config->min_insync_replicas, voters);
     return required > voters / 2 + 1 ? (uint32_t)required : 0;
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/list.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 
 #include <stdlib.h>
 #include <sys/resource.h>
@@ -39,8 +40,8 @@ struct esk_descriptors esk_descriptors_divide(uint64_t limit, uint32_t shard_cou
     uint64_t left = kept < limit / 2 ? limit - kept : limit / 2;
     uint64_t segments = left / SEGMENTS_DIVISOR;
     uint64_t most = (uint64_t)SEGMENTS_PER_SHARD_MAX * shard_count;
-    segments = segments < most ? segments : most;
-    segments = segments > SEGMENTS_MIN ? segments : SEGMENTS_MIN;
+    segments = ESK_MIN(segments, most);
+    segments = ESK_MAX(segments, SEGMENTS_MIN);
     uint64_t connections = left > segments ? left - segments : 1;
     return (struct esk_descriptors){
         .connections = connections < UINT32_MAX ? (uint32_t)connections : UINT32_MAX,

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 #include "platform/platform.h"
 
 #include <stdlib.h>
@@ -78,7 +79,7 @@ enum esk_err esk_file_write(struct esk_file *file, const struct esk_slice *slice
         while (written > 0) {
             ESK_ASSERT(first < count);
             size_t left = slices[first].size - skip;
-            size_t taken = written < left ? written : left;
+            size_t taken = ESK_MIN(written, left);
             skip += taken;
             written -= taken;
             if (skip == slices[first].size) {

@@ -3,6 +3,7 @@
 #include "platform/file.h"
 
 #include "base/memory.h"
+#include "base/min_max.h"
 #include "platform/platform.h"
 
 #include <setjmp.h>
@@ -25,7 +26,7 @@ static enum esk_err memory_read(struct esk_file *file, void *buffer, size_t size
     (void)error;
     struct memory_file *memory = (struct memory_file *)file;
     size_t left = position < memory->size ? memory->size - (size_t)position : 0;
-    *got = size < left ? size : left;
+    *got = ESK_MIN(size, left);
     memcpy(buffer, memory->bytes + position, *got);
     return ESK_OK;
 }

@@ -2,6 +2,8 @@
 /* Encodes and changes the list of the letters that a redrive has kept. */
 #include "queues/redrive_progress.h"
 
+#include "base/min_max.h"
+
 #include <inttypes.h>
 
 #define PREFIX "kept"
@@ -92,7 +94,7 @@ void esk_redrive_progress_finish(struct esk_redrive_progress *progress, uint64_t
 
 uint64_t esk_redrive_progress_next(const struct esk_redrive_progress *progress, uint64_t offset) {
     size_t at = find_kept(progress, offset);
-    uint64_t unexamined = offset > progress->position ? offset : progress->position;
+    uint64_t unexamined = ESK_MAX(offset, progress->position);
     return at < progress->kept_count && progress->kept[at] < unexamined ? progress->kept[at]
                                                                         : unexamined;
 }

@@ -6,6 +6,7 @@
 #include "queues/window.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "model/offset_gaps.h"
 #include "queues/index.h"
 
@@ -13,10 +14,6 @@
 
 #define DONE ESK_QUEUE_RUN_DONE
 #define LONE_DELIVERIES_MIN 2
-
-static uint64_t smaller(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
 
 void esk_queue_window_fini(struct esk_queue_window *window) {
     free(window->runs);
@@ -34,7 +31,7 @@ static size_t next_undecoded(const struct esk_queue_window *window, size_t numbe
 
 /* Returns the lower of the first offsets of a run and a block. Either index may be past the end. */
 static uint64_t first_of(const struct esk_queue_window *window, size_t run, size_t block) {
-    return smaller(run < window->count ? window->runs[run].first : window->next_offset,
+    return ESK_MIN(run < window->count ? window->runs[run].first : window->next_offset,
                    block < window->stored.block_count ? window->stored.blocks[block].first
                                                       : window->next_offset);
 }
@@ -191,7 +188,7 @@ static uint64_t backoff_ms(const struct esk_queue_backoff *backoff, uint8_t deli
     for (uint8_t i = 1; i < deliveries && delay_us / 1000 < backoff->max_ms; i++) {
         delay_us = delay_us * backoff->factor_thousandths / 1000;
     }
-    return smaller(delay_us / 1000, backoff->max_ms);
+    return ESK_MIN(delay_us / 1000, backoff->max_ms);
 }
 
 /* Brings the state of an unfinished run up to the present time. The back-off after an expired lock
@@ -259,16 +256,16 @@ void esk_queue_window_list_archiving(struct esk_queue_window *window, uint64_t s
          i++) {
         if (window->stored.blocks[i].counts.archiving > 0) {
             decode_block(window, i);
-            end = smaller(end, window->stored.blocks[i].next + span);
+            end = ESK_MIN(end, window->stored.blocks[i].next + span);
         }
     }
     end = UINT64_MAX;
     for (size_t i = 0; i < window->count && window->runs[i].first < end; i++) {
         const struct esk_queue_run *run = &window->runs[i];
         if (esk_queue_run_is_archiving(run)) {
-            end = smaller(end, run->first + span);
+            end = ESK_MIN(end, run->first + span);
             const struct esk_queue_range range = {
-                run->first, smaller(run->end, end), run->deliveries,
+                run->first, ESK_MIN(run->end, end), run->deliveries,
                 run->until_ms == ESK_QUEUE_UNTIL_REJECTED ? ESK_ACK_TYPE_REJECT
                                                           : ESK_ACK_TYPE_RELEASE};
             esk_buffer_append(ranges, &range, sizeof range);
@@ -349,8 +346,8 @@ void esk_queue_window_drop_removed(struct esk_queue_window *window, uint64_t hol
 static uint64_t room_of(const struct esk_queue_window *window,
                         const struct esk_queue_limits *rules) {
     const struct esk_queue_counts counts = esk_queue_window_counts(window);
-    uint64_t used = esk_queue_counts_sum(counts) - smaller(counts.delayed, rules->delayed_max);
-    return rules->pending_max - smaller(rules->pending_max, used);
+    uint64_t used = esk_queue_counts_sum(counts) - ESK_MIN(counts.delayed, rules->delayed_max);
+    return rules->pending_max - ESK_MIN(rules->pending_max, used);
 }
 
 static void lock_run(struct esk_queue_run *run, const struct esk_queue_limits *rules,
@@ -386,12 +383,12 @@ void esk_queue_window_acquire(struct esk_queue_window *window, const struct esk_
             !(is_lone && acquisition->has_records)) {
             acquisition->records_left = is_lone ? 1 : acquisition->records_left;
             (void)split_at(
-                window, smaller(smaller(run.end, log_end), run.first + acquisition->records_left));
+                window, ESK_MIN(ESK_MIN(run.end, log_end), run.first + acquisition->records_left));
             lock_run(&window->runs[at], rules, acquisition, ranges);
         }
     }
     uint64_t room = room_of(window, rules);
-    uint64_t end = smaller(log_end, window->next_offset + smaller(room, acquisition->records_left));
+    uint64_t end = ESK_MIN(log_end, window->next_offset + ESK_MIN(room, acquisition->records_left));
     if (end > window->next_offset) {
         insert_run(window, window->count,
                    (struct esk_queue_run){.first = window->next_offset, .end = end});

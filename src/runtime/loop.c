@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "base/checked.h"
 #include "base/list.h"
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "runtime/aio.h"
 #include "runtime/long_turn_private.h"
@@ -207,7 +208,7 @@ static void measure_iteration(struct runtime_loop *l, uint64_t elapsed_ns) {
     l->unmeasured_ns += elapsed_ns;
     if (l->unmeasured_ns >= CPU_CLOCK_EVERY_NS) {
         uint64_t now = cpu_ns();
-        iteration = now - l->cpu_ns < iteration ? now - l->cpu_ns : iteration;
+        iteration = ESK_MIN(now - l->cpu_ns, iteration);
         l->cpu_ns = now;
         l->unmeasured_ns = 0;
     }
@@ -276,7 +277,7 @@ static void await_events(struct runtime_loop *l, uint64_t now) {
     int count = epoll_wait(l->epoll_fd, l->events, EVENTS_PER_ITERATION, wait_ms);
     ESK_ASSERT(count >= 0 || errno == EINTR);
     atomic_store_explicit(&l->sleeping, false, memory_order_relaxed);
-    l->event_count = count > 0 ? count : 0;
+    l->event_count = ESK_MAX(count, 0);
 }
 
 static void run_polls(struct runtime_loop *l) {

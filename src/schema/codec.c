@@ -2,6 +2,8 @@
 /* Sets the limits of a conversion, dispatches it to the schema's type and formats its error. */
 #include "schema/codec_private.h"
 
+#include "base/min_max.h"
+
 #include <stdlib.h>
 
 /* A conversion may take STEPS_BASE steps, plus STEPS_PER_BYTE for each byte of its input. Any value
@@ -81,14 +83,13 @@ static size_t begin(struct eski_conversion *conversion, const struct esk_schema_
     conversion->refusal.path_size = 0;
     conversion->workspace = workspace;
     conversion->out = out;
-    conversion->out_bytes_max =
-        eski_output_size(conversion) + (room < OUTPUT_BYTES_MAX ? room : OUTPUT_BYTES_MAX);
+    conversion->out_bytes_max = eski_output_size(conversion) + ESK_MIN(room, OUTPUT_BYTES_MAX);
     /* Reading the input is counted here, unless writing the output counts as much. */
     conversion->steps =
         workspace->steps + STEPS_PER_RECORD + (out == NULL ? input_bytes / BYTES_PER_STEP : 0);
     conversion->steps_max = conversion->steps + STEPS_BASE +
                             (uint64_t)input_bytes * STEPS_PER_BYTE +
-                            (schema_steps < SCHEMA_STEPS_MAX ? schema_steps : SCHEMA_STEPS_MAX);
+                            ESK_MIN(schema_steps, SCHEMA_STEPS_MAX);
     workspace->message = esk_slice(NULL, 0);
     return eski_output_size(conversion);
 }

@@ -3,6 +3,7 @@
  * most once, and the parser limits the depth. */
 #include "schema/field_filter.h"
 
+#include "base/min_max.h"
 #include "schema/codec_private.h"
 #include "wire/json/validate.h"
 
@@ -106,8 +107,7 @@ static unsigned compare_string(const struct esk_field_filter *filter, struct esk
         return compare_numeric_string(filter, text);
     }
     if (filter->operand == ESK_OPERAND_TEXT) {
-        int order =
-            memcmp(text.data, wanted.data, text.size < wanted.size ? text.size : wanted.size);
+        int order = memcmp(text.data, wanted.data, ESK_MIN(text.size, wanted.size));
         return order != 0 ? OUTCOME(order, 0) : OUTCOME(text.size, wanted.size);
     }
     if (filter->operand == ESK_OPERAND_DATE ? !eski_parse_date(text, &time)

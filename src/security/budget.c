@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "security/budget.h"
+#include "base/min_max.h"
 #include "base/time_units.h"
 
 #define UNITS_PER_NS 16 /* With this unit, 64 bits hold 36 years of monotonic time. */
@@ -13,14 +14,10 @@ static uint64_t cost(uint64_t rate, uint64_t bytes) {
     if (bytes < UINT64_C(1) << 30) { /* Fast path: the product fits 64 bits. */
         uint64_t product = bytes * SECOND;
         uint64_t units = product / rate + (product % rate != 0);
-        return units < DEBT_MAX ? units : DEBT_MAX;
+        return ESK_MIN(units, DEBT_MAX);
     }
     unsigned __int128 units = ((unsigned __int128)bytes * SECOND + rate - 1) / rate;
     return units < DEBT_MAX ? (uint64_t)units : DEBT_MAX;
-}
-
-static uint64_t later(uint64_t a, uint64_t b) {
-    return a > b ? a : b;
 }
 
 static uint64_t in_ns(uint64_t units) {
@@ -34,7 +31,7 @@ bool esk_budget_take(struct esk_budget *budget, uint64_t rate, uint64_t bytes, u
     uint64_t paid = atomic_load_explicit(&budget->paid_until, memory_order_relaxed);
     uint64_t end;
     do {
-        end = later(paid, now) + price;
+        end = ESK_MAX(paid, now) + price;
         if (end > now + SECOND) {
             *wait_ns = in_ns(end - now - SECOND);
             return false;
@@ -50,7 +47,7 @@ void esk_budget_refund(struct esk_budget *budget, uint64_t rate, uint64_t bytes)
     uint64_t paid = atomic_load_explicit(&budget->paid_until, memory_order_relaxed);
     uint64_t end;
     do {
-        end = later(paid, price) - price;
+        end = ESK_MAX(paid, price) - price;
     } while (!atomic_compare_exchange_weak_explicit(&budget->paid_until, &paid, end,
                                                     memory_order_relaxed, memory_order_relaxed));
 }
@@ -63,8 +60,8 @@ void esk_budget_charge_within(struct esk_budget *budget, uint64_t rate, uint64_t
     uint64_t paid = atomic_load_explicit(&budget->paid_until, memory_order_relaxed);
     uint64_t end;
     do {
-        end = later(paid, now) + price;
-        end = end < end_max ? end : later(paid, end_max);
+        end = ESK_MAX(paid, now) + price;
+        end = end < end_max ? end : ESK_MAX(paid, end_max);
     } while (!atomic_compare_exchange_weak_explicit(&budget->paid_until, &paid, end,
                                                     memory_order_relaxed, memory_order_relaxed));
 }
@@ -84,7 +81,7 @@ void esk_budget_forgive_beyond(struct esk_budget *budget, uint64_t rate, uint64_
 uint64_t esk_budget_spent_percent(const struct esk_budget *budget, uint64_t now_ns) {
     uint64_t now = now_ns * UNITS_PER_NS;
     uint64_t paid = atomic_load_explicit(&budget->paid_until, memory_order_relaxed);
-    return (later(paid, now) - now) / (SECOND / 100);
+    return (ESK_MAX(paid, now) - now) / (SECOND / 100);
 }
 
 bool esk_budget_has(const struct esk_budget *budget, uint64_t now_ns, uint64_t *wait_ns) {

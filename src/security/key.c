@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 #include "security/usage.h"
 
 #include <stdlib.h>
@@ -72,7 +73,7 @@ void esk_key_release(struct esk_key *key) {
 
 int64_t esk_key_last_used_ms(const struct esk_key *key) {
     int64_t seen_ms = atomic_load(&key->usage->used_ms);
-    return seen_ms > key->about.used_ms ? seen_ms : key->about.used_ms;
+    return ESK_MAX(seen_ms, key->about.used_ms);
 }
 
 const struct esk_grant *esk_key_find_grant(const struct esk_key *key, enum esk_action action,

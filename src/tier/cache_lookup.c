@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "base/checked.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "observe/limits.h"
 #include "tier/object.h"
@@ -82,7 +83,7 @@ static const struct esk_manifest_item *seek_item(struct esk_tier_cache_lookup *l
         i++;
     }
     uint64_t offset = i < items->count ? items->at[i].name.base_offset : end_offset;
-    lookup->offset = offset > lookup->offset ? offset : lookup->offset;
+    lookup->offset = ESK_MAX(offset, lookup->offset);
     return i < items->count && lookup->offset < lookup->end_offset ? &items->at[i] : NULL;
 }
 
@@ -96,7 +97,7 @@ static bool seek_point(struct esk_tier_cache_lookup *lookup, const struct eski_c
         if (point.end_offset > lookup->offset && !is_too_early(lookup, point.largest_ms)) {
             return true;
         }
-        lookup->offset = point.end_offset > lookup->offset ? point.end_offset : lookup->offset;
+        lookup->offset = ESK_MAX(point.end_offset, lookup->offset);
     }
     lookup->offset = entry->end_offset;
     return false;
@@ -107,15 +108,15 @@ static bool seek_point(struct esk_tier_cache_lookup *lookup, const struct eski_c
 static uint64_t fair_range_bytes(const struct esk_tier_cache *cache) {
     uint64_t share = cache->ranges.bytes_max / (eski_cache_count_unread(cache) * 3 / 2 + 1);
     uint64_t most = cache->ranges.bytes_max / RANGES_MIN + 1;
-    share = share > RANGE_BYTES_MIN ? share : RANGE_BYTES_MIN;
-    return share < most ? share : most;
+    share = ESK_MAX(share, RANGE_BYTES_MIN);
+    return ESK_MIN(share, most);
 }
 
 static struct eski_cache_entry *add_range(const struct descent *descent,
                                           const struct eski_cache_entry *index, size_t first) {
     struct eski_cache_entry *range = new_entry(descent, &index->item, ESKI_CACHE_RANGE);
     uint64_t most = fair_range_bytes(descent->cache);
-    most = descent->range_bytes < most ? descent->range_bytes : most;
+    most = ESK_MIN(descent->range_bytes, most);
     const struct esk_slice points = esk_buffer_slice(&index->index);
     size_t end = 0;
     for (; end < first; end++) {
@@ -210,7 +211,7 @@ static void load_next_range(const struct eski_cache_entry *range,
 static void load_behind(const struct eski_cache_entry *range,
                         const struct esk_tier_cache_lookup *lookup) {
     uint64_t bytes = 2 * range->planned_bytes;
-    bytes = bytes < RANGE_BYTES_MAX ? bytes : RANGE_BYTES_MAX;
+    bytes = ESK_MIN(bytes, RANGE_BYTES_MAX);
     load_next_range(range, *lookup, bytes);
     if (range->position + range->bytes + bytes >= range->item.index_position) {
         struct esk_tier_cache_lookup further = *lookup;

@@ -3,6 +3,7 @@
 #include "tier/manifest.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "tier/object.h"
 
@@ -93,8 +94,7 @@ static void apply_begin(struct esk_manifest *manifest, const struct esk_manifest
     memcpy(manifest->begun, entry->names, sizeof(manifest->begun));
     manifest->begun_count = entry->name_count;
     manifest->owner = entry->owner;
-    manifest->end_offset =
-        entry->offset > manifest->end_offset ? entry->offset : manifest->end_offset;
+    manifest->end_offset = ESK_MAX(entry->offset, manifest->end_offset);
 }
 
 /* Replaces the oldest objects that are not in a manifest page with the page's summary `head`.
@@ -142,7 +142,7 @@ static void apply_gone(struct esk_manifest *manifest, uint64_t offset) {
         give_up(manifest, &manifest->items.at[i].name);
     }
     esk_manifest_items_remove(&manifest->items, 0, count);
-    manifest->gone_offset = offset > manifest->gone_offset ? offset : manifest->gone_offset;
+    manifest->gone_offset = ESK_MAX(offset, manifest->gone_offset);
     while (manifest->mark_count > 0 && manifest->marks[0].offset <= offset) {
         remove_first_mark(manifest);
     }
@@ -216,8 +216,7 @@ void esk_manifest_apply(struct esk_manifest *manifest, const struct esk_manifest
 enum esk_err esk_manifest_inherit(struct esk_uploaded_manifest *copy, uint64_t resume_offset,
                                   struct esk_error *error) {
     struct esk_manifest *manifest = copy->manifest;
-    uint64_t end =
-        manifest->end_offset > copy->start_offset ? manifest->end_offset : copy->start_offset;
+    uint64_t end = ESK_MAX(manifest->end_offset, copy->start_offset);
     ESK_ASSERT(resume_offset >= end);
     end = ESK_MUTATED(TIER_RESTORE_WITHOUT_GAP) ? end + 1 : resume_offset;
     manifest->end_offset = manifest->released_offset = manifest->restored_offset = end;

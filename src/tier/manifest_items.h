@@ -5,6 +5,7 @@
 #ifndef ESK_TIER_MANIFEST_ITEMS_H
 #define ESK_TIER_MANIFEST_ITEMS_H
 
+#include "base/min_max.h"
 #include "base/serde.h"
 #include "tier/names.h"
 
@@ -67,7 +68,7 @@ enum esk_err esk_remote_frame_decode(struct esk_slice bytes, uint64_t *serial,
                                      struct esk_slice *payload, struct esk_error *error);
 
 static inline int64_t esk_tier_later_ms(int64_t one_ms, int64_t other_ms) {
-    return one_ms > other_ms ? one_ms : other_ms;
+    return ESK_MAX(one_ms, other_ms);
 }
 
 #endif

@@ -2,6 +2,7 @@
 /* Calls the object store with a shared backoff, compares clocks, and records failures. */
 #include "tier/tier.h"
 
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
 
@@ -119,7 +120,7 @@ static void begin_pause(struct esk_tier *tier) {
     }
     uint64_t most_ns = tier->options.timeout_ms * ESK_NS_PER_MS / 2;
     uint64_t pause_ns = 2 * atomic_load(&tier->pause_ns) + PAUSE_NS_MIN;
-    pause_ns = pause_ns < most_ns ? pause_ns : most_ns;
+    pause_ns = ESK_MIN(pause_ns, most_ns);
     esk_random_bytes(tier->platform, &chance, sizeof(chance));
     atomic_store(&tier->pause_ns, pause_ns);
     atomic_store(&tier->paused_until_ns, now_ns + pause_ns - chance % (pause_ns / 2));
@@ -130,8 +131,7 @@ enum esk_err esk_tier_call(struct esk_tier *tier, struct esk_store_call *call,
     static const char *const verbs[] = {"put", "get", "delete", "list", "list"};
     uint64_t until_ns = atomic_load(&tier->paused_until_ns), now_ns;
     while (!esk_tier_is_closing(tier) && (now_ns = esk_monotonic_ns(tier->platform)) < until_ns) {
-        esk_pause(tier->platform,
-                  until_ns - now_ns < PAUSE_SLICE_NS ? until_ns - now_ns : PAUSE_SLICE_NS);
+        esk_pause(tier->platform, ESK_MIN(until_ns - now_ns, PAUSE_SLICE_NS));
     }
     if (esk_tier_is_closing(tier)) {
         return esk_fail(error, ESK_ERR_UNAVAILABLE, "the broker is stopping");

@@ -4,6 +4,7 @@
 #ifndef ESK_TIER_TIER_H
 #define ESK_TIER_TIER_H
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "observe/log.h"
 #include "platform/platform.h"
@@ -105,7 +106,7 @@ static inline bool esk_tier_is_writable(const struct esk_tier *tier) {
 /* Returns the interval at which tiered storage polls for work. */
 static inline uint64_t esk_tier_tick_ns(const struct esk_tier *tier) {
     uint64_t interval_ms = tier->options.interval_ms;
-    return (interval_ms < 1000 ? interval_ms : 1000) * ESK_NS_PER_MS;
+    return ESK_MIN(interval_ms, 1000) * ESK_NS_PER_MS;
 }
 
 /* Sets *skew_ms to the machine's clock minus the store's. Returns false if the store's time is not

@@ -8,6 +8,7 @@
  * consumers. */
 #include "tier/transfer.h"
 
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "model/batch_cursor.h"
 #include "storage/header_check.h"
@@ -130,7 +131,7 @@ static enum esk_err scan_source(struct sending *sending, struct esk_upload_sourc
     source->skipped_bytes = 0;
     record_caching(sending, source);
     for (uint64_t position = 0; position < source->bytes;) {
-        size_t size = source->bytes - position < SCAN_BYTES ? source->bytes - position : SCAN_BYTES;
+        size_t size = ESK_MIN(source->bytes - position, SCAN_BYTES);
         enum esk_err err =
             read_checked(sending, source, position, esk_buffer_grow(held, size), size);
         if (err != ESK_OK) {
@@ -198,7 +199,7 @@ static bool supply_object(struct esk_store_call *call, uint64_t position, uint8_
             position -= length;
             continue;
         }
-        size_t part = length - position < size ? length - position : size;
+        size_t part = ESK_MIN(length - position, size);
         if (source == NULL) {
             memcpy(bytes, made.data + position, part);
         } else if (read_source(sending, source, source->skipped_bytes + position, bytes, part)) {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "transactions/table.h"
 
+#include "base/min_max.h"
 #include "model/names.h"
 
 #include <stdlib.h>
@@ -60,7 +61,7 @@ void esk_transaction_table_fini(struct esk_transaction_table *ids) {
 
 size_t esk_transaction_table_bytes(const struct esk_transaction_table *ids) {
     size_t snapshot_half = (ids->idle.count * SNAPSHOT_ID_BYTES + ids->idle.key_bytes) / 2;
-    return ids->open_bytes + (ids->idle.bytes > snapshot_half ? ids->idle.bytes : snapshot_half);
+    return ids->open_bytes + ESK_MAX(ids->idle.bytes, snapshot_half);
 }
 
 /* --- Storing idle transactional ids compactly, and reading them --- */
@@ -198,7 +199,7 @@ static void merge_groups(struct esk_transaction *next, const struct esk_transact
     for (size_t i = 0, at = 0; i < old_count || at < added.size;) {
         uint64_t kept = i < old_count ? old->groups[i] : UINT64_MAX;
         uint64_t fresh = at < added.size ? esk_load_u64(added.data + at) : UINT64_MAX;
-        next->groups[next->group_count++] = kept < fresh ? kept : fresh;
+        next->groups[next->group_count++] = ESK_MIN(kept, fresh);
         i += kept <= fresh;
         at += fresh <= kept ? 8 : 0;
     }

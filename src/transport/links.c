@@ -13,6 +13,7 @@
  * lack of CPU does not cause them, because the kernel acknowledges packets for a busy process. */
 #include "transport/cluster_private.h"
 
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
 
@@ -85,7 +86,7 @@ void eski_link_measure_loss(const struct esk_cluster *cluster,
         loss_ms += LOSS_MS;
     }
     monitored->retransmissions = count;
-    monitored->loss_ms = loss_ms < LOSS_MS_MAX ? loss_ms : LOSS_MS_MAX;
+    monitored->loss_ms = ESK_MIN(loss_ms, LOSS_MS_MAX);
 }
 
 uint32_t esk_cluster_data_delay_ms(const struct esk_cluster *cluster, uint32_t node) {
@@ -93,7 +94,7 @@ uint32_t esk_cluster_data_delay_ms(const struct esk_cluster *cluster, uint32_t n
         if (cluster->monitored[slot].peer_info.node == node) {
             uint32_t ping_ms = delay_ms(cluster, slot);
             uint32_t loss_ms = cluster->monitored[slot].loss_ms;
-            return ping_ms > loss_ms ? ping_ms : loss_ms;
+            return ESK_MAX(ping_ms, loss_ms);
         }
     }
     return 0;

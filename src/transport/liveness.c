@@ -15,6 +15,7 @@
  * admitted once that run is dead. A run that has been replaced is refused from then on. */
 #include "transport/cluster_private.h"
 
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
 
@@ -102,7 +103,7 @@ void eski_liveness_reconnect(struct esk_cluster *cluster, struct eski_monitored_
 
 static void note_delay(struct eski_monitored_node *monitored, uint64_t delay_ms) {
     uint64_t limit_ms = GRACE_FACTOR * delay_ms;
-    limit_ms = limit_ms < ESK_SILENCE_MS_MAX ? limit_ms : ESK_SILENCE_MS_MAX;
+    limit_ms = ESK_MIN(limit_ms, ESK_SILENCE_MS_MAX);
     if (limit_ms > ESK_SILENCE_MS + monitored->grace_ms &&
         monitored->peer_info.status.liveness != ESK_NODE_DEAD) {
         monitored->grace_ms = (uint32_t)(limit_ms - ESK_SILENCE_MS);
@@ -115,8 +116,7 @@ static void beat_for(struct esk_cluster *cluster, struct eski_monitored_node *mo
     monitored->absent_beats = is_missed ? monitored->absent_beats + 1 : 0;
     monitored->one_way_beats += monitored->silent_beats == 0;
     if (monitored->silent_beats == 0) {
-        monitored->grace_ms -=
-            monitored->grace_ms < GRACE_DECAY_MS ? monitored->grace_ms : GRACE_DECAY_MS;
+        monitored->grace_ms -= ESK_MIN(monitored->grace_ms, GRACE_DECAY_MS);
     }
     uint32_t grace_beats = monitored->grace_ms / ESK_HEARTBEAT_MS;
     if (++monitored->silent_beats > SILENT_BEATS + grace_beats && !ESK_MUTATED(SILENCE_UNNOTICED)) {

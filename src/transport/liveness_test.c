@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests node 1 of two, with one shard. The test simulates the loop, the network and the other
  * node. */
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "transport/cluster_private.h"
 
@@ -80,7 +81,7 @@ static struct esk_peer_channel *dial(struct esk_network *network, struct esk_por
 static void note_frame(struct esk_peer_channel *channel, const struct esk_frame *frame) {
     struct fake_channel *fake = (struct fake_channel *)channel;
     assert_false(fake->is_closed);
-    fake->largest = esk_frame_size(frame) > fake->largest ? esk_frame_size(frame) : fake->largest;
+    fake->largest = ESK_MAX(esk_frame_size(frame), fake->largest);
     assert_true(eski_node_frame_decode(frame->heads[0], &fake->last));
     if (fake->last.type == ESKI_FRAME_HELLO) {
         *(fake->last.hello.stream == 0 ? &world.data : &world.heartbeats) = fake;

@@ -3,6 +3,7 @@
 
 #include "base/list.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 #include "base/time_units.h"
 
 #include <inttypes.h>
@@ -68,7 +69,7 @@ static void record_generation(struct broker_sim *broker_sim,
         sim_run_fail(broker_sim->run, "group %s is in generation %" PRIu64 ", was in %" PRIu64,
                      group_names[member_call->member->group], generation, member_call->least);
     }
-    *newest = generation > *newest ? generation : *newest;
+    *newest = ESK_MAX(generation, *newest);
 }
 
 /* Handles the removal of a member, which is allowed only if its session may have expired. */

@@ -2,6 +2,7 @@
 #include "broker_model.h"
 
 #include "base/memory.h"
+#include "base/min_max.h"
 #include "model/record_batch.h"
 
 #include <inttypes.h>
@@ -102,7 +103,7 @@ void model_answered_record(struct broker_model *model, struct model_request *req
     struct model_log *log = &request->topic->logs[record->partition];
     put(model, request, index, (uint32_t)record->partition, (uint64_t)record->offset, true);
     uint64_t end = (uint64_t)record->offset + 1;
-    log->answered_end = end > log->answered_end ? end : log->answered_end;
+    log->answered_end = ESK_MAX(end, log->answered_end);
     if (request->strict && end > log->strict_end) {
         log->strict_end = end;
     }
@@ -267,7 +268,7 @@ void model_scanned(struct broker_model *model, struct model_topic *topic, uint32
     struct model_log *log = &topic->logs[partition];
     struct sim_run *run = model->run;
     uint64_t least = model->loose ? log->durable : log->answered_end;
-    least = log->strict_end > least ? log->strict_end : least;
+    least = ESK_MAX(log->strict_end, least);
     if (end < least || start < log->start || (topic->retains && !topic->compacts && start > 0)) {
         sim_run_fail(run,
                      "%s/%u: from %" PRIu64 " to %" PRIu64 "; was from %" PRIu64 ", and %" PRIu64
@@ -295,7 +296,7 @@ void model_scanned(struct broker_model *model, struct model_topic *topic, uint32
             *slot = (struct model_slot){0};
         }
     }
-    log->count = end < log->count ? end : log->count;
+    log->count = ESK_MIN(end, log->count);
     log->start = start;
     log->durable = log->answered_end = end;
     check_order(model, topic, partition, start, end);

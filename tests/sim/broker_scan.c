@@ -5,6 +5,7 @@
 
 #include "base/list.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 #include "model/record_batch.h"
 
 #include <inttypes.h>
@@ -13,8 +14,7 @@
 void broker_sim_check_parts(struct broker_sim *broker_sim, struct model_topic *topic,
                             const struct esk_consume *consume, uint64_t *next) {
     struct sim_run *run = broker_sim->run;
-    uint64_t first =
-        consume->offset > consume->start_offset ? consume->offset : consume->start_offset;
+    uint64_t first = ESK_MAX(consume->offset, consume->start_offset);
     *next = first;
     for (uint32_t i = 0; i < consume->part_count && !run->failed; i++) {
         const struct esk_read_part *part = &consume->parts[i];
@@ -159,8 +159,7 @@ static void scan_read(struct esk_consume *consume, enum esk_err err) {
     broker_sim->scan_start = consume->start_offset;
     broker_sim_check_parts(broker_sim, topic, consume, &next);
     if (consume->part_count == 0) { /* A consume skips a gap, which only older logs may have. */
-        next = broker_sim->scan_offset > consume->start_offset ? broker_sim->scan_offset
-                                                               : consume->start_offset;
+        next = ESK_MAX(broker_sim->scan_offset, consume->start_offset);
     }
     /* Some batch reaches the high watermark, even after compaction. */
     bool at_end = next >= consume->high_watermark;

@@ -7,6 +7,7 @@
 #include "journal_damage.h"
 
 #include "base/memory.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
 
@@ -283,7 +284,7 @@ static void check_start(struct broker_run *broker_run) {
 static void byte_repair(const struct file_damage *file, struct sim_copy *copy, uint8_t before) {
     uint64_t within = file->position % SIM_PAGE;
     const uint8_t *page = sim_copy_page(copy, file->position / SIM_PAGE);
-    uint64_t from = within < 8 ? 0 : within - 8, to = within + 8 < SIM_PAGE ? within + 8 : SIM_PAGE;
+    uint64_t from = within < 8 ? 0 : within - 8, to = ESK_MIN(within + 8, SIM_PAGE);
     if (memcmp(page + from, file->page + from, to - from) == 0) {
         sim_copy_write(copy, &before, file->position, 1);
     }

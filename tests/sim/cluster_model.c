@@ -2,6 +2,7 @@
 #include "cluster_model.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "model/record_batch.h"
 
 #include <inttypes.h>
@@ -65,8 +66,8 @@ void history_read_bounds(struct history *model, struct history_reading *reading,
                          uint64_t end) {
     struct history_log *log = reading->log;
     expect_at(model, log, start, start <= log->start_max && start <= end, "the log starts here");
-    reading->next = start > reading->next ? start : reading->next;
-    log->end = end > log->end ? end : log->end;
+    reading->next = ESK_MAX(start, reading->next);
+    log->end = ESK_MAX(end, log->end);
 }
 
 static void read_record(struct history *model, struct history_reading *reading, uint64_t offset,

@@ -3,6 +3,7 @@
  * at any time, and the auditor reads all replicas completely while no client writes. */
 #include "cluster.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "broker/core/broker_private.h"
 #include "broker/metadata/replica_set.h"
@@ -37,7 +38,7 @@ static void take_consumed(struct esk_consume *consume, enum esk_err err) {
         history_read_bounds(model, &reader->reading, consume->start_offset,
                             consume->high_watermark);
         uint64_t *end = &reader->reading.log->consumed_end;
-        *end = consume->high_watermark > *end ? consume->high_watermark : *end;
+        *end = ESK_MAX(consume->high_watermark, *end);
     }
     for (uint32_t i = 0; err == ESK_OK && i < consume->part_count; i++) {
         const struct esk_read_part *part = &consume->parts[i];

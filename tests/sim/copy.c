@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 
 #include <stdlib.h>
 
@@ -43,7 +44,7 @@ void sim_copy_take_page(struct sim_copy *to, const struct sim_copy *from, size_t
 
 static size_t within_page(uint64_t position, size_t size) {
     size_t room = SIM_PAGE - position % SIM_PAGE;
-    return size < room ? size : room;
+    return ESK_MIN(size, room);
 }
 
 void sim_copy_read(const struct sim_copy *copy, void *buffer, uint64_t position, size_t size) {

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/list.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 #include "base/time_units.h"
 
 #include <stdlib.h>
@@ -39,7 +40,7 @@ static bool is_known(const struct simi_post *earlier, const struct simi_post *la
 
 static void learn(struct simi_clock *clock, const struct simi_clock *other) {
     for (size_t i = 0; i < SIMI_CLOCK_SLOTS; i++) {
-        clock->posts[i] = other->posts[i] > clock->posts[i] ? other->posts[i] : clock->posts[i];
+        clock->posts[i] = ESK_MAX(other->posts[i], clock->posts[i]);
     }
 }
 

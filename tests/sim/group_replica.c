@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -102,7 +103,7 @@ void sim_raft_start(struct sim_raft_group *all, struct sim_raft_replica *replica
     struct sim_raft_log *log = &replica->log;
     *log = replica->stored_log;
     uint64_t applied = replica->stored.configuration.index;
-    applied = applied > log->base_index ? applied : log->base_index;
+    applied = ESK_MAX(applied, log->base_index);
     replica->applied_index = replica->apply_index = log->base_index = applied;
     for (uint64_t index = applied + 1; index <= log->last_index; index++) {
         entries[index - applied - 1] = log->entries[index]->entry;

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 
 #include <stdlib.h>
 
@@ -202,7 +203,7 @@ void simi_inode_reserve(struct sim_inode *inode, uint64_t size) {
     if (need <= have) {
         return;
     }
-    size_t count = need > have * 2 ? need : have * 2;
+    size_t count = ESK_MAX(need, have * 2);
     sim_copy_extend(&inode->cache, count);
     sim_copy_extend(&inode->device, count);
     sim_copy_extend(&inode->media, count);
@@ -213,7 +214,7 @@ void simi_inode_reserve(struct sim_inode *inode, uint64_t size) {
 
 static size_t page_end(const struct sim_inode *inode, uint64_t end) {
     size_t last = (size_t)((end + SIM_PAGE - 1) / SIM_PAGE);
-    return last < inode->page_count ? last : inode->page_count;
+    return ESK_MIN(last, inode->page_count);
 }
 
 uint64_t sim_inode_unallocated(const struct sim_inode *inode, uint64_t position, uint64_t size) {
@@ -297,7 +298,7 @@ void sim_inode_truncate(struct sim_disk *disk, struct sim_inode *inode, uint64_t
         }
         sim_copy_clear_from(&inode->cache, size);
         sim_copy_clear_from(&inode->device, keep * SIM_PAGE);
-        inode->floor = size < inode->floor ? size : inode->floor;
+        inode->floor = ESK_MIN(size, inode->floor);
     }
     simi_inode_reserve(inode, size);
     inode->size = size;

@@ -4,6 +4,7 @@
 #include "image_private.h"
 
 #include "base/memory.h"
+#include "base/min_max.h"
 
 #include <stdlib.h>
 
@@ -123,7 +124,7 @@ static void arrive(struct sim_disk *disk, enum survival survival, struct sim_cop
         bool keep = survival == SURVIVAL_ALL ||
                     (survival == SURVIVAL_PAGES && sim_one_in(&disk->random, 2));
         for (size_t at = page; at < size && at < page + SIM_PAGE; at += SIM_SECTOR) {
-            size_t count = size - at < SIM_SECTOR ? size - at : SIM_SECTOR;
+            size_t count = ESK_MIN(size - at, SIM_SECTOR);
             if (survival == SURVIVAL_SECTORS) {
                 keep = sim_one_in(&disk->random, 2);
             }

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/map.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 #include "journal/format_private.h"
 #include "model/record_batch.h"
 #include "partition/log/write/batch_reference.h"
@@ -120,7 +121,7 @@ static uint64_t vouched(const struct found *found) {
     uint64_t covered = 0;
     for (size_t i = 0; i < found->file_count; i++) {
         const struct found_file *file = &found->files[i];
-        covered = file->header.cut_sequence > covered ? file->header.cut_sequence : covered;
+        covered = ESK_MAX(file->header.cut_sequence, covered);
         struct eski_frame_header header;
         for (uint64_t position = BLOCK; file->live && position < file->size; position += BLOCK) {
             if (frame_at(file, position, &header) && header.durable_upto > covered) {
@@ -223,7 +224,7 @@ void journal_damage_inject(struct sim_run *run, const char *folder, bool below,
     for (size_t i = 0; i < found->frame_count; i++) {
         const struct eski_frame_header *header = &found->frames[i].header;
         if (header->file >= last->oldest_file && (header->sequence <= covered) == below) {
-            first = i < first ? i : first;
+            first = ESK_MIN(i, first);
             end = i + 1;
         }
     }

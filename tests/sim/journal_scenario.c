@@ -6,6 +6,7 @@
 #include "journal_model.h"
 
 #include "base/memory.h"
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "platform/descriptors.h"
 
@@ -175,7 +176,7 @@ static void append_entry(struct journal_sim *journal_sim, uint64_t group_id, uin
     own->op->kind = JOURNAL_MODEL_ENTRY;
     if (index < group->next_index) {
         group->cut_op = own->index;
-        group->durable_index = index - 1 < group->durable_index ? index - 1 : group->durable_index;
+        group->durable_index = ESK_MIN(index - 1, group->durable_index);
     }
     uint64_t size = sim_scaled(random, sim_one_in(random, 30) ? 20000 : 600) - 1;
     *entry = (struct journal_model_entry){

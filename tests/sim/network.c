@@ -4,6 +4,7 @@
 #include "network.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "base/time_units.h"
 
 #include <stdio.h>
@@ -55,7 +56,7 @@ static void wake_at(struct end *end, uint64_t due_ns) {
     struct sim_host *host = end->host;
     esk_timer_stop(host->loops[end->port->index], &end->timer);
     esk_timer_start(host->loops[end->port->index], &end->timer, host->world.origin_ns + due_ns);
-    host->due_ns = due_ns < host->due_ns ? due_ns : host->due_ns;
+    host->due_ns = ESK_MIN(due_ns, host->due_ns);
 }
 
 static bool is_too_large(const struct sim_host *host, const struct packet *packet) {
@@ -88,9 +89,9 @@ static struct packet *queue_packet(struct end *to, size_t size, bool strays) {
     struct sim_network *all = to->host->all;
     struct packet *packet = esk_alloc(sizeof(*packet) + size);
     *packet = (struct packet){.due_ns = draw_due_ns(all), .size = size};
-    packet->due_ns = to->ordered_ns =
-        (packet->due_ns > to->ordered_ns ? packet->due_ns : to->ordered_ns) +
-        transmission_ns(to->host, size) + transmission_ns(to->other->host, size);
+    packet->due_ns = to->ordered_ns = ESK_MAX(packet->due_ns, to->ordered_ns) +
+                                      transmission_ns(to->host, size) +
+                                      transmission_ns(to->other->host, size);
     packet->due_ns += strays ? sim_scaled(&all->random, 20000) * 100 * ESK_NS_PER_US : 0;
     struct esk_link *behind = &to->packets;
     while (behind->previous != &to->packets &&
@@ -295,7 +296,7 @@ void sim_network_init(struct sim_network *network, uint64_t seed, bool trace) {
 
 static void catch_up(struct sim_host *host) {
     uint64_t now_ns = host->world.origin_ns + host->all->now_ns;
-    host->world.now_ns = now_ns > host->world.now_ns ? now_ns : host->world.now_ns;
+    host->world.now_ns = ESK_MAX(now_ns, host->world.now_ns);
 }
 
 struct sim_host *sim_network_step(struct sim_network *network, uint64_t end_ns) {
@@ -306,7 +307,7 @@ struct sim_host *sim_network_step(struct sim_network *network, uint64_t end_ns) 
             first = host;
         }
     }
-    network->now_ns = end_ns > network->now_ns ? end_ns : network->now_ns;
+    network->now_ns = ESK_MAX(end_ns, network->now_ns);
     if (first != NULL) {
         catch_up(first);
         uint64_t due_ns = sim_world_advance(&first->world, first->world.now_ns + DELAY_NS_MIN);

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "heap.h"
 
@@ -128,7 +129,7 @@ void sim_run_seeds(sim_scenario scenario, uint64_t first, uint64_t count, unsign
                    bool (*each)(void *, uint64_t, const struct sim_result *), void *context) {
     static struct sim_result result;
     struct child children[JOBS_MAX];
-    jobs = jobs == 0 ? 1 : jobs > JOBS_MAX ? JOBS_MAX : jobs;
+    jobs = jobs == 0 ? 1 : ESK_MIN(jobs, JOBS_MAX);
     bool go_on = true;
     uint64_t started = 0, ended = 0;
     while (ended < started || (go_on && started < count)) {

@@ -3,6 +3,7 @@
  * exact contents. */
 #include "tier.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "broker/consume/walk.h"
 #include "broker/offsets/queries.h"
@@ -131,7 +132,7 @@ void tier_trim(struct tier_client *client, uint64_t offset) {
     struct esk_offset_query query = {
         .topic = TOPIC, .kind = ESK_OFFSET_TRIM, .value = (int64_t)offset};
     struct op op = {.kind = QUERY, .queries = {.items = &query, .count = 1, .done = queries_done}};
-    client->excused_offset = offset > client->excused_offset ? offset : client->excused_offset;
+    client->excused_offset = ESK_MAX(offset, client->excused_offset);
     TIER_REQUIRE(client->run, !run_request(client, &op), "a trim fails with %d", op.err);
 }
 
@@ -176,8 +177,7 @@ bool tier_consume(struct tier_client *client, uint64_t *offset, struct esk_error
         return false;
     }
     check_start(client, consume->start_offset);
-    size_t next =
-        count_below(client, *offset > consume->start_offset ? *offset : consume->start_offset);
+    size_t next = count_below(client, ESK_MAX(*offset, consume->start_offset));
     struct esk_consume_walk walk;
     uint8_t bytes[VALUE_BYTES];
     esk_consume_walk_begin(&walk, consume);

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 #include "base/time_units.h"
 
 #include <stdlib.h>
@@ -141,7 +142,7 @@ static size_t wake(struct sim_world *world, uint64_t *next_ns) {
             }
             due_ns = world->loops_held_ns;
         }
-        first_ns = due_ns < first_ns ? due_ns : first_ns;
+        first_ns = ESK_MIN(due_ns, first_ns);
     }
     *next_ns = first_ns;
     return runnable;

@@ -5,6 +5,7 @@
 
 #include "base/list.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 #include "base/time_units.h"
 
 #include <setjmp.h>
@@ -162,8 +163,8 @@ static void synced_bytes_survive_a_crash_at_any_call(void **state) {
     unsigned least = 50, most = 0, done;
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
         crashed_run(seed, seed % 2, &done);
-        least = done < least ? done : least;
-        most = done > most ? done : most;
+        least = ESK_MIN(done, least);
+        most = ESK_MAX(done, most);
     }
     assert_true(least == 0 && most > 10);
 }

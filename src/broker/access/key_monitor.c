@@ -7,6 +7,7 @@
  */
 #include "broker/access/keys_private.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 
 #define CHECK_MS 30000 /* Also bounds how late a session ends after the clock was set forward. */
@@ -65,8 +66,7 @@ static void record_uses(struct eski_key_monitor *monitor) {
 
 static void check_within(struct eski_key_monitor *monitor, int64_t delay_ms) {
     struct esk_loop *loop = monitor->shard->loop;
-    uint64_t due_ns = esk_loop_now_ns(loop) +
-                      (uint64_t)(delay_ms < CHECK_MS ? delay_ms : CHECK_MS) * ESK_NS_PER_MS;
+    uint64_t due_ns = esk_loop_now_ns(loop) + (uint64_t)ESK_MIN(delay_ms, CHECK_MS) * ESK_NS_PER_MS;
     if (due_ns < monitor->due_ns && !monitor->shard->stopping) {
         monitor->due_ns = due_ns;
         esk_timer_start(loop, &monitor->timer, due_ns);

@@ -3,6 +3,7 @@
 #include "broker/access/quotas.h"
 
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "catalogue/keys.h"
 #include "observe/limits.h"
@@ -125,7 +126,7 @@ uint32_t esk_quota_charge_wire(struct esk_budget_table *windows, const struct es
                                                         rate, bytes, now_ns);
     esk_budget_charge_within(budget, rate, bytes, now_ns, ESK_BUDGET_WINDOW_S * ESK_NS_PER_S);
     (void)esk_budget_has(budget, now_ns, &wait_ns);
-    wait_ns = own_ns > wait_ns ? own_ns : wait_ns;
+    wait_ns = ESK_MAX(own_ns, wait_ns);
     if (wait_ns == 0) {
         return 0;
     }

@@ -2,6 +2,7 @@
 /* Establishes the cut (the consistent point) of a cluster backup by running a table of stages. A
  * stage is a round of RPCs or a wait, and ends by calling next_stage. After an error, only the
  * cleanup stages run. */
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "broker/backup/cut_private.h"
 
@@ -21,7 +22,7 @@ static bool is_offset_partition(const struct eski_cut_job *cut, size_t index) {
 }
 
 static void record_revision(struct eski_cut_job *cut, uint64_t revision) {
-    cut->revision = revision > cut->revision ? revision : cut->revision;
+    cut->revision = ESK_MAX(revision, cut->revision);
 }
 
 static void fail_as_conflict(struct eski_cut_job *cut, const struct esk_error *cause) {

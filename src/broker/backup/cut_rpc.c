@@ -3,6 +3,7 @@
  * The RPC is marked idempotent, so any step may arrive twice. */
 #include "broker/backup/rpc_private.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "broker/transactions/hold.h"
 
@@ -91,9 +92,8 @@ static enum esk_err fetch_piece(struct eski_cut_rpc *call) {
                         "node %" PRIu32 " no longer has the snapshot", shard->broker->node);
     }
     size_t left = snapshot->bytes.size - call->position;
-    call->bytes =
-        esk_arena_copy(call->rpc.arena, esk_slice(snapshot->bytes.data + call->position,
-                                                  left < PIECE_BYTES ? left : PIECE_BYTES));
+    call->bytes = esk_arena_copy(call->rpc.arena, esk_slice(snapshot->bytes.data + call->position,
+                                                            ESK_MIN(left, PIECE_BYTES)));
     keep_snapshots(shard);
     if (left <= PIECE_BYTES) {
         destroy_snapshot(esk_u64_map_remove(&shard->backup->snapshots, call->rpc.group_id));

@@ -13,6 +13,7 @@
 #include "broker/report/topic_stats.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "model/limits.h"
 
 #include <stdlib.h>
@@ -117,7 +118,7 @@ static void emit_match(struct job *job, struct eski_partition_cursor *cursor,
                        struct eski_match *match) {
     esk_buffer_append(&job->browse->records, match->rendered, match->size);
     job->browse->record_count++;
-    job->given_bytes += match->record_bytes < match->size ? match->record_bytes : match->size;
+    job->given_bytes += ESK_MIN(match->record_bytes, match->size);
     job->held_bytes -= match->size;
     eski_partition_cursor_drop(cursor, match);
 }
@@ -208,7 +209,7 @@ static void merge(struct job *job) {
         struct eski_partition_cursor *cursor = &job->cursors[i];
         uint64_t until = job->browse->has_until ? job->browse->until_offset : UINT64_MAX;
         if (until < cursor->high) {
-            cursor->high = until > cursor->low ? until : cursor->low;
+            cursor->high = ESK_MAX(until, cursor->low);
         }
         uint64_t unread = eski_partition_cursor_unread(cursor);
         if (unread > 0) {
@@ -350,7 +351,7 @@ static void ends_confirmed(struct esk_offset_queries *ends) {
             finish_browse(job, esk_offset_query_explain(job->home, end, &job->browse->error));
             return;
         }
-        cursor->high = high > cursor->low ? high : cursor->low;
+        cursor->high = ESK_MAX(high, cursor->low);
         eski_partition_cursor_advance(cursor, (uint64_t)end->value);
     }
     begin_scan(job);

@@ -6,18 +6,15 @@
 #include "broker/browse/partition_cursor_private.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 
 #include <stdlib.h>
 
 #define RECORD_WORK_BYTES 16 /* The fixed cost of examining a record, added to its size. */
 
-static uint64_t least(uint64_t one, uint64_t other) {
-    return one < other ? one : other;
-}
-
 void eski_partition_cursor_advance(struct eski_partition_cursor *cursor, uint64_t position) {
     cursor->beyond = position > cursor->high ? position : 0;
-    position = position < cursor->low ? cursor->low : least(position, cursor->high);
+    position = position < cursor->low ? cursor->low : ESK_MIN(position, cursor->high);
     *(cursor->is_backward ? &cursor->high : &cursor->low) = position;
 }
 
@@ -100,12 +97,12 @@ static bool is_wanted(const struct esk_browse *browse, const struct esk_record *
 
 void eski_partition_cursor_plan_read(const struct eski_partition_cursor *cursor,
                                      struct esk_consume *consume) {
-    uint64_t span = least(cursor->span, eski_partition_cursor_unread(cursor));
+    uint64_t span = ESK_MIN(cursor->span, eski_partition_cursor_unread(cursor));
     ESK_ASSERT(span > 0);
     ESK_ASSERT(cursor->match_count == 0);
     consume->partition = cursor->partition;
     consume->offset = cursor->is_backward ? cursor->high - span : cursor->low;
-    consume->records_max = (uint32_t)least(span, ESK_BROWSE_PART_BYTES / RECORD_WORK_BYTES);
+    consume->records_max = (uint32_t)ESK_MIN(span, ESK_BROWSE_PART_BYTES / RECORD_WORK_BYTES);
     consume->bytes_max = ESK_BROWSE_PART_BYTES;
 }
 
@@ -184,7 +181,7 @@ enum esk_err eski_partition_cursor_filter(struct eski_partition_cursor *cursor,
                                           const struct esk_consume *consume, uint32_t wanted,
                                           uint64_t *work_bytes, struct esk_error *error) {
     ESK_ASSERT(wanted > 0);
-    uint64_t span = least(cursor->span, eski_partition_cursor_unread(cursor));
+    uint64_t span = ESK_MIN(cursor->span, eski_partition_cursor_unread(cursor));
     /* consume->offset cannot be used here, because an empty read advances it. */
     struct filter filter = {.browse = browse,
                             .wanted = wanted,
@@ -199,7 +196,7 @@ enum esk_err eski_partition_cursor_filter(struct eski_partition_cursor *cursor,
     }
     if (cursor->is_backward && filter.to < cursor->high && span > 1) {
         drop_all(cursor);
-        cursor->span = least(span / 2, cursor->high - filter.to);
+        cursor->span = ESK_MIN(span / 2, cursor->high - filter.to);
         return ESK_OK;
     }
     eski_partition_cursor_advance(cursor, cursor->is_backward ? filter.from : filter.to);

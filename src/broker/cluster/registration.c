@@ -2,6 +2,7 @@
 /* The periodic tick of a cluster member; see registration_private.h. */
 #include "broker/cluster/registration_private.h"
 
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
 #include "base/version.h"
@@ -253,7 +254,7 @@ static void check_catching_up(struct eski_registration *registration, uint64_t n
     for (uint32_t i = 0; i < nodes->count; i++) {
         uint64_t revision =
             esk_cluster_heartbeat_stats(shard0->broker->cluster, nodes->all[i].id).revision;
-        newest = revision > newest ? revision : newest;
+        newest = ESK_MAX(revision, newest);
         if (esk_broker_status(shard0, nodes->all[i].id).liveness == ESK_NODE_UNKNOWN) {
             return;
         }

@@ -4,6 +4,7 @@
  * others are recalled. The overall byte limit is applied at the end. */
 #include "broker/consume/fetch_private.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "broker/core/fetch_memory.h"
 #include "model/limits.h"
@@ -160,7 +161,7 @@ void esk_broker_fetch(struct esk_broker_shard *shard, struct esk_fetch *fetch) {
                         esk_loop_now_ns(shard->loop) + (uint64_t)fetch->wait_ms * ESK_NS_PER_MS);
     }
     eski_operation_begin(shard);
-    uint32_t share = fetch->bytes_max / (fetch->mails_out > 1 ? fetch->mails_out : 1);
+    uint32_t share = fetch->bytes_max / ESK_MAX(fetch->mails_out, 1);
     for (uint32_t i = 0; i < broker->shard_count; i++) {
         struct eski_shard_fetch *shard_fetch = &fetch->shard_fetches[i];
         if (shard_fetch->is_out) {

@@ -8,6 +8,7 @@
  * has reached the end offset. A client that has only a gap left to read gets a marker. */
 #include "broker/consume/fetch_private.h"
 
+#include "base/min_max.h"
 #include "model/batch_cursor.h"
 #include "model/record_batch.h"
 #include "partition/transactions.h"
@@ -19,7 +20,7 @@ uint32_t eski_fetch_room(const struct esk_fetch_item *item) {
     uint32_t shared = shard_fetch->bytes_max > shard_fetch->bytes
                           ? shard_fetch->bytes_max - shard_fetch->bytes
                           : 0;
-    return own < shared ? own : shared;
+    return ESK_MIN(own, shared);
 }
 
 uint64_t eski_fetch_end(const struct esk_fetch_item *item) {
@@ -159,7 +160,7 @@ bool eski_fetch_take_records(struct esk_fetch_item *item, const struct esk_read_
 }
 
 bool eski_fetch_cross_gap(struct esk_fetch_item *item, uint64_t offset) {
-    uint64_t end = offset < eski_fetch_end(item) ? offset : eski_fetch_end(item);
+    uint64_t end = ESK_MIN(offset, eski_fetch_end(item));
     if (!take_lost_markers(item, end, &item->shard_fetch->aborted) || item->bytes > 0) {
         return false;
     }

@@ -5,6 +5,7 @@
  * because the client can act on it now. */
 #include "broker/consume/fetch_private.h"
 
+#include "base/min_max.h"
 #include "broker/offsets/offsets_view.h"
 #include "model/limits.h"
 #include "model/offset_range.h"
@@ -187,8 +188,7 @@ static enum esk_err read_offsets_view(struct esk_fetch_item *item,
     }
     item->high_watermark = item->stable_offset = log->end_offset;
     if (is_readable(item)) {
-        uint32_t room =
-            eski_fetch_room(item) < VIEW_BYTES_MAX ? eski_fetch_room(item) : VIEW_BYTES_MAX;
+        uint32_t room = ESK_MIN(eski_fetch_room(item), VIEW_BYTES_MAX);
         (void)eski_fetch_take_built(item, esk_commit_log_read(log, item->offset, room));
     }
     return check_offset(item);

@@ -3,6 +3,7 @@
  * skipped. The limits end the walk, but at least one record is always returned. */
 #include "broker/consume/walk.h"
 
+#include "base/min_max.h"
 #include "model/limits.h"
 
 #include <inttypes.h>
@@ -13,9 +14,8 @@ void esk_consume_walk_begin(struct esk_consume_walk *walk, const struct esk_cons
     walk->consume = consume;
     walk->bytes_left = consume->bytes_max;
     walk->records_left = consume->records_max;
-    walk->offset = consume->offset < start ? start : consume->offset;
-    walk->next_offset =
-        walk->offset < consume->high_watermark ? walk->offset : consume->high_watermark;
+    walk->offset = ESK_MAX(consume->offset, start);
+    walk->next_offset = ESK_MIN(walk->offset, consume->high_watermark);
     walk->is_first = true;
     esk_buffer_init(&walk->inflated);
 }

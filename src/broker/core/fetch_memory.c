@@ -2,6 +2,7 @@
 /* Counts the memory of unread fetch responses, and sizes the next response. */
 #include "broker/core/fetch_memory.h"
 
+#include "base/min_max.h"
 #include "broker/core/broker_private.h"
 #include "model/limits.h"
 
@@ -22,7 +23,7 @@ uint64_t esk_fetch_memory_allowance(const struct esk_broker_shard *shard) {
         return UINT64_MAX;
     }
     uint64_t bytes = usage.used < usage.max ? (usage.max - usage.used) / FREE_PART : 0;
-    return bytes > BYTES_MIN ? bytes : BYTES_MIN;
+    return ESK_MAX(bytes, BYTES_MIN);
 }
 
 bool esk_fetch_memory_count(struct esk_broker_shard *shard, uint64_t bytes) {

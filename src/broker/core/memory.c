@@ -5,6 +5,7 @@
 #include "broker/core/memory.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "broker/core/broker_private.h"
 #include "observe/limits.h"
 
@@ -22,7 +23,7 @@ bool esk_broker_memory_acquire(struct esk_broker_shard *shard, uint64_t bytes) {
 bool esk_broker_memory_charge(struct esk_broker_shard *shard, uint64_t *charged_bytes,
                               uint64_t bytes) {
     uint64_t most = shard->broker->memory_share / 4 * 3;
-    uint64_t total = *charged_bytes + bytes < most ? *charged_bytes + bytes : most;
+    uint64_t total = ESK_MIN(*charged_bytes + bytes, most);
     esk_broker_memory_release(shard, *charged_bytes);
     bool is_given = esk_broker_memory_acquire(shard, total);
     *charged_bytes = is_given ? total : 0;
@@ -55,7 +56,7 @@ static bool grant(struct esk_broker_shard *shard, struct esk_memory_reservation 
     bool is_body = reservation->kind == ESK_MEMORY_BODY;
     uint64_t limit = is_body ? share / 2 : share / 4 * 3;
     uint64_t most = is_body ? share / 2 : share / 4;
-    uint64_t bytes = reservation->bytes < most ? reservation->bytes : most;
+    uint64_t bytes = ESK_MIN(reservation->bytes, most);
     uint64_t used = atomic_fetch_add(&shard->memory_used, bytes) + bytes;
     if (used > limit && atomic_load(&shard->memory_held[reservation->kind]) > 0) {
         atomic_fetch_sub(&shard->memory_used, bytes);

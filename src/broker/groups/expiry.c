@@ -7,6 +7,7 @@
  *
  * Times come from the offset partition's clock, so changing the system clock expires nothing. A
  * failed removal is retried by the next scan. */
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "broker/groups/coordinator_private.h"
 #include "groups/consumer_protocol.h"
@@ -35,7 +36,7 @@ struct removal {
 
 static uint64_t round_ms(const struct esk_broker_shard *shard) {
     uint64_t retention_ms = shard->broker->options.offsets_retention_ms;
-    return retention_ms < ROUND_MS_MAX ? retention_ms : ROUND_MS_MAX;
+    return ESK_MIN(retention_ms, ROUND_MS_MAX);
 }
 
 static bool can_expire(const struct esk_committed *commit) {
@@ -46,7 +47,7 @@ static bool can_expire(const struct esk_committed *commit) {
 /* Returns whether the commit has expired, if its age counts from `earliest_ms` at the earliest. */
 static bool is_expired(const struct sweep *sweep, const struct esk_committed *commit,
                        int64_t earliest_ms) {
-    int64_t since_ms = earliest_ms > commit->time_ms ? earliest_ms : commit->time_ms;
+    int64_t since_ms = ESK_MAX(earliest_ms, commit->time_ms);
     int64_t retention_ms = commit->retention_ms > 0
                                ? commit->retention_ms
                                : (int64_t)sweep->shard->broker->options.offsets_retention_ms;

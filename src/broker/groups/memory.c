@@ -3,6 +3,8 @@
  * it is applied, so a data directory opens under any --memory. */
 #include "broker/groups/coordinator_private.h"
 
+#include "base/min_max.h"
+
 /* Groups and commits may use 1/8 of --memory, and classic members another 1/8. */
 #define MEMORY_PART 8
 #define MEMORY_BYTES_MIN (1u << 20) /* The smallest budget per shard. */
@@ -34,7 +36,7 @@ static bool check_fits(enum esk_limit limit, uint64_t bytes, uint64_t bytes_max)
 
 size_t eski_consumer_group_memory_max(const struct esk_broker *broker) {
     size_t bytes = broker->options.memory_bytes / MEMORY_PART / broker->journal_count;
-    return bytes > MEMORY_BYTES_MIN ? bytes : MEMORY_BYTES_MIN;
+    return ESK_MAX(bytes, MEMORY_BYTES_MIN);
 }
 
 struct esk_limit_usage eski_consumer_group_memory(const struct esk_broker_shard *shard) {
@@ -46,8 +48,7 @@ struct esk_limit_usage eski_consumer_group_memory(const struct esk_broker_shard 
 /* Member states and assignments each have a budget of this size. The larger usage is reported. */
 struct esk_limit_usage eski_assignment_memory(const struct esk_broker_shard *shard) {
     const struct group_bytes bytes = count_bytes(shard);
-    return (struct esk_limit_usage){bytes.member_states > bytes.assignments ? bytes.member_states
-                                                                            : bytes.assignments,
+    return (struct esk_limit_usage){ESK_MAX(bytes.member_states, bytes.assignments),
                                     eski_consumer_group_memory_max(shard->broker) / 2};
 }
 

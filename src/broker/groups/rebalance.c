@@ -9,6 +9,7 @@
  * them. */
 #include "broker/groups/server_assigned_private.h"
 
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "broker/offsets/offsets_view.h"
 #include "model/limits.h"
@@ -232,7 +233,7 @@ static void copy_state(struct rebalance *rebalance) {
 }
 
 static size_t within_entry(uint64_t bytes) {
-    return bytes < ESK_MEMBER_STATES_BYTES_MAX ? bytes : ESK_MEMBER_STATES_BYTES_MAX;
+    return ESK_MIN(bytes, ESK_MEMBER_STATES_BYTES_MAX);
 }
 
 static void limit_member_states(struct rebalance *rebalance) {

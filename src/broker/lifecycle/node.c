@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The broker as a cluster node: dispatches messages and status changes of other nodes, and runs the
  * steps of a start and a stop that a standalone broker lacks. */
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
 #include "broker/cluster/integrity/integrity_private.h"
@@ -122,7 +123,7 @@ void eski_node_create(struct esk_broker *broker) {
         .node = broker->node,
         .start = broker->start,
         .address = broker->options.cluster_address,
-        .queue_bytes_max = queue_bytes > QUEUE_BYTES_MIN ? queue_bytes : QUEUE_BYTES_MIN,
+        .queue_bytes_max = ESK_MAX(queue_bytes, QUEUE_BYTES_MIN),
         .events = &events,
         .feature_level = &broker->feature_level,
         .log = broker->options.log,

@@ -5,6 +5,7 @@
 #include "broker/lifecycle/reconcile_private.h"
 #include "broker/lifecycle/start_private.h"
 
+#include "base/min_max.h"
 #include "partition/gap.h"
 #include "partition/span.h"
 #include "partition/transactions.h"
@@ -188,7 +189,7 @@ static void fit_group(void *context, const struct esk_consumer_group_state *grou
         }
     }
     for (size_t at = 0; at < count; at += COMMITS_PER_ENTRY) {
-        size_t part = count - at < COMMITS_PER_ENTRY ? count - at : COMMITS_PER_ENTRY;
+        size_t part = ESK_MIN(count - at, COMMITS_PER_ENTRY);
         eski_step_change_offsets(
             fitting->work, fitting->offset_partition,
             esk_offsets_commit_payload(esk_consumer_group_name(group), changes + at, part));

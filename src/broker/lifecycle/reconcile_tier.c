@@ -4,6 +4,7 @@
  * uploaded offsets. The object store is only read here. */
 #include "broker/lifecycle/reconcile_private.h"
 
+#include "base/min_max.h"
 #include "broker/tier/manifest_rebuild.h"
 #include "partition/gap.h"
 
@@ -16,11 +17,11 @@ static void extend_by_uploads(struct esk_recovered_log *log, const struct esk_re
                               const struct esk_manifest *manifest) {
     int32_t epoch = manifest->items.at[manifest->items.count - 1].last_epoch;
     log->start_offset = stored->start_offset;
-    log->end_offset = stored->end_offset > log->end_offset ? stored->end_offset : log->end_offset;
+    log->end_offset = ESK_MAX(stored->end_offset, log->end_offset);
     if (stored->markers_end_offset > log->markers_end_offset) {
         log->markers_end_offset = stored->markers_end_offset;
     }
-    log->highest_epoch = epoch > log->highest_epoch ? epoch : log->highest_epoch;
+    log->highest_epoch = ESK_MAX(epoch, log->highest_epoch);
 }
 
 static enum esk_err read_manifest(const struct eski_reconciliation *work, struct esk_tier *tier,

@@ -10,6 +10,7 @@
 #include "broker/lifecycle/reconcile_private.h"
 #include "broker/lifecycle/start_private.h"
 
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "platform/descriptors.h"
 #include "storage/space/disk_full.h"
@@ -43,8 +44,7 @@ static void shard_failed(void *context, const struct esk_error *error) {
 }
 
 static uint32_t journals_wanted(const struct esk_broker_options *options) {
-    return options->journals_max < options->shard_count ? options->journals_max
-                                                        : options->shard_count;
+    return ESK_MIN(options->journals_max, options->shard_count);
 }
 
 static uint64_t key_map_bytes(const struct esk_broker_options *options) {
@@ -114,7 +114,7 @@ void eski_shard_options(struct esk_broker *broker, uint32_t index, const char *j
             },
         .tail_bytes_max = share,
         .producer_bytes_max = eski_producer_memory_max(broker),
-        .tail_flush_bytes = MOVE_BYTES < share / 8 ? MOVE_BYTES : share / 8,
+        .tail_flush_bytes = ESK_MIN(MOVE_BYTES, share / 8),
         /* A direct write waits for its sync, which relaxed flushing must avoid. */
         .range_bytes_min = given->flush_every_records == 1 ? given->write_once_bytes : 0,
         .open_files_max = OPEN_FILES_MAX * broker->shard_count / broker->journal_count,

@@ -13,6 +13,7 @@
 #include "broker/transactions/transaction_coordinator_private.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "broker/mirror/control/leader.h"
 #include "broker/mirror/records/records.h"
 #include "observe/exposition.h"
@@ -22,7 +23,7 @@
 void eski_shards_create(struct esk_broker *broker, uint32_t journal_count) {
     const struct esk_broker_options *options = &broker->options;
     /* An old layout may have more journals than this run has loops. */
-    uint32_t count = journal_count > options->shard_count ? journal_count : options->shard_count;
+    uint32_t count = ESK_MAX(journal_count, options->shard_count);
     broker->journal_count = journal_count;
     broker->shard_count = count;
     broker->shards = esk_alloc_zeroed(count, sizeof(struct esk_broker_shard));

@@ -7,6 +7,7 @@
  * the queue to pass a read barrier, and is decided again if the catalogue has changed by then. */
 #include "broker/metadata/changes_private.h"
 
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
 #include "broker/metadata/catalogue_barrier.h"
@@ -216,7 +217,7 @@ void eski_changes_refused(struct eski_changes *changes, uint64_t number, enum es
 static void poll_proposal(struct esk_timer *timer) {
     struct eski_changes *changes = ESK_CONTAINER(timer, struct eski_changes, timer);
     uint64_t since_ns = first_in_queue(changes)->arrived_ns;
-    since_ns = since_ns > changes->progress_ns ? since_ns : changes->progress_ns;
+    since_ns = ESK_MAX(since_ns, changes->progress_ns);
     uint64_t timeout_ms = changes->shard0->stopping ? REPEAT_MS / 4 : ESKI_CHANGE_TIMEOUT_MS;
     if (esk_loop_now_ns(changes->shard0->loop) - since_ns < timeout_ms * ESK_NS_PER_MS) {
         send_if_due(changes);

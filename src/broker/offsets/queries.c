@@ -4,6 +4,7 @@
  * RPC. */
 #include "broker/offsets/queries.h"
 
+#include "base/min_max.h"
 #include "broker/core/visits_private.h"
 #include "broker/offsets/offsets_view.h"
 #include "broker/rpc/rpc.h"
@@ -116,7 +117,7 @@ static void trim_or_search(struct slow_query *slow, struct esk_partition *partit
     slow->is_at_leader = esk_broker_is_standalone(slow->shard) || esk_partition_leads(partition);
     if (query->kind == ESK_OFFSET_TRIM) {
         uint64_t offset = query->value == -1 ? query->high_watermark : (uint64_t)query->value;
-        query->offset = offset > query->start_offset ? offset : query->start_offset;
+        query->offset = ESK_MAX(offset, query->start_offset);
         slow->trim.done = trimmed;
         esk_partition_trim(partition, offset, &slow->trim);
     } else {

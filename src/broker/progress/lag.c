@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Computes the lag of groups by fetching first their views and then the log bounds of their topics.
  * Partitions that are deleted in between are omitted. */
+#include "base/min_max.h"
 #include "broker/core/steps.h"
 #include "broker/groups/visibility.h"
 #include "broker/progress/log_bounds_private.h"
@@ -36,7 +37,7 @@ static void query_topics(struct eski_log_bounds *bounds, const struct esk_group_
 
 /* Returns a partition's lag. Records that were deleted before the group read them do not count. */
 static int64_t partition_lag(const struct esk_offset_query *ends, uint64_t committed) {
-    uint64_t next = committed > ends->start_offset ? committed : ends->start_offset;
+    uint64_t next = ESK_MAX(committed, ends->start_offset);
     return (int64_t)(next > ends->high_watermark
                          ? ends->high_watermark - next
                          : esk_offset_distance(&ends->gaps, next, ends->high_watermark));
@@ -79,7 +80,7 @@ static struct esk_group_lag group_lag(const struct eski_log_bounds *bounds,
             eski_log_bounds_find(bounds, esk_slice_text(commit->topic), commit->partition);
         if (ends != NULL && ends->err == ESK_OK) {
             int64_t lag = partition_lag(ends, commit->offset);
-            sum.offsets += (lag > 0 ? lag : 0) - partition_lag(ends, 0);
+            sum.offsets += ESK_MAX(lag, 0) - partition_lag(ends, 0);
         }
     }
     return sum;

@@ -2,6 +2,7 @@
 /* Resets a group's offsets. The seek reads the group's commits, queries the partitions for the
  * target offsets, and submits one commit batch that succeeds only if the commits are unchanged. A
  * dry run does everything except write the entry, so it fails wherever the real seek would. */
+#include "base/min_max.h"
 #include "broker/access/authorizer.h"
 #include "broker/core/broker_private.h"
 #include "broker/progress/log_bounds_private.h"
@@ -65,8 +66,8 @@ static uint64_t target_in(const struct esk_group_seek *seek, const struct esk_of
     uint64_t wanted = seek->target == ESK_SEEK_START    ? 0
                       : seek->target == ESK_SEEK_OFFSET ? (uint64_t)seek->value
                                                         : found->offset;
-    wanted = wanted > found->start_offset ? wanted : found->start_offset;
-    return wanted < found->high_watermark ? wanted : found->high_watermark;
+    wanted = ESK_MAX(wanted, found->start_offset);
+    return ESK_MIN(wanted, found->high_watermark);
 }
 
 static void on_bounds(struct esk_offset_queries *queries) {

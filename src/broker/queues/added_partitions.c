@@ -10,6 +10,7 @@
  */
 #include "broker/queues/queue_private.h"
 
+#include "base/min_max.h"
 #include "broker/core/coordinator_term.h"
 
 #include <stdlib.h>
@@ -52,7 +53,7 @@ static uint32_t find_count(const struct eski_consumer_group *group, uint64_t top
         }
         size_t last = esk_commits_position(&state->commits, topic + 1, 0) - 1;
         count = state->commits.items[last].partition + 1;
-        count = count > ids->first_count ? count : ids->first_count;
+        count = ESK_MAX(count, ids->first_count);
     }
     if (esk_broker_has_level(shard->broker, ESK_LEVEL_REPAIR)) {
         store_count(group, topic, count);

@@ -4,6 +4,7 @@
 #include "broker/queues/dead_letters_private.h"
 #include "broker/queues/queue_private.h"
 
+#include "base/min_max.h"
 #include "broker/core/coordinator_term.h"
 #include "broker/core/steps.h"
 #include "groups/offsets/queue_rows.h"
@@ -219,8 +220,8 @@ static enum esk_err check_held(struct call_batch *call_batch, struct esk_queue_c
         const struct esk_queue_range *range = &item->ranges[i];
         uint64_t start =
             call->action == ESK_QUEUE_ACK_EACH ? esk_queue_window_start(&open->window) : 0;
-        if (!esk_queue_window_holds(&open->window, call->holder,
-                                    range->first > start ? range->first : start, range->end)) {
+        if (!esk_queue_window_holds(&open->window, call->holder, ESK_MAX(range->first, start),
+                                    range->end)) {
             return esk_fail(
                 &call->request.error, ESK_ERR_NOT_HELD,
                 "the lease does not hold offset %" PRIu64
@@ -244,7 +245,7 @@ static uint64_t acknowledge_range(struct esk_queue_window *window,
     if (range.outcome == ESK_ACK_TYPE_GAP && range.first < item->log_start) {
         /* Retention removed the records between their acquisition and their read. */
         esk_queue_window_drop_removed(window, acquisition->holder, range.first,
-                                      range.end < item->log_start ? range.end : item->log_start);
+                                      ESK_MIN(range.end, item->log_start));
     }
     return esk_queue_window_acknowledge(window, acquisition, range);
 }

@@ -3,16 +3,13 @@
  * unsent. */
 #include "broker/queues/delivery_private.h"
 
+#include "base/min_max.h"
 #include "broker/consume/inflate.h"
 #include "broker/core/broker_private.h"
 
 #define READS_MAX 128
 /* Acquired ranges that are at most this many offsets apart are fetched with one read. */
 #define BRIDGED_OFFSETS_MAX 64
-
-static uint64_t larger(uint64_t a, uint64_t b) {
-    return a > b ? a : b;
-}
 
 static void append_range(struct esk_buffer *ranges, struct esk_queue_range range) {
     struct esk_queue_range *last =
@@ -34,19 +31,19 @@ static uint8_t advance_cursor(struct eski_delivery *delivery, uint64_t end, uint
     uint8_t deliveries = 0;
     while (delivery->range < item->range_count) {
         const struct esk_queue_range *range = &item->ranges[delivery->range];
-        uint64_t first = larger(range->first, delivery->cursor);
+        uint64_t first = ESK_MAX(range->first, delivery->cursor);
         if (first >= end) {
             break;
         }
         deliveries = range->deliveries;
-        delivery->cursor = range->end < end ? range->end : end;
+        delivery->cursor = ESK_MIN(range->end, end);
         delivery->range += range->end <= end;
         if (passed != NULL) {
             append_range(passed,
                          (struct esk_queue_range){first, delivery->cursor, deliveries, outcome});
         }
     }
-    delivery->cursor = larger(delivery->cursor, end);
+    delivery->cursor = ESK_MAX(delivery->cursor, end);
     return deliveries;
 }
 
@@ -95,7 +92,7 @@ static enum esk_err deliver_records(struct eski_delivery *delivery) {
 static enum esk_err deliver_batches(struct eski_delivery *delivery) {
     struct esk_queue_take *take = delivery->take;
     struct esk_consume *consume = &delivery->consume;
-    uint64_t end = larger(consume->offset, consume->start_offset);
+    uint64_t end = ESK_MAX(consume->offset, consume->start_offset);
     pass_gap(delivery, consume->start_offset);
     for (uint32_t p = 0; p < consume->part_count; p++) {
         const struct esk_read_part *part = &consume->parts[p];
@@ -161,7 +158,7 @@ static void read_on(struct eski_delivery *delivery) {
            item->ranges[last + 1].first - item->ranges[last].end <= BRIDGED_OFFSETS_MAX) {
         last++;
     }
-    delivery->cursor = larger(delivery->cursor, item->ranges[delivery->range].first);
+    delivery->cursor = ESK_MAX(delivery->cursor, item->ranges[delivery->range].first);
     delivery->reads++;
     delivery->consume = (struct esk_consume){
         .topic = take->items[delivery->item].topic,

@@ -4,6 +4,7 @@
 #include "broker/queues/membership.h"
 
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "broker/queues/queue_private.h"
 #include "model/limits.h"
 #include "observe/limits.h"
@@ -83,8 +84,7 @@ static enum esk_err renew_member(struct eski_queue *queue, struct esk_queue_hear
     int64_t timeout_ms = eski_queue_setting(queue, ESK_GROUP_SHARE_SESSION_TIMEOUT_MS);
     int64_t interval_ms = eski_queue_setting(queue, ESK_GROUP_SHARE_HEARTBEAT_INTERVAL_MS);
     member.session_expires_ms = eski_now_ms(shard) + (uint64_t)timeout_ms;
-    heartbeat->interval_ms =
-        (uint32_t)(interval_ms < timeout_ms / 3 ? interval_ms : timeout_ms / 3);
+    heartbeat->interval_ms = (uint32_t)ESK_MIN(interval_ms, timeout_ms / 3);
     heartbeat->member = copy_to_arena(&member, heartbeat->arena);
     return store_member(queue, &member, known, error);
 }

@@ -2,6 +2,7 @@
 /* The start and the end of a redrive, its way through the partitions, and its report. */
 #include "broker/queues/redrive_private.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "broker/groups/settings.h"
 
@@ -185,11 +186,11 @@ static void end_page(struct eski_redrive *redrive) {
         const struct eski_page_item *item = &items[i];
         bool is_kept = item->state >= ESKI_LETTER_FORBIDDEN && !request->discards;
         if (item->state < ESKI_LETTER_SENT) {
-            next = item->offset < next ? item->offset : next;
+            next = ESK_MIN(item->offset, next);
         } else if (!is_kept || item->offset < next) { /* The next call reports the others. */
             report_item(redrive, item);
             reported_count++;
-            progress->position = item->end > progress->position ? item->end : progress->position;
+            progress->position = ESK_MAX(item->end, progress->position);
             if (!is_kept) {
                 esk_redrive_progress_finish(progress, item->offset);
             }

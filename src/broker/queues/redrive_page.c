@@ -3,6 +3,8 @@
  * finished becomes part of an item, whether or not the topic still has a record there. */
 #include "broker/queues/redrive_private.h"
 
+#include "base/min_max.h"
+
 #include <inttypes.h>
 
 /* Extends the page to `end` over offsets that have no records. */
@@ -21,7 +23,7 @@ static void add_missing(struct eski_redrive *redrive, uint64_t end) {
                                                         : end;
         esk_buffer_append(&redrive->items, &item, sizeof item);
     }
-    redrive->page_end = end > redrive->page_end ? end : redrive->page_end;
+    redrive->page_end = ESK_MAX(end, redrive->page_end);
 }
 
 /* Extends the page over a record. Returns false if there is no room to keep its letter. */
@@ -95,9 +97,7 @@ void eski_redrive_read_page(struct eski_redrive *redrive) {
         .topic = request->from,
         .partition = (uint32_t)request->cursor.partition,
         .offset = request->cursor.offset,
-        .records_max = redrive->letters_left < ESKI_REDRIVE_PAGE_LETTERS
-                           ? redrive->letters_left
-                           : ESKI_REDRIVE_PAGE_LETTERS,
+        .records_max = ESK_MIN(redrive->letters_left, ESKI_REDRIVE_PAGE_LETTERS),
         .bytes_max = ESKI_REDRIVE_BYTES,
         .done = on_read,
     };

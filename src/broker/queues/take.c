@@ -8,6 +8,7 @@
 #include "broker/queues/delivery_private.h"
 
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "broker/consume/fetch.h"
 #include "broker/core/broker_private.h"
@@ -138,7 +139,7 @@ static void await_records(struct take_job *job, uint64_t left_ms) {
         }
     }
     pause_ms += job->take->count / ITEMS_PER_PAUSE_MS;
-    watch->wait_ms = (uint32_t)(pause_ms < left_ms ? pause_ms : left_ms);
+    watch->wait_ms = (uint32_t)ESK_MIN(pause_ms, left_ms);
     if (watch->count == 0) {
         pause_take(job, watch->wait_ms);
     } else {
@@ -287,8 +288,8 @@ void esk_broker_queue_take(struct esk_broker_shard *shard, struct esk_queue_take
     ESK_ASSERT(take->bytes_max > 0);
     struct take_job *job = take->internal = esk_alloc_zeroed(1, sizeof *job);
     uint64_t most = shard->broker->options.fetch_bytes_max;
-    most = most < TAKE_BYTES_MAX ? most : TAKE_BYTES_MAX;
-    take->bytes_max = take->bytes_max < most ? take->bytes_max : most;
+    most = ESK_MIN(most, TAKE_BYTES_MAX);
+    take->bytes_max = ESK_MIN(take->bytes_max, most);
     job->shard = shard;
     job->take = take;
     job->deadline_ns = esk_loop_now_ns(shard->loop) + take->wait_ms * ESK_NS_PER_MS;

@@ -3,6 +3,7 @@
  * own connections and responds with the busiest, and the caller keeps the busiest of all. */
 #include "broker/report/connections.h"
 
+#include "base/min_max.h"
 #include "broker/core/broker_private.h"
 
 #include <stdlib.h>
@@ -34,7 +35,7 @@ static size_t keep_busiest(struct esk_connection_row **rows, size_t count, size_
         return 0;
     }
     qsort(*rows, count, sizeof(**rows), compare_rows);
-    count = count < limit ? count : limit;
+    count = ESK_MIN(count, limit);
     struct esk_connection_row *kept = esk_arena_alloc_array(arena, count, sizeof(*kept));
     for (size_t i = 0; i < count; i++) {
         kept[i] = (*rows)[i];

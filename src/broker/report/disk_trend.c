@@ -2,6 +2,8 @@
 /* The prediction of a full disk; see disk_trend.h. */
 #include "broker/report/disk_trend.h"
 
+#include "base/min_max.h"
+
 #include <string.h>
 
 #define MINUTES_MIN 10
@@ -11,7 +13,7 @@
 static uint64_t highest(const uint64_t *values, uint32_t count) {
     uint64_t most = 0;
     for (uint32_t i = 0; i < count; i++) {
-        most = values[i] > most ? values[i] : most;
+        most = ESK_MAX(values[i], most);
     }
     return most;
 }
@@ -27,7 +29,7 @@ static void record(struct esk_disk_trend *trend, uint64_t minute, uint64_t free_
         trend->free_bytes[trend->count++] = free_bytes;
     }
     uint64_t *last = &trend->free_bytes[trend->count - 1];
-    *last = free_bytes > *last ? free_bytes : *last;
+    *last = ESK_MAX(free_bytes, *last);
 }
 
 bool esk_disk_trend_add(struct esk_disk_trend *trend, uint64_t minute, uint64_t free_bytes) {

@@ -2,6 +2,7 @@
 /* Each threshold is logged once. The warnings are armed again only when the disk has clearly more
  * room than the first threshold, so free space that hovers around one does not fill the log. The
  * nearer the next threshold, the sooner the next check. */
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "broker/report/disk_watch_private.h"
 
@@ -78,10 +79,10 @@ static void on_measured(struct esk_node_stats *node_stats) {
     if (disk->total_bytes > 0 && watch->warned_count < THRESHOLD_COUNT) {
         uint64_t next = threshold_bytes(disk, threshold_percents[watch->warned_count]);
         pause_ms = PAUSE_MS_MIN + (disk->free_bytes - next) / FILL_BYTES_PER_MS;
-        pause_ms = pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX;
+        pause_ms = ESK_MIN(pause_ms, PAUSE_MS_MAX);
     }
     if (!watch->shard->stopping) {
-        pause_ms = pause_ms < minute_ms() ? pause_ms : minute_ms();
+        pause_ms = ESK_MIN(pause_ms, minute_ms());
         struct esk_loop *loop = watch->shard->loop;
         esk_timer_start(loop, &watch->timer, esk_loop_now_ns(loop) + pause_ms * ESK_NS_PER_MS);
     }

@@ -3,6 +3,7 @@
  * adds a point, and restarts the timer. Readers get a copy by mail. */
 #include "broker/report/history.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "broker/report/disk_watch_private.h"
 #include "broker/report/history_private.h"
@@ -45,7 +46,7 @@ static void record_flushes(struct eski_history_recorder *recorder,
         uint64_t sum_ns = esk_counter_get(&recent.sum);
         uint64_t p99_ns = esk_histogram_quantile(&recent, 0.99);
         point->flush_mean_us = sum_ns / point->flushes / 1000;
-        point->flush_p99_us = (p99_ns < sum_ns ? p99_ns : sum_ns) / 1000;
+        point->flush_p99_us = ESK_MIN(p99_ns, sum_ns) / 1000;
     }
 }
 

@@ -12,6 +12,7 @@
 #include "broker/transactions/transaction_coordinator_private.h"
 
 #include "base/map_scan.h"
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "base/version.h"
 #include "broker/access/refusals.h"
@@ -295,7 +296,7 @@ static void write_commit(struct job *job, enum esk_metric metric) {
         return;
     }
     if (metric == ESK_METRIC_GROUP_LAG_RECORDS) {
-        value = value > row->stats->start_offset ? value : row->stats->start_offset;
+        value = ESK_MAX(value, row->stats->start_offset);
         value = esk_offset_distance(&row->stats->gaps, value, end);
     }
     esk_metrics_sample(&job->scrape->text, metric, commit_labels(job, commit, row), value);

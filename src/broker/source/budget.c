@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/source/budget.h"
 
+#include "base/min_max.h"
 #include "broker/core/broker_private.h"
 #include "broker/core/memory.h"
 
@@ -17,7 +18,7 @@ bool esk_source_budget_has_room(const struct esk_broker_shard *shard) {
 
 static uint64_t charge_of_each(const struct esk_broker_shard *shard) {
     uint64_t most = esk_source_budget_bytes(shard);
-    return (shard->source_bytes < most ? shard->source_bytes : most) / shard->broker->shard_count;
+    return ESK_MIN(shard->source_bytes, most) / shard->broker->shard_count;
 }
 
 void esk_source_budget_add(struct esk_broker_shard *shard, int64_t bytes, bool are_records) {

@@ -4,6 +4,7 @@
  * `done` is the last action of a run, because it may destroy the client. */
 #include "broker/source/source_private.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 
 #include <stdio.h>
@@ -94,7 +95,7 @@ static void fail(struct eski_source_connection *connection, const struct esk_err
         }
     }
     uint64_t pause_ns = connection->pause_ns > 0 ? 2 * connection->pause_ns : PAUSE_NS_MIN;
-    connection->pause_ns = pause_ns < PAUSE_NS_MAX ? pause_ns : PAUSE_NS_MAX;
+    connection->pause_ns = ESK_MIN(pause_ns, PAUSE_NS_MAX);
     connection->resume_ns = now_ns + connection->pause_ns;
     for (struct esk_source_call *call; (call = first_call(&connection->queued)) != NULL;) {
         finish(connection, call, &error);

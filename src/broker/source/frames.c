@@ -5,6 +5,7 @@
  * and would wait for each other. */
 #include "broker/source/source_private.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "model/limits.h"
 #include "security/secret.h"
@@ -82,7 +83,7 @@ static enum esk_err choose_version(const struct eski_source_connection *connecti
     int highest = call->version_max > 0 && call->version_max < api->version_max ? call->version_max
                                                                                 : api->version_max;
     int offered = connection->versions[call->api].max_version;
-    call->version = (int16_t)(offered < highest ? offered : highest);
+    call->version = (int16_t)ESK_MIN(offered, highest);
     if (call->version < api->version_min ||
         call->version < connection->versions[call->api].min_version) {
         return esk_fail(error, ESK_ERR_UNSUPPORTED,
@@ -146,8 +147,8 @@ enum esk_err eski_source_write(struct eski_source_connection *connection,
 
 static uint64_t affordable_bytes(const struct esk_source_call *call) {
     uint64_t bytes = RESPONSE_BUDGETS * esk_source_budget_bytes(call->internal.shard);
-    bytes = bytes > RESPONSE_BYTES_MIN ? bytes : RESPONSE_BYTES_MIN;
-    return bytes < METADATA_BYTES_MAX ? bytes : METADATA_BYTES_MAX;
+    bytes = ESK_MAX(bytes, RESPONSE_BYTES_MIN);
+    return ESK_MIN(bytes, METADATA_BYTES_MAX);
 }
 
 static enum esk_err check_size(const struct esk_source_call *call, uint32_t size,
@@ -318,9 +319,8 @@ static void obey_throttle(struct eski_source_connection *connection,
         memcpy(&time_ms, (const char *)call->response + position, sizeof time_ms);
     }
     if (time_ms > 0) {
-        connection->resume_ns =
-            esk_loop_now_ns(connection->source->shard->loop) +
-            (uint64_t)(time_ms < THROTTLE_MS_MAX ? time_ms : THROTTLE_MS_MAX) * ESK_NS_PER_MS;
+        connection->resume_ns = esk_loop_now_ns(connection->source->shard->loop) +
+                                (uint64_t)ESK_MIN(time_ms, THROTTLE_MS_MAX) * ESK_NS_PER_MS;
     }
 }
 

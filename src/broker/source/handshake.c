@@ -6,6 +6,7 @@
 #include "broker/source/source_private.h"
 
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "base/time_units.h"
 
 #include <stdlib.h>
@@ -158,7 +159,7 @@ static enum esk_err check_login(const struct eski_source_handshake *handshake,
     }
     uint64_t *renewal_ns = &handshake->connection->source->token.renewal_ns;
     uint64_t soon_ns = esk_loop_now_ns(handshake->shard->loop) + REFUSED_TOKEN_MS * ESK_NS_PER_MS;
-    *renewal_ns = soon_ns < *renewal_ns ? soon_ns : *renewal_ns;
+    *renewal_ns = ESK_MIN(soon_ns, *renewal_ns);
     return fail_login(handshake, ESK_KAFKA_ERR_SASL_AUTHENTICATION_FAILED,
                       "the client, scope and extensions", error);
 }
@@ -172,7 +173,7 @@ static enum esk_err on_login(struct eski_source_handshake *handshake, struct esk
         uint64_t *expiry_ns = &handshake->connection->expiry_ns;
         uint64_t end_ns = esk_loop_now_ns(handshake->shard->loop) +
                           (uint64_t)response->session_lifetime_ms * ESK_NS_PER_MS / 4 * 3;
-        *expiry_ns = end_ns < *expiry_ns ? end_ns : *expiry_ns;
+        *expiry_ns = ESK_MIN(end_ns, *expiry_ns);
     }
     return err ? err : ask_cluster_id(handshake, error);
 }

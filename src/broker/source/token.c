@@ -4,6 +4,7 @@
  */
 #include "broker/source/source_private.h"
 
+#include "base/min_max.h"
 #include "platform/curl.h"
 #include "security/secret.h"
 #include "wire/json/document.h"
@@ -92,8 +93,7 @@ static enum esk_err read_token(struct esk_buffer *body, struct eski_source_token
         bool has_lifetime = esk_json_find(&root, "expires_in", &lifetime) &&
                             lifetime.type == ESK_JSON_INT64 && lifetime.int64 >= 0;
         int64_t lifetime_s = has_lifetime ? lifetime.int64 : DEFAULT_LIFETIME_S;
-        token->lifetime_ms =
-            (uint64_t)(lifetime_s < LIFETIME_S_MAX ? lifetime_s : LIFETIME_S_MAX) * 1000;
+        token->lifetime_ms = (uint64_t)ESK_MIN(lifetime_s, LIFETIME_S_MAX) * 1000;
         token->text =
             esk_text_format("%.*s", (int)text.string.size, (const char *)text.string.data);
     }

@@ -10,6 +10,7 @@
  * after committing a catalogue entry of its own since the listing. */
 #include "broker/tier/tier_manager_private.h"
 
+#include "base/min_max.h"
 #include "base/mutation.h"
 
 #include <inttypes.h>
@@ -97,8 +98,7 @@ static enum esk_err decide_claims(void *context, const struct esk_catalogue *cat
     claiming->entry.size = 0;
     esk_buffer_u64(&claiming->entry, claiming->claim);
     esk_buffer_append(&claiming->entry, known->data,
-                      known->size < RECENT_CLAIMS * CLAIM_BYTES ? known->size
-                                                                : RECENT_CLAIMS * CLAIM_BYTES);
+                      ESK_MIN(known->size, RECENT_CLAIMS * CLAIM_BYTES));
     for (size_t at = 0; at < claiming->listed.size; at += CLAIM_BYTES) {
         uint64_t claim = esk_load_u64(claiming->listed.data + at);
         if ((claiming->takes || has_claim(known, claim)) && !has_claim(&claiming->entry, claim)) {

@@ -2,6 +2,7 @@
 /* Downloads a manifest's copy, and turns it into log entries for an empty partition. */
 #include "broker/tier/manifest_rebuild.h"
 
+#include "base/min_max.h"
 #include "broker/tier/tier_manager_private.h"
 #include "model/limits.h"
 #include "tier/object.h"
@@ -28,7 +29,7 @@ enum esk_err esk_manifest_fetch(struct esk_tier *tier, const struct esk_tier_sta
 void esk_manifest_describe(const struct esk_uploaded_manifest *copy,
                            struct esk_recovered_log *log) {
     uint64_t end = copy->manifest->end_offset;
-    log->end_offset = end > copy->start_offset ? end : copy->start_offset;
+    log->end_offset = ESK_MAX(end, copy->start_offset);
     log->start_offset = esk_manifest_item_at(copy->manifest, copy->start_offset) != NULL
                             ? copy->start_offset
                             : log->end_offset;
@@ -45,7 +46,7 @@ enum esk_err esk_manifest_entries(struct esk_uploaded_manifest copy,
     for (size_t left; err == ESK_OK && (left = esk_reader_left(&aborted)) > 0;) {
         struct esk_manifest_entry entry = {
             .verb = ESK_MANIFEST_ABORTED,
-            .bytes = esk_read_bytes(&aborted, left < ABORTED_BYTES_MAX ? left : ABORTED_BYTES_MAX)};
+            .bytes = esk_read_bytes(&aborted, ESK_MIN(left, ABORTED_BYTES_MAX))};
         err = submit(context, esk_manifest_entry_encode(&entry));
     }
     struct esk_buffer bytes = {0};

@@ -3,6 +3,7 @@
  * partition's manifest. */
 #include "broker/tier/tier_manager_private.h"
 
+#include "base/min_max.h"
 #include "broker/metadata/replica_set.h"
 
 #include <stdlib.h>
@@ -152,8 +153,7 @@ static enum esk_err walk_list(struct eski_tier_manager *tier_manager,
                               {tier_manager->tier, copy.manifest->owner,
                                &tier_manager->shard0->broker->storage, rpc.rpc.group_id},
                               esk_monotonic_ns(tier_manager->tier->platform) + VERIFY_NS};
-    operation->offset =
-        operation->offset > copy.start_offset ? operation->offset : copy.start_offset;
+    operation->offset = ESK_MAX(operation->offset, copy.start_offset);
     for (size_t i = esk_manifest_items_find(items, operation->offset);
          i < items->count && err == ESK_OK && !operation->has_more; i++) {
         err = (items->at[i].name.is_page ? visit_page : visit_object)(&walk, &items->at[i]);

@@ -3,6 +3,8 @@
  * beyond what was restored. */
 #include "broker/tier/restore_private.h"
 
+#include "base/min_max.h"
+
 #include <inttypes.h>
 
 enum esk_err eski_restore_get_manifest(struct eski_restore *restore,
@@ -94,7 +96,7 @@ static enum esk_err check_manifest_beyond(struct eski_restore *restore, const st
     struct esk_uploaded_manifest copy = {0};
     enum esk_err err = eski_restore_get_manifest(
         restore, &(struct esk_remote_owner){old->uuid, partition}, &bytes, &copy);
-    end = end > copy.start_offset ? end : copy.start_offset;
+    end = ESK_MAX(end, copy.start_offset);
     if (err == ESK_OK && esk_manifest_item_at(copy.manifest, end) != NULL) {
         err = esk_fail(
             restore->error, ESK_ERR_CONFLICT,

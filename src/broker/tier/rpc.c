@@ -6,6 +6,7 @@
 #include "broker/core/coordinator_term.h"
 #include "broker/metadata/replica_set.h"
 
+#include "base/min_max.h"
 #include "groups/offsets/queue_rows.h"
 
 #include <inttypes.h>
@@ -49,9 +50,8 @@ static void append_commits(void *out, const struct esk_consumer_group_state *gro
     }
     for (size_t i = 0; i < group->commits.count; i += COMMITS_PER_ENTRY) {
         size_t left = group->commits.count - i;
-        append_entry(
-            out, esk_offsets_commit_payload(name, &group->commits.items[i],
-                                            left < COMMITS_PER_ENTRY ? left : COMMITS_PER_ENTRY));
+        append_entry(out, esk_offsets_commit_payload(name, &group->commits.items[i],
+                                                     ESK_MIN(left, COMMITS_PER_ENTRY)));
     }
 }
 

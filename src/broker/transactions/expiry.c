@@ -6,6 +6,7 @@
  * removes the id. A failed removal is retried by the next scan. */
 #include "broker/transactions/transaction_coordinator_private.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "broker/core/coordinator_term.h"
 
@@ -27,7 +28,7 @@
 struct esk_limit_usage eski_transactional_id_memory(const struct esk_broker_shard *shard) {
     const struct esk_broker_options *options = &shard->broker->options;
     uint64_t total = options->memory_bytes / MEMORY_PART;
-    total = total < MEMORY_BYTES_MAX ? total : MEMORY_BYTES_MAX;
+    total = ESK_MIN(total, MEMORY_BYTES_MAX);
     struct esk_limit_usage usage = {0};
     for (uint32_t i = 0; i < options->offset_partitions; i++) {
         if (shard->offsets[i] != NULL) {
@@ -35,7 +36,7 @@ struct esk_limit_usage eski_transactional_id_memory(const struct esk_broker_shar
             usage.max += total / options->offset_partitions;
         }
     }
-    usage.max = usage.max > MEMORY_BYTES_MIN ? usage.max : MEMORY_BYTES_MIN;
+    usage.max = ESK_MAX(usage.max, MEMORY_BYTES_MIN);
     return usage;
 }
 

@@ -7,6 +7,7 @@
  * queries, and no offset partition listed it, then it has no coordinator. */
 #include "broker/transactions/orphans_private.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "broker/transactions/transactions.h"
 #include "partition/transactions.h"
@@ -18,7 +19,7 @@
 
 static uint64_t interval_ms(const struct esk_broker_shard *shard) {
     uint64_t ms = shard->broker->options.retention_interval_ms;
-    return ms > INTERVAL_MS_MAX ? INTERVAL_MS_MAX : ms < INTERVAL_MS_MIN ? INTERVAL_MS_MIN : ms;
+    return ms > INTERVAL_MS_MAX ? INTERVAL_MS_MAX : ESK_MAX(ms, INTERVAL_MS_MIN);
 }
 
 static void wait_for_check(struct eski_orphans *orphans) {

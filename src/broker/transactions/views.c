@@ -3,6 +3,7 @@
  * sequentially. */
 #include "broker/transactions/transaction_coordinator_private.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "broker/core/coordinator_term.h"
 #include "broker/core/steps.h"
@@ -296,14 +297,14 @@ void eski_transaction_coordinator_refresh_metrics(struct esk_broker_shard *shard
         if (eski_transaction_driver_state(driver, &state) && esk_transaction_is_open(state.phase)) {
             uint64_t age_ms = age_ms_of(shard, driver->partition, &state);
             count++;
-            oldest_ms = age_ms > oldest_ms ? age_ms : oldest_ms;
+            oldest_ms = ESK_MAX(age_ms, oldest_ms);
         }
     }
     struct esk_buffer found = {0};
     eski_orphans_collect(shard, &found);
     const struct esk_orphan *orphans = (const void *)found.data;
     for (size_t i = 0; i < found.size / sizeof(*orphans); i++) {
-        oldest_ms = orphans[i].age_ms > oldest_ms ? orphans[i].age_ms : oldest_ms;
+        oldest_ms = ESK_MAX(orphans[i].age_ms, oldest_ms);
     }
     esk_counter_set(&shard->orphans->orphan_count, found.size / sizeof(*orphans));
     esk_buffer_fini(&found);

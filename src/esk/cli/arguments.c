@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/checked.h"
 #include "base/command_line.h"
+#include "base/min_max.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -142,7 +143,7 @@ static enum esk_err unknown_option(const struct esk_tool_command *command, const
     unsigned best = ESK_EDIT_DISTANCE_MAX + 1;
     const char *name = command ? command->name : NULL;
     size_t dashes = strspn(given, "-");
-    dashes = dashes < size ? dashes : size;
+    dashes = ESK_MIN(dashes, size);
     size_t letters = size - dashes;
     for (unsigned i = 0; (option = option_at(command, i)); i++) {
         unsigned unlike = letters == 1 && given[dashes] == option->name[0]

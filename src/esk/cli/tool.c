@@ -3,6 +3,7 @@
 #include "esk/cli/tool.h"
 
 #include "base/command_line.h"
+#include "base/min_max.h"
 #include "base/version.h"
 #include "esk/cli/help.h"
 #include "esk/cli/interrupt.h"
@@ -35,7 +36,7 @@ static int unknown_command(const char *const *words, uint32_t count) {
         /* The word after a one-word command is an argument, so compare the first word alone too. */
         unsigned first =
             strchr(name, ' ') ? UINT32_MAX : esk_edit_distance(esk_slice_text(words[0]), name);
-        unsigned unlike = whole < first ? whole : first;
+        unsigned unlike = ESK_MIN(whole, first);
         if (unlike < best) {
             best = unlike;
             nearest = name;

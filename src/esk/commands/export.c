@@ -2,6 +2,7 @@
 /* Implements `esk topic export`. Partitions are exported one at a time, up to but excluding the end
  * offsets recorded in the file's first line. A run that finds FILE.part resumes with the record
  * after the last complete line of that file. */
+#include "base/min_max.h"
 #include "esk/cli/interrupt.h"
 #include "esk/cli/lines.h"
 #include "esk/cli/random.h"
@@ -219,7 +220,7 @@ static int take_answer(struct exporter *exporter, struct range *range,
             exporter->records++;
         }
     }
-    next = next < range->end ? next : range->end;
+    next = ESK_MIN(next, range->end);
     exporter->done += next - range->next;
     range->next = next;
     return write_lines(exporter);

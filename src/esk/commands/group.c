@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements `esk group offsets` and `esk group commit`. */
+#include "base/min_max.h"
 #include "esk/cli/session.h"
 #include "esk/commands/commands.h"
 #include "esk/commands/gaps.h"
@@ -53,7 +54,7 @@ static void collect(struct commits *commits, const struct esk_json_value *root) 
 static int64_t lag_of(const struct commit *commit, const struct esk_json_value *partition) {
     const struct esk_offset_gaps gaps = esk_gaps_read(partition);
     uint64_t start = esk_json_field_number(partition, "start_offset");
-    uint64_t next = commit->offset > start ? commit->offset : start;
+    uint64_t next = ESK_MAX(commit->offset, start);
     return (int64_t)(next > commit->end ? commit->end - next
                                         : esk_offset_distance(&gaps, next, commit->end));
 }

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "base/min_max.h"
 #include "esk/http/answer.h"
 #include "esk/http/client.h"
 
@@ -23,7 +24,7 @@ static enum esk_err feed(const char *text, size_t piece, size_t *taken) {
     while (err == ESK_ERR_AGAIN && *taken < size) {
         size_t left = size - *taken;
         size_t consumed;
-        err = esk_http_answer_feed(&answer, esk_slice(text + *taken, left < piece ? left : piece),
+        err = esk_http_answer_feed(&answer, esk_slice(text + *taken, ESK_MIN(left, piece)),
                                    &consumed, &error);
         *taken += consumed;
     }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "esk/http/retry.h"
 
+#include "base/min_max.h"
 #include "esk/cli/interrupt.h"
 #include "esk/cli/timestamp.h"
 
@@ -35,9 +36,8 @@ bool esk_retry_pause(struct esk_retry *retry, const char *cause, uint64_t least_
         retry->reported_ms = esk_steady_ms();
         (void)esk_print_error(0, "%s; trying again", cause);
     }
-    uint64_t pause_ms = PAUSE_MS_MIN
-                        << (retry->count < DOUBLINGS_MAX ? retry->count : DOUBLINGS_MAX);
-    pause_ms = least_ms > PAUSE_MS_MAX ? PAUSE_MS_MAX : least_ms > pause_ms ? least_ms : pause_ms;
+    uint64_t pause_ms = PAUSE_MS_MIN << (ESK_MIN(retry->count, DOUBLINGS_MAX));
+    pause_ms = least_ms > PAUSE_MS_MAX ? PAUSE_MS_MAX : ESK_MAX(least_ms, pause_ms);
     retry->count++;
     if (retry->session->is_unreachable) {
         esk_http_client_next_server(&retry->session->client);

@@ -2,6 +2,7 @@
 /* Provides one send and receive interface over plain sockets and GnuTLS. */
 #include "esk/http/stream.h"
 
+#include "base/min_max.h"
 #include "client/socket/socket.h"
 #include "esk/cli/timestamp.h"
 
@@ -119,7 +120,7 @@ ssize_t esk_http_stream_send(struct esk_http_stream *stream, const void *bytes, 
         return send(stream->fd, bytes, size, MSG_NOSIGNAL);
     }
     if (stream->encrypted_bytes == 0) {
-        size_t most = size < ENCRYPT_BYTES_MAX ? size : ENCRYPT_BYTES_MAX;
+        size_t most = ESK_MIN(size, ENCRYPT_BYTES_MAX);
         int result = esk_tls_client_encrypt(stream->session, esk_slice(bytes, most));
         if (result < 0) {
             return translate(stream, result);

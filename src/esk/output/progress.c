@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "esk/output/progress.h"
 
+#include "base/min_max.h"
 #include "esk/cli/timestamp.h"
 #include "esk/output/terminal.h"
 
@@ -47,8 +48,7 @@ void esk_progress_show(struct esk_progress *progress, uint64_t done, uint64_t re
     }
     line.size -= strlen(", ");
     size_t width = esk_terminal_width(STDERR_FILENO) - 1; /* A wrapped line could not be erased. */
-    fprintf(stderr, "\r%.*s\x1b[K", (int)(line.size < width ? line.size : width),
-            (const char *)line.data);
+    fprintf(stderr, "\r%.*s\x1b[K", (int)ESK_MIN(line.size, width), (const char *)line.data);
     esk_buffer_fini(&line);
     progress->shown_ms = now_ms;
     is_on_screen = true;

@@ -2,6 +2,7 @@
 #include "esk/output/terminal.h"
 
 #include "base/command_line.h"
+#include "base/min_max.h"
 #include "esk/output/sanitize.h"
 
 #include <inttypes.h>
@@ -26,9 +27,7 @@ size_t esk_terminal_width(int fd) {
     if (!given || !esk_quantity_read(given, ESK_QUANTITY_COUNT, &width)) {
         width = ioctl(fd, TIOCGWINSZ, &window) == 0 ? window.ws_col : 0;
     }
-    return width == 0 || width > ESK_HELP_WIDTH ? ESK_HELP_WIDTH
-           : width < WIDTH_MIN                  ? WIDTH_MIN
-                                                : width;
+    return width == 0 || width > ESK_HELP_WIDTH ? ESK_HELP_WIDTH : ESK_MAX(width, WIDTH_MIN);
 }
 
 struct esk_formatted esk_formatted_size(uint64_t bytes) {

@@ -4,6 +4,7 @@
  * even if it is then answered immediately. */
 #include "groups/classic/classic_private.h"
 
+#include "base/min_max.h"
 #include "model/limits.h"
 #include "model/names.h"
 #include "observe/limits.h"
@@ -48,7 +49,7 @@ static enum esk_err identify_current(const struct esk_classic *group,
 struct esk_slice esk_classic_make_id(struct esk_classic_call *call) {
     struct esk_slice prefix =
         call->member.instance_id.data != NULL ? call->member.instance_id : call->join.client_id;
-    prefix.size = prefix.size < ID_PREFIX_BYTES_MAX ? prefix.size : ID_PREFIX_BYTES_MAX;
+    prefix.size = ESK_MIN(prefix.size, ID_PREFIX_BYTES_MAX);
     prefix.size = esk_utf8_valid_size(prefix);
     size_t size = prefix.size + 1 + UUID_TEXT_BYTES;
     struct esk_writer id = esk_writer(esk_arena_alloc(&call->answer.arena, size), size);

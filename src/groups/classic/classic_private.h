@@ -3,6 +3,7 @@
 #ifndef ESK_GROUPS_CLASSIC_CLASSIC_PRIVATE_H
 #define ESK_GROUPS_CLASSIC_CLASSIC_PRIVATE_H
 
+#include "base/min_max.h"
 #include "groups/classic/classic.h"
 
 /* --- members.c --- */
@@ -36,7 +37,7 @@ bool eski_classic_all_support(const struct esk_classic *group, struct esk_slice 
 struct esk_slice eski_classic_select_protocol(const struct esk_classic *group);
 
 static inline void eski_classic_wake_at(struct esk_classic *group, uint64_t time_ms) {
-    group->due_ms = time_ms < group->due_ms ? time_ms : group->due_ms;
+    group->due_ms = ESK_MIN(time_ms, group->due_ms);
 }
 
 static inline void eski_classic_set_text(struct esk_buffer *buffer, struct esk_slice text) {

@@ -5,6 +5,7 @@
  * must have given the same answers to the same calls. Separate tests cover the limits. */
 #include "groups/classic/classic.h"
 
+#include "base/min_max.h"
 #include "model/limits.h"
 
 #include <setjmp.h>
@@ -225,9 +226,7 @@ static void model_join(struct call *call, struct member *m) {
         rebalance();
         m->has_reported = true;
         if (is_new && model.initial_delay_ends_ms != 0) {
-            model.ends_ms = now_ms + delay_ms < model.initial_delay_ends_ms
-                                ? now_ms + delay_ms
-                                : model.initial_delay_ends_ms;
+            model.ends_ms = ESK_MIN(now_ms + delay_ms, model.initial_delay_ends_ms);
         }
         complete_joining(false);
     }

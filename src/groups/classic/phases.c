@@ -9,6 +9,7 @@
 #include "groups/classic/classic_private.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 
 /* The delay before retrying a failed log write of an empty group's metadata. */
@@ -24,7 +25,7 @@ static uint64_t rebalance_deadline_ms(const struct esk_classic *group) {
     uint32_t longest_ms = 1;
     ESK_CLASSIC_EACH(member, group) {
         uint32_t timeout_ms = member->about.rebalance_timeout_ms;
-        longest_ms = timeout_ms > longest_ms ? timeout_ms : longest_ms;
+        longest_ms = ESK_MAX(timeout_ms, longest_ms);
     }
     return group->now_ms + longest_ms;
 }
@@ -68,8 +69,7 @@ void esk_classic_rebalance(struct esk_classic *group) {
 void eski_classic_extend_initial_delay(struct esk_classic *group) {
     uint64_t until_ms = group->now_ms + group->host->initial_delay_ms;
     if (group->initial_delay_ends_ms != 0) {
-        end_phase_at(group, until_ms < group->initial_delay_ends_ms ? until_ms
-                                                                    : group->initial_delay_ends_ms);
+        end_phase_at(group, ESK_MIN(until_ms, group->initial_delay_ends_ms));
     }
 }
 

@@ -5,6 +5,7 @@
 #include "groups/offsets/offsets.h"
 
 #include "base/list.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "groups/classic/metadata.h"
 #include "groups/edit.h"
@@ -599,7 +600,7 @@ static void emit_group(const struct esk_consumer_group_state *group,
     }
     for (size_t i = 0; i < group->commits.count; i += SNAPSHOT_COMMITS_MAX) {
         size_t left = group->commits.count - i;
-        size_t count = left < SNAPSHOT_COMMITS_MAX ? left : SNAPSHOT_COMMITS_MAX;
+        size_t count = ESK_MIN(left, SNAPSHOT_COMMITS_MAX);
         emit_block(esk_offsets_commit_payload(name, &group->commits.items[i], count), emit,
                    context);
     }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "groups/offsets/recovered_logs.h"
 
+#include "base/min_max.h"
 #include "model/offset_gaps.h"
 
 /* Clients may commit any number. A commit above this bound cannot be the offset of a record, and
@@ -19,7 +20,7 @@ void esk_recovered_log_record_commit(struct esk_recovered_log *log,
 }
 
 void esk_recovered_log_choose_resume(struct esk_recovered_log *log, bool has_gap) {
-    uint64_t known = log->highest_offset > log->end_offset ? log->highest_offset : log->end_offset;
+    uint64_t known = ESK_MAX(log->highest_offset, log->end_offset);
     log->resume_offset = has_gap ? known + ESK_RESTORE_GAP : log->end_offset;
     if (log->resume_offset < log->markers_end_offset) {
         log->resume_offset = log->markers_end_offset;

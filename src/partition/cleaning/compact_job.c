@@ -3,6 +3,8 @@
  * wait for it. */
 #include "partition/cleaning/compact_private.h"
 
+#include "base/min_max.h"
+
 #include <stdlib.h>
 
 void eski_compact_remove_later(struct eski_compaction *compaction, struct eski_compact_file file) {
@@ -43,7 +45,7 @@ static uint64_t borrow_memory(const struct esk_log_shard_options *options, uint6
     uint_fast64_t spare = atomic_load(options->spare_key_map_bytes);
     uint64_t taken;
     do {
-        taken = wanted < spare ? wanted : spare;
+        taken = ESK_MIN(wanted, spare);
     } while (!atomic_compare_exchange_weak(options->spare_key_map_bytes, &spare, spare - taken));
     return taken;
 }

@@ -19,6 +19,7 @@
 #include "partition/cleaning/compact_private.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "partition/transactions.h"
 
@@ -208,7 +209,7 @@ static bool choose_range(struct eski_compaction *compaction, int64_t now_ms) {
     }
     uint64_t first = compaction->inputs[0].base_offset;
     uint64_t cleaned = compaction->partition->cleaned.offset;
-    compaction->from = cleaned > first ? cleaned : first;
+    compaction->from = ESK_MAX(cleaned, first);
     compaction->map_end = compaction->inputs[compaction->input_count - 1].end_offset;
     return true;
 }

@@ -2,6 +2,8 @@
 /* Implements compaction_pacer.h. */
 #include "partition/cleaning/compaction_pacer.h"
 
+#include "base/min_max.h"
+
 #include <stdbool.h>
 
 /* The most bytes that compaction usually reads and writes for each byte of its backlog. */
@@ -29,7 +31,7 @@ void eski_compaction_pacer_update(struct eski_compaction_pacer *pacer,
     /* Another thread may have counted a flush whose duration it has not added yet. */
     if (flush_count > 0 && load->flush_ns > pacer->last.flush_ns) {
         uint64_t flush_ns = (load->flush_ns - pacer->last.flush_ns) / flush_count;
-        pacer->best_flush_ns = flush_ns < pacer->best_flush_ns ? flush_ns : pacer->best_flush_ns;
+        pacer->best_flush_ns = ESK_MIN(flush_ns, pacer->best_flush_ns);
         delays_clients = flush_ns > pacer->best_flush_ns + pacer->best_flush_ns / 2 + TOLERATED_NS;
         pacer->last = *load;
     } else if (!is_behind) {
@@ -37,8 +39,7 @@ void eski_compaction_pacer_update(struct eski_compaction_pacer *pacer,
     }
     if (delays_clients && !is_behind) {
         uint64_t pause_ns = (pacer->pause_ns + PAUSE_NS_MIN) * BACK_OFF_FACTOR;
-        pacer->pause_ns =
-            pause_ns < ESKI_COMPACTION_PAUSE_NS_MAX ? pause_ns : ESKI_COMPACTION_PAUSE_NS_MAX;
+        pacer->pause_ns = ESK_MIN(pause_ns, ESKI_COMPACTION_PAUSE_NS_MAX);
     } else {
         pacer->pause_ns = pacer->pause_ns / 2 < PAUSE_NS_MIN ? 0 : pacer->pause_ns / 2;
     }

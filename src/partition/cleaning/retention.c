@@ -12,6 +12,7 @@
 #include "partition/cleaning/pass_private.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "partition/cleaning/tier_retention_private.h"
 #include "partition/log/raft/raft.h"
@@ -265,7 +266,7 @@ static uint64_t wanted_start(const struct esk_partition *partition, int64_t now_
             break;
         }
         bytes -= segment->bytes;
-        start = segment->end_offset > start ? segment->end_offset : start;
+        start = ESK_MAX(segment->end_offset, start);
     }
     return start;
 }

@@ -5,6 +5,7 @@
 #include "partition/log/log.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "partition/log/tier.h"
 #include "partition/producers/mirrored_state.h"
@@ -28,7 +29,7 @@ static void apply_batch(struct esk_partition *partition, struct eski_entry *entr
     segment->end_offset = batch.end_offset;
     segment->timestamp_ms = partition->newest_ms = batch.timestamp_ms;
     int64_t largest_ms = esk_batch_largest_ms(batch.block->data);
-    segment->largest_ms = largest_ms > segment->largest_ms ? largest_ms : segment->largest_ms;
+    segment->largest_ms = ESK_MAX(largest_ms, segment->largest_ms);
     if (entry->direct_bytes > 0) {
         eski_batch_mark_written(partition, segment, &batch, size);
     } else {
@@ -151,7 +152,7 @@ static enum esk_err apply_log_start(struct esk_partition *partition, const struc
     uint64_t offset;
     enum esk_err err = read_offset(entry, &offset, error);
     if (err == ESK_OK && offset > partition->log_start) {
-        partition->log_start = offset < partition->next_offset ? offset : partition->next_offset;
+        partition->log_start = ESK_MIN(offset, partition->next_offset);
         eski_producers_trim_aborted(&partition->producers, partition->log_start);
         partition->shard->cleaner->log_start_applied(partition);
     }

@@ -10,6 +10,7 @@
  * trusted across a reboot (downtime.c). */
 #include "partition/log/log.h"
 
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
 
@@ -55,7 +56,7 @@ void eski_clock_begin(struct esk_partition *partition, const struct esk_raft_gro
                           ? cluster.earliest_ms
                           : esk_wall_ms(partition->shard->platform);
     int64_t now_ms = monotonic_ms(partition);
-    int64_t begin_ms = wall_ms > PLAUSIBLE_MS ? wall_ms : PLAUSIBLE_MS;
+    int64_t begin_ms = ESK_MAX(wall_ms, PLAUSIBLE_MS);
     if (mark->time_ms > 0 && !ESK_MUTATED(RETENTION_BY_WALL_CLOCK)) {
         begin_ms = mark->time_ms + passed_ms(mark, wall_ms, now_ms);
     }

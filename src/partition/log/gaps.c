@@ -3,6 +3,7 @@
  * manifest page, or an object of an older release, may have a gap among its records. */
 #include "partition/log/gaps.h"
 
+#include "base/min_max.h"
 #include "model/record_batch.h"
 #include "partition/log/tier.h"
 
@@ -35,7 +36,7 @@ void eski_gaps_find(const struct esk_partition *partition, struct esk_offset_gap
     for (size_t i = 0; manifest != NULL && i < manifest->items.count; i++) {
         const struct esk_manifest_item *item = &manifest->items.at[i];
         uint64_t first = item->name.base_offset;
-        uint64_t end = item->end_offset < local_start ? item->end_offset : local_start;
+        uint64_t end = ESK_MIN(item->end_offset, local_start);
         if (first < end && at < end) {
             add_range(gaps, at, first);
             esk_offset_gaps_add(

@@ -4,6 +4,7 @@
 #include "partition/log/raft/raft.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "partition/transactions.h"
 #include "storage/space/ballast.h"
 
@@ -159,8 +160,7 @@ void eski_tail_bytes_release(struct esk_log_shard *shard, uint64_t bytes) {
     ESK_ASSERT(bytes <= shard->admission.tail_bytes);
     shard->admission.tail_bytes -= bytes;
     esk_counter_set(&shard->metrics.tail_bytes, shard->admission.tail_bytes);
-    uint64_t reserved =
-        bytes < shard->admission.reserved_bytes ? bytes : shard->admission.reserved_bytes;
+    uint64_t reserved = ESK_MIN(bytes, shard->admission.reserved_bytes);
     shard->admission.reserved_bytes -= reserved;
     esk_ballast_give(shard->options.storage->ballast, reserved);
 }

@@ -5,6 +5,7 @@
 #include "partition/producers/producer_state.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "partition/producers/manifest.h"
 #include "partition/producers/mirrored_state.h"
 
@@ -88,7 +89,7 @@ void eski_window_encode(struct esk_buffer *buffer, const struct eski_producer *p
     esk_buffer_u64(buffer, end);
     esk_buffer_u32(buffer, to - from);
     for (uint32_t i = from; i < to; i++) {
-        uint64_t sequence = runs[i].sequence > low ? runs[i].sequence : low;
+        uint64_t sequence = ESK_MAX(runs[i].sequence, low);
         esk_buffer_u64(buffer, sequence);
         esk_buffer_u64(buffer, runs[i].offset + (sequence - runs[i].sequence));
     }

@@ -3,6 +3,7 @@
 #include "partition/producers/producer_state.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "model/producer_id.h"
 
@@ -255,7 +256,7 @@ uint64_t eski_producer_state_idle_index(const struct eski_producers *producers, 
             esk_participants_find_open(&producers->transactions.participants, window->id) != NULL) {
             break;
         }
-        index = window->index > index ? window->index : index;
+        index = ESK_MAX(window->index, index);
     }
     return index;
 }

@@ -3,13 +3,14 @@
  * order. */
 #include "partition/producers/windows.h"
 
+#include "base/min_max.h"
 #include "base/mutation.h"
 
 static uint64_t lowest(const struct esk_sequences *sequences) {
     uint64_t low = UINT64_MAX;
     for (uint32_t i = 0; i < sequences->count; i++) {
         uint64_t sequence = (uint64_t)sequences->items[i].sequence;
-        low = sequence < low ? sequence : low;
+        low = ESK_MIN(sequence, low);
     }
     return low;
 }

@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/map.h"
+#include "base/min_max.h"
 #include "observe/metrics.h"
 #include "partition/producers/transactions.h"
 #include "partition/sequences.h"
@@ -97,7 +98,7 @@ static inline void eski_producer_bytes_count(struct eski_producer_index *index, 
 
 /* Records that the entry at `index` changed state that the next snapshot must contain. */
 static inline void eski_producers_mark_changed(struct eski_producers *producers, uint64_t index) {
-    producers->applied_index = index > producers->applied_index ? index : producers->applied_index;
+    producers->applied_index = ESK_MAX(index, producers->applied_index);
     producers->changed = true;
 }
 

@@ -3,6 +3,7 @@
  * open and aborted transactions, and the last batches of Kafka's producers. Without the aborted
  * transactions, readers would get their records, and compaction would let those records replace
  * committed ones. Blocks. */
+#include "base/min_max.h"
 #include "partition/gap.h"
 #include "partition/log/gaps.h"
 #include "partition/log/name.h"
@@ -19,10 +20,6 @@ struct scan {
     /* The snapshot's transactions include the batches below this offset. */
     uint64_t known_offset;
 };
-
-static uint64_t larger(uint64_t one, uint64_t other) {
-    return one > other ? one : other;
-}
 
 /* --- Deriving producer state from the batches --- */
 
@@ -116,7 +113,7 @@ static uint64_t transactions_end(const struct eski_transactions *transactions) {
     uint64_t end = aborted->count > 0 ? aborted->ranges[aborted->count - 1].marker_offset + 1 : 0;
     size_t position = 0;
     for (void *row; esk_u64_map_next(&transactions->participants.by_id, &position, NULL, &row);) {
-        end = larger(end, ((const struct esk_participant *)row)->first_offset + 1);
+        end = ESK_MAX(end, ((const struct esk_participant *)row)->first_offset + 1);
     }
     return end;
 }
@@ -124,7 +121,7 @@ static uint64_t transactions_end(const struct eski_transactions *transactions) {
 /* Returns an offset below which the snapshot needs no additions. A node with peers reads only its
  * last two segments, because the lost replica will almost always be replaced. */
 static uint64_t choose_scan_start(const struct esk_partition *partition, uint64_t known_offset) {
-    uint64_t start = larger(known_offset, partition->recovery->snapshot_offset);
+    uint64_t start = ESK_MAX(known_offset, partition->recovery->snapshot_offset);
     size_t count = partition->segment_count;
     if (partition->recovery->has_lost_snapshot) {
         return 0;
@@ -133,11 +130,11 @@ static uint64_t choose_scan_start(const struct esk_partition *partition, uint64_
     for (struct esk_link *link = states->next; link != states; link = link->next) {
         const struct eski_producer_state *state =
             ESK_CONTAINER(link, struct eski_producer_state, in_partition);
-        start = larger(start, state->applied.batches[0].base_offset);
+        start = ESK_MAX(start, state->applied.batches[0].base_offset);
     }
     return partition->shard->options.salvage->accepts_loss || count < 2
                ? start
-               : larger(start, partition->segments[count - 2]->base_offset);
+               : ESK_MAX(start, partition->segments[count - 2]->base_offset);
 }
 
 static void warn_of_damage(const struct esk_partition *partition, const struct esk_error *error) {
@@ -200,8 +197,8 @@ esk_partition_rebuilt_transactions(const struct esk_partition *partition) {
 
 /* Makes the manifest responsible for all offsets below the first local segment. */
 static void release_missing(struct esk_manifest *manifest, uint64_t local_start) {
-    manifest->end_offset = larger(manifest->end_offset, local_start);
-    manifest->released_offset = larger(manifest->released_offset, local_start);
+    manifest->end_offset = ESK_MAX(manifest->end_offset, local_start);
+    manifest->released_offset = ESK_MAX(manifest->released_offset, local_start);
     /* These uploads may have completed, and the manifest in the object store may list them. As
      * abandoned uploads they would be deleted. */
     manifest->begun_count = 0;
@@ -219,7 +216,7 @@ void eski_rebuild_log_start(struct esk_partition *partition) {
         release_missing(manifest, local_start);
         return;
     }
-    recovery->true_log_start = larger(recovery->true_log_start, partition->log_start);
+    recovery->true_log_start = ESK_MAX(recovery->true_log_start, partition->log_start);
     recovery->has_raised_log_start = true;
     partition->log_start = local_start;
 }
@@ -280,8 +277,8 @@ enum esk_err esk_partition_take_uploads(struct esk_partition *partition,
     struct eski_partition_recovery *recovery = partition->recovery;
     struct esk_manifest *manifest = stored->manifest;
     bool is_start_true = recovery->is_salvaged && !recovery->has_raised_log_start;
-    uint64_t start = larger(larger(stored->start_offset, recovery->true_log_start),
-                            is_start_true ? partition->log_start : 0);
+    uint64_t start = ESK_MAX(ESK_MAX(stored->start_offset, recovery->true_log_start),
+                             is_start_true ? partition->log_start : 0);
     struct esk_raft_group_state state;
     enum esk_err err = eski_partition_ready(partition, error);
     err = err ? err : eski_partition_checkpoint_all(partition, &state, error);
@@ -302,7 +299,7 @@ enum esk_err esk_partition_take_uploads(struct esk_partition *partition,
     esk_manifest_destroy(producers->manifest);
     producers->manifest = manifest;
     stored->manifest = NULL;
-    partition->log_start = start < partition->next_offset ? start : partition->next_offset;
+    partition->log_start = ESK_MIN(start, partition->next_offset);
     recovery->has_rebuilt_state = true;
     return eski_partition_ready(partition, error);
 }

@@ -8,6 +8,7 @@
 #include "partition/log/tier.h"
 #include "partition/recovery/recovery.h"
 
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "storage/repair/patch.h"
 #include "storage/repair/salvage.h"
@@ -214,10 +215,6 @@ static enum esk_err find_snapshot(struct esk_partition *partition, uint64_t *ind
     return err;
 }
 
-static uint64_t larger(uint64_t one, uint64_t other) {
-    return one > other ? one : other;
-}
-
 /* Builds `state` from the partition's files. The checkpoint is placed after all of the group's
  * journal entries, so that none of them is replayed. */
 static enum esk_err derive_state(struct esk_partition *partition, enum source source,
@@ -250,13 +247,11 @@ static enum esk_err derive_state(struct esk_partition *partition, enum source so
     checkpoint.next_offset = end.next_offset;
     /* Recovery clamps INT64_MAX to the current time. */
     checkpoint.segment_timestamp_ms = end.bytes > 0 ? INT64_MAX : -1;
-    checkpoint.log_start_offset = state->checkpoint.log_start_offset < end.next_offset
-                                      ? state->checkpoint.log_start_offset
-                                      : end.next_offset;
+    checkpoint.log_start_offset = ESK_MIN(state->checkpoint.log_start_offset, end.next_offset);
     checkpoint.applied_index =
-        larger(larger(checkpoint.snapshot_index, larger(state->checkpoint.applied_index, 1)),
-               esk_journal_recovery_last_index(shard->recovery, partition->group_id));
-    checkpoint.applied_term = state->term = larger(larger(state->term, end.leader_epoch), 1);
+        ESK_MAX(ESK_MAX(checkpoint.snapshot_index, ESK_MAX(state->checkpoint.applied_index, 1)),
+                esk_journal_recovery_last_index(shard->recovery, partition->group_id));
+    checkpoint.applied_term = state->term = ESK_MAX(ESK_MAX(state->term, end.leader_epoch), 1);
     state->commit_index = checkpoint.applied_index;
     state->configuration.index = checkpoint.applied_index;
     state->install_index = 0;

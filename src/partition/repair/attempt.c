@@ -11,6 +11,7 @@
  * Jobs run on the shard's writer thread, which orders them with appends and removals. */
 #include "partition/repair/repair_private.h"
 
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
 #include "model/record_batch.h"
@@ -355,8 +356,8 @@ static void opened(struct eski_repair_attempt *attempt) {
         eski_attempt_end(attempt, ESKI_REPAIR_NOT_NEEDED);
         return;
     }
-    attempt->io = eski_segment_read_create(
-        partition, segment, start > segment->base_offset ? start : segment->base_offset);
+    attempt->io =
+        eski_segment_read_create(partition, segment, ESK_MAX(start, segment->base_offset));
     eski_attempt_run(attempt, verify, verified);
 }
 

@@ -6,6 +6,7 @@
  * list is not persisted; after a restart the scrubber finds the damage again. */
 #include "partition/repair/repair_private.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "partition/log/name.h"
 
@@ -164,7 +165,7 @@ static void begin_due(struct esk_timer *timer) {
             eski_attempt_begin(partition, damage);
             return;
         }
-        next_ns = damage->due_ns < next_ns ? damage->due_ns : next_ns;
+        next_ns = ESK_MIN(damage->due_ns, next_ns);
     }
     if (next_ns != UINT64_MAX) {
         esk_timer_start(shard->loop, timer, next_ns);

@@ -6,6 +6,7 @@
 #include "partition/log/tier.h"
 #include "partition/repair/repair_private.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "model/batch_cursor.h"
 
@@ -46,7 +47,7 @@ static bool is_in_tier(const struct esk_partition *partition, uint64_t offset) {
 bool eski_has_other_copy(const struct esk_partition *partition, uint64_t offset) {
     uint64_t replicas[ESK_REPLICAS_MAX];
     return list_replicas(partition, 0, replicas) > 0 ||
-           is_in_tier(partition, offset > partition->log_start ? offset : partition->log_start);
+           is_in_tier(partition, ESK_MAX(offset, partition->log_start));
 }
 
 /* --- Verifying the received batches and completing the read --- */
@@ -86,7 +87,7 @@ static bool take_batches(struct eski_repair_read *read, struct esk_slice bytes, 
     if (next_offset <= read->offset) {
         return false;
     }
-    read->next_offset = next_offset < read->end_offset ? next_offset : read->end_offset;
+    read->next_offset = ESK_MIN(next_offset, read->end_offset);
     read->batches =
         at > from ? esk_block_copy(esk_slice(bytes.data + from, at - from)) : esk_block_create(0);
     return true;

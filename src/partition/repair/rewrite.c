@@ -13,6 +13,7 @@
  *   including it are taken from a single source, in ascending order as in compaction. */
 #include "partition/repair/repair_private.h"
 
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "model/record_batch.h"
 
@@ -174,7 +175,7 @@ static enum esk_err create_file(struct eski_repair_attempt *attempt) {
 /* Starts rewriting the segment that holds `offset`. Records below the log start are left out. */
 static void begin_segment(struct eski_repair_attempt *attempt, uint64_t offset) {
     struct esk_partition *partition = attempt->partition;
-    offset = offset > partition->log_start ? offset : partition->log_start;
+    offset = ESK_MAX(offset, partition->log_start);
     const struct eski_segment *segment = eski_segment_at(partition, offset);
     if (segment->base_offset > attempt->file.number) {
         /* Retention has deleted the damaged segment meanwhile. */

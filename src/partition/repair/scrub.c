@@ -9,6 +9,7 @@
  * rate. */
 #include "partition/repair/repair_private.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "storage/repair/patch.h"
 
@@ -146,8 +147,7 @@ static void job_returned(struct esk_mail *mail) {
                      : eski_damage_find(shard, scrub->file);
     }
     uint64_t rate = rate_of(scrub);
-    uint64_t cost =
-        scrub->bytes > ESKI_SEGMENT_READ_BYTES_MIN ? scrub->bytes : ESKI_SEGMENT_READ_BYTES_MIN;
+    uint64_t cost = ESK_MAX(scrub->bytes, ESKI_SEGMENT_READ_BYTES_MIN);
     if (is_cut_short(scrub)) {
         continue_after(scrub, 0);
     } else if (damage != NULL) {
@@ -172,16 +172,15 @@ void eski_scrub_record_outcome(struct esk_log_shard *shard, const struct eski_da
 /* Starts reading the partition's next segment. Returns false if there is none. */
 static bool open_next_segment(struct scrub *scrub, struct esk_partition *partition) {
     while (partition->machine == NULL && scrub->next_offset < scrub->end_offset) {
-        uint64_t start =
-            scrub->next_offset > partition->log_start ? scrub->next_offset : partition->log_start;
+        uint64_t start = ESK_MAX(scrub->next_offset, partition->log_start);
         const struct eski_segment *segment = eski_segment_at(partition, start);
         scrub->next_offset = segment->sealed ? segment->end_offset : UINT64_MAX;
         scrub->file = (struct eski_file_name){.group_id = partition->group_id,
                                               .number = segment->base_offset,
                                               .revision = segment->revision};
         if (eski_segment_named(partition, scrub->file) != NULL) {
-            scrub->io = eski_segment_read_create(
-                partition, segment, start > segment->base_offset ? start : segment->base_offset);
+            scrub->io =
+                eski_segment_read_create(partition, segment, ESK_MAX(start, segment->base_offset));
             scrub->is_first_chunk = true;
             scrub->bypasses_cache = segment->synced == segment->written &&
                                     (segment->file == NULL || partition->bytes_out == 0);
@@ -210,7 +209,7 @@ static void take_step(struct esk_timer *timer) {
     }
     uint64_t size = rate_of(scrub) / CHUNKS_PER_SECOND;
     size = size == 0 || size > ESKI_SEGMENT_READ_BYTES_MAX ? ESKI_SEGMENT_READ_BYTES_MAX : size;
-    scrub->io->size = size > ESKI_SEGMENT_READ_BYTES_MIN ? size : ESKI_SEGMENT_READ_BYTES_MIN;
+    scrub->io->size = ESK_MAX(size, ESKI_SEGMENT_READ_BYTES_MIN);
     post_job(scrub);
 }
 
@@ -316,7 +315,7 @@ void eski_scrub_init(struct esk_log_shard *shard) {
 
 void eski_scrub_start(struct esk_log_shard *shard) {
     uint64_t interval_ms = shard->options.scrub_interval_ms;
-    schedule_background(shard, interval_ms < FIRST_PASS_MS ? interval_ms : FIRST_PASS_MS);
+    schedule_background(shard, ESK_MIN(interval_ms, FIRST_PASS_MS));
 }
 
 void eski_scrub_stop(struct esk_log_shard *shard) {

@@ -14,6 +14,7 @@
  * leader has sent. Nothing is persisted; later compaction passes repeat lost reports. */
 #include "partition/replication/replication_private.h"
 
+#include "base/min_max.h"
 #include "base/mutation.h"
 
 static struct eski_cleaned_report own_report(const struct esk_partition *partition) {
@@ -53,7 +54,7 @@ static struct eski_cleaned_report least_report(const struct esk_partition *parti
             report->applied_index < replica->sent_snapshot_index) {
             return (struct eski_cleaned_report){0};
         }
-        least.offset = report->offset < least.offset ? report->offset : least.offset;
+        least.offset = ESK_MIN(report->offset, least.offset);
         least.has_remote_objects |= report->has_remote_objects;
     }
     return least;

@@ -14,6 +14,7 @@
  * The catalogue and the offset partitions are exempt from pacing. */
 #include "partition/replication/replication_private.h"
 
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
 
@@ -44,7 +45,7 @@ static struct eski_election_pacer *pacer_of(const struct esk_partition *partitio
 static uint64_t scaled_ns(const struct eski_election_pacer *pacer, uint64_t each_ns,
                           uint64_t max_ns) {
     uint64_t ns = pacer->leaderless * each_ns;
-    return (ns < max_ns ? ns : max_ns) + LATENESS_FACTOR * pacer->lateness_ns;
+    return ESK_MIN(ns, max_ns) + LATENESS_FACTOR * pacer->lateness_ns;
 }
 
 /* --- Limiting the number of concurrent campaigns --- */
@@ -108,7 +109,7 @@ static bool is_deferred(const struct esk_partition *partition) {
 
 void eski_pacing_record_tick(struct esk_log_shard *shard, uint64_t late_ns) {
     struct eski_election_pacer *pacer = &shard->replicas.pacer;
-    late_ns = late_ns < LATENESS_NS_MAX ? late_ns : LATENESS_NS_MAX;
+    late_ns = ESK_MIN(late_ns, LATENESS_NS_MAX);
     pacer->lateness_ns = (7 * pacer->lateness_ns + late_ns) / 8;
 }
 

@@ -12,6 +12,7 @@
 #include "partition/replication/snapshot_writer_private.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
 #include "partition/log/name.h"
@@ -491,8 +492,8 @@ static void write_arrived(struct eski_install_snapshot *install) {
     }
     size_t size = install->batches.size - install->written_bytes;
     uint64_t room = writer->snapshot.segments[writer->segment].bytes - writer->segment_position;
-    size = size < room ? size : room;
-    size = size < WRITE_BYTES_MAX ? size : WRITE_BYTES_MAX;
+    size = ESK_MIN(size, room);
+    size = ESK_MIN(size, WRITE_BYTES_MAX);
     if (size > 0) {
         writer->chunk = esk_slice(install->batches.data + install->written_bytes, size);
         writer->stage = stage_for(install->partition->shard, size);

@@ -5,6 +5,7 @@
  * response to that heartbeat makes Raft resend the lost entries. */
 #include "partition/replication/replication_private.h"
 
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
 
@@ -115,12 +116,11 @@ void eski_leader_process_ready(struct esk_partition *partition) {
             continue;
         }
         uint64_t index = needless_index(replica, member);
-        shared_index = index < shared_index ? index : shared_index;
+        shared_index = ESK_MIN(index, shared_index);
         if (member->is_behind && !peer->is_offered) {
             offer_snapshot(partition, peer);
         }
-        index = member->match_index < partition->commit_index ? member->match_index
-                                                              : partition->commit_index;
+        index = ESK_MIN(member->match_index, partition->commit_index);
         peer->wants_heartbeat |= is_commit_urgent(partition, peer, index);
         peer->commit_index = index;
         needs_heartbeat |= peer->wants_heartbeat;

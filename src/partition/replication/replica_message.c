@@ -3,6 +3,7 @@
 #include "partition/replication/replica_message.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "model/limits.h"
 
 #define VERSION 1
@@ -142,7 +143,7 @@ void eski_snapshot_description_write(struct esk_buffer *buffer,
 static int64_t read_time_ms(struct esk_reader *reader) {
     int64_t time_ms = esk_read_varint(reader);
     reader->failed |= time_ms < -1;
-    return time_ms < TIME_MS_MAX ? time_ms : TIME_MS_MAX;
+    return ESK_MIN(time_ms, TIME_MS_MAX);
 }
 
 static void read_segments(struct esk_reader *reader, struct eski_partition_snapshot *snapshot,

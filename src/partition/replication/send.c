@@ -3,6 +3,8 @@
  * cannot be sent now counts as lost, and after a lost append Raft probes the follower. */
 #include "partition/replication/replication_private.h"
 
+#include "base/min_max.h"
+
 /* The most entry bytes sent to one replica per event loop iteration; the last entry may exceed the
  * limit. */
 #define APPEND_BYTES_MAX (6u << 20)
@@ -77,8 +79,7 @@ void eski_raft_messages_send(struct esk_partition *partition) {
     struct eski_replica_message message = {
         .kind = ESKI_REPLICA_RAFT,
         .shared_index = replica->shared_index,
-        .log_start = replica->expired_offset > partition->log_start ? replica->expired_offset
-                                                                    : partition->log_start,
+        .log_start = ESK_MAX(replica->expired_offset, partition->log_start),
         .time_ms = eski_is_elected(partition) ? (uint64_t)esk_partition_time_ms(partition) : 0,
     };
     const struct esk_raft_message *raft = &message.raft;

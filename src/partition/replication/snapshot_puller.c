@@ -5,16 +5,13 @@
  * loss, and a PULL then makes the leader go back. */
 #include "partition/replication/snapshot_puller_private.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 
 #define CHUNK_BYTES (256u << 10)
 /* The time before a request is repeated, multiplied by the number of times that it was sent. */
 #define REPEAT_NS (250 * ESK_NS_PER_MS)
 #define REPEATS_MAX 7 /* The eight waits take 9 s in total. */
-
-static uint64_t lesser(uint64_t one, uint64_t other) {
-    return one < other ? one : other;
-}
 
 /* The leader's node is known, because the shard accepts no messages from other nodes. */
 static struct eski_catch_up_window *window_of(const struct eski_snapshot_puller *puller) {
@@ -32,14 +29,14 @@ static uint64_t memory_bytes(const struct eski_snapshot_puller *puller) {
 }
 
 static uint64_t chunk_bytes(const struct eski_snapshot_puller *puller) {
-    return lesser(CHUNK_BYTES, memory_bytes(puller) / 4);
+    return ESK_MIN(CHUNK_BYTES, memory_bytes(puller) / 4);
 }
 
 /* Returns this puller's share of the window, which is at least one chunk. */
 static uint64_t allowed_chunks(const struct eski_snapshot_puller *puller) {
     const struct eski_catch_up_window *window = window_of(puller);
-    return lesser((window->chunks + window->users - 1) / window->users,
-                  memory_bytes(puller) / chunk_bytes(puller));
+    return ESK_MIN((window->chunks + window->users - 1) / window->users,
+                   memory_bytes(puller) / chunk_bytes(puller));
 }
 
 /* --- Sending and repeating requests --- */
@@ -142,11 +139,11 @@ static uint64_t granted_bytes(struct eski_snapshot_puller *puller, uint64_t size
     }
     puller->granted_bytes += grant.bytes;
     pause_for(puller, grant.wait_ns);
-    return lesser(size, puller->granted_bytes);
+    return ESK_MIN(size, puller->granted_bytes);
 }
 
 static void use_grant(struct eski_snapshot_puller *puller, uint64_t bytes) {
-    puller->granted_bytes -= (uint32_t)lesser(bytes, puller->granted_bytes);
+    puller->granted_bytes -= (uint32_t)ESK_MIN(bytes, puller->granted_bytes);
 }
 
 /* Without pipelining, one request is as large as the window. It uses the grant only when its chunk
@@ -157,7 +154,7 @@ static void request_more(struct eski_snapshot_puller *puller) {
     while (!puller->is_paused && puller->requested < puller->bytes &&
            puller->request_count < (puller->is_pipelined ? chunks : 1)) {
         uint64_t whole = chunk_bytes(puller) * (puller->is_pipelined ? 1 : chunks);
-        uint64_t size = granted_bytes(puller, lesser(whole, puller->bytes - puller->requested));
+        uint64_t size = granted_bytes(puller, ESK_MIN(whole, puller->bytes - puller->requested));
         if (!puller->is_paused) {
             use_grant(puller, puller->is_pipelined ? size : 0);
             puller->requested += size;
@@ -218,7 +215,7 @@ bool eski_puller_receive(struct eski_snapshot_puller *puller,
     if (chunk->position > puller->received && missing > 0 && puller->is_pipelined &&
         !puller->has_rewound) {
         puller->has_rewound = true;
-        send_pull(puller, lesser(missing, chunk_bytes(puller)));
+        send_pull(puller, ESK_MIN(missing, chunk_bytes(puller)));
         send_request(puller);
     }
     /* A chunk that was sent again may have other bounds, and overlap what has arrived. */
@@ -226,7 +223,7 @@ bool eski_puller_receive(struct eski_snapshot_puller *puller,
     if (chunk->position > puller->received || known >= chunk->bytes.size || missing == 0) {
         return false;
     }
-    uint64_t size = lesser(chunk->bytes.size - known, missing);
+    uint64_t size = ESK_MIN(chunk->bytes.size - known, missing);
     esk_buffer_append(&puller->arrived, chunk->bytes.data + known, size);
     puller->received += size;
     puller->leader_load = chunk->load;

@@ -7,6 +7,7 @@
  * session ends and the follower starts a new one. */
 #include "partition/replication/snapshot_plan.h"
 
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
 #include "partition/log/read/segment_read_private.h"
@@ -166,7 +167,7 @@ void eski_snapshot_senders_sweep(struct esk_partition *partition, bool all) {
             end_sender(sender);
         } else if (partition->machine == NULL) {
             uint64_t offset = file_offset_of(sender, first_unwritten(sender));
-            *unsent_offset = offset < *unsent_offset ? offset : *unsent_offset;
+            *unsent_offset = ESK_MIN(offset, *unsent_offset);
         }
     }
 }
@@ -317,8 +318,7 @@ static void send_chunk(struct eski_snapshot_sender *sender, struct esk_block *bl
         .snapshot = sender->made_ns,
         .load = load_of(sender->partition),
     };
-    sender->granted_bytes -=
-        block->size < sender->granted_bytes ? block->size : sender->granted_bytes;
+    sender->granted_bytes -= ESK_MIN(block->size, sender->granted_bytes);
     eski_replica_message_send(sender->partition, sender->to, &chunk,
                               block->size > 0 ? &(struct esk_frame_part){block, 0, block->size}
                                               : NULL);
@@ -499,7 +499,7 @@ static void take_window(struct eski_snapshot_sender *sender,
     sender->sends_one = false;
     sender->has_window = true;
     sender->written = window->position;
-    sender->position = sender->position > sender->written ? sender->position : sender->written;
+    sender->position = ESK_MAX(sender->position, sender->written);
     if (window->end_position > sender->end_position) {
         sender->end_position = window->end_position;
     } else if (sender->chunk == NULL) {

@@ -11,6 +11,7 @@
  * no epoch ends within the copied records. Those never differ between leaders. */
 #include "partition/search/job_private.h"
 
+#include "base/min_max.h"
 #include "partition/log/tier.h"
 #include "partition/producers/mirrored_state.h"
 
@@ -41,7 +42,7 @@ static void narrow_range(struct eski_search_job *job) {
         search->leader_epoch = walk.header.leader_epoch;
     }
     if (is_later || job->read.part_count == 0) {
-        range->high = probed < search->offset ? probed : search->offset;
+        range->high = ESK_MIN(probed, search->offset);
     }
     probe_middle(job);
 }
@@ -49,10 +50,10 @@ static void narrow_range(struct eski_search_job *job) {
 static void probe_middle(struct eski_search_job *job) {
     struct epoch_job *range = (struct epoch_job *)job;
     uint64_t start = job->partition->log_start;
-    start = start > range->least ? start : range->least;
-    range->low = range->low > start ? range->low : start;
+    start = ESK_MAX(start, range->least);
+    range->low = ESK_MAX(range->low, start);
     if (range->low >= range->high) {
-        job->search->offset = job->search->offset > start ? job->search->offset : start;
+        job->search->offset = ESK_MAX(job->search->offset, start);
         eski_search_finish(job);
         return;
     }
@@ -97,8 +98,7 @@ void eski_search_by_epoch(struct esk_partition *partition, struct esk_search *se
         range->high = search->value < current - 1 ? partition->epoch_start : 0;
     }
     if (search->value > 0 && copy != NULL) {
-        range->least = copy->state.end_offset < partition->next_offset ? copy->state.end_offset
-                                                                       : partition->next_offset;
+        range->least = ESK_MIN(copy->state.end_offset, partition->next_offset);
     }
     eski_search_begin(&range->job, partition, search, narrow_by_list);
 }

@@ -12,6 +12,7 @@
  * are all too early. */
 #include "partition/search/job_private.h"
 
+#include "base/min_max.h"
 #include "partition/log/tier.h"
 
 #define READ_BYTES (32u << 10)
@@ -73,7 +74,7 @@ static void load_index(struct eski_search_job *job) {
 static void narrow_to(struct time_job *timed, const struct eski_segment *segment,
                       uint64_t offset_delta) {
     uint64_t offset = segment->base_offset + offset_delta;
-    timed->cursor = offset > timed->cursor ? offset : timed->cursor;
+    timed->cursor = ESK_MAX(offset, timed->cursor);
     timed->narrowed_end = segment->end_offset;
 }
 
@@ -90,8 +91,7 @@ static void index_loaded(struct eski_search_job *job) {
     }
     if (is_same) {
         segment->largest_unknown = false;
-        segment->largest_ms =
-            unloaded->largest_ms > segment->largest_ms ? unloaded->largest_ms : segment->largest_ms;
+        segment->largest_ms = ESK_MAX(unloaded->largest_ms, segment->largest_ms);
         narrow_to(timed, segment, unloaded->offset_delta);
     }
     timed->after_load(job);
@@ -166,7 +166,7 @@ static void scan_in_helper(struct eski_search_job *job) {
 /* Moves the cursor to the next segment that may hold a match, and returns that segment or NULL. */
 static const struct eski_segment *skip_earlier_segments(struct time_job *timed) {
     const struct esk_partition *partition = timed->job.partition;
-    timed->cursor = timed->cursor > partition->log_start ? timed->cursor : partition->log_start;
+    timed->cursor = ESK_MAX(timed->cursor, partition->log_start);
     while (timed->cursor < timed->end_offset) {
         const struct eski_segment *segment = eski_segment_at(partition, timed->cursor);
         if (timed->cursor < segment->base_offset || segment->largest_unknown ||
@@ -241,7 +241,7 @@ static void learn_largest(struct eski_search_job *job) {
 
 void eski_search_by_time(struct esk_partition *partition, struct esk_search *search) {
     struct time_job *timed = esk_alloc_zeroed(1, sizeof(*timed));
-    timed->wanted_ms = search->value > 0 ? search->value : 0;
+    timed->wanted_ms = ESK_MAX(search->value, 0);
     timed->end_offset = partition->next_offset;
     eski_search_begin(&timed->job, partition, search,
                       search->kind == ESK_SEARCH_TIME ? seek_time : learn_largest);

@@ -6,6 +6,7 @@
 #include "partition/cleaning/cleaning.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "partition/recovery/recovery.h"
 #include "partition/replication/replication.h"
@@ -98,8 +99,7 @@ bool esk_partition_resume_alone(struct esk_partition *partition, uint64_t replic
     struct bootstrap *bootstrap = esk_alloc_zeroed(1, sizeof(*bootstrap));
     struct esk_raft_group_state *state = &partition->recovered;
     uint64_t own_term = esk_raft_group_term(partition->group);
-    state->term =
-        (term > own_term ? term : own_term) + (ESK_MUTATED(LOSS_REUSES_EPOCHS) ? 0 : ESK_TERM_GAP);
+    state->term = ESK_MAX(term, own_term) + (ESK_MUTATED(LOSS_REUSES_EPOCHS) ? 0 : ESK_TERM_GAP);
     state->replica = state->voted_for = replica;
     state->configuration = esk_configuration_of_one(replica);
     state->configuration.index = partition->applied_index;

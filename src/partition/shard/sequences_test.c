@@ -3,6 +3,8 @@
  * in flight, windows across checkpoints and crashes, producer locks, and producer expiry. */
 #include "support/partition/sequences_fixture.h"
 
+#include "base/min_max.h"
+
 #define FEW 8
 #define PRODUCERS 5
 #define SEQUENCES_MAX 4096
@@ -218,7 +220,7 @@ struct expected {
 static int64_t lowest_of(const int64_t *sequences, uint32_t count) {
     int64_t low = sequences[0];
     for (uint32_t i = 1; i < count; i++) {
-        low = sequences[i] < low ? sequences[i] : low;
+        low = ESK_MIN(sequences[i], low);
     }
     return low;
 }
@@ -232,7 +234,7 @@ static void begin_random(struct world *world, struct model *model, struct expect
     if (model->next[producer] >= 0 && rand() % 10 == 0) {
         start = model->low[producer];
         expected->count += (uint32_t)(model->next[producer] - start);
-        expected->count = expected->count < ITEMS_MAX ? expected->count : ITEMS_MAX;
+        expected->count = ESK_MIN(expected->count, ITEMS_MAX);
     } else if (rand() % 3 == 0) {
         start -= rand() % 10 == 0 ? rand() % 140 : rand() % 12;
     }
@@ -240,7 +242,7 @@ static void begin_random(struct world *world, struct model *model, struct expect
     for (uint32_t i = 0; i < expected->count; i++) {
         sequences[i] = start + i - (!ordered && rand() % 8 == 0 ? rand() % 4 : 0);
         sequences[i] += !ordered && rand() % 60 == 0;
-        sequences[i] = sequences[i] < 0 ? 0 : sequences[i];
+        sequences[i] = ESK_MAX(sequences[i], 0);
     }
     int64_t next = model->next[producer];
     int64_t first = model->first[producer];

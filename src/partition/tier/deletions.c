@@ -5,6 +5,7 @@
 #include "partition/tier/archiver_private.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
 
@@ -140,8 +141,7 @@ void eski_archiver_task_delete(struct eski_archiver *archiver, struct esk_partit
         .entry = {.verb = ESK_MANIFEST_GONE, .offset = manifest->gone_offset},
     };
     esk_manifest_items_append(&deleting->items, manifest->items.at,
-                              manifest->items.count < DELETIONS_MAX ? manifest->items.count
-                                                                    : DELETIONS_MAX);
+                              ESK_MIN(manifest->items.count, DELETIONS_MAX));
     eski_archiver_start_job(archiver, &deleting->job, NULL);
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Converts Avro's decimals to and from decimal digits without rounding. The conversion takes
  * quadratic time, so the number of digits is limited. */
+#include "base/min_max.h"
 #include "schema/avro/codec_private.h"
 #include "wire/json/validate.h"
 
@@ -163,7 +164,7 @@ static bool parse_decimal(struct esk_slice text, struct decimal *decimal) {
 
 static bool rescale(struct eski_conversion *conversion, const struct eski_avro *type,
                     struct decimal *decimal) {
-    uint64_t precision = type->precision < DIGITS_MAX ? type->precision : DIGITS_MAX;
+    uint64_t precision = ESK_MIN(type->precision, DIGITS_MAX);
     if (type->scale > DIGITS_MAX) {
         return ESKI_REFUSE(conversion, "the decimal has more than %d digits", DIGITS_MAX);
     }
@@ -199,7 +200,7 @@ bool eski_avro_append_decimal(struct eski_conversion *conversion, const struct e
         return false;
     }
     size_t size = (size_t)decimal.count / 2 + 2;
-    size = size < BYTES_MAX ? size : BYTES_MAX;
+    size = ESK_MIN(size, BYTES_MAX);
     for (int64_t d = 0; d < decimal.count; d++) {
         unsigned carry = decimal.digits[d];
         for (size_t i = BYTES_MAX; i-- > BYTES_MAX - size; carry >>= 8) {
@@ -213,7 +214,7 @@ bool eski_avro_append_decimal(struct eski_conversion *conversion, const struct e
     while (size > 1 && bytes[BYTES_MAX - size] == (bytes[BYTES_MAX - size + 1] < 0x80 ? 0 : 0xff)) {
         size--;
     }
-    size = size < type->size_bytes ? type->size_bytes : size;
+    size = ESK_MAX(size, type->size_bytes);
     esk_buffer_append(conversion->out, bytes + BYTES_MAX - size, size);
     *scale = decimal.scale;
     return true;

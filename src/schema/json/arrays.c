@@ -4,6 +4,8 @@
  * `additionalItems`). */
 #include "schema/json/compare_private.h"
 
+#include "base/min_max.h"
+
 #include <stdio.h>
 
 struct places {
@@ -47,7 +49,7 @@ static bool read_elements(const struct eski_json_check *check, struct old_elemen
     elements->count = 0;
     for (size_t i = 0; i < older->count; i++) {
         size_t count = places_of(&older->items[i].value).count;
-        elements->count = count > elements->count ? count : elements->count;
+        elements->count = ESK_MAX(count, elements->count);
     }
     elements->at =
         esk_arena_alloc_array(&comparison->arena, elements->count + 1, sizeof *elements->at);
@@ -97,7 +99,7 @@ static enum esk_err check_elements(const struct eski_json_check *check,
     enum esk_err err = ESK_OK;
     const struct eski_json_subschemas contained =
         eski_json_collect(check->comparison, &check->older, "contains");
-    size_t last = places.count > older->count ? places.count : older->count;
+    size_t last = ESK_MAX(places.count, older->count);
     for (size_t i = 0; err == ESK_OK && i <= last; i++) {
         struct eski_json_subschemas newer = {0};
         bool is_listed = i < places.count && esk_json_next_element(&iterator, &schema);
@@ -112,7 +114,7 @@ static enum esk_err check_elements(const struct eski_json_check *check,
         eski_json_add_subschema(check->comparison, &newer, subschema,
                                 is_listed ? &schema : &places.rest);
         const struct eski_json_subschemas before = eski_json_with_possible(
-            check->comparison, &older->at[i < older->count ? i : older->count], &contained);
+            check->comparison, &older->at[ESK_MIN(i, older->count)], &contained);
         err = eski_json_require(check, esk_slice("", 0), suffix, &newer, &before);
     }
     return err;

@@ -3,6 +3,7 @@
  * It compares the two versions keyword by keyword, and ignores some keywords, such as `format` and
  * `if`. It therefore accepts changes that compare.c cannot prove to be safe, and refuses others
  * that compare.c proves. A comparison that exceeds a limit counts as a refusal. */
+#include "base/min_max.h"
 #include "schema/codec_private.h"
 #include "schema/json/compare_private.h"
 #include "schema/json/shape_private.h"
@@ -331,7 +332,7 @@ static bool members_widen(struct comparison *comparison, const struct eski_shape
     free(matching.fits);
     free(matching.matches);
     free(matching.tried_by);
-    return matched == (rows < columns ? rows : columns);
+    return matched == (ESK_MIN(rows, columns));
 }
 
 /* Compares a shape with members to a shape without. */

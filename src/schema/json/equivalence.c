@@ -5,6 +5,8 @@
  * assumption are discarded if it proves false. */
 #include "schema/json/compare_private.h"
 
+#include "base/min_max.h"
+
 #define DEPTH_MAX 600
 #define REFERENCE_STEPS_MAX 8
 
@@ -176,7 +178,7 @@ static bool match_schemas(struct match *match, const struct esk_json_value *one,
         size_t depth = verdict == &yes || verdict == &no ? SIZE_MAX
                        : verdict == &maybe               ? 0
                                                          : (size_t)(verdict - open);
-        match->lowest = depth < match->lowest ? depth : match->lowest;
+        match->lowest = ESK_MIN(depth, match->lowest);
         return verdict != &no;
     }
     if (match->depth == DEPTH_MAX || match->comparison->work >= ESKI_JSON_WORK_MAX) {
@@ -193,7 +195,7 @@ static bool match_schemas(struct match *match, const struct esk_json_value *one,
         esk_buffer_append(&match->assumed, key, sizeof key);
     }
     esk_map_put(verdicts, identity, !result ? &no : is_assumed ? &maybe : &yes);
-    match->lowest = lowest < match->lowest ? lowest : match->lowest;
+    match->lowest = ESK_MIN(lowest, match->lowest);
     return result;
 }
 

@@ -4,6 +4,8 @@
  * a pattern therefore charges the work to the conversion, and stops the match at its limit. */
 #include "schema/json/codec_private.h"
 
+#include "base/min_max.h"
+
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <pcre2.h>
 #include <stdlib.h>
@@ -48,7 +50,7 @@ static size_t unseen_max_of(struct esk_slice text) {
         }
         is_in_count = c == '{' || (is_in_count && is_digit && count < UINT16_MAX);
         count = is_in_count && is_digit ? count * 10 + (size_t)(c - '0') : 0;
-        most = count > most ? count : most;
+        most = ESK_MAX(count, most);
     }
     return most;
 }
@@ -117,7 +119,7 @@ static int charge(pcre2_callout_block *block, void *context) {
     size_t now = block->current_position;
     size_t moved = now > matcher->position ? now - matcher->position : matcher->position - now;
     size_t left = block->subject_length - now;
-    moved += (left < matcher->unseen_max ? left : matcher->unseen_max) / 4;
+    moved += ESK_MIN(left, matcher->unseen_max) / 4;
     matcher->position = now;
     size_t steps = 1 + moved / CHARACTERS_PER_STEP + (1 + moved) * matcher->class_steps;
     return eski_spend(matcher->conversion, steps) ? 0 : PCRE2_ERROR_CALLOUT;

@@ -3,6 +3,8 @@
  * are those of descriptor.proto. Unknown fields are skipped. */
 #include "schema/protobuf/build_private.h"
 
+#include "base/min_max.h"
+
 #define IMPORTS_MAX 10000000 /* The limit on steps taken to find public and weak imports. */
 
 /* Skips to the end of a group and returns its bytes. Groups occur only in options. */
@@ -413,7 +415,7 @@ static enum esk_err parse_imports(struct eski_proto_file *file, struct esk_slice
         if (item.number == 10 || item.number == 11) { /* An index into the imports (field 3). */
             uint64_t left = item.value;
             import = file->imports;
-            file->set->work += left < IMPORTS_MAX ? left : IMPORTS_MAX;
+            file->set->work += ESK_MIN(left, IMPORTS_MAX);
             while (import != NULL && left > 0 && file->set->work < IMPORTS_MAX) {
                 left--;
                 import = import->next;

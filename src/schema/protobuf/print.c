@@ -3,6 +3,8 @@
  * option whose definition was not supplied is only mentioned in a comment. */
 #include "schema/protobuf/build_private.h"
 
+#include "base/min_max.h"
+
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -379,5 +381,5 @@ enum esk_err esk_schema_proto_client_text(struct esk_schema_source source, struc
 
 bool esk_schema_is_descriptor(struct esk_slice text) {
     /* A .proto text has other characters within its first line. */
-    return eski_proto_is_base64(esk_slice(text.data, text.size < 256 ? text.size : 256));
+    return eski_proto_is_base64(esk_slice(text.data, ESK_MIN(text.size, 256)));
 }

@@ -3,6 +3,8 @@
  * read. */
 #include "support/connection/echo_world.h"
 
+#include "base/min_max.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <sys/wait.h>
@@ -88,7 +90,7 @@ static size_t copied; /* The bytes that the protocol server copied from the inpu
 static bool collect(struct esk_connection *connection) {
     collected += esk_connection_read_count(connection);
     struct esk_slice input = esk_connection_input(connection);
-    size_t size = input.size < room_bytes - collected ? input.size : room_bytes - collected;
+    size_t size = ESK_MIN(input.size, room_bytes - collected);
     if (size) {
         memcpy(room + collected, input.data, size);
         esk_connection_consume(connection, size);

@@ -4,6 +4,7 @@
  * the last slot and is rescheduled from there. */
 #include "server/connection/listener_private.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "runtime/loop.h"
 
@@ -142,7 +143,7 @@ void eski_deadlines_schedule(struct esk_connection *connection) {
     if (due <= shard->tick_number) {
         due = shard->tick_number + 1;
     }
-    struct esk_link *place = slot(shard, due < last ? due : last);
+    struct esk_link *place = slot(shard, ESK_MIN(due, last));
     esk_list_remove(&connection->wheel_link);
     esk_list_append(place, &connection->wheel_link);
 }

@@ -2,6 +2,7 @@
 /* Tests the timing wheel with a fake clock and bare connection structs. */
 #include "server/connection/listener_private.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "runtime/loop.h"
 
@@ -77,7 +78,7 @@ static void begin(void) {
 
 static void run_until(uint64_t ms) {
     while (timer_due_ns && timer_due_ns <= ms * ESK_NS_PER_MS) {
-        clock_ns = timer_due_ns > clock_ns ? timer_due_ns : clock_ns;
+        clock_ns = ESK_MAX(timer_due_ns, clock_ns);
         timer_due_ns = 0;
         shard.tick.run(&shard.tick);
     }

@@ -3,6 +3,7 @@
  * for the broker (broker/report/connections.h). */
 #include "server/connection/description.h"
 
+#include "base/min_max.h"
 #include "runtime/long_turn.h"
 #include "runtime/loop.h"
 #include "security/principal.h"
@@ -24,9 +25,7 @@ bool esk_connection_count_request(struct esk_connection *connection) {
 }
 
 static void set_text(char **kept, struct esk_slice text, size_t bytes_max) {
-    text.size = text.size > 0 ? strnlen((const char *)text.data,
-                                        text.size < bytes_max ? text.size : bytes_max)
-                              : 0;
+    text.size = text.size > 0 ? strnlen((const char *)text.data, ESK_MIN(text.size, bytes_max)) : 0;
     if (!esk_slice_equal(text, esk_slice_text(*kept != NULL ? *kept : ""))) {
         free(*kept);
         *kept =

@@ -5,6 +5,8 @@
  * without a copy. */
 #include "server/connection/connection_private.h"
 
+#include "base/min_max.h"
+
 #include <errno.h>
 #include <stdlib.h>
 
@@ -122,7 +124,7 @@ static void continue_lingering(struct esk_connection *connection) {
         eski_deadlines_tick(connection->shard, connection->shard->server->options.linger_ms);
     uint64_t last = connection->linger_last_tick;
     /* The wheel picks up the later deadline when it reaches the old slot. */
-    connection->stall_due_tick = due < last ? due : last;
+    connection->stall_due_tick = ESK_MIN(due, last);
 }
 
 /* Reads and discards input after the last response was sent (lingering), so that a TCP reset cannot

@@ -2,6 +2,7 @@
 /* A connection's totals and recent rates; see meter_private.h. */
 #include "server/connection/meter_private.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 
 #define PERIOD_NS (ESKI_METER_PERIOD_MS * ESK_NS_PER_MS)
@@ -36,7 +37,7 @@ void eski_meter_read(struct eski_meter *meter, uint64_t now_ns, struct esk_conne
     uint64_t span_ms = (now_ns - meter->period_ns) / ESK_NS_PER_MS +
                        (meter->period_ns > meter->opened_ns ? ESKI_METER_PERIOD_MS : 0);
     /* A new connection's first request must not look like thousands per second. */
-    span_ms = span_ms > 1000 ? span_ms : 1000;
+    span_ms = ESK_MAX(span_ms, 1000);
     for (unsigned t = 0; t < ESK_TRAFFIC_COUNT; t++) {
         row->totals[t] = meter->totals[t];
         row->per_1000_s[t] = (meter->totals[t] - meter->before_previous[t]) * 1000000 / span_ms;

@@ -6,6 +6,7 @@
 #include "server/connection/connection_private.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -180,8 +181,7 @@ void esk_connection_commit(struct esk_connection *connection, size_t size) {
 void esk_connection_write(struct esk_connection *connection, const void *bytes, size_t size) {
     const uint8_t *at = bytes;
     while (size) {
-        size_t piece =
-            size < ESK_CONNECTION_RESERVE_BYTES_MAX ? size : ESK_CONNECTION_RESERVE_BYTES_MAX;
+        size_t piece = ESK_MIN(size, ESK_CONNECTION_RESERVE_BYTES_MAX);
         memcpy(esk_connection_reserve(connection, piece), at, piece);
         esk_connection_commit(connection, piece);
         at += piece;
@@ -248,8 +248,8 @@ static ssize_t write_front(struct esk_connection *connection, size_t most) {
     /* A short sendfile may be caused by the file rather than a full socket, and no event would
      * follow it. So the socket still counts as writable. */
     if (first->file) {
-        ssize_t result = eski_socket_write_file(connection, first->file,
-                                                first->size < most ? first->size : most);
+        ssize_t result =
+            eski_socket_write_file(connection, first->file, ESK_MIN(first->size, most));
         connection->writable = result > 0;
         return result;
     }
@@ -263,7 +263,7 @@ static ssize_t write_front(struct esk_connection *connection, size_t most) {
             is_before_file = true;
             break;
         }
-        size_t piece = slice->size < most - size ? slice->size : most - size;
+        size_t piece = ESK_MIN(slice->size, most - size);
         pieces[count] = (struct iovec){(uint8_t *)(uintptr_t)slice->data, piece};
         size += piece;
     }

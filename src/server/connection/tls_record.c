@@ -15,6 +15,7 @@
 #include "server/connection/tls_private.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -48,8 +49,7 @@ static ssize_t pull(gnutls_transport_ptr_t context, void *bytes, size_t size) {
         if (tls->is_drained || tls->allowance == 0) {
             return fail_with(tls, EAGAIN);
         }
-        size_t most =
-            tls->allowance < ESKI_TLS_WINDOW_BYTES ? tls->allowance : ESKI_TLS_WINDOW_BYTES;
+        size_t most = ESK_MIN(tls->allowance, ESKI_TLS_WINDOW_BYTES);
         uint8_t *window = tls->connection->shard->tls_window;
         ssize_t count = receive(tls, window, most);
         if (count <= 0) {
@@ -63,7 +63,7 @@ static ssize_t pull(gnutls_transport_ptr_t context, void *bytes, size_t size) {
         tls->ahead = window;
         tls->ahead_bytes = (size_t)count;
     }
-    size_t count = size < tls->ahead_bytes ? size : tls->ahead_bytes;
+    size_t count = ESK_MIN(size, tls->ahead_bytes);
     memcpy(bytes, tls->ahead, count);
     tls->ahead += count;
     tls->ahead_bytes -= count;
@@ -90,7 +90,7 @@ static ssize_t push(gnutls_transport_ptr_t context, const giovec_t *pieces, int 
     size_t total = 0;
     for (int i = 0; i < count; i++) {
         size_t size = pieces[i].iov_len;
-        size_t done = sent < total ? 0 : sent - total < size ? sent - total : size;
+        size_t done = sent < total ? 0 : ESK_MIN(sent - total, size);
         if (done < size) {
             esk_buffer_append(&tls->backlog, (uint8_t *)pieces[i].iov_base + done, size - done);
         }
@@ -213,14 +213,14 @@ static struct esk_slice next_record(const struct cursor *cursor, uint8_t *scratc
     const uint8_t *first = (const uint8_t *)cursor->pieces[0].iov_base + cursor->position;
     size_t size = cursor->pieces[0].iov_len - cursor->position;
     if (size > SMALL_BYTES || cursor->count == 1) {
-        return esk_slice(first, size < RECORD_BYTES_MAX ? size : RECORD_BYTES_MAX);
+        return esk_slice(first, ESK_MIN(size, RECORD_BYTES_MAX));
     }
     size_t have = 0;
     size_t position = cursor->position;
     for (int i = 0; i < cursor->count && have < RECORD_BYTES_MAX; i++) {
         size_t room = RECORD_BYTES_MAX - have;
         size_t piece = cursor->pieces[i].iov_len - position;
-        size_t taken = piece < room ? piece : room;
+        size_t taken = ESK_MIN(piece, room);
         memcpy(scratch + have, (const uint8_t *)cursor->pieces[i].iov_base + position, taken);
         have += taken;
         position = 0;

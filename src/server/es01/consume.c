@@ -6,6 +6,7 @@
 #include "server/es01/wait_private.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "broker/consume/inflate.h"
 #include "model/limits.h"
 #include "model/names.h"
@@ -188,10 +189,8 @@ static void begin_consume(struct eski_es01_client *client, uint32_t id, uint8_t 
         .partition = parsed.partition,
         .offset = parsed.offset,
         .shows_uncommitted = shows_uncommitted,
-        .records_max = parsed.max_records < limits->fetch_records_max ? parsed.max_records
-                                                                      : limits->fetch_records_max,
-        .bytes_max =
-            parsed.max_bytes < limits->fetch_bytes_max ? parsed.max_bytes : limits->fetch_bytes_max,
+        .records_max = ESK_MIN(parsed.max_records, limits->fetch_records_max),
+        .bytes_max = ESK_MIN(parsed.max_bytes, limits->fetch_bytes_max),
     };
     request->wait_ms = wait_ms;
     admit(request);

@@ -5,6 +5,7 @@
 #include "server/es01/es01_private.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 
 /* Record keys and values smaller than this are copied into the output; the others are sent by
  * reference. */
@@ -19,7 +20,7 @@
 
 static uint8_t *encode_text(struct eski_es01_request *request, uint8_t *at, const uint8_t *end) {
     size_t left = request->text.size - request->written_bytes;
-    size_t size = left < (size_t)(end - at) ? left : (size_t)(end - at);
+    size_t size = ESK_MIN(left, (size_t)(end - at));
     memcpy(at, request->text.data + request->written_bytes, size);
     return at + size;
 }
@@ -82,7 +83,7 @@ static uint8_t *put_rest(uint8_t *at, const uint8_t *end, struct esk_slice bytes
         return at;
     }
     size_t left = bytes.size - *skip;
-    size_t size = left < (size_t)(end - at) ? left : (size_t)(end - at);
+    size_t size = ESK_MIN(left, (size_t)(end - at));
     memcpy(at, bytes.data + *skip, size);
     *skip = 0;
     return at + size;

@@ -2,6 +2,8 @@
 /* Tests that a response encoded in pieces of any size adds up to the measured payload. */
 #include "server/es01/es01_private.h"
 
+#include "base/min_max.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -124,7 +126,7 @@ bool esk_produce_next_run(struct esk_produce *produce, struct esk_produce_run *r
     uint32_t left = produce->record_count - told;
     uint32_t count = 1 + told % 13;
     *run = (struct esk_produce_run){.partition = told % 7,
-                                    .count = count < left ? count : left,
+                                    .count = ESK_MIN(count, left),
                                     .offset = UINT64_C(0x100000000) + told,
                                     .duplicate = told % 3 == 0};
     told += run->count;

@@ -4,6 +4,7 @@
  * has no grant for that topic. The rest of a refused frame is skipped. */
 #include "server/es01/es01_private.h"
 
+#include "base/min_max.h"
 #include "observe/limits.h"
 #include "server/connection/description.h"
 
@@ -102,7 +103,7 @@ static void record_partial(struct eski_es01_client *client, uint64_t bytes) {
 
 static bool skip(struct eski_es01_client *client) {
     size_t size = esk_connection_input(client->connection).size;
-    size = size < client->skip_bytes ? size : client->skip_bytes;
+    size = ESK_MIN(size, client->skip_bytes);
     esk_connection_consume(client->connection, size);
     client->skip_bytes -= size;
     if (client->skip_bytes == 0) {
@@ -135,10 +136,9 @@ static bool reserve(struct eski_es01_client *client, struct eski_es01_request *r
     if (body->capacity - body->size >= more) {
         return true;
     }
-    size_t capacity =
-        body->capacity * 2 > COLLECT_AT_ONCE_BYTES ? body->capacity * 2 : COLLECT_AT_ONCE_BYTES;
-    capacity = capacity < body->size + more ? body->size + more : capacity;
-    capacity = capacity < request->payload_bytes ? capacity : request->payload_bytes;
+    size_t capacity = ESK_MAX(body->capacity * 2, COLLECT_AT_ONCE_BYTES);
+    capacity = ESK_MAX(capacity, body->size + more);
+    capacity = ESK_MIN(capacity, request->payload_bytes);
     size_t before = body->capacity;
     body->data = esk_realloc(body->data, capacity);
     body->capacity = capacity;
@@ -163,7 +163,7 @@ static bool read_rest(struct eski_es01_client *client, struct eski_es01_request 
     }
     size_t room = body->capacity - body->size;
     esk_connection_read_into(client->connection, body->data + body->size,
-                             room < COLLECT_AT_ONCE_BYTES ? room : COLLECT_AT_ONCE_BYTES);
+                             ESK_MIN(room, COLLECT_AT_ONCE_BYTES));
     return true;
 }
 
@@ -196,7 +196,7 @@ static bool collect(struct eski_es01_client *client) {
     size_t direct = esk_connection_read_count(client->connection);
     request->body.size += direct;
     size_t missing = request->payload_bytes - request->body.size;
-    size_t size = input.size < missing ? input.size : missing;
+    size_t size = ESK_MIN(input.size, missing);
     if (size) {
         if (!reserve(client, request, size)) {
             return true;

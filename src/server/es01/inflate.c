@@ -4,6 +4,8 @@
  * the request, the helper thread inflates the rest, and the shard creates a new inflater. */
 #include "server/es01/es01_private.h"
 
+#include "base/min_max.h"
+
 #include <inttypes.h>
 
 #define CUT_SHORT "the payload is not gzip, or damaged: it is truncated"
@@ -128,7 +130,7 @@ enum esk_err eski_es01_inflate_rest(struct eski_es01_request *request, struct es
     while (err == ESK_ERR_AGAIN) {
         size_t before = plain->capacity;
         size_t room = plain->size < limit ? (size_t)limit - plain->size : 0;
-        room = room < plain->size ? room : plain->size; /* Each step at most doubles the output. */
+        room = ESK_MIN(room, plain->size); /* Each step at most doubles the output. */
         size_t size = plain->size;
         err = esk_es01_inflate(request->inflater, &request->compressed, room, plain, error);
         if (!eski_es01_request_charge(request, plain->capacity - before)) {

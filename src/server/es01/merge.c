@@ -11,6 +11,7 @@
 #include "server/es01/es01_private.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "broker/access/quotas.h"
 #include "security/usage.h"
 
@@ -148,7 +149,7 @@ static void flush(struct eski_es01_merge *merge) {
     /* Let the estimate of a merge's size decay slowly: growing a buffer costs more than spare
      * room. */
     uint32_t less = shard->merged_bytes - shard->merged_bytes / 64;
-    shard->merged_bytes = less > merge->data_bytes ? less : merge->data_bytes;
+    shard->merged_bytes = ESK_MAX(less, merge->data_bytes);
     merge->produce.done = merged;
     merge->produce.advanced = advanced;
     enum esk_err err = esk_produce_seal(&merge->produce);
@@ -248,7 +249,7 @@ static bool charge(struct eski_es01_merge *merge, uint64_t bytes) {
     uint64_t needed = merge->used_bytes + bytes;
     if (needed > merge->charged_bytes) {
         uint64_t missing = needed - merge->charged_bytes;
-        missing = missing < CHARGE_BYTES ? CHARGE_BYTES : missing;
+        missing = ESK_MAX(missing, CHARGE_BYTES);
         if (!esk_broker_memory_acquire(merge->shard->broker, missing)) {
             return false;
         }

@@ -8,6 +8,7 @@
 #include "server/es01/wait_private.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "model/limits.h"
 #include "model/option_defaults.h"
 #include "server/connection/description.h"
@@ -91,8 +92,7 @@ static void on_opened(struct esk_connection *connection) {
         return;
     }
     const struct esk_es01_options *options = &shard->es01->options;
-    esk_connection_set_deadline(
-        connection, options->hello_ms < options->idle_ms ? options->hello_ms : options->idle_ms);
+    esk_connection_set_deadline(connection, ESK_MIN(options->hello_ms, options->idle_ms));
 }
 
 static void destroy_all(struct esk_link *list) {

@@ -2,6 +2,8 @@
 /* Tests clients that pipeline, are slow, send too much or disconnect. */
 #include "support/http/server_world.h"
 
+#include "base/min_max.h"
+
 static void requests_may_be_pipelined_and_cut_anywhere(void **state) {
     (void)state;
     start(0);
@@ -18,7 +20,7 @@ static void requests_may_be_pipelined_and_cut_anywhere(void **state) {
     for (size_t step = 7; step < 100000; step *= 40) {
         int fd = dial();
         for (size_t at = 0; at < text.size; at += step) {
-            send_all(fd, text.data + at, text.size - at < step ? text.size - at : step);
+            send_all(fd, text.data + at, ESK_MIN(text.size - at, step));
         }
         char *got = read_all(fd);
         int found = 0;

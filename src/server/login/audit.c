@@ -2,6 +2,7 @@
 /* Logs logins and counts their repeats; see audit_private.h. */
 #include "server/login/audit_private.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "server/connection/connection.h"
 #include "server/connection/listener.h"
@@ -44,7 +45,7 @@ static struct esk_slice claimed_name(struct esk_slice user) {
         (user.size >= ESK_SECRET_BYTES - 1 && memmem(user.data, user.size, "esk_", 4) != NULL)) {
         return esk_slice("", 0);
     }
-    return esk_slice(user.data, user.size < NAME_BYTES_MAX ? user.size : NAME_BYTES_MAX);
+    return esk_slice(user.data, ESK_MIN(user.size, NAME_BYTES_MAX));
 }
 
 static void encode_values(const struct esk_login *login, enum esk_err err, struct esk_buffer *out) {

@@ -2,6 +2,7 @@
 /* The token buckets of failed logins; see throttle_private.h. */
 #include "server/login/throttle_private.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 
 struct rate {
@@ -27,8 +28,8 @@ static bool has_token(uint64_t full_ns, struct rate rate, uint64_t now_ns) {
 static void take_token(atomic_uint_fast64_t *bucket, struct rate rate, uint64_t now_ns) {
     uint_fast64_t full_ns = atomic_load(bucket);
     while (has_token(full_ns, rate, now_ns) &&
-           !atomic_compare_exchange_weak(
-               bucket, &full_ns, (full_ns > now_ns ? full_ns : now_ns) + rate.interval_ns)) {
+           !atomic_compare_exchange_weak(bucket, &full_ns,
+                                         ESK_MAX(full_ns, now_ns) + rate.interval_ns)) {
     }
 }
 

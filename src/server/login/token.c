@@ -2,6 +2,7 @@
 /* Login with an OIDC token. The caller gets an expiry, which ends its session with the token. */
 #include "server/login/login_private.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "broker/core/shards.h"
 #include "identity/oidc.h"
@@ -37,7 +38,7 @@ static enum esk_err admit(const struct esk_login *login, const struct esk_jwt *j
     }
     enum esk_err err = eski_login_keyless(login, ESK_PRINCIPAL_TOKEN, jwt->user);
     if (err == ESK_OK) {
-        uint64_t lifetime_ms = (uint64_t)(left_ms < LIFETIME_MS_MAX ? left_ms : LIFETIME_MS_MAX);
+        uint64_t lifetime_ms = (uint64_t)ESK_MIN(left_ms, LIFETIME_MS_MAX);
         login->caller->expiry =
             esk_expiry_create(loop, esk_loop_now_ns(loop) + lifetime_ms * ESK_NS_PER_MS);
     }

@@ -5,6 +5,7 @@
 #include "server/peers/peers_private.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -67,7 +68,7 @@ static ssize_t pull_arrived(gnutls_transport_ptr_t context, void *bytes, size_t 
         gnutls_transport_set_errno(cipher->session, EAGAIN);
         return -1;
     }
-    size = size < cipher->arrived.size ? size : cipher->arrived.size;
+    size = ESK_MIN(size, cipher->arrived.size);
     memcpy(bytes, cipher->arrived.data, size);
     cipher->arrived = esk_slice(cipher->arrived.data + size, cipher->arrived.size - size);
     return (ssize_t)size;
@@ -148,7 +149,7 @@ static void queue_copy(struct eski_cipher *cipher, struct esk_slice bytes) {
                 cipher, (struct esk_frame_part){.block = esk_block_create(RECORD_BYTES)}, true);
         }
         size_t room = RECORD_BYTES - last->part.size;
-        size_t size = bytes.size < room ? bytes.size : room;
+        size_t size = ESK_MIN(bytes.size, room);
         memcpy(last->part.block->data + last->part.size, bytes.data, size);
         last->part.size += (uint32_t)size;
         bytes = esk_slice(bytes.data + size, bytes.size - size);

@@ -3,6 +3,7 @@
  * is fixed, so parsing takes linear time. */
 #include "server/telemetry/otlp.h"
 
+#include "base/min_max.h"
 #include "model/names.h"
 
 #include <ctype.h>
@@ -107,14 +108,14 @@ static void spell_name(struct esk_slice name, char *text) {
 }
 
 void esk_otlp_quote(struct esk_buffer *out, struct esk_slice value) {
-    value.size = value.size < LABEL_VALUE_BYTES_MAX ? value.size : LABEL_VALUE_BYTES_MAX;
+    value.size = ESK_MIN(value.size, LABEL_VALUE_BYTES_MAX);
     size_t size = value.size > 0 ? esk_utf8_valid_size(value) : 0;
     esk_buffer_u8(out, '"');
     for (size_t i = 0; i < size; i++) {
         if (value.data[i] == '"' || value.data[i] == '\\') {
             esk_buffer_u8(out, '\\');
         }
-        esk_buffer_u8(out, value.data[i] < ' ' ? ' ' : value.data[i]);
+        esk_buffer_u8(out, (uint8_t)ESK_MAX(value.data[i], ' '));
     }
     esk_buffer_u8(out, '"');
 }

@@ -6,6 +6,7 @@
 #include "base/deadlines.h"
 #include "base/list.h"
 #include "base/map.h"
+#include "base/min_max.h"
 #include "observe/exposition.h"
 #include "server/telemetry/otlp.h"
 
@@ -174,7 +175,7 @@ static enum esk_err store_draft(struct esk_telemetry *telemetry,
     }
     uint64_t kept_ms = push->is_last ? 0 : (uint64_t)push->interval_ms * KEPT_INTERVALS;
     esk_deadlines_push(&telemetry->expiries, &instance->expiry,
-                       push->now_ms + (kept_ms > KEPT_MS_MIN ? kept_ms : KEPT_MS_MIN));
+                       push->now_ms + ESK_MAX(kept_ms, KEPT_MS_MIN));
     instance->pushed_ms = push->now_ms;
     instance->has_ended = push->is_last;
     if (push->is_unsubscribed) {

@@ -3,6 +3,8 @@
  * harmless, so that a secret in a new API is hidden by default. */
 #include "server/trace/excerpt.h"
 
+#include "base/min_max.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <strings.h>
@@ -95,8 +97,7 @@ static void trim_array(struct esk_excerpt *excerpt, const struct esk_kafka_op *o
     if (array.count <= 0) {
         return;
     }
-    uint8_t *items = copy_of(excerpt, array.items,
-                             (size_t)(array.count < most ? array.count : most) * op->stride);
+    uint8_t *items = copy_of(excerpt, array.items, (size_t)ESK_MIN(array.count, most) * op->stride);
     int32_t kept = 0;
     for (; kept < array.count && excerpt->bytes < ESK_EXCERPT_BYTES_MAX; kept++) {
         excerpt->bytes += ENTRY_BYTES;

@@ -3,6 +3,7 @@
 #include "server/trace/trace.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "base/time_units.h"
 
 #include <pthread.h>
@@ -123,8 +124,7 @@ bool esk_trace_admit(struct esk_trace *trace, uint64_t id, uint64_t now_ns) {
     struct tap *tap = lock_tap(trace, id);
     bool is_admitted = false;
     if (tap != NULL) {
-        uint64_t until_ns = (tap->paid_until_ns > now_ns ? tap->paid_until_ns : now_ns) +
-                            ESK_NS_PER_S / tap->filter.rate;
+        uint64_t until_ns = ESK_MAX(tap->paid_until_ns, now_ns) + ESK_NS_PER_S / tap->filter.rate;
         /* Half of the capacity is kept for the responses to admitted requests. */
         is_admitted = until_ns <= now_ns + ESK_NS_PER_S && tap->bytes < TAP_BYTES_MAX / 2;
         tap->paid_until_ns = is_admitted ? until_ns : tap->paid_until_ns;

@@ -7,6 +7,7 @@
 #include "storage/segment/segment_private.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "storage/space/ballast.h"
 #include "storage/space/pool.h"
@@ -91,7 +92,7 @@ static enum esk_err check_space(struct rewrite *rewrite, struct esk_error *error
     }
     enum esk_err err =
         esk_path_space(storage->platform, storage->folder, &free_bytes, &total_bytes, error);
-    uint64_t margin = total_bytes / 64 < FREE_BYTES ? total_bytes / 64 : FREE_BYTES;
+    uint64_t margin = ESK_MIN(total_bytes / 64, FREE_BYTES);
     if (err != ESK_OK || free_bytes >= input_bytes + margin) {
         return err;
     }
@@ -118,7 +119,7 @@ static enum esk_err flush(struct rewrite *rewrite, struct esk_error *error) {
     struct esk_compaction_result *result = rewrite->result;
     struct esk_slice bytes = esk_buffer_slice(&rewrite->pending);
     while (bytes.size > 0) {
-        size_t size = bytes.size < ESK_SEGMENT_WRITE_BYTES ? bytes.size : ESK_SEGMENT_WRITE_BYTES;
+        size_t size = ESK_MIN(bytes.size, ESK_SEGMENT_WRITE_BYTES);
         struct esk_slice part = esk_slice(bytes.data, size);
         enum esk_err err =
             esk_segment_append(result->file, result->summary.bytes, &part, 1, 0, error);
@@ -373,7 +374,7 @@ enum esk_err esk_rewriter_append(struct esk_rewriter *rewriter, struct esk_slice
             .horizon_ms = ESK_HORIZON_NONE,
         };
         if ((header.attributes & ESK_BATCH_DELETE_HORIZON) != 0) {
-            outcome.horizon_ms = header.base_timestamp_ms < 0 ? 0 : header.base_timestamp_ms;
+            outcome.horizon_ms = ESK_MAX(header.base_timestamp_ms, 0);
         }
         err = add(&rewriter->rewrite, &header, &outcome, error);
     }

@@ -5,6 +5,7 @@
 #include "support/storage/storage_fixture.h"
 
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "storage/compaction/compaction_private.h"
 
 #include <setjmp.h>
@@ -110,7 +111,7 @@ static void put_batch(struct log *log, struct esk_buffer *out) {
             .headers = draw(log, 4) == 0 ? 1 + draw(log, 3) : 0,
         };
         put_record(&records, record, delta_ms, i);
-        max_ms = record->timestamp_ms > max_ms ? record->timestamp_ms : max_ms;
+        max_ms = ESK_MAX(record->timestamp_ms, max_ms);
     }
     for (uint64_t offset = base; append_time && offset < log->end; offset++) {
         log->records[offset].timestamp_ms = max_ms;
@@ -324,7 +325,7 @@ static void compact_round(struct log *log, uint64_t map_bytes) {
     for (size_t i = 0; i < log->count && log->inputs[i].base_offset < map_end; i++) {
         struct esk_compaction_result result;
         size_t count = 1 + draw(log, 3);
-        count = count > log->count - i ? log->count - i : count;
+        count = ESK_MIN(count, log->count - i);
         assert_int_equal(esk_compaction_rewrite(storage, GROUP, &log->inputs[i], count, &filter,
                                                 &pace, &result, NULL),
                          ESK_OK);

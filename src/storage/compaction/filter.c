@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "model/transaction.h"
 
@@ -106,8 +107,7 @@ static enum esk_err mark_kept_records(struct esk_compaction_filter *filter,
         int64_t timestamp_ms = esk_record_timestamp_ms(header, &record);
         verdict->count++;
         verdict->tombstones |= is_tombstone(filter, &record, offset);
-        verdict->timestamp_ms =
-            timestamp_ms > verdict->timestamp_ms ? timestamp_ms : verdict->timestamp_ms;
+        verdict->timestamp_ms = ESK_MAX(timestamp_ms, verdict->timestamp_ms);
     }
     if (iterator.failed) {
         return malformed(header, error);
@@ -230,7 +230,7 @@ enum esk_err esk_compaction_filter_batch(struct esk_compaction_filter *filter,
     outcome->removed = (uint64_t)(header->record_count - verdict.count);
     if (verdict.tombstones &&
         ((header->attributes & ESK_BATCH_DELETE_HORIZON) != 0 || verdict.stamp)) {
-        outcome->horizon_ms = verdict.horizon_ms < 0 ? 0 : verdict.horizon_ms;
+        outcome->horizon_ms = ESK_MAX(verdict.horizon_ms, 0);
     }
     bool goes = verdict.count == 0 && (end != filter->log_end || ESK_MUTATED(LAST_BATCH_GOES));
     if (outcome->removed == 0 && !verdict.stamp && !goes) {

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 
 #include <stdlib.h>
 
@@ -14,15 +15,15 @@
 _Static_assert(sizeof(struct esk_key_map_entry) == ESK_KEY_MAP_ENTRY_BYTES, "no padding");
 
 uint64_t esk_key_map_bytes(uint64_t keys_max) {
-    uint64_t keys = keys_max < UINT32_MAX ? keys_max : UINT32_MAX;
+    uint64_t keys = ESK_MIN(keys_max, UINT32_MAX);
     return (keys / 3 * 4 + 8) * ESK_KEY_MAP_ENTRY_BYTES;
 }
 
 void esk_key_map_init(struct esk_key_map *map, uint64_t bytes_max, uint64_t keys_max,
                       uint64_t seed) {
     uint64_t needed = esk_key_map_bytes(keys_max);
-    uint64_t capacity = (bytes_max < needed ? bytes_max : needed) / ESK_KEY_MAP_ENTRY_BYTES;
-    capacity = capacity < ENTRIES_MIN ? ENTRIES_MIN : capacity;
+    uint64_t capacity = ESK_MIN(bytes_max, needed) / ESK_KEY_MAP_ENTRY_BYTES;
+    capacity = ESK_MAX(capacity, ENTRIES_MIN);
     *map = (struct esk_key_map){
         .entries = esk_alloc_zeroed((size_t)capacity, sizeof(struct esk_key_map_entry)),
         .capacity = (size_t)capacity,

@@ -13,6 +13,7 @@
 #include "storage/repair/unopenable.h"
 #include "storage/segment/segment_private.h"
 
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "model/record_batch.h"
 
@@ -79,7 +80,7 @@ static enum esk_err read_all(struct eski_scan *scan, struct esk_segment_summary 
         if ((header.attributes & ESK_BATCH_DELETE_HORIZON) != 0 &&
             (summary->horizon_ms == ESK_HORIZON_NONE ||
              header.base_timestamp_ms < summary->horizon_ms)) {
-            summary->horizon_ms = header.base_timestamp_ms < 0 ? 0 : header.base_timestamp_ms;
+            summary->horizon_ms = ESK_MAX(header.base_timestamp_ms, 0);
         }
         summary->bytes += batch.size;
         summary->end_offset = scan->cursor.next_offset;

@@ -3,6 +3,7 @@
 #include "storage/repair/patch.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "storage/header_check.h"
 #include "storage/repair/unopenable.h"
@@ -104,7 +105,7 @@ static enum esk_err patch_blocks(struct esk_file *file, const char *path, uint64
     enum esk_err err = ESK_OK;
     while (err == ESK_OK && bytes.size > 0) {
         size_t size = ESK_FILE_ALIGNMENT - at % ESK_FILE_ALIGNMENT;
-        size = size < bytes.size ? size : bytes.size;
+        size = ESK_MIN(size, bytes.size);
         if (esk_file_read_exactly(file, found, size, at, NULL) != ESK_OK ||
             memcmp(found, bytes.data, size) != 0) {
             err = write_bytes(file, path, esk_slice(bytes.data, size), at, error);

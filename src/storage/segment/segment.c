@@ -4,6 +4,7 @@
 #include "storage/segment/segment.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "storage/repair/unopenable.h"
 #include "storage/segment/append_private.h"
@@ -233,7 +234,7 @@ static size_t next_part(struct cursor *cursor, struct esk_slice part[PART_SLICES
         const struct esk_slice *slice = &cursor->slices[cursor->next];
         size_t left = slice->size - cursor->skip;
         size_t room = cursor->part_bytes - bytes;
-        size_t size = left < room ? left : room;
+        size_t size = ESK_MIN(left, room);
         part[n++] = esk_slice(slice->data + cursor->skip, size);
         bytes += size;
         cursor->skip += size;

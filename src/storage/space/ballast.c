@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/checked.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
 
@@ -89,7 +90,7 @@ uint64_t esk_ballast_wanted(struct esk_ballast *ballast) {
         return 0;
     }
     uint64_t most = AHEAD_STEPS * ballast->step_bytes;
-    return (limit > admitted ? limit - admitted : 0) + (limit < most ? limit : most);
+    return (limit > admitted ? limit - admitted : 0) + ESK_MIN(limit, most);
 }
 
 static void lock_file(struct esk_ballast *ballast) {

@@ -4,6 +4,7 @@
 #include "storage/space/pool.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "storage/segment/segment_private.h"
 
 #include <pthread.h>
@@ -117,7 +118,7 @@ static enum esk_err default_limit(struct esk_pool *pool, struct esk_error *error
         esk_path_space(pool->platform, pool->folder, &free_bytes, &total_bytes, error);
     if (err == ESK_OK) {
         uint64_t share = total_bytes / 100 * DEFAULT_DISK_PERCENT;
-        pool->limit_bytes = share < DEFAULT_BYTES_MAX ? share : DEFAULT_BYTES_MAX;
+        pool->limit_bytes = ESK_MIN(share, DEFAULT_BYTES_MAX);
     }
     return err;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Caches the keys of a bucket. The request that finds them close to expiry renews them, while other
  * requests go on with the old keys. If renewal fails, the old keys are used until they expire. */
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "tier/store/credentials_private.h"
 
@@ -31,9 +32,9 @@ static bool has_usable_keys(const struct eski_credentials *credentials) {
 /* Sets the time of the next provider call. The caller holds the lock. */
 static void schedule_renewal(struct eski_credentials *credentials) {
     int64_t left_ms = credentials->keys.id[0] != '\0' ? lifetime_ms(credentials) : 0;
-    int64_t ahead_ms = left_ms / 2 < RENEW_AHEAD_MS ? left_ms / 2 : RENEW_AHEAD_MS;
+    int64_t ahead_ms = ESK_MIN(left_ms / 2, RENEW_AHEAD_MS);
     int64_t delay_ms = credentials->failure.code == ESK_OK ? left_ms - ahead_ms : ahead_ms / 5;
-    delay_ms = delay_ms < PAUSE_MS ? PAUSE_MS : delay_ms > DELAY_MS_MAX ? DELAY_MS_MAX : delay_ms;
+    delay_ms = delay_ms < PAUSE_MS ? PAUSE_MS : ESK_MIN(delay_ms, DELAY_MS_MAX);
     credentials->fetched_ns = now_ns(credentials);
     credentials->renew_ns = left_ms == INT64_MAX
                                 ? UINT64_MAX

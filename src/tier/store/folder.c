@@ -6,6 +6,7 @@
  * written, deleted or listed only if the folder has a claim of that cluster; the claims themselves
  * are exempt. The store's clock starts at the machine's wall clock and then follows the monotonic
  * clock. */
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "tier/store/store_private.h"
 
@@ -72,7 +73,7 @@ static enum esk_err fill_file(const struct visit *visit, struct esk_file *file) 
     enum esk_err err = esk_file_truncate(file, 0, visit->error);
     for (uint64_t at = 0; at < call->object_bytes && err == ESK_OK; at += SLICE_BYTES) {
         uint64_t left = call->object_bytes - at;
-        const struct esk_slice slice = {visit->slice, left < SLICE_BYTES ? left : SLICE_BYTES};
+        const struct esk_slice slice = {visit->slice, ESK_MIN(left, SLICE_BYTES)};
         err = go_on_if(visit, call->supply(call, at, visit->slice, slice.size));
         if (err == ESK_OK) {
             err = esk_file_write(file, &slice, 1, at, visit->error);
@@ -123,7 +124,7 @@ static enum esk_err get_file(const struct visit *visit) {
     }
     end = call->size > 0 ? call->position + call->size : end;
     for (uint64_t at = call->position; at < end && err == ESK_OK; at += SLICE_BYTES) {
-        size_t size = end - at < SLICE_BYTES ? end - at : SLICE_BYTES;
+        size_t size = ESK_MIN(end - at, SLICE_BYTES);
         err = esk_file_read_exactly(file, visit->slice, size, at, visit->error);
         if (err == ESK_OK) {
             err = go_on_if(visit, call->receive(call, esk_slice(visit->slice, size)));

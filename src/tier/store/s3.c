@@ -3,6 +3,7 @@
  * its connection if there is one. Redirects are not followed. */
 #include "tier/store/credentials_private.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "wire/json/base64.h"
 
@@ -63,7 +64,7 @@ static size_t on_room(char *bytes, size_t one, size_t room, void *context) {
     struct exchange *exchange = context;
     struct esk_store_call *call = exchange->call;
     uint64_t left = call->object_bytes - exchange->position;
-    size_t size = left < one * room ? left : one * room;
+    size_t size = ESK_MIN(left, one * room);
     if (size > 0 && !call->supply(call, exchange->position, (uint8_t *)bytes, size)) {
         return CURL_READFUNC_ABORT;
     }

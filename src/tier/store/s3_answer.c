@@ -4,6 +4,8 @@
  * code is reported. */
 #include "tier/store/store_private.h"
 
+#include "base/min_max.h"
+
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -82,7 +84,7 @@ static struct esk_slice first_element(struct esk_slice body, const char *tag) {
 static size_t read_entity(struct esk_slice text, uint8_t *character) {
     static const char *const names[] = {"&amp;", "&lt;", "&gt;", "&quot;", "&apos;"};
     char start[16], *end;
-    copy_printable(start, sizeof(start), esk_slice(text.data, text.size < 12 ? text.size : 12));
+    copy_printable(start, sizeof(start), esk_slice(text.data, ESK_MIN(text.size, 12)));
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         if (strncmp(start, names[i], strlen(names[i])) == 0) {
             *character = (uint8_t) "&<>\"'"[i];

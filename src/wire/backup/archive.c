@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/compression_magic.h"
 #include "base/hash.h"
+#include "base/min_max.h"
 
 #include <inttypes.h>
 
@@ -50,9 +51,8 @@ void esk_archive_write_file(const char *name, struct esk_slice content, uint32_t
         out);
     for (size_t at = 0; at < content.size; at += (size_t)ESK_ARCHIVE_BYTES_MAX) {
         size_t left = content.size - at;
-        const struct esk_slice bytes = {content.data + at, left < (size_t)ESK_ARCHIVE_BYTES_MAX
-                                                               ? left
-                                                               : (size_t)ESK_ARCHIVE_BYTES_MAX};
+        const struct esk_slice bytes = {content.data + at,
+                                        ESK_MIN(left, (size_t)ESK_ARCHIVE_BYTES_MAX)};
         esk_archive_write(&(struct esk_archive_frame){ESK_ARCHIVE_DATA, at, bytes}, checksum, out);
     }
 }
@@ -196,7 +196,7 @@ enum esk_err esk_archive_feed(struct esk_archive_reader *reader, struct esk_slic
             return refuse_as_damaged(reader, "a frame is too large", error);
         }
         size_t size = whole_size(reader) - pending->size;
-        size = size < bytes.size ? size : bytes.size;
+        size = ESK_MIN(size, bytes.size);
         esk_buffer_append(pending, bytes.data, size);
         bytes = esk_slice(bytes.data + size, bytes.size - size);
         if (pending->size == whole_size(reader)) {

@@ -4,6 +4,7 @@
 #include "wire/es01/gzip.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 
 #include <stdlib.h>
 #include <zlib.h>
@@ -52,8 +53,8 @@ enum esk_err esk_es01_inflate(struct esk_es01_inflater *inflater, struct esk_sli
     z_stream *stream = &inflater->stream;
     size_t left = room_bytes;
     while (!inflater->ended) {
-        size_t step = left < STEP_BYTES ? left : STEP_BYTES;
-        size_t take = input->size < UINT32_MAX ? input->size : UINT32_MAX;
+        size_t step = ESK_MIN(left, STEP_BYTES);
+        size_t take = ESK_MIN(input->size, UINT32_MAX);
         uint8_t none = 0;
         stream->next_out = step ? esk_buffer_grow(output, step) : &none;
         stream->avail_out = (uInt)step;
@@ -112,7 +113,7 @@ void esk_es01_deflate_more(struct esk_es01_deflater *deflater, struct esk_slice 
     int result = Z_OK;
     do {
         size_t step = stream->avail_in / 2 + 64;
-        step = step < STEP_BYTES ? step : STEP_BYTES;
+        step = ESK_MIN(step, STEP_BYTES);
         stream->next_out = esk_buffer_grow(output, step);
         stream->avail_out = (uInt)step;
         result = deflate(stream, is_last ? Z_FINISH : Z_NO_FLUSH);

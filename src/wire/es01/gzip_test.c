@@ -2,6 +2,7 @@
 #include "wire/es01/gzip.h"
 
 #include "base/bytes.h"
+#include "base/min_max.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -55,7 +56,7 @@ static enum esk_err inflate_in_pieces(struct world *world, size_t input_bytes, s
     world->out.size = 0;
     while (err == ESK_ERR_AGAIN) {
         size_t left = world->packed.size - at;
-        size_t size = left < input_bytes ? left : input_bytes;
+        size_t size = ESK_MIN(left, input_bytes);
         struct esk_slice input = esk_slice(world->packed.data + at, size);
         size_t before = world->out.size;
         err = esk_es01_inflate(world->inflater, &input, room_bytes, &world->out, &error);

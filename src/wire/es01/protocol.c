@@ -4,13 +4,14 @@
 #include "wire/es01/protocol.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 /* Returns whether the bytes received so far match the magic. */
 static bool begins_with_magic(struct esk_slice bytes) {
-    size_t size = bytes.size < ESK_ES01_MAGIC_BYTES ? bytes.size : ESK_ES01_MAGIC_BYTES;
+    size_t size = ESK_MIN(bytes.size, ESK_ES01_MAGIC_BYTES);
     return size == 0 || memcmp(bytes.data, ESK_ES01_MAGIC, size) == 0;
 }
 

@@ -2,6 +2,8 @@
 /* Parses Content-Encoding and decompresses request bodies with zlib, up to a size limit. */
 #include "wire/http/coding.h"
 
+#include "base/min_max.h"
+
 #include <strings.h>
 #include <zlib.h>
 
@@ -94,7 +96,7 @@ static enum esk_err damaged(enum esk_http_coding coding, bool is_short, struct e
  * the limit, which distinguishes a body of exactly the limit from a larger body. */
 static int inflate_step(z_stream *stream, size_t made, size_t limit_bytes,
                         struct esk_buffer *output) {
-    size_t room = made > STEP_BYTES ? made : STEP_BYTES;
+    size_t room = ESK_MAX(made, STEP_BYTES);
     room = room > limit_bytes - made ? limit_bytes - made + 1 : room;
     stream->next_out = esk_buffer_grow(output, room);
     stream->avail_out = room > UINT32_MAX ? UINT32_MAX : (uInt)room;

@@ -6,6 +6,7 @@
 #include "wire/http/head.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "wire/http/names_private.h"
 
 #include <llhttp.h>
@@ -20,7 +21,7 @@ static bool line_is_clean(const uint8_t *line, size_t size) {
  * line. */
 static enum esk_err find_end(struct esk_slice input, size_t *scanned, size_t *end,
                              struct esk_error *error) {
-    size_t bound = input.size < ESK_HTTP_HEAD_BYTES_MAX ? input.size : ESK_HTTP_HEAD_BYTES_MAX;
+    size_t bound = ESK_MIN(input.size, ESK_HTTP_HEAD_BYTES_MAX);
     bool empty_before = true; /* Only empty lines have been seen so far. */
     for (size_t i = 0; i < *scanned && empty_before; i++) {
         empty_before = input.data[i] == '\r' || input.data[i] == '\n';
@@ -355,7 +356,7 @@ struct esk_slice esk_http_header_find(const struct esk_http_head *head, const ch
 struct esk_slice esk_http_header_scan(struct esk_slice input, const char *name, bool *is_whole) {
     const size_t name_size = strlen(name);
     const struct esk_slice none = esk_slice(NULL, 0);
-    size_t left = input.size < ESK_HTTP_HEAD_BYTES_MAX ? input.size : ESK_HTTP_HEAD_BYTES_MAX;
+    size_t left = ESK_MIN(input.size, ESK_HTTP_HEAD_BYTES_MAX);
     const uint8_t *line = input.data;
     const uint8_t *feed;
     *is_whole = false;

@@ -3,6 +3,8 @@
  * version of llhttp. */
 #include "wire/http/head.h"
 
+#include "base/min_max.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -259,7 +261,7 @@ static enum esk_err feed(struct esk_slice input, size_t step, size_t max, struct
     enum esk_err err = ESK_ERR_AGAIN;
     *end = 0;
     while (err == ESK_ERR_AGAIN && *end < input.size) {
-        size_t size = input.size - *end < step ? input.size - *end : step;
+        size_t size = ESK_MIN(input.size - *end, step);
         size_t consumed = 0;
         err = esk_http_chunks_feed(chunks, esk_slice(input.data + *end, size), max, body, &consumed,
                                    NULL);

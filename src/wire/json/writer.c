@@ -4,6 +4,7 @@
  * written at memory speed. */
 #include "wire/json/writer.h"
 
+#include "base/min_max.h"
 #include "model/names.h"
 #include "wire/json/base64.h"
 
@@ -141,7 +142,7 @@ size_t esk_json_escape(struct esk_slice text, uint8_t **at, const uint8_t *end_o
     uint8_t *to = *at;
     for (;;) {
         size_t room = (size_t)(end_of_room - to);
-        size_t size = left < room ? left : room;
+        size_t size = ESK_MIN(left, room);
         size_t copied = copy_plain(to, from, size);
         to += copied;
         from += copied;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Scans the fields of a Kafka message. The only state is the path of nodes on the call stack. */
 #include "wire/kafka/scan.h"
+#include "base/min_max.h"
 #include "model/names.h"
 #include "wire/kafka/scan_private.h"
 #include "wire/kafka/varint_private.h"
@@ -54,7 +55,7 @@ static size_t path_append(const struct esk_kafka_scan_node *node, char *text, si
                             node->field->name);
         break;
     }
-    return length + (size_t)(more > 0 ? more : 0);
+    return length + (size_t)ESK_MAX(more, 0);
 }
 
 void esk_kafka_path(const struct esk_kafka_scan_node *parent, const struct esk_kafka_field *field,

@@ -2,6 +2,8 @@
 /* Writes the gzip, snappy, LZ4 and zstd framing around uncompressed blocks. */
 #include "wire/kafka/uncompressed.h"
 
+#include "base/min_max.h"
+
 #include <zlib.h>
 
 #define GZIP_BLOCK_BYTES 65535 /* The maximum size of a stored deflate block. */
@@ -21,7 +23,7 @@ static void store_gzip(struct esk_slice bytes, struct esk_buffer *output) {
     esk_buffer_append(output, head, sizeof(head));
     size_t at = 0;
     do {
-        size_t size = bytes.size - at < GZIP_BLOCK_BYTES ? bytes.size - at : GZIP_BLOCK_BYTES;
+        size_t size = ESK_MIN(bytes.size - at, GZIP_BLOCK_BYTES);
         /* A stored block; bit 0 marks the final block. */
         esk_buffer_u8(output, at + size == bytes.size);
         esk_buffer_u8(output, (uint8_t)size);
@@ -39,7 +41,7 @@ static void store_snappy(struct esk_slice bytes, struct esk_buffer *output) {
     static const uint8_t head[] = {0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0, 0, 0, 0, 1, 0, 0, 0, 1};
     esk_buffer_append(output, head, sizeof(head));
     for (size_t at = 0; at < bytes.size;) {
-        size_t size = bytes.size - at < SNAPPY_BLOCK_BYTES ? bytes.size - at : SNAPPY_BLOCK_BYTES;
+        size_t size = ESK_MIN(bytes.size - at, SNAPPY_BLOCK_BYTES);
         esk_buffer_u32(output, (uint32_t)(esk_uvarint_size(size) + 3 + size));
         esk_buffer_uvarint(output, size);
         /* The tag of a literal whose length minus one follows in two bytes. */
@@ -57,7 +59,7 @@ static void store_lz4(struct esk_slice bytes, struct esk_buffer *output) {
     static const uint8_t head[] = {0x04, 0x22, 0x4d, 0x18, 0x60, 0x40, 0x82};
     esk_buffer_append(output, head, sizeof(head));
     for (size_t at = 0; at < bytes.size;) {
-        size_t size = bytes.size - at < FRAME_BLOCK_BYTES ? bytes.size - at : FRAME_BLOCK_BYTES;
+        size_t size = ESK_MIN(bytes.size - at, FRAME_BLOCK_BYTES);
         put_u32_le(output, (uint32_t)size | LZ4_UNCOMPRESSED);
         esk_buffer_append(output, bytes.data + at, size);
         at += size;
@@ -71,7 +73,7 @@ static void store_zstd(struct esk_slice bytes, struct esk_buffer *output) {
     esk_buffer_append(output, head, sizeof(head));
     size_t at = 0;
     do {
-        size_t size = bytes.size - at < FRAME_BLOCK_BYTES ? bytes.size - at : FRAME_BLOCK_BYTES;
+        size_t size = ESK_MIN(bytes.size - at, FRAME_BLOCK_BYTES);
         uint32_t block = (uint32_t)size << 3 | (at + size == bytes.size);
         for (unsigned i = 0; i < 3; i++)
             esk_buffer_u8(output, (uint8_t)(block >> (8 * i)));

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "support/broker/fake_source.h"
 
+#include "base/min_max.h"
+
 #include <stdio.h>
 
 struct stream {
@@ -62,8 +64,8 @@ static enum esk_err read_stream(struct esk_stream *base, uint8_t *bytes, size_t 
     if (left == 0) {
         return ESK_ERR_AGAIN;
     }
-    size = size < source->read_bytes ? size : source->read_bytes;
-    *got = size < left ? size : left;
+    size = ESK_MIN(size, source->read_bytes);
+    *got = ESK_MIN(size, left);
     memcpy(bytes, source->script.data + source->position, *got);
     source->position += *got;
     return ESK_OK;

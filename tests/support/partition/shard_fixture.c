@@ -2,6 +2,8 @@
 /* Starts, stops and crashes the shard, and writes and reads its records. */
 #include "support/partition/shard_fixture.h"
 
+#include "base/min_max.h"
+
 void run_all(struct world *world) {
     fake_run_all(&world->fake);
 }
@@ -321,8 +323,7 @@ void expect_numbers(struct world *world, unsigned partition, uint64_t from, uint
         run_all(world);
         assert_int_equal(reading.done, 1);
         assert_int_equal(reading.err, ESK_OK);
-        reading.read.offset =
-            offset < reading.read.start_offset ? reading.read.start_offset : offset;
+        reading.read.offset = ESK_MAX(offset, reading.read.start_offset);
         size_t count = read_numbers(&reading, numbers);
         for (size_t i = 0; i < count; i++) {
             assert_int_equal(numbers[i], next++);

@@ -2,6 +2,8 @@
 /* The operations on the fake disk's open files. */
 #include "support/platform/fake_disk_private.h"
 
+#include "base/min_max.h"
+
 struct fake_file {
     struct esk_file file;
     struct fake_disk *disk;
@@ -90,12 +92,11 @@ static enum esk_err fake_write(struct esk_file *file, const struct esk_slice *sl
     if (err != ESK_OK) {
         return fake_done(disk, err);
     }
-    uint64_t room = f->node->size - (position < f->node->size ? position : f->node->size) +
-                    disk->capacity - disk->used;
-    room = disk->refuses_writes ? 0 : room < disk->write_max ? room : disk->write_max;
+    uint64_t room = f->node->size - ESK_MIN(position, f->node->size) + disk->capacity - disk->used;
+    room = disk->refuses_writes ? 0 : ESK_MIN(room, disk->write_max);
     *written = 0;
     for (size_t i = 0; i < count && *written < room; i++) {
-        uint64_t size = slices[i].size < room - *written ? slices[i].size : room - *written;
+        uint64_t size = ESK_MIN(slices[i].size, room - *written);
         uint64_t at = position + *written;
         if (at + size > f->node->size) {
             fake_resize(disk, f->node, at + size);

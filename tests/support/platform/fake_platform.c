@@ -3,6 +3,7 @@
 #include "support/platform/fake_platform.h"
 
 #include "base/list.h"
+#include "base/min_max.h"
 #include "base/time_units.h"
 
 static void post(struct esk_executor *to, struct esk_mail *mail) {
@@ -139,11 +140,11 @@ void fake_advance(struct fake_platform *fake, uint64_t ns) {
     struct esk_deadline *due;
     fake_run_all(fake);
     while ((due = esk_deadlines_min(&fake->timers)) != NULL && due->due_ns <= until) {
-        fake->now_ns = due->due_ns > fake->now_ns ? due->due_ns : fake->now_ns;
+        fake->now_ns = ESK_MAX(due->due_ns, fake->now_ns);
         esk_deadlines_remove(&fake->timers, due);
         struct esk_timer *timer = ESK_CONTAINER(due, struct esk_timer, deadline);
         timer->run(timer);
         fake_run_all(fake);
     }
-    fake->now_ns = until > fake->now_ns ? until : fake->now_ns;
+    fake->now_ns = ESK_MAX(until, fake->now_ns);
 }

@@ -4,6 +4,7 @@
  * earlier than the one confirmed before, must last for a second before it counts. */
 #include "broker/cluster/health/clocks.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "broker/cluster/registration_private.h"
 #include "broker/core/visits_private.h"
@@ -22,7 +23,7 @@ struct announcement {
 };
 
 static int64_t limit_reading(int64_t wall_ms) {
-    return wall_ms < 1 ? 1 : wall_ms > ESK_CLOCK_MS_MAX ? ESK_CLOCK_MS_MAX : wall_ms;
+    return wall_ms < 1 ? 1 : ESK_MIN(wall_ms, ESK_CLOCK_MS_MAX);
 }
 
 int64_t esk_broker_clock_reading_ms(const struct esk_broker *broker) {

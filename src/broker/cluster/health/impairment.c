@@ -3,6 +3,7 @@
  * leaderships adds to every node's work. */
 #include "broker/cluster/health/impairment.h"
 
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "transport/cluster.h"
 
@@ -12,10 +13,6 @@
 #define HUNG_MS 10000          /* No working disk takes this long for one operation. */
 #define FLUSHES_VALID_MS 10000 /* How long an idle disk is judged by its last flushes. */
 #define LINKS_VALID_MS 10000   /* How long links keep their verdict without two peers. */
-
-static uint32_t larger(uint32_t one, uint32_t other) {
-    return one > other ? one : other;
-}
 
 static bool is_far_slower(uint64_t own_ms, uint64_t peers_ms, uint64_t least_ms) {
     return own_ms > least_ms &&
@@ -35,8 +32,8 @@ static void judge_flushes(struct eski_impairment *impairment,
     impairment->flushes = delays->disk.flushes;
     impairment->idle_ms = new_flushes > 0 ? 0 : impairment->idle_ms + delays->elapsed_ms;
     uint32_t flush_ms =
-        impairment->idle_ms < FLUSHES_VALID_MS ? larger(delays->disk.flush_ms, 1) : 0;
-    impairment->disk_ms = larger(flush_ms, larger(delays->wait_ms, delays->disk.oldest_ms));
+        impairment->idle_ms < FLUSHES_VALID_MS ? ESK_MAX(delays->disk.flush_ms, 1) : 0;
+    impairment->disk_ms = ESK_MAX(flush_ms, ESK_MAX(delays->wait_ms, delays->disk.oldest_ms));
     /* A slow disk recovers at half the thresholds, so that it does not flap around them. */
     uint64_t weight = has_slow_flushes(impairment) ? 2 : 1;
     if (delays->peer_disk_ms > 0 &&
@@ -56,7 +53,7 @@ static void judge_links(struct eski_impairment *impairment, const struct eski_no
     }
     /* With a single peer, nothing shows at which end of the link the fault is. */
     bool is_link_slow =
-        delays->peer_count > 1 && is_far_slower(larger(delays->link_ms, delays->inbound_ms),
+        delays->peer_count > 1 && is_far_slower(ESK_MAX(delays->link_ms, delays->inbound_ms),
                                                 delays->peer_link_ms, SLOW_LINK_MS);
     impairment->slow_link_ms = is_link_slow ? impairment->slow_link_ms + delays->elapsed_ms : 0;
 }
@@ -68,7 +65,7 @@ static bool is_stalled(const struct eski_impairment *impairment,
     }
     /* A disk that is known to be slow does not stall anew with each flush. */
     uint32_t usual_ms = has_slow_flushes(impairment) ? delays->disk.flush_ms : 0;
-    return is_far_slower(delays->wait_ms, larger(delays->peer_disk_ms, usual_ms), ESK_STALL_MS);
+    return is_far_slower(delays->wait_ms, ESK_MAX(delays->peer_disk_ms, usual_ms), ESK_STALL_MS);
 }
 
 uint32_t eski_impairment_update(struct eski_impairment *impairment,

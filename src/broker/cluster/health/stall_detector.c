@@ -2,6 +2,7 @@
 /* See stall_detector.h. Each ping counts as PING_NS of waiting, minus its round-trip time. */
 #include "broker/cluster/health/stall_detector.h"
 
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/sorted.h"
 #include "base/time_units.h"
@@ -66,7 +67,7 @@ static uint32_t journal_wait_ms(const struct esk_broker_shard *shard0,
         uint64_t wait_ns = eski_disk_wait_ns(
             &waits[i], esk_log_shard_unfinished_since_ns(shard0->broker->shards[i].log),
             esk_loop_now_ns(shard0->loop));
-        longest_ns = wait_ns > longest_ns ? wait_ns : longest_ns;
+        longest_ns = ESK_MAX(wait_ns, longest_ns);
     }
     return (uint32_t)(longest_ns / ESK_NS_PER_MS);
 }
@@ -113,7 +114,7 @@ static void measure_peers(const struct esk_broker_shard *shard0, struct eski_nod
 static void log_change(const struct esk_broker *broker, const struct eski_stall_detector *detector,
                        uint32_t conditions) {
     const struct eski_node_delays *delays = &detector->delays;
-    uint32_t link_ms = delays->link_ms > delays->inbound_ms ? delays->link_ms : delays->inbound_ms;
+    uint32_t link_ms = ESK_MAX(delays->link_ms, delays->inbound_ms);
     bool is_link = conditions == ESK_CONDITION_LINK_SLOW;
     const char *cause = conditions == ESK_CONDITION_DISK_STALLED ? "disk_stalled" : "disk_slow";
     if (conditions == 0) {

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 
 #include <stdlib.h>
 
@@ -84,17 +85,13 @@ bool eski_node_state_accounts_for(const struct eski_node_state *state,
     return counter.value <= state->floor;
 }
 
-static uint64_t larger(uint64_t one, uint64_t other) {
-    return one > other ? one : other;
-}
-
 void eski_node_state_raise(struct eski_node_state *state, uint64_t run) {
     if (state->runs[0].run != run) {
-        state->floor = larger(state->floor, state->runs[ESKI_RUNS_MAX - 1].value);
+        state->floor = ESK_MAX(state->floor, state->runs[ESKI_RUNS_MAX - 1].value);
         memmove(state->runs + 1, state->runs, (ESKI_RUNS_MAX - 1) * sizeof(state->runs[0]));
     }
     state->runs[0] =
-        (struct eski_node_counter){run, larger(state->runs[0].value, state->floor) + 1};
+        (struct eski_node_counter){run, ESK_MAX(state->runs[0].value, state->floor) + 1};
 }
 
 uint32_t eski_node_state_peer_count(const struct eski_node_state *state) {

@@ -4,6 +4,7 @@
  * little it copies. No move begins while the disk at either end is slow. */
 #include "broker/cluster/placement/balancer_private.h"
 
+#include "base/min_max.h"
 #include "broker/cluster/registration_private.h"
 #include "broker/metadata/leaders_private.h"
 
@@ -134,7 +135,7 @@ static void review_open_moves(struct balancing *balancing) {
         uint64_t free_bytes = balancing->stats[to].free_bytes;
         for (uint32_t from = 0; from < balancing->plan.count; from++) {
             uint64_t coming = balancing->moving_bytes[from][to];
-            free_bytes -= coming < free_bytes ? coming : free_bytes;
+            free_bytes -= ESK_MIN(coming, free_bytes);
         }
         balancing->plan.nodes[to].free_bytes = free_bytes;
     }
@@ -144,7 +145,7 @@ static void decide_on_members(const struct esk_plan *plan, struct esk_catalogue_
     uint32_t level = esk_feature_level();
     for (uint32_t i = 0; i < plan->count; i++) {
         const struct esk_node *member = plan->nodes[i].member;
-        level = member->level < level ? member->level : level;
+        level = ESK_MIN(member->level, level);
         if (member->state == ESK_NODE_REMOVING && plan->nodes[i].held == 0) {
             *entry = (struct esk_catalogue_change){.kind = ESK_CATALOGUE_NODE_REMOVED,
                                                    .node_removed = {member->id}};

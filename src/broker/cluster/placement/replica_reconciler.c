@@ -2,6 +2,7 @@
 /* Creates, configures and removes local replicas; see replica_reconciler_private.h. */
 #include "broker/cluster/placement/replica_reconciler_private.h"
 
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "broker/cluster/integrity/integrity_private.h"
 #include "broker/cluster/placement/leader_reconciler_private.h"
@@ -228,7 +229,7 @@ static void reconcile_some(struct esk_mail *mail) {
         pass_end(reconciliation_pass);
         return;
     }
-    count = count < GROUPS_PER_ITERATION ? count : GROUPS_PER_ITERATION;
+    count = ESK_MIN(count, GROUPS_PER_ITERATION);
     reconciliation_pass->specs =
         esk_realloc(reconciliation_pass->specs, count * sizeof(*reconciliation_pass->specs));
     reconciliation_pass->creation =

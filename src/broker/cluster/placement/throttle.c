@@ -8,6 +8,7 @@
  * transfers there are. A short queue also lets a new rate take effect within seconds. */
 #include "broker/cluster/placement/throttle_private.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "broker/core/broker_private.h"
 
@@ -64,7 +65,7 @@ static struct esk_copy_grant reserve(atomic_uint_fast64_t *granted_ns, uint64_t 
     uint64_t before_ns = atomic_load(granted_ns), after_ns;
     struct esk_copy_grant grant;
     do {
-        uint64_t start_ns = before_ns > earliest_ns ? before_ns : earliest_ns;
+        uint64_t start_ns = ESK_MAX(before_ns, earliest_ns);
         grant.wait_ns = start_ns > now_ns ? start_ns - now_ns : 0;
         if (grant.wait_ns > QUEUE_NS_MAX) {
             return (struct esk_copy_grant){0, QUEUE_NS_MAX / 4};

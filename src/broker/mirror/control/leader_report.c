@@ -2,6 +2,7 @@
 /* Keeps the findings of each mirror's last round, for its status, the log and the metrics. */
 #include "broker/mirror/control/leader_private.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "observe/exposition.h"
 
@@ -56,7 +57,7 @@ void eski_mirror_report_update(struct eski_mirror_worker *worker) {
         const struct esk_mirror_partition *row = &round->table.rows[i];
         report->warning_count += row->warning[0] != '\0';
         report->failed_count += row->state == ESK_MIRROR_PARTITION_FAILED;
-        report->lag_ms = row->lag_ms > report->lag_ms ? row->lag_ms : report->lag_ms;
+        report->lag_ms = ESK_MAX(row->lag_ms, report->lag_ms);
     }
 }
 

@@ -4,6 +4,8 @@
  * does not exclude, because a group outside its patterns is the easiest to forget. */
 #include "broker/mirror/control/round_private.h"
 
+#include "base/min_max.h"
+
 #define REQUEST_GROUPS_MAX 200
 
 /* The groups of one broker that one API describes. */
@@ -109,7 +111,7 @@ static void read_consumer(struct eski_round *round,
 }
 
 static void ask_next(struct eski_round *round, struct inquiry *inquiry) {
-    int32_t count = inquiry->count < REQUEST_GROUPS_MAX ? inquiry->count : REQUEST_GROUPS_MAX;
+    int32_t count = ESK_MIN(inquiry->count, REQUEST_GROUPS_MAX);
     inquiry->classic.groups.items = inquiry->consumer.group_ids.items = inquiry->names;
     inquiry->classic.groups.count = inquiry->consumer.group_ids.count = count;
     inquiry->names += count;

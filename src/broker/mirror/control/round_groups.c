@@ -6,6 +6,7 @@
 #include "broker/mirror/control/commits_rpc.h"
 #include "broker/mirror/control/round_private.h"
 
+#include "base/min_max.h"
 #include "model/names.h"
 
 #include <stdlib.h>
@@ -60,8 +61,7 @@ static void add_commit(struct reading *reading, struct esk_slice topic, int32_t 
                    "a commit has more than 4 KiB of metadata; exclude the group from the mirror's "
                    "patterns");
     } else if (row->is_known) {
-        commit.offset =
-            (uint64_t)offset < row->copied_offset ? (uint64_t)offset : row->copied_offset;
+        commit.offset = ESK_MIN((uint64_t)offset, row->copied_offset);
         commit.metadata = metadata;
     }
     esk_buffer_append(&reading->commits, &commit, sizeof commit);
@@ -148,8 +148,7 @@ static void fetch_next(struct eski_round *round, struct coordinator *coordinator
         coordinator->request = (struct esk_kafka_offset_fetch_request){
             .group_id = coordinator->groups->group_id,
             .topics.count = -1,
-            .groups = {coordinator->groups,
-                       count < REQUEST_GROUPS_MAX ? count : REQUEST_GROUPS_MAX},
+            .groups = {coordinator->groups, ESK_MIN(count, REQUEST_GROUPS_MAX)},
             .require_stable = round->step.is_final};
         eski_round_send(round, &coordinator->fetch);
     }
@@ -160,7 +159,7 @@ static struct coordinator *create_coordinator(struct eski_round *round, int32_t 
 static void divide_groups(struct eski_round *round, struct coordinator *first) {
     int32_t queues = first->group_count / QUEUE_GROUPS_MIN;
     first->is_divided = true;
-    for (queues = queues < QUEUES_MAX ? queues : QUEUES_MAX; queues > 1; queues--) {
+    for (queues = ESK_MIN(queues, QUEUES_MAX); queues > 1; queues--) {
         struct coordinator *other = create_coordinator(round, first->fetch.call.node);
         other->fetch.call.queue = (uint8_t)(queues - 1);
         other->is_guess = first->is_guess;

@@ -4,6 +4,7 @@
  * shows even that only to a user with DescribeConfigs on the cluster. */
 #include "broker/mirror/control/round_private.h"
 
+#include "base/min_max.h"
 #include "broker/mirror/metadata/acl_names.h"
 #include "security/acl_table.h"
 
@@ -36,7 +37,7 @@ static void name_unmatched(struct eski_round *round, enum esk_acl_resource resou
     }
     for (size_t i = 0, matched_end = 0; i < all.count; i++) {
         const struct esk_slice name = all.first[i];
-        matched_end = i + runs[i] > matched_end ? i + runs[i] : matched_end;
+        matched_end = ESK_MAX(i + runs[i], matched_end);
         if (i >= matched_end) {
             bool is_quotable = name.size <= 120 && memchr(name.data, '\'', name.size) == NULL &&
                                !esk_slice_equal(name, esk_slice_text("*"));

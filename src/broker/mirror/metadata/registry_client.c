@@ -4,6 +4,7 @@
  * repeated after a pause. */
 #include "broker/mirror/metadata/registry.h"
 
+#include "base/min_max.h"
 #include "platform/curl.h"
 
 #include <stdlib.h>
@@ -123,7 +124,7 @@ static enum esk_err send_all(struct client *client, struct esk_registry_get *get
         }
         curl_off_t after_s = 0, took_us = 0;
         curl->easy_getinfo(transfers[i].handle, CURLINFO_TOTAL_TIME_T, &took_us);
-        longest_us = took_us > longest_us ? took_us : longest_us;
+        longest_us = ESK_MAX(took_us, longest_us);
         curl->easy_getinfo(transfers[i].handle, CURLINFO_RESPONSE_CODE, &gets[i].status);
         curl->easy_getinfo(transfers[i].handle, CURLINFO_RETRY_AFTER, &after_s);
         if (gets[i].status == 429) {

@@ -5,6 +5,8 @@
  * its number again. A local version that equals the source's becomes the mirror's copy. */
 #include "broker/mirror/metadata/schema_plan_private.h"
 
+#include "base/min_max.h"
+
 #include <stdlib.h>
 
 /* Larger texts are equal only if their bytes are, because they are compared on the loop. */
@@ -397,11 +399,11 @@ static enum esk_err count_subject(const struct eski_schema_plan *plan,
         bool is_live = local != NULL && local->mirror_id == plan->mirror_id && !local->is_deleted;
         uint32_t id = version->id != 0 ? version->id : version->copied_id;
         if (subject->is_read ? version->is_listed : subject->is_listed) {
-            counts->highest_id = id > counts->highest_id ? id : counts->highest_id;
+            counts->highest_id = ESK_MAX(id, counts->highest_id);
             counts->versions += is_live;
         } else if (is_live && !is_needed(plan, local) &&
                    !eski_subject_is_promoted(plan->catalogue, plan->mirror_id, subject->name)) {
-            counts->highest_lost_id = id > counts->highest_lost_id ? id : counts->highest_lost_id;
+            counts->highest_lost_id = ESK_MAX(id, counts->highest_lost_id);
             counts->versions++;
             counts->lost_versions++;
         }

@@ -3,6 +3,7 @@
 #include "broker/mirror/records/batches.h"
 
 #include "base/hash.h"
+#include "base/min_max.h"
 
 struct side {
     const struct esk_mirror_batches *batches;
@@ -123,8 +124,8 @@ void esk_mirror_compare(const struct esk_mirror_batches *source,
     struct side theirs = {.batches = source}, ours = {.batches = copy};
     advance_to(&theirs, comparison->from_offset);
     advance_to(&ours, comparison->from_offset);
-    for (uint64_t offset; (offset = theirs.offset < ours.offset ? theirs.offset : ours.offset) <
-                          comparison->end_offset;) {
+    for (uint64_t offset;
+         (offset = ESK_MIN(theirs.offset, ours.offset)) < comparison->end_offset;) {
         enum holders holders = ours.offset != offset     ? SOURCE
                                : theirs.offset != offset ? COPY
                                                          : BOTH;

@@ -4,6 +4,7 @@
  * so a proven difference fails the partition for good. */
 #include "broker/mirror/records/records_private.h"
 
+#include "base/min_max.h"
 #include "partition/span.h"
 
 #include <inttypes.h>
@@ -202,7 +203,7 @@ static bool may_lack_tombstones(const struct eski_feed_view *view,
         return false;
     }
     if (!is_compacted(view) || now_ms - lag->complete_ms <= retention_ms ||
-        now_ms - lag->empty_ms <= (retention_ms > FIRST_COPY_MS ? retention_ms : FIRST_COPY_MS)) {
+        now_ms - lag->empty_ms <= ESK_MAX(retention_ms, FIRST_COPY_MS)) {
         return false;
     }
     for (size_t i = 0; i < batches->count; i++) {

@@ -3,6 +3,7 @@
  * the position of the copy is in the partition's log. */
 #include "broker/mirror/records/records_private.h"
 
+#include "base/min_max.h"
 #include "partition/replicas.h"
 
 #include <stdarg.h>
@@ -81,7 +82,7 @@ void eski_feed_retry(struct eski_feed *feed, const char *error) {
     feed->request = 0;
     feed->retry_ns = eski_records_now_ns(feed->records) + feed->pause_ns;
     feed->pause_ns = 2 * feed->pause_ns + PAUSE_NS_MIN;
-    feed->pause_ns = feed->pause_ns < pause_ns_max ? feed->pause_ns : pause_ns_max;
+    feed->pause_ns = ESK_MIN(feed->pause_ns, pause_ns_max);
     if (error != NULL && !feed->is_blocked) {
         free(feed->error);
         feed->error = esk_text_copy(error);

@@ -5,6 +5,7 @@
  * fetcher ends with its last feed. */
 #include "broker/mirror/records/records_private.h"
 
+#include "base/min_max.h"
 #include "security/budget_table.h"
 
 #include <stdlib.h>
@@ -242,7 +243,7 @@ static void deliver_batches(struct esk_mail *mail) {
     }
     uint64_t wait_ns = fetcher->writing_count > 0 ? WRITE_WAIT_MS * ESK_NS_PER_MS : 0;
     uint64_t due_ns = eski_records_now_ns(fetcher->records) + wait_ns;
-    pause_until(fetcher, due_ns > fetcher->next_fetch_ns ? due_ns : fetcher->next_fetch_ns);
+    pause_until(fetcher, ESK_MAX(due_ns, fetcher->next_fetch_ns));
 }
 
 static void read_on_helper(struct esk_mail *mail) {
@@ -364,7 +365,7 @@ static struct plan make_plan(struct eski_fetcher *fetcher) {
         if (!feed->is_writing) {
             plan.count++;
             plan.first += feed->group_id < fetcher->first_group;
-            plan.step = feed->step < plan.step ? feed->step : plan.step;
+            plan.step = ESK_MIN(feed->step, plan.step);
         }
     }
     fetcher->group_count = kept;
@@ -399,7 +400,7 @@ static uint64_t prepare_fetch(struct eski_fetcher *fetcher, const struct eski_fe
     feed->is_awaited = false;
     uint64_t offset = feed->step == ESKI_FEED_LAST_BATCH ? view->state->last.end_offset - 1
                                                          : view->state->end_offset;
-    feed->fetch_offset = offset > feed->start_offset ? offset : feed->start_offset;
+    feed->fetch_offset = ESK_MAX(offset, feed->start_offset);
     return eski_feed_is_probing(feed) ? (uint64_t)feed->lag.stable_offset - 1 : feed->fetch_offset;
 }
 
@@ -409,7 +410,7 @@ static int32_t response_bytes_max(const struct eski_fetcher *fetcher) {
     uint64_t rate = rate_of(fetcher);
     uint64_t throttled = rate / 4 / broker->journal_count + 1;
     bytes = rate > 0 && throttled < bytes ? throttled : bytes;
-    return (int32_t)(bytes < RESPONSE_BYTES_MAX ? bytes : RESPONSE_BYTES_MAX);
+    return (int32_t)ESK_MIN(bytes, RESPONSE_BYTES_MAX);
 }
 
 static void send_request(struct eski_fetcher *fetcher, const struct plan *plan) {
@@ -472,7 +473,7 @@ static void resume(struct esk_timer *timer) {
         }
         if (wait_ns > 0) {
             /* The throttle may be raised meanwhile. */
-            wait_ns = wait_ns < ESK_NS_PER_S ? wait_ns : ESK_NS_PER_S;
+            wait_ns = ESK_MIN(wait_ns, ESK_NS_PER_S);
             pause_until(fetcher, eski_records_now_ns(records) + wait_ns);
             return;
         }

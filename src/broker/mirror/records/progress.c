@@ -2,6 +2,7 @@
 /* Decides what a feed stores after a fetch, and measures its lag. */
 #include "broker/mirror/records/records_private.h"
 
+#include "base/min_max.h"
 #include "partition/span.h"
 
 #include <stdlib.h>
@@ -58,7 +59,7 @@ static int64_t find_complete_ms(const struct eski_feed_view *view, uint64_t end_
     struct eski_feed_lag *lag = &view->feed->lag;
     int64_t complete_ms = view->state->has_started ? lag->complete_ms : lag->asked_ms;
     if (end_offset >= lag->target_offset) {
-        complete_ms = lag->target_ms > complete_ms ? lag->target_ms : complete_ms;
+        complete_ms = ESK_MAX(lag->target_ms, complete_ms);
         lag->target_offset = (uint64_t)lag->end_offset;
         lag->target_ms = lag->asked_ms;
     }
@@ -89,9 +90,9 @@ static void store(const struct eski_feed_view *view, struct eski_fetched *fetche
     /* Empty responses prove no gap. So the feed keeps asking for those offsets until a promotion.
      */
     if (is_known && fetched->data->records.size == 0 && !feed->stores_gap) {
-        end_offset = feed->fetch_offset > copied ? feed->fetch_offset : copied;
+        end_offset = ESK_MAX(feed->fetch_offset, copied);
     }
-    uint64_t start_offset = feed->start_offset < end_offset ? feed->start_offset : end_offset;
+    uint64_t start_offset = ESK_MIN(feed->start_offset, end_offset);
     const char *failure = fetched->err == ESK_ERR_TOO_LARGE ? fetched->error : NULL;
     if (end_offset == copied && start_offset <= esk_partition_start_offset(view->partition) &&
         (view->state->has_started || !is_known) && failure == NULL &&
@@ -112,9 +113,7 @@ static void store(const struct eski_feed_view *view, struct eski_fetched *fetche
 static void record_offsets(struct eski_feed *feed,
                            const struct esk_kafka_fetch_response_partition_data *data) {
     feed->lag.stable_offset = data->last_stable_offset;
-    feed->lag.end_offset = data->high_watermark > data->last_stable_offset
-                               ? data->high_watermark
-                               : data->last_stable_offset;
+    feed->lag.end_offset = ESK_MAX(data->high_watermark, data->last_stable_offset);
     feed->lag.heard_ns = eski_records_now_ns(feed->records);
     /* A higher log start would have made the fetch fail. */
     if (data->log_start_offset > (int64_t)feed->start_offset &&

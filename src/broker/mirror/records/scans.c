@@ -4,6 +4,8 @@
  * from the log's start, so the result never depends on this state. */
 #include "broker/mirror/records/records_private.h"
 
+#include "base/min_max.h"
+
 #include <stdlib.h>
 
 #define KEY_BYTES 48 /* A key's slot in a map that has just grown. */
@@ -18,7 +20,7 @@ struct eski_scan *eski_scan_take(struct eski_mirror_records *records, uint64_t g
     for (struct esk_link *link = records->scans.next; link != &records->scans; link = link->next) {
         struct eski_scan *kept = ESK_CONTAINER(link, struct eski_scan, link);
         scan = kept->group_id == group_id && kept->cursor == cursor ? kept : scan;
-        free_count -= kept->keys.open.count < free_count ? kept->keys.open.count : free_count;
+        free_count -= ESK_MIN(kept->keys.open.count, free_count);
         scan_count++;
     }
     if (scan == NULL) {
@@ -59,7 +61,7 @@ bool eski_scan_advance(struct eski_scan *scan, struct esk_mirror_comparison *com
         forget_keys(scan); /* Offsets were skipped, and they may have had these keys. */
     }
     scan->offset = comparison->end_offset;
-    scan->cursor = scan->offset > scan->cursor ? scan->offset : scan->cursor;
+    scan->cursor = ESK_MAX(scan->offset, scan->cursor);
     if (scan->offset < copied_offset) {
         return false;
     }

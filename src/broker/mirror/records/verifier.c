@@ -4,6 +4,7 @@
  * shard has several verifiers. Each serves one call at a time, on connections of its own. */
 #include "broker/mirror/records/records_private.h"
 
+#include "base/min_max.h"
 #include "partition/read.h"
 #include "partition/span.h"
 #include "partition/transactions.h"
@@ -165,8 +166,8 @@ static void compare_on_helper(struct esk_mail *mail) {
         }
     }
     uint64_t end = verifier->read.next_offset;
-    end = source.end_offset < end ? source.end_offset : end;
-    comparison->end_offset = end < comparison->end_offset ? end : comparison->end_offset;
+    end = ESK_MIN(source.end_offset, end);
+    comparison->end_offset = ESK_MIN(end, comparison->end_offset);
     esk_mirror_compare(&source, &copy, comparison);
     esk_mirror_batches_fini(&source);
     esk_mirror_batches_fini(&copy);
@@ -317,7 +318,7 @@ static void begin_attempt(struct esk_mail *mail) {
     }
     uint64_t offset = verifier->scan != NULL ? verifier->scan->offset : call->from_offset;
     verifier->comparison =
-        (struct esk_mirror_comparison){.from_offset = offset > start ? offset : start,
+        (struct esk_mirror_comparison){.from_offset = ESK_MAX(offset, start),
                                        .end_offset = verifier->copied_offset,
                                        .counted_offset = call->from_offset,
                                        .fault_offsets = call->fault_offsets,

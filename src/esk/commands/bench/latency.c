@@ -2,6 +2,8 @@
 /* Below 128 ns there is one bucket per nanosecond; above, 128 buckets per power of two. */
 #include "esk/commands/bench/latency.h"
 
+#include "base/min_max.h"
+
 #define STEPS (UINT64_C(1) << ESK_LATENCY_STEPS_LOG2)
 
 static uint32_t bucket_of(uint64_t duration_ns) {
@@ -25,14 +27,14 @@ static uint64_t bucket_end(uint32_t bucket) {
 void esk_latency_record(struct esk_latency *latency, uint64_t duration_ns) {
     latency->count++;
     latency->sum_ns += duration_ns;
-    latency->max_ns = duration_ns > latency->max_ns ? duration_ns : latency->max_ns;
+    latency->max_ns = ESK_MAX(duration_ns, latency->max_ns);
     latency->buckets[bucket_of(duration_ns)]++;
 }
 
 void esk_latency_merge(struct esk_latency *into, const struct esk_latency *from) {
     into->count += from->count;
     into->sum_ns += from->sum_ns;
-    into->max_ns = from->max_ns > into->max_ns ? from->max_ns : into->max_ns;
+    into->max_ns = ESK_MAX(from->max_ns, into->max_ns);
     for (uint32_t i = 0; i < ESK_LATENCY_BUCKETS; i++) {
         into->buckets[i] += from->buckets[i];
     }
@@ -45,7 +47,7 @@ uint64_t esk_latency_quantile(const struct esk_latency *latency, double share) {
         seen += latency->buckets[i];
         if (seen > 0 && (double)seen >= wanted) {
             uint64_t end = bucket_end(i);
-            return end < latency->max_ns ? end : latency->max_ns;
+            return ESK_MIN(end, latency->max_ns);
         }
     }
     return latency->max_ns;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Starts the load generator's threads, joins them and sums their results. */
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "esk/commands/bench/load_private.h"
 
@@ -105,7 +106,7 @@ static enum esk_err add_up(const struct esk_load *load, struct eski_load_thread 
         result->bytes += one->bytes;
         result->errors += one->errors;
         esk_latency_merge(&result->latency, &one->latency);
-        last_ns = threads[i].last_ns > last_ns ? threads[i].last_ns : last_ns;
+        last_ns = ESK_MAX(threads[i].last_ns, last_ns);
         if (one->first_error[0] && !result->first_error[0]) {
             memcpy(result->first_error, one->first_error, sizeof(result->first_error));
         }
@@ -158,7 +159,7 @@ enum esk_err esk_load_run(struct esk_load *load, struct esk_load_result *result,
     if (err != ESK_OK) {
         return err;
     }
-    uint32_t count = load->threads < load->connections ? load->threads : load->connections;
+    uint32_t count = ESK_MIN(load->threads, load->connections);
     struct eski_load_thread *threads = esk_alloc_zeroed(count, sizeof(*threads));
     pthread_t *ids = esk_alloc_zeroed(count, sizeof(*ids));
     memset(result, 0, sizeof(*result));

@@ -2,6 +2,7 @@
 /* The loop of one load generator thread for HTTP. Due requests go to idle connections, and sockets
  * are edge-triggered. A timerfd wakes the thread for the next request, because epoll's timeout has
  * only millisecond resolution. */
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "esk/commands/bench/load_private.h"
 
@@ -102,7 +103,7 @@ uint64_t eski_load_due_ns(const struct eski_load_thread *thread) {
     if (load->rate == 0) {
         return 0;
     }
-    uint32_t threads = load->threads < load->connections ? load->threads : load->connections;
+    uint32_t threads = ESK_MIN(load->threads, load->connections);
     unsigned __int128 number = (unsigned __int128)thread->issued * threads + thread->index;
     return thread->start_ns + (uint64_t)(number * ESK_NS_PER_S / load->rate);
 }

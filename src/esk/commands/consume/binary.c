@@ -2,6 +2,7 @@
 /* Implements `esk consume --binary`, which reads through libesker and prints the same output as
  * over HTTP. */
 #include "esk/cli/binary.h"
+#include "base/min_max.h"
 #include "esk/commands/consume/consume_private.h"
 #include "model/names.h"
 
@@ -93,7 +94,7 @@ static int print_batch(struct eski_consume_state *consumer, struct eski_cursor *
 int eski_consume_binary(struct eski_consume_state *consumer, struct eski_cursor *cursor) {
     struct esk_client_batch batch;
     struct esk_client_error error;
-    uint64_t most = consumer->left < ANSWER_RECORDS_MAX ? consumer->left : ANSWER_RECORDS_MAX;
+    uint64_t most = ESK_MIN(consumer->left, ANSWER_RECORDS_MAX);
     const struct esk_client_read read = {consumer->topic, cursor->partition, cursor->offset,
                                          (uint32_t)most,  ANSWER_BYTES_MAX,  0};
     enum esk_client_code result =

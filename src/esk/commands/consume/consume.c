@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements `esk consume`, which reads one partition at a time. For --follow and `esk topic tail`,
  * follow.c reads all partitions concurrently. */
+#include "base/min_max.h"
 #include "esk/cli/binary.h"
 #include "esk/cli/interrupt.h"
 #include "esk/commands/commands.h"
@@ -19,8 +20,8 @@
 
 char *eski_consume_path(const struct eski_consume_state *consumer, const struct eski_cursor *cursor,
                         uint32_t wait_ms) {
-    uint64_t most = consumer->left < ANSWER_RECORDS_MAX ? consumer->left : ANSWER_RECORDS_MAX;
-    most = most < cursor->until - cursor->offset ? most : cursor->until - cursor->offset;
+    uint64_t most = ESK_MIN(consumer->left, ANSWER_RECORDS_MAX);
+    most = ESK_MIN(most, cursor->until - cursor->offset);
     char query[192];
     snprintf(query, sizeof(query),
              "/consume?partition=%" PRIu32 "&offset=%" PRIu64 "&max_records=%" PRIu64

@@ -5,6 +5,7 @@
  * at most CONNECTIONS_MAX partitions, each partition has its own connection and a record is printed
  * as soon as it arrives; with more, within about a second. A connection that fails is reopened with
  * exponential backoff, and resumes at its cursor. ES01 polls each partition in turn. */
+#include "base/min_max.h"
 #include "esk/cli/interrupt.h"
 #include "esk/cli/timestamp.h"
 #include "esk/commands/consume/consume_private.h"
@@ -51,7 +52,7 @@ static void disconnect(struct follow_state *state, struct follower *follower, co
         (void)esk_print_error(0, "%s; trying again until the broker is back", reason);
     }
     uint32_t backoff_ms = follower->backoff_ms == 0 ? PAUSE_MS_MIN : 2 * follower->backoff_ms;
-    follower->backoff_ms = backoff_ms < PAUSE_MS_MAX ? backoff_ms : PAUSE_MS_MAX;
+    follower->backoff_ms = ESK_MIN(backoff_ms, PAUSE_MS_MAX);
     follower->due_ms = esk_steady_ms() + follower->backoff_ms;
     follower->phase = IDLE;
     esk_http_client_fini(&follower->client);
@@ -185,13 +186,12 @@ static void reset_followers(struct follow_state *state, size_t cursor_count) {
     for (size_t i = 0; i < state->count; i++) {
         esk_http_client_fini(&state->followers[i].client);
     }
-    state->count = cursor_count < CONNECTIONS_MAX ? cursor_count : CONNECTIONS_MAX;
+    state->count = ESK_MIN(cursor_count, CONNECTIONS_MAX);
     for (size_t i = 0; i < state->count; i++) {
         struct follower *follower = &state->followers[i];
         size_t share = (cursor_count - i + state->count - 1) / state->count;
         uint32_t wait_ms = share == 1 ? WAIT_MS : ROUND_MS / (uint32_t)share;
-        *follower = (struct follower){.cursor = i,
-                                      .wait_ms = wait_ms < WAIT_MS_MIN ? WAIT_MS_MIN : wait_ms};
+        *follower = (struct follower){.cursor = i, .wait_ms = ESK_MAX(wait_ms, WAIT_MS_MIN)};
         esk_http_client_init(&follower->client, model->server, model->timeout_ms);
         if (state->consumer->cursors[i].is_stopped) {
             advance(state, follower);

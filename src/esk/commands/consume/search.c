@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements `esk search`, which has the broker filter one partition after another. */
+#include "base/min_max.h"
 #include "esk/commands/commands.h"
 #include "esk/commands/consume/consume_private.h"
 #include "esk/output/progress.h"
@@ -48,9 +49,9 @@ static int ask(struct search *search, const struct eski_cursor *cursor,
         "/records?order=oldest&partition=%" PRIu32 "&offset=%" PRIu64 "&until_offset=%" PRIu64
         "&max_records=%" PRIu64 "&preview_bytes=%u&encoding=%s%s%.*s",
         cursor->partition, cursor->offset, cursor->until,
-        consumer->left < ANSWER_RECORDS_MAX ? consumer->left : ANSWER_RECORDS_MAX,
-        (unsigned)ESK_ENTRY_BYTES_MAX, consumer->printer.encoding, esk_isolation_query(session),
-        (int)search->conditions.size, (const char *)search->conditions.data);
+        ESK_MIN(consumer->left, ANSWER_RECORDS_MAX), (unsigned)ESK_ENTRY_BYTES_MAX,
+        consumer->printer.encoding, esk_isolation_query(session), (int)search->conditions.size,
+        (const char *)search->conditions.data);
     char *path = esk_path("/topics/", consumer->topic, query);
     int code;
     while ((code = esk_session_exchange(session, "GET", path, esk_slice(NULL, 0))) ==
@@ -105,8 +106,8 @@ int esk_search(struct esk_session *session) {
     uint64_t total = 0;
     for (size_t i = 0; i < consumer->cursor_count; i++) {
         struct eski_cursor *cursor = &consumer->cursors[i];
-        cursor->until = cursor->until < cursor->end ? cursor->until : cursor->end;
-        cursor->offset = cursor->offset > cursor->start ? cursor->offset : cursor->start;
+        cursor->until = ESK_MIN(cursor->until, cursor->end);
+        cursor->offset = ESK_MAX(cursor->offset, cursor->start);
         total += cursor->offset < cursor->until ? cursor->until - cursor->offset : 0;
     }
     search.progress = esk_progress_begin(session->shows_progress, 0, total);

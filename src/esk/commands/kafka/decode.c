@@ -8,6 +8,7 @@
 #include "atlas/page.h"
 #include "atlas/row.h"
 #include "atlas/tree.h"
+#include "base/min_max.h"
 #include "esk/commands/kafka/kafka_private.h"
 
 #include <stdlib.h>
@@ -184,7 +185,7 @@ static int decode_input(const struct decode *decode, struct eski_kafka_input *in
     int status = 0;
     esk_buffer_init(&plain);
     if (!esk_capture_is(bytes) && esk_hex_is_text(bytes)) {
-        size_t limit = bytes.size > DUMP_BYTES_MAX ? bytes.size : DUMP_BYTES_MAX;
+        size_t limit = ESK_MAX(bytes.size, DUMP_BYTES_MAX);
         if (!esk_hex_read(bytes, limit, &plain, &problem))
             on_note(print, problem.text, true);
         bytes = esk_buffer_slice(&plain);

@@ -12,6 +12,7 @@
 #include "partition/log/raft/raft.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
 #include "partition/log/flush/tail_flush_private.h"
@@ -294,7 +295,7 @@ void eski_segment_writer_follow_clock(struct esk_partition *partition, int64_t l
 
 void eski_segment_writer_raise_log_start(struct esk_partition *partition, uint64_t offset) {
     uint64_t checkpointed_offset = partition->checkpoint.segment_offset;
-    offset = offset < checkpointed_offset ? offset : checkpointed_offset;
+    offset = ESK_MIN(offset, checkpointed_offset);
     if (offset > partition->log_start && eski_is_serving(partition) &&
         !partition->flush.is_running && !partition->flush.is_checkpointing) {
         struct esk_raft_group_state state;
@@ -364,8 +365,7 @@ static void trim(struct esk_log_shard *shard, bool idle) {
  * memory returns to the system and a restart has little to replay. */
 static bool try_begin_idle_checkpoint(struct esk_log_shard *shard, uint64_t now) {
     uint64_t idle_ns = shard->segment_writer.active_ns + IDLE_NS;
-    uint64_t due_ns =
-        idle_ns > shard->segment_writer.next_ns ? idle_ns : shard->segment_writer.next_ns;
+    uint64_t due_ns = ESK_MAX(idle_ns, shard->segment_writer.next_ns);
     if (esk_deadlines_min(&shard->segment_writer.oldest) == NULL) {
         trim(shard, now >= idle_ns);
         return false;
@@ -407,7 +407,7 @@ static struct eski_tail_flush *pick_requested(struct esk_log_shard *shard) {
 static double slack(const struct esk_log_shard *shard) {
     double left = URGENT_FULLNESS - esk_journal_fullness(shard->journal);
     double share = left / (URGENT_FULLNESS - CHECKPOINT_FULLNESS);
-    return share < 0 ? 0 : share > 1 ? 1 : share;
+    return share < 0 ? 0 : ESK_MIN(share, 1);
 }
 
 /* Returns whether a write needs space: either a local submit is queued, or a remote leader's append

@@ -4,6 +4,7 @@
 #include "partition/log/flush/tail_flush_private.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 
 #include <stdlib.h>
@@ -27,8 +28,7 @@ static uint64_t flushable_index(const struct esk_partition *partition) {
     if (ESK_MUTATED(SEGMENT_TAKES_UNDURABLE)) {
         return partition->applied_index;
     }
-    return partition->durable_index < partition->applied_index ? partition->durable_index
-                                                               : partition->applied_index;
+    return ESK_MIN(partition->durable_index, partition->applied_index);
 }
 
 bool eski_partition_dirty(const struct esk_partition *partition) {
@@ -167,7 +167,7 @@ static void set_checkpoint(struct eski_tail_flush *flush) {
         .applied_index = flush->index,
         .applied_term = flush->term,
         .next_offset = next_offset,
-        .log_start_offset = partition->log_start < next_offset ? partition->log_start : next_offset,
+        .log_start_offset = ESK_MIN(partition->log_start, next_offset),
         .segment_offset = segment->base_offset,
         .segment_bytes = bytes,
         .segment_limit_bytes = segment->limit_bytes,
@@ -297,8 +297,7 @@ static void add_ahead(struct eski_tail_flush *flush, const struct eski_pending_e
     struct eski_segment_run *run =
         has_run ? &flush->runs[flush->run_count - 1] : add_run(flush, segment);
     struct esk_link *link = partition->unapplied;
-    run->ahead_position =
-        segment->direct_end > segment->bytes ? segment->direct_end : segment->bytes;
+    run->ahead_position = ESK_MAX(segment->direct_end, segment->bytes);
     if (ESK_MUTATED(RANGE_LEAVES_HOLE) && run->slice_count == 0) {
         run->ahead_position =
             ESK_CONTAINER(partition->direct_write.held, struct eski_pending_entry, link)->position;

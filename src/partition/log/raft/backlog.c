@@ -5,6 +5,7 @@
  * Entries share their blocks with the memory tail. */
 #include "partition/log/raft/raft.h"
 
+#include "base/min_max.h"
 #include "base/mutation.h"
 
 #include <stdlib.h>
@@ -180,7 +181,7 @@ static void forget_kept(struct eski_replica *replica, uint64_t index) {
 void eski_backlog_trim(struct eski_replica *replica) {
     struct esk_log_shard *shard = replica->partition->shard;
     uint64_t applied = replica->backlog.applied_index;
-    uint64_t index = replica->shared_index < applied ? replica->shared_index : applied;
+    uint64_t index = ESK_MIN(replica->shared_index, applied);
     if (index > replica->backlog.before_index) {
         forget_kept(replica, index);
         eski_backlog_favour(replica);

@@ -2,6 +2,7 @@
 /* See catch_up_window.h. */
 #include "partition/log/raft/catch_up_window.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 
 #define FIRST_CHUNKS 2
@@ -26,18 +27,16 @@ void eski_catch_up_window_join(struct eski_catch_up_window *window, uint64_t now
 static uint64_t end_round(struct eski_catch_up_window *window, bool is_paced) {
     uint64_t queue_ns = window->round_fastest_ns - window->base_ns;
     uint64_t least_ns = is_paced ? PACED_QUEUE_NS : UNPACED_QUEUE_NS;
-    uint64_t target_ns = window->base_ns / 2 > least_ns ? window->base_ns / 2 : least_ns;
+    uint64_t target_ns = ESK_MAX(window->base_ns / 2, least_ns);
     if (queue_ns <= target_ns / 2) {
         uint32_t chunks = window->chunks + 1 + (queue_ns <= target_ns / 8 ? window->chunks / 3 : 0);
-        window->chunks = chunks < ESKI_WINDOW_CHUNKS_MAX ? chunks : ESKI_WINDOW_CHUNKS_MAX;
+        window->chunks = ESK_MIN(chunks, ESKI_WINDOW_CHUNKS_MAX);
     } else if (queue_ns > target_ns && window->chunks > 1) {
         uint64_t chunks = window->chunks * (window->base_ns + target_ns) / window->round_fastest_ns;
         window->chunks = chunks > window->chunks / 2 ? (uint32_t)chunks : window->chunks / 2;
     } else if (window->chunks == 1) {
         window->base_ns += queue_ns / DRIFT_SHARE;
-        return !is_paced || queue_ns <= target_ns ? 0
-               : queue_ns < PAUSE_NS_MAX          ? queue_ns
-                                                  : PAUSE_NS_MAX;
+        return !is_paced || queue_ns <= target_ns ? 0 : ESK_MIN(queue_ns, PAUSE_NS_MAX);
     }
     return 0;
 }
@@ -45,7 +44,7 @@ static uint64_t end_round(struct eski_catch_up_window *window, bool is_paced) {
 uint64_t eski_catch_up_window_record(struct eski_catch_up_window *window, uint64_t requested_ns,
                                      uint64_t now_ns, bool is_paced) {
     uint64_t taken_ns = now_ns - requested_ns;
-    window->base_ns = taken_ns < window->base_ns ? taken_ns : window->base_ns;
+    window->base_ns = ESK_MIN(taken_ns, window->base_ns);
     if (requested_ns <= window->round_begun_ns) {
         return 0; /* The request met the queues of the previous size. */
     }

@@ -2,6 +2,7 @@
 /* Runs a window against a model of a link with one queue. */
 #include "partition/log/raft/catch_up_window.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 
 #include <setjmp.h>
@@ -26,9 +27,9 @@ static void run(struct copy *copy, uint64_t round_trip_ms, bool is_paced) {
     eski_catch_up_window_join(&copy->window, copy->now_ns);
     for (size_t written = 0, requested = 0; written < CHUNKS; written++) {
         for (; requested < CHUNKS && requested - written < copy->window.chunks; requested++) {
-            free_ns = free_ns > copy->now_ns ? free_ns : copy->now_ns;
+            free_ns = ESK_MAX(free_ns, copy->now_ns);
             uint64_t queue_ms = (free_ns - copy->now_ns) / ESK_NS_PER_MS;
-            copy->queue_ms = queue_ms > copy->queue_ms ? queue_ms : copy->queue_ms;
+            copy->queue_ms = ESK_MAX(queue_ms, copy->queue_ms);
             free_ns += CHUNK_NS;
             requested_ns[requested] = copy->now_ns;
             written_ns[requested] = free_ns + round_trip_ms * ESK_NS_PER_MS;

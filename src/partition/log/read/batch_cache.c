@@ -2,6 +2,7 @@
 /* Moves flushed batches from the memory tails to the batch cache, and evicts them oldest first. */
 #include "partition/log/log.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 
 /* A batch is cached for this long after it became readable. The timer may double the time. */
@@ -57,7 +58,7 @@ const struct esk_tail *eski_batches_in_memory(const struct esk_partition *partit
 static int64_t time_left_ms(const struct esk_partition *partition,
                             const struct esk_tail_batch *batch) {
     int64_t left_ms = batch->timestamp_ms + KEEP_MS - esk_partition_time_ms(partition);
-    return left_ms < 0 ? 0 : left_ms > KEEP_MS ? KEEP_MS : left_ms;
+    return left_ms < 0 ? 0 : ESK_MIN(left_ms, KEEP_MS);
 }
 
 static void queue_expiry(struct esk_partition *partition) {

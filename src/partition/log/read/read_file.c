@@ -12,6 +12,7 @@
  * ESK_ERR_CORRUPT naming the segment. */
 #include "partition/log/read/segment_read_private.h"
 
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
 #include "partition/log/name.h"
@@ -174,9 +175,9 @@ static void set_size(struct eski_segment_read *io, uint64_t least) {
     const struct esk_read *read = io->read;
     uint64_t size = read->bytes_max > read->content ? read->bytes_max - read->content : 0;
     uint64_t records = read->records_max > read->records ? read->records_max - read->records : 0;
-    size = size < records * io->record_bytes ? size : records * io->record_bytes;
-    size = size < ESKI_SEGMENT_READ_BYTES_MAX ? size : ESKI_SEGMENT_READ_BYTES_MAX;
-    io->size = size > least ? size : least;
+    size = ESK_MIN(size, records * io->record_bytes);
+    size = ESK_MIN(size, ESKI_SEGMENT_READ_BYTES_MAX);
+    io->size = ESK_MAX(size, least);
 }
 
 static struct eski_segment_read *io_create(struct esk_read *read, struct eski_segment *segment) {

@@ -4,6 +4,7 @@
 #include "partition/log/read/segment_read_private.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "storage/index/summaries.h"
 
@@ -191,8 +192,7 @@ static enum esk_err read_slices(struct eski_segment_read *io, size_t size, unsig
     enum esk_err err = ESK_OK;
     *got = 0;
     for (size_t count = SLICE_BYTES; err == ESK_OK && count == SLICE_BYTES; *got += count) {
-        err = esk_segment_read(io->file, io->block->data + *got,
-                               size - *got < SLICE_BYTES ? size - *got : SLICE_BYTES,
+        err = esk_segment_read(io->file, io->block->data + *got, ESK_MIN(size - *got, SLICE_BYTES),
                                io->position + *got, io->bytes_end, flags, &count, &io->error);
     }
     return err == ESK_ERR_AGAIN && *got > 0 ? ESK_OK : err;

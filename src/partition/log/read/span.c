@@ -6,6 +6,7 @@
  * a normal read. */
 #include "partition/span.h"
 
+#include "base/min_max.h"
 #include "model/batch_cursor.h"
 #include "partition/log/log.h"
 #include "storage/segment/loan.h"
@@ -42,7 +43,7 @@ static bool feed_cached(const struct eski_segment *segment, struct esk_batch_str
                         size_t size) {
     uint8_t bytes[CHECK_BYTES];
     for (size_t got; size > 0; size -= got) {
-        size_t asked = size < sizeof(bytes) ? size : sizeof(bytes);
+        size_t asked = ESK_MIN(size, sizeof(bytes));
         if (esk_segment_read(segment->file, bytes, asked,
                              stream->cursor.position + stream->fed_bytes, segment->written,
                              ESK_READ_NOWAIT, &got, NULL) != ESK_OK ||
@@ -109,8 +110,7 @@ bool esk_partition_span(struct esk_partition *partition, uint64_t offset, uint32
     struct esk_index_entry first = esk_index_find(&segment->index, offset - segment->base_offset);
     uint64_t start = first.position;
     uint64_t end =
-        find_end(segment, start + (bytes_max < SPAN_BYTES_MAX ? bytes_max : SPAN_BYTES_MAX),
-                 &span->next_offset);
+        find_end(segment, start + ESK_MIN(bytes_max, SPAN_BYTES_MAX), &span->next_offset);
     if (end < start + SPAN_BYTES_MIN ||
         !are_batches_sound(segment, offset, first, end, span->next_offset)) {
         return false;

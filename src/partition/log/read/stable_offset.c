@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Gives readers a partition's last stable offset and transaction state. */
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "partition/log/log.h"
 #include "partition/producers/mirrored_state.h"
@@ -13,7 +14,7 @@ uint64_t esk_partition_stable_offset(const struct esk_partition *partition) {
     if (partition->producers.copy != NULL) {
         stable = eski_mirrored_stable_offset(partition->producers.copy, stable);
     }
-    return stable > partition->log_start ? stable : partition->log_start;
+    return ESK_MAX(stable, partition->log_start);
 }
 
 const struct esk_aborted *esk_partition_aborted(const struct esk_partition *partition) {

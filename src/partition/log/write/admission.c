@@ -15,6 +15,7 @@
 #include "partition/log/raft/raft.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
 #include "observe/limits.h"
@@ -266,8 +267,8 @@ static bool group_has_room(const struct esk_partition *partition, const struct e
     const struct esk_log_shard *shard = partition->shard;
     uint64_t journal_max = shard->options.journal.held_bytes_max / 4;
     uint64_t memory_max = shard->options.tail_bytes_max / 2;
-    uint64_t shard_max = journal_max < memory_max ? journal_max : memory_max;
-    uint64_t group_max = shard_max / 4 < OPEN_BYTES_MAX ? shard_max / 4 : OPEN_BYTES_MAX;
+    uint64_t shard_max = ESK_MIN(journal_max, memory_max);
+    uint64_t group_max = ESK_MIN(shard_max / 4, OPEN_BYTES_MAX);
     uint64_t bytes = partition->replica->backlog.open_bytes + partition->leadership.waiting_bytes;
     if (partition->replica->transferee != 0 || !eski_majority_lives(partition)) {
         return false;

@@ -16,6 +16,7 @@
  *   only after the journal has durably dropped its references to them. */
 #include "partition/log/log.h"
 
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "model/record_batch.h"
 #include "partition/log/flush/tail_flush_private.h"
@@ -91,7 +92,7 @@ static void make_reference(struct eski_pending_entry *pending, const struct eski
     uint64_t last_block = segment->direct_end - segment->direct_end % ESK_FILE_ALIGNMENT;
     uint64_t end = pending->position + pending->batch_bytes;
     uint64_t edge = end > last_block ? end - last_block : 0;
-    edge = edge < pending->batch_bytes ? edge : pending->batch_bytes;
+    edge = ESK_MIN(edge, pending->batch_bytes);
     pending->reference = eski_batch_reference_encode(&(struct eski_batch_reference){
         .kind = pending->entry.entry.kind,
         .segment_offset = segment->base_offset,

@@ -8,6 +8,7 @@
  * Segments stay free of gaps, because empty batches (fillers) cover the unused offsets. */
 #include "partition/mirrored.h"
 
+#include "base/min_max.h"
 #include "model/record_batch.h"
 #include "partition/log/log.h"
 #include "partition/producers/mirrored_state.h"
@@ -51,7 +52,7 @@ bool esk_partition_is_mirrored(const struct esk_partition *partition) {
 int64_t esk_partition_mirrored_time_ms(const struct esk_partition *partition) {
     int64_t own_ms = esk_partition_time_ms(partition);
     int64_t wall_ms = esk_wall_ms(partition->shard->platform);
-    return own_ms > wall_ms ? own_ms : wall_ms;
+    return ESK_MAX(own_ms, wall_ms);
 }
 
 static bool must_end(const struct esk_partition *partition) {
@@ -131,8 +132,7 @@ static void submit_fillers(struct job *job, uint64_t end_offset) {
         struct esk_block *block =
             esk_block_create(ESK_BATCH_HEADER_BYTES + ESK_MIRRORED_TRAILER_BYTES);
         block->size = ESK_BATCH_HEADER_BYTES;
-        esk_batch_write_empty(block->data,
-                              count < ESK_BATCH_OFFSETS_MAX ? count : ESK_BATCH_OFFSETS_MAX);
+        esk_batch_write_empty(block->data, ESK_MIN(count, ESK_BATCH_OFFSETS_MAX));
         esk_batch_patch(block->data, (int64_t)job->offset, -1);
         submit_batch(job, (struct esk_mirrored_batch){block, ESK_MIRRORED_PLAIN},
                      job->partition->producers.copy->state.complete_ms);
@@ -176,13 +176,13 @@ static uint64_t next_offset(const struct job *job) {
     if (job->next_batch < write->batch_count) {
         return base_of(write->batches[job->next_batch]);
     }
-    return write->gap_end_offset > job->offset ? write->gap_end_offset : job->offset;
+    return ESK_MAX(write->gap_end_offset, job->offset);
 }
 
 /* Returns the offset from which the source's log is stored. The log start may be inside a batch. */
 static uint64_t first_offset(const struct job *job) {
     uint64_t start = job->write->source_start_offset;
-    return start < next_offset(job) ? start : next_offset(job);
+    return ESK_MIN(start, next_offset(job));
 }
 
 static bool is_gap_too_wide(const struct job *job) {

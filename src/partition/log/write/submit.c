@@ -6,6 +6,7 @@
 #include "partition/log/raft/raft.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "model/offset_range.h"
 #include "model/record_batch.h"
@@ -94,7 +95,7 @@ static void roll_if_full(struct esk_partition *partition, uint32_t size) {
 static void roll_if_wide(struct esk_partition *partition, const struct esk_submit *submit) {
     const struct eski_submit_state *log = &partition->submit;
     uint64_t base = eski_active_segment(partition)->base_offset;
-    uint64_t span = log->offset - (log->segment_offset > base ? log->segment_offset : base);
+    uint64_t span = log->offset - ESK_MAX(log->segment_offset, base);
     bool continues_gap =
         submit->block->size == ESK_BATCH_HEADER_BYTES &&
         log->segment_bytes == span / ESK_BATCH_OFFSETS_MAX * ESK_BATCH_HEADER_BYTES;

@@ -3,6 +3,8 @@
  * authorizer refused. */
 #include "server/http/protocol/server_private.h"
 
+#include "base/min_max.h"
+
 #define TARGET_BYTES_MAX 255 /* A longer path is truncated. */
 
 void eski_audit(struct esk_request *request) {
@@ -16,9 +18,7 @@ void eski_audit(struct esk_request *request) {
     struct esk_audit_line line = {&request->caller, peer.bytes,
                                   esk_operation_names[route->operation], request->target, status};
     if (line.target.size == 0) {
-        line.target =
-            esk_slice(request->path.data, request->path.size < TARGET_BYTES_MAX ? request->path.size
-                                                                                : TARGET_BYTES_MAX);
+        line.target = esk_slice(request->path.data, ESK_MIN(request->path.size, TARGET_BYTES_MAX));
     }
     const struct esk_log *log = request->shard->http->options.log;
     request->skips_audit = true; /* An error may still replace the response. */

@@ -2,6 +2,7 @@
 /* Collects a request's body from the connection's input, within its time and memory limits, and
  * then dispatches the request. A bad body gets an error response, after which the connection
  * closes. */
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "server/http/protocol/reservation_private.h"
 #include "server/http/protocol/server_private.h"
@@ -112,7 +113,7 @@ bool eski_body_collect(struct esk_request *request) {
         esk_connection_consume(connection, missing);
         return true;
     }
-    size_t size = input.size < missing ? input.size : missing;
+    size_t size = ESK_MIN(input.size, missing);
     if (size) {
         if (!reserve(request, request->body_reservation.is_granted ? missing : size)) {
             return true;

@@ -10,6 +10,7 @@
  * origin without a preflight, which is refused. */
 #include "server/http/protocol/browser_guard_private.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "server/connection/listener.h"
 #include "server/http/protocol/access_private.h"
@@ -114,10 +115,9 @@ bool eski_guard_admits_host(struct esk_request *request, struct esk_slice host) 
          (esk_http_name_is_fixed(at.name) || is_allowed_name(allowed, at.name)))) {
         return true;
     }
-    eski_refuse(request,
-                esk_fail(&request->error, ESK_ERR_FORBIDDEN,
-                         "the host '%.*s' is not allowed; add its name to --allowed-hosts",
-                         (int)(host.size < 100 ? host.size : 100), (const char *)host.data));
+    eski_refuse(request, esk_fail(&request->error, ESK_ERR_FORBIDDEN,
+                                  "the host '%.*s' is not allowed; add its name to --allowed-hosts",
+                                  (int)ESK_MIN(host.size, 100), (const char *)host.data));
     return false;
 }
 
@@ -168,7 +168,7 @@ static enum esk_err refuse_name(struct esk_request *request) {
     return esk_fail(&request->error, ESK_ERR_FORBIDDEN,
                     "'%.*s' is not a loopback name in this machine's hosts file; use localhost, or "
                     "start with --auth required or --allowed-hosts",
-                    (int)(name.size < 100 ? name.size : 100), (const char *)name.data);
+                    (int)ESK_MIN(name.size, 100), (const char *)name.data);
 }
 
 enum esk_err eski_guard_check_origin(struct esk_request *request,
@@ -188,7 +188,7 @@ bool eski_guard_admits(struct esk_request *request, const struct esk_http_head *
                     esk_fail(&request->error, ESK_ERR_FORBIDDEN,
                              "a page of %.*s may not call this broker; add it to --cors-origin, or "
                              "use --auth required",
-                             (int)(page.size < 100 ? page.size : 100), (const char *)page.data));
+                             (int)ESK_MIN(page.size, 100), (const char *)page.data));
         return false;
     }
     if (check_host(request, head->host)) {

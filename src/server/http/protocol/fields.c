@@ -4,6 +4,7 @@
 #include "server/http/protocol/fields.h"
 
 #include "base/command_line.h"
+#include "base/min_max.h"
 #include "model/names.h"
 #include "wire/http/target.h"
 
@@ -68,7 +69,7 @@ struct guess {
 };
 
 static struct guess guess_begin(struct esk_slice name) {
-    name.size = name.size < NAME_BYTES_SHOWN ? name.size : NAME_BYTES_SHOWN;
+    name.size = ESK_MIN(name.size, NAME_BYTES_SHOWN);
     return (struct guess){name, NULL, ESK_EDIT_DISTANCE_MAX + 1 + (unsigned)name.size / 8};
 }
 

@@ -8,6 +8,7 @@
 #include "server/http/protocol/server_private.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "base/time_units.h"
 
 #include <stdarg.h>
@@ -40,7 +41,7 @@ struct esk_json_writer esk_respond_begin(struct esk_request *request) {
 /* Appends the next piece of request->text. */
 static bool fill_from_text(struct esk_request *request, struct esk_buffer *out) {
     size_t left = request->text.size - request->position;
-    size_t size = left < ESK_FILL_BYTES ? left : ESK_FILL_BYTES;
+    size_t size = ESK_MIN(left, ESK_FILL_BYTES);
     if (size) {
         esk_buffer_append(out, request->text.data + request->position, size);
     }

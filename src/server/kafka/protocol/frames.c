@@ -8,6 +8,7 @@
  * reservation is always granted, so partly read frames cannot deadlock. */
 #include "server/kafka/protocol/server_private.h"
 
+#include "base/min_max.h"
 #include "model/limits.h"
 #include "observe/limits.h"
 #include "server/login/login.h"
@@ -32,10 +33,6 @@
 #define DIRECT_BYTES_MAX (1280 * 1024)
 #define FRAMES_PER_ITERATION 64
 #define RESERVATION_WAIT_NS UINT64_C(5000000000)
-
-static size_t smaller(size_t a, size_t b) {
-    return a < b ? a : b;
-}
 
 /* --- reading a frame --- */
 
@@ -91,13 +88,13 @@ static bool make_room(struct eski_kafka_request *request, size_t have) {
     if (have < frame->capacity && frame->size > 0) {
         return true;
     }
-    size_t ahead = have > AHEAD_BYTES_MAX ? have : smaller(have * AHEAD_FACTOR, AHEAD_BYTES_MAX);
+    size_t ahead = have > AHEAD_BYTES_MAX ? have : ESK_MIN(have * AHEAD_FACTOR, AHEAD_BYTES_MAX);
     /* Growing copies the buffer, so a client that has just sent large frames starts with as much.
      */
     size_t usual = request->client->usual_frame_bytes;
     ahead = usual > AHEAD_BYTES_MAX && ahead < 2 * usual && have >= DIRECT_BYTES_MIN ? 2 * usual
                                                                                      : ahead;
-    size_t capacity = smaller(have + ahead, request->frame_bytes);
+    size_t capacity = ESK_MIN(have + ahead, request->frame_bytes);
     if (!reserve_frame_bytes(request, capacity)) {
         return false;
     }
@@ -133,7 +130,7 @@ static bool collect_frame(struct eski_kafka_client *client) {
     struct esk_slice input = esk_connection_input(connection);
     frame->size += esk_connection_read_count(connection);
     esk_connection_read_into(connection, NULL, 0);
-    size_t size = smaller(input.size, request->frame_bytes - frame->size);
+    size_t size = ESK_MIN(input.size, request->frame_bytes - frame->size);
     if (!make_room(request, frame->size + size)) {
         return false;
     }
@@ -143,15 +140,15 @@ static bool collect_frame(struct eski_kafka_client *client) {
     }
     if (frame->size == request->frame_bytes) {
         size_t faded = client->usual_frame_bytes / 8 * 7;
-        client->usual_frame_bytes = frame->size > faded ? frame->size : faded;
+        client->usual_frame_bytes = ESK_MAX(frame->size, faded);
         limit_wait(request);
         eski_kafka_dispatch(take_incoming(client));
         return true;
     }
-    size_t room = smaller(frame->capacity, request->frame_bytes) - frame->size;
+    size_t room = ESK_MIN(frame->capacity, request->frame_bytes) - frame->size;
     if (room >= DIRECT_BYTES_MIN) {
         esk_connection_read_into(connection, frame->data + frame->size,
-                                 smaller(room, DIRECT_BYTES_MAX));
+                                 ESK_MIN(room, DIRECT_BYTES_MAX));
     }
     return false;
 }

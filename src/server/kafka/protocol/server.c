@@ -5,6 +5,7 @@
 #include "server/kafka/protocol/server_private.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "platform/fair_queue.h"
 #include "server/connection/listener.h"
 #include "server/connection/pause.h"
@@ -82,8 +83,8 @@ static uint32_t read_timeout_ms(const struct eski_kafka_client *client) {
                                   FRAME_MS, incoming != NULL && incoming->reservation.is_granted,
                                   incoming != NULL ? incoming->frame.size : 0);
     /* However many bytes have arrived, a client that stops sending times out. */
-    uint32_t inactive_ms = idle_ms < FRAME_MS ? idle_ms : FRAME_MS;
-    return frame_ms < inactive_ms ? frame_ms : inactive_ms;
+    uint32_t inactive_ms = ESK_MIN(idle_ms, FRAME_MS);
+    return ESK_MIN(frame_ms, inactive_ms);
 }
 
 static void on_serve(struct esk_connection *connection) {

@@ -4,6 +4,7 @@
  * batches converted to message sets, which a helper thread does. */
 #include "server/kafka/records/handlers.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "broker/access/client_quotas.h"
 #include "broker/access/quotas.h"
@@ -255,7 +256,7 @@ static void convert_items(struct esk_kafka_call *call) {
         struct esk_message_set_writer writer = {
             .magic = (int8_t)(call->version >= TIMESTAMP_VERSION),
             .offset = fetch->rows[i].offset,
-            .bytes_max = room < item->bytes_max ? room : item->bytes_max,
+            .bytes_max = ESK_MIN(room, item->bytes_max),
             .is_full = converted_bytes > CONVERTED_BYTES_MAX,
         };
         size_t count;

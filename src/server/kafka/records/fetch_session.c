@@ -3,6 +3,7 @@
  * available, the Fetch proceeds without a session, as when Kafka's session cache is full. */
 #include "server/kafka/records/fetch_session_private.h"
 
+#include "base/min_max.h"
 #include "broker/core/memory.h"
 #include "server/kafka/records/topic_private.h"
 
@@ -70,8 +71,7 @@ static struct esk_slice key_of(struct esk_slice name, const struct esk_kafka_uui
     struct esk_writer writer = esk_writer(key, KEY_BYTES_MAX);
     esk_write_u32(&writer, (uint32_t)partition);
     esk_write_bytes(&writer, esk_slice(id->bytes, sizeof id->bytes));
-    esk_write_bytes(&writer,
-                    esk_slice(name.data, name.size < NAME_BYTES_MAX ? name.size : NAME_BYTES_MAX));
+    esk_write_bytes(&writer, esk_slice(name.data, ESK_MIN(name.size, NAME_BYTES_MAX)));
     return esk_slice(key, esk_writer_size(&writer));
 }
 

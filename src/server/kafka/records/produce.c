@@ -8,6 +8,7 @@
 #include "server/kafka/records/handlers.h"
 
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "broker/access/quotas.h"
 #include "broker/produce/append.h"
@@ -78,7 +79,7 @@ static void answer_produce(struct esk_kafka_call *call) {
 }
 
 static const char *log_text(struct esk_kafka_call *call, struct esk_slice name) {
-    size_t size = name.size < LOGGED_NAME_BYTES_MAX ? name.size : LOGGED_NAME_BYTES_MAX;
+    size_t size = ESK_MIN(name.size, LOGGED_NAME_BYTES_MAX);
     char *text = esk_kafka_alloc(call, size + 1, 1);
     return size == 0 ? text : memcpy(text, name.data, size);
 }

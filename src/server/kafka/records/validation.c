@@ -5,6 +5,7 @@
 #include "server/kafka/records/validation_private.h"
 
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "broker/produce/append.h"
 #include "model/inflater.h"
 #include "model/names.h"
@@ -41,7 +42,7 @@ static bool reject(struct eski_batch_validation *validation, enum esk_kafka_code
 
 static bool check_size(struct eski_batch_validation *validation, size_t size) {
     int64_t most = validation->config->max_message_bytes;
-    most = most < ESK_APPEND_BYTES_MAX ? most : ESK_APPEND_BYTES_MAX;
+    most = ESK_MIN(most, ESK_APPEND_BYTES_MAX);
     if ((int64_t)size > most) {
         validation->result->error_code = ESK_KAFKA_ERR_MESSAGE_TOO_LARGE;
         validation->result->error_message = esk_kafka_format(
@@ -117,7 +118,7 @@ static bool check_records(struct eski_batch_validation *validation, const struct
         return true;
     }
     int32_t left = RECORD_ERRORS_MAX - validation->costs->record_errors;
-    int32_t most = left > 1 ? left : 1;
+    int32_t most = ESK_MAX(left, 1);
     struct esk_kafka_produce_response_batch_index_and_error_message errors[RECORD_ERRORS_MAX];
     struct esk_record_iterator iterator =
         esk_record_iterator(batch->records, batch->header.record_count);

@@ -2,6 +2,7 @@
 /* Code shared by ConsumerGroupHeartbeat (KIP-848) and StreamsGroupHeartbeat (KIP-1071). */
 #include "server/kafka/server_assigned/server_assigned_private.h"
 
+#include "base/min_max.h"
 #include "broker/groups/settings.h"
 
 /* The longest heartbeat interval given to a member that does not hold its whole target assignment
@@ -110,7 +111,7 @@ int32_t eski_heartbeat_interval_ms(const struct eski_heartbeat *heartbeat,
     if (!member_state->holds_target && most_ms > SHORT_INTERVAL_MS) {
         most_ms = SHORT_INTERVAL_MS;
     }
-    return (int32_t)(interval_ms < most_ms ? interval_ms : most_ms);
+    return (int32_t)ESK_MIN(interval_ms, most_ms);
 }
 
 /* Returns whether the response must include the assignment. Besides after a change, it is sent when

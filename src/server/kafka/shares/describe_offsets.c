@@ -4,6 +4,7 @@
  * end offsets. The end offsets are read last so that the lag is never negative. */
 #include "server/kafka/shares/exchange_private.h"
 
+#include "base/min_max.h"
 #include "broker/groups/views.h"
 #include "broker/offsets/queries.h"
 #include "broker/topics/topics.h"
@@ -48,8 +49,7 @@ static response_partition fill_window(const struct esk_queue_item *item,
     if (item->err == ESK_ERR_FORBIDDEN) {
         reported.error_code = ESK_KAFKA_ERR_TOPIC_AUTHORIZATION_FAILED;
     } else if (item->start_offset != ESK_QUEUE_NO_OFFSET) {
-        uint64_t next =
-            item->next_offset > end->start_offset ? item->next_offset : end->start_offset;
+        uint64_t next = ESK_MAX(item->next_offset, end->start_offset);
         uint64_t unread = esk_offset_distance(&end->gaps, next, end->high_watermark);
         reported.start_offset = (int64_t)item->start_offset;
         reported.leader_epoch = end->err == ESK_OK ? end->leader_epoch : -1;

@@ -3,6 +3,8 @@
  * partition. */
 #include "server/kafka/topics/topics_private.h"
 
+#include "base/min_max.h"
+
 #include <stdlib.h>
 
 #define PAGE_PARTITIONS_MAX 2000 /* Kafka's max.request.partition.size.limit */
@@ -108,7 +110,7 @@ static void skip_to(struct eski_topic_listing *listing, struct esk_slice name, u
     }
     struct eski_listed_topic *topic = listing->topics;
     if (listing->count > 0 && esk_slice_equal(topic->name, name)) {
-        topic->first = partition < topic->count ? partition : topic->count;
+        topic->first = ESK_MIN(partition, topic->count);
         topic->count -= topic->first;
     }
 }

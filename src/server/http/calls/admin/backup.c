@@ -2,6 +2,7 @@
 /* POST /admin/backup streams a backup archive at the client's pace. A failure of the first read is
  * an ordinary error response. A later failure is reported in the archive's last frame. */
 #include "broker/backup/backup.h"
+#include "base/min_max.h"
 #include "server/http/calls/calls_private.h"
 #include "wire/backup/archive.h"
 
@@ -36,7 +37,7 @@ static bool fill_archive(struct esk_request *request, struct esk_buffer *out) {
     struct esk_backup *backup = backup_of(request);
     size_t left = backup->bytes.size - request->position;
     if (left) {
-        size_t size = left < ESK_FILL_BYTES ? left : ESK_FILL_BYTES;
+        size_t size = ESK_MIN(left, ESK_FILL_BYTES);
         esk_buffer_append(out, backup->bytes.data + request->position, size);
         request->position += size;
         return backup->is_whole && size == left;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The routes for a node's diagnostics and for the log level. */
 #include "broker/report/diagnostics.h"
+#include "base/min_max.h"
 #include "observe/log_control.h"
 #include "server/http/calls/calls_private.h"
 
@@ -45,7 +46,7 @@ enum esk_err eski_log_level_put_read(struct esk_request *request, const struct e
 static bool fill_report(struct esk_request *request, struct esk_buffer *out) {
     struct esk_slice report = query_of(request)->report;
     size_t left = report.size - request->position;
-    size_t size = left < ESK_FILL_BYTES ? left : ESK_FILL_BYTES;
+    size_t size = ESK_MIN(left, ESK_FILL_BYTES);
     esk_buffer_append(out, report.data + request->position, size);
     request->position += size;
     return size == left;

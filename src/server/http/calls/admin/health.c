@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* GET /healthz, /readyz and /metrics. */
+#include "base/min_max.h"
 #include "broker/report/node_stats.h"
 #include "server/http/calls/calls_private.h"
 
@@ -66,7 +67,7 @@ static bool fill_metrics(struct esk_request *request, struct esk_buffer *out) {
     struct metrics_call *call = esk_request_call(request, sizeof *call);
     const struct esk_buffer *text = &call->scrape.text;
     size_t left = text->size - request->position;
-    size_t size = left < ESK_FILL_BYTES ? left : ESK_FILL_BYTES;
+    size_t size = ESK_MIN(left, ESK_FILL_BYTES);
     esk_buffer_append(out, text->data + request->position, size);
     request->position += size;
     return request->position == text->size;

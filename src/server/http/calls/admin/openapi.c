@@ -3,13 +3,14 @@
 #include "server/http/calls/calls_private.h"
 
 static const char description[] =
+#include "base/min_max.h"
 #include "server/http/calls/openapi.inc"
     ;
 
 static bool fill_description(struct esk_request *request, struct esk_buffer *out) {
     size_t left = sizeof description - 1 - request->position;
     size_t room = out->size < ESK_FILL_BYTES ? ESK_FILL_BYTES - out->size : 0;
-    size_t size = left < room ? left : room;
+    size_t size = ESK_MIN(left, room);
     esk_buffer_append(out, description + request->position, size);
     request->position += size;
     return size == left;

@@ -5,6 +5,7 @@
 #include "server/http/calls/calls_private.h"
 
 #include "atlas/json_out.h"
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "model/names.h"
 #include "server/trace/trace.h"
@@ -148,7 +149,7 @@ static bool fill_trace(struct esk_request *request, struct esk_buffer *out) {
         drain_tap(call, esk_loop_now_ns(loop));
     }
     size_t left = text->size - request->position;
-    size_t size = left < ESK_FILL_BYTES ? left : ESK_FILL_BYTES;
+    size_t size = ESK_MIN(left, ESK_FILL_BYTES);
     if (size > 0) {
         esk_buffer_append(out, text->data + request->position, size);
         request->position += size;

@@ -4,6 +4,7 @@
  * coordinator for the counts. */
 #include "server/http/calls/groups/queue_private.h"
 
+#include "base/min_max.h"
 #include "broker/progress/progress.h"
 #include "broker/queues/call.h"
 
@@ -19,7 +20,7 @@ struct describe_call {
 static void count_row(const struct describe_call *call, size_t index, uint64_t *counts) {
     const struct esk_progress_row *row = &call->progress.rows[index];
     const struct esk_queue_item *item = &call->queue_call.items[index];
-    uint64_t next = item->next_offset > row->start_offset ? item->next_offset : row->start_offset;
+    uint64_t next = ESK_MAX(item->next_offset, row->start_offset);
     counts[WAITING] +=
         item->counts.available + esk_offset_distance(&row->gaps, next, row->high_watermark);
     counts[IN_FLIGHT] += item->counts.held;

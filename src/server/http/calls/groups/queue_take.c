@@ -3,6 +3,7 @@
  * own encoding field, so a binary record cannot make the request fail. */
 #include "server/http/calls/groups/queue_private.h"
 
+#include "base/min_max.h"
 #include "broker/access/quotas.h"
 #include "broker/queues/take.h"
 #include "model/limits.h"
@@ -75,7 +76,7 @@ static bool fill_taken(struct esk_request *request, struct esk_buffer *out) {
                           take->holder, take->lock_ms);
     }
     size_t left = take->records.size - request->position;
-    size_t size = left < ESK_FILL_BYTES / 2 ? left : ESK_FILL_BYTES / 2;
+    size_t size = ESK_MIN(left, ESK_FILL_BYTES / 2);
     esk_buffer_append(out, take->records.data + request->position, size);
     request->position += size;
     esk_buffer_append_text(out, size == left ? "]}" : "");

@@ -8,6 +8,7 @@
 #include "server/http/calls/records/decoding_private.h"
 #include "server/http/calls/records/from_time_private.h"
 
+#include "base/min_max.h"
 #include "model/limits.h"
 #include "model/names.h"
 
@@ -46,7 +47,7 @@ enum {
 };
 
 static uint64_t clamp(int64_t value, uint64_t most) {
-    return (uint64_t)value < most ? (uint64_t)value : most;
+    return ESK_MIN((uint64_t)value, most);
 }
 
 static enum esk_err read_parameters(struct esk_request *request,

@@ -5,6 +5,7 @@
 #include "server/http/calls/records/consume_encoder_private.h"
 
 #include "base/assert.h"
+#include "base/min_max.h"
 #include "model/names.h"
 #include "wire/json/base64.h"
 #include "wire/json/writer.h"
@@ -57,7 +58,7 @@ void eski_consume_encoder_fini(struct eski_consume_encoder *encoder) {
  * bytes consumed. */
 static size_t put_base64(const uint8_t *bytes, size_t size, uint8_t **at, const uint8_t *end) {
     size_t most = (size_t)(end - *at) / 4 * 3;
-    size_t taken = size <= most ? size : most;
+    size_t taken = ESK_MIN(size, most);
     esk_base64_encode(esk_slice(bytes, taken), *at);
     *at += esk_base64_encoded_size(taken);
     return taken;
@@ -91,7 +92,7 @@ static bool write_token(struct eski_consume_encoder *encoder, uint8_t **at, cons
     size_t left = encoder->token_bytes.size - encoder->token_position;
     size_t room = (size_t)(end - *at);
     if (encoder->token == ESKI_TOKEN_LITERAL) {
-        size_t size = left < room ? left : room;
+        size_t size = ESK_MIN(left, room);
         memcpy(*at, bytes, size);
         *at += size;
         encoder->token_position += size;
@@ -191,7 +192,7 @@ static bool check_text(struct esk_slice text, uint64_t checked, uint64_t *passed
     }
     size_t skip = checked > *passed ? (size_t)(checked - *passed) : 0;
     size_t left = text.size - skip;
-    size_t size = left < *budget ? left : *budget;
+    size_t size = ESK_MIN(left, *budget);
     size_t valid = esk_utf8_valid_size(esk_slice(text.data + skip, size));
     /* The budget may cut a character, leaving up to three bytes that the next call examines
      * again. */

@@ -3,6 +3,8 @@
  * not UTF-8. */
 #include "server/http/calls/records/consume_encoder_private.h"
 
+#include "base/min_max.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -202,7 +204,7 @@ static void large_values_are_checked_in_steps(void **state) {
         memset(value, 'a', shift);
         for (size_t i = shift; i < size; i += 3) {
             static const char euro[] = "\xe2\x82\xac";
-            memcpy(value + i, euro, size - i < 3 ? size - i : 3);
+            memcpy(value + i, euro, ESK_MIN(size - i, 3));
         }
         size_t valid = size - (size - shift) % 3;
         for (size_t broken = 0; broken < 2; broken++) {

@@ -3,6 +3,8 @@
  * for the next request. A second route returns one record's raw value. */
 #include "server/http/calls/records/records_private.h"
 
+#include "base/min_max.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -36,7 +38,7 @@ static void start_browse(struct records_call *call) {
     const struct esk_broker_options *options = esk_broker_shard_options(call->request->broker);
     uint64_t most = options->memory_bytes / options->shard_count / MEMORY_PARTS;
     call->request->clean = clean_browse;
-    if (esk_request_charge(call->request, most < ESK_BROWSE_BYTES ? most : ESK_BROWSE_BYTES)) {
+    if (esk_request_charge(call->request, ESK_MIN(most, ESK_BROWSE_BYTES))) {
         esk_broker_browse(call->request->broker, &call->view.browse);
     }
 }

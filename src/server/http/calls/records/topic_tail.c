@@ -12,6 +12,7 @@
  * another. */
 #include "server/http/calls/records/records_private.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "model/limits.h"
 
@@ -134,7 +135,7 @@ static bool reserve(struct esk_browse *browse, uint64_t read_bytes) {
     const struct esk_broker_options *options = esk_broker_shard_options(call->request->broker);
     uint64_t most = options->memory_bytes / options->shard_count / MEMORY_PARTS;
     uint64_t bytes = browse->records.size + (call->skips_growth ? 1 : GROWTH) * read_bytes;
-    return charge_or_await(call, bytes < most ? bytes : most);
+    return charge_or_await(call, ESK_MIN(bytes, most));
 }
 
 static void drop_events(struct tail_call *call) {
@@ -245,7 +246,7 @@ static bool fill_events(struct esk_request *request, struct esk_buffer *out) {
     }
     size_t left = events->size - request->position;
     if (left > 0) {
-        size_t size = left < ESK_FILL_BYTES ? left : ESK_FILL_BYTES;
+        size_t size = ESK_MIN(left, ESK_FILL_BYTES);
         esk_buffer_append(out, events->data + request->position, size);
         request->position += size;
         return false;

@@ -3,6 +3,7 @@
  * own encoding field, so a large or binary record cannot hide the other records. */
 #include "server/http/calls/records/records_private.h"
 
+#include "base/min_max.h"
 #include "model/limits.h"
 #include "model/names.h"
 
@@ -155,7 +156,7 @@ static const struct part_names value_names = {"value", "value_encoding", "value_
 static size_t write_part(struct esk_json_writer *writer, const struct eski_record_view *view,
                          const struct part_names *names, struct esk_slice whole) {
     struct esk_slice shown = whole;
-    shown.size = whole.size < view->preview_bytes ? whole.size : view->preview_bytes;
+    shown.size = ESK_MIN(whole.size, view->preview_bytes);
     bool is_text = !view->is_base64 && (whole.size == 0 || esk_utf8_valid(whole));
     esk_json_write_key(writer, names->bytes);
     if (is_text) {
