@@ -49,9 +49,13 @@ def post(broker: Any, path: str, body: object) -> None:
 def write_keys(broker: Any, count: int, value: str) -> None:
     client = broker.client(TIMEOUT_S)
     step = 400_000 // (len(value) + 24)
+    record = f'{{"key":"%08x","value":"{value}"}}'
     for at in range(0, count, step):
-        client.produce("t", *({"key": f"{key:08x}", "value": value}
-                              for key in range(at, min(count, at + step))))
+        records = ",".join([record % key for key in range(at, min(count, at + step))])
+        answer = client.post("/topics/t/produce", f'{{"records":[{records}]}}',
+                             headers={"content-type": "application/json"})
+        if answer.status != 200:
+            raise SystemExit(f"a produce failed: {answer}")
 
 
 @contextlib.contextmanager
