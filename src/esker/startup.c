@@ -68,6 +68,7 @@ struct startup {
     struct esk_platform *faulty;   /* NULL without injected faults */
     struct esk_platform *platform; /* `faulty` if set, otherwise `real`. */
     uint32_t shard_count;
+    uint32_t journals_kept; /* See esk_broker_options; 0 at first. */
     uint64_t memory_bytes;
     struct esk_loop **loops;
     const struct esk_listener_plans *listeners;
@@ -320,7 +321,10 @@ static enum esk_err start_broker(struct startup *startup, struct esk_error *erro
     options.backups = startup->backups;
     options.loops = startup->loops;
     options.shard_count = startup->shard_count;
-    options.journals_max = (uint32_t)number(startup, ESK_OPTION_JOURNALS);
+    options.journals_max = startup->journals_kept > 0
+                               ? startup->journals_kept
+                               : (uint32_t)number(startup, ESK_OPTION_JOURNALS);
+    options.journals_kept = &startup->journals_kept;
     options.flush_delay_ms = (uint32_t)number(startup, ESK_OPTION_FLUSH_DELAY);
     options.data_folder = data_folder(startup);
     options.log = startup->log;
@@ -371,6 +375,19 @@ static enum esk_err start_broker(struct startup *startup, struct esk_error *erro
     options.probe = &esk_runtime_probe;
     options.failed = on_broker_failed;
     return esk_broker_start(&options, &startup->broker, error);
+}
+
+/* Starts the broker again, with a shard for each journal that a full disk has made it keep. */
+static enum esk_err start_with_kept_journals(struct startup *startup, struct esk_error *error) {
+    esk_backups_destroy(startup->backups);
+    esk_peers_destroy(startup->network);
+    free(startup->node_address);
+    free(startup->security_settings);
+    stop_loops(startup);
+    startup->shard_count = startup->journals_kept;
+    enum esk_err err = start_loops(startup, error);
+    err = err == ESK_OK && !is_offline(startup) ? open_network(startup, error) : err;
+    return err == ESK_OK ? start_broker(startup, error) : err;
 }
 
 /* Splits the value of --cors-origin at spaces. */
@@ -577,6 +594,7 @@ static enum esk_err start_program(struct startup *startup, struct esk_error *err
     }
     if (err == ESK_OK) {
         err = start_broker(startup, error);
+        err = startup->journals_kept > 0 ? start_with_kept_journals(startup, error) : err;
     }
     if (err == ESK_OK && backup_to_restore(startup)) {
         err = esk_backup_remove_parts(startup->platform, data_folder(startup), error);

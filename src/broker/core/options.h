@@ -20,6 +20,9 @@ struct esk_broker_options {
     struct esk_loop **loops;            /* One loop per shard, running or about to run. */
     uint32_t shard_count;
     uint32_t journals_max; /* The most shards that have a journal and own partitions. */
+    /* May be NULL. A start that must keep more journals than it has shards, because the disk is
+     * full, fails and stores their number here. A start with that many shards then succeeds. */
+    uint32_t *journals_kept;
     const char *data_folder;
     const struct esk_tier_options *tier; /* See tier/tier.h; NULL without tiered storage. */
     unsigned helper_threads;

@@ -614,21 +614,21 @@ static enum esk_err keep_layout(struct esk_broker *broker, const struct eski_lay
     }
     enum esk_err err =
         eski_layout_clean(broker->options.platform, broker->data_folder, old->layout, error);
-    if (err == ESK_OK && old->journal_count > broker->options.shard_count) {
-        return esk_fail(error, ESK_ERR_NO_SPACE,
-                        "%s has no room to convert its %u journals, and each needs a shard: free "
-                        "some space, or start with --shards %u",
-                        broker->data_folder, old->journal_count, old->journal_count);
+    if (err != ESK_OK) {
+        return err;
     }
-    if (err == ESK_OK) {
-        ESK_LOG(broker->options.log, ESK_LOG_WARN, "layout-kept",
-                "the disk has no room to change the number of journals, so the broker keeps the "
-                "old ones; free some space, and the next start tries again",
-                esk_field_u64("journals", old->journal_count),
-                esk_field_text("detail", error->text));
-        err = open_journals(broker, old->layout, old->journal_count, true, NULL, error);
+    ESK_LOG(broker->options.log, ESK_LOG_WARN, "layout-kept",
+            "the disk has no room to change the number of journals, so the broker keeps the old "
+            "ones, each with a shard; free some space, and the next start tries again",
+            esk_field_u64("journals", old->journal_count), esk_field_text("detail", error->text));
+    if (old->journal_count <= broker->options.shard_count) {
+        return open_journals(broker, old->layout, old->journal_count, true, NULL, error);
     }
-    return err;
+    if (broker->options.journals_kept != NULL) {
+        *broker->options.journals_kept = old->journal_count;
+    }
+    return esk_fail(error, ESK_ERR_NO_SPACE, "%s has no room to convert its %u journals",
+                    broker->data_folder, old->journal_count);
 }
 
 static enum esk_err change_layout(struct esk_broker *broker, const struct eski_layout *old,
