@@ -104,9 +104,39 @@ def test_an_upgrade_frees_a_cluster_that_release_0_4_left_blocked(make_disk, mak
     lower_the_retention(client, disks)
 
 
-def test_journals_that_cannot_be_converted_stay_until_there_is_room(make_disk, make_broker):
+@pytest.mark.slow
+@pytest.mark.parametrize("remedy", ["trim", "move"])
+def test_a_full_disk_beside_a_dead_node_can_be_freed(make_disk, make_cluster, remedy):
+    cluster = make_cluster(0)
+    for mib in 160, 64, 160, 160, 160:
+        cluster.add(data_dir=make_disk(mib).data_dir)
+    client = cluster.settle()[1].client()
+    client.create_topic("t", segment_bytes=MIB)
+    cluster[1].esk("cluster", "move", "t", "0", "1", "2", "3", "--wait")
+    cluster[3].kill9()
+    ballast = cluster[2].data_dir / "ballast"
+    until(lambda: write(client, "t", quarters=4) != 200 and ballast.stat().st_blocks == 0)
+    cluster[1].restart()
+    client = cluster[1].client()
+    write_until(client, "t", 507)
+    commit(client, 1)
+    end = end_of(client)
+    if remedy == "trim":
+        cluster[1].esk("topic", "trim", "t", "--before", str(end - 1))
+    else:
+        cluster[1].esk("cluster", "move", "t", "0", "1", "4", "5")
+    until(lambda: write(client, "t") == 200)
+    assert client.consume("t", 0, end - 1)["records"][0]["offset"] == end - 1
+
+
+@pytest.mark.parametrize(("shards", "is_node"), [
+    ("3", False), ("1", False), pytest.param("2", True, marks=pytest.mark.slow)])
+def test_journals_that_cannot_be_converted_stay_until_there_is_room(make_disk, make_broker,
+                                                                    make_cluster, shards, is_node):
     disk = make_disk(64)
-    broker = make_broker(data_dir=disk.data_dir, start=False).start("--journals", "3")
+    broker = (make_cluster(0).add(data_dir=disk.data_dir) if is_node
+              else make_broker(data_dir=disk.data_dir))
+    broker.restart("--journals", "3")
     client = broker.client()
     client.create_topic("t", 30)
     for partition in range(30):
@@ -116,11 +146,8 @@ def test_journals_that_cannot_be_converted_stay_until_there_is_room(make_disk, m
     broker.kill9()
     disk.leave(0)
 
-    broker.start("--shards", "2", ready=False)
-    assert broker.wait_exit() != 0 and "start with --shards 3" in broker.log_text()
-
-    broker.start()
-    warning = broker.wait_for_event("layout-kept")
+    broker.start("--shards", shards, ready=False).wait_for_event("ready")
+    [warning] = broker.events("layout-kept")
     assert (warning["level"], int(warning["journals"])) == ("warn", 3)
     assert [broker.client().values("t", partition) for partition in range(30)] == 30 * [["kept"]]
 

@@ -72,6 +72,14 @@ static void a_leader_refuses_what_a_majority_cannot_store(void **state) {
     expect_everywhere(0, 2);
 }
 
+static void set_level(enum esk_feature_level wanted) {
+    static atomic_uint level;
+    level = wanted;
+    for (uint32_t node = 1; node <= NODES; node++) {
+        on_node(node)->shard->options.feature_level = &level;
+    }
+}
+
 static void retained(struct esk_retention_pass *pass) {
     pass->done = NULL;
 }
@@ -80,6 +88,7 @@ static void retention_frees_a_full_follower_beside_a_dead_one(void **state) {
     (void)state;
     static struct write blocked;
     static struct esk_retention_pass pass;
+    set_level(ESK_LEVEL_3);
     set_dead(3, true);
     uint64_t count = block_the_log(&blocked);
     pass_with_heartbeats(15000);
@@ -92,16 +101,30 @@ static void retention_frees_a_full_follower_beside_a_dead_one(void **state) {
     write_numbers(count + 1, count + 5);
 }
 
+static void a_trim_frees_a_full_follower_beside_a_dead_one(void **state) {
+    (void)state;
+    static struct write blocked, refused;
+    set_dead(3, true);
+    uint64_t count = block_the_log(&blocked);
+    pass_with_heartbeats(15000);
+    assert_true(esk_partition_leads(records_at(1)));
+    assert_int_equal(records_at(1)->next_offset, count + 1);
+    write_begin(on_node(1), RECORDS, &refused, count + 1, 400);
+    assert_int_equal(outcome_of(&refused), ESK_ERR_NO_SPACE);
+    trim_to(WRITTEN - 10);
+    pass_with_heartbeats(5000);
+    write_numbers(count + 1, count + 5);
+    pass_ms(1500);
+    expect_numbers(on_node(2), RECORDS, WRITTEN - 10, count + 5);
+}
+
 /* Node 1 is alone in the new set, so the nodes 2 and 3 cannot elect a leader without it. */
 static void a_joint_configuration_ends_although_the_old_majority_is_full(void **state) {
     (void)state;
-    static atomic_uint level = ESK_LEVEL_4;
     static struct write blocked;
     struct esk_configuration alone = all_nodes();
     alone.count = 1;
-    for (uint32_t node = 1; node <= NODES; node++) {
-        on_node(node)->shard->options.feature_level = &level;
-    }
+    set_level(ESK_LEVEL_4);
     block_the_log(&blocked);
     pass_with_heartbeats(4000);
     net.is_full[2] = net.is_full[3] = false;
@@ -124,6 +147,7 @@ int main(void) {
         ON_THREE(a_trim_frees_a_majority_that_cannot_store_the_last_batch),
         ON_THREE(a_leader_refuses_what_a_majority_cannot_store),
         ON_THREE(retention_frees_a_full_follower_beside_a_dead_one),
+        ON_THREE(a_trim_frees_a_full_follower_beside_a_dead_one),
         ON_THREE(a_joint_configuration_ends_although_the_old_majority_is_full),
     };
     int failed = cmocka_run_group_tests_name("through the journal", tests, NULL, NULL);
