@@ -100,7 +100,8 @@ int main(int count, char **arguments) {
     struct esk_error error;
     const struct esk_listener listener = {.name = "http", .protocol = &protocol, .bind = where};
     server = esk_server_create(&options);
-    if (esk_server_listen(server, &listener, NULL, &addresses, &error)) {
+    if (esk_server_listen(server, &listener, NULL, &addresses, &error) ||
+        esk_server_accept(server, &error)) {
         fprintf(stderr, "%s\n", error.text);
         return 1;
     }

@@ -100,6 +100,7 @@ enum esk_err esk_listeners_open(const struct esk_listeners *listeners, struct es
                     esk_field_text("door", "kafka"));
         }
     }
+    err = err == ESK_OK ? esk_server_accept(listeners->server, error) : err;
     if (err == ESK_OK && listeners->node_address != NULL) {
         advertise(listeners, addresses);
     }

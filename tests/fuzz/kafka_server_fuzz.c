@@ -75,6 +75,7 @@ static void open_listener(void) {
                                           .bind = "127.0.0.1:0",
                                           .is_main = true};
     ESK_ASSERT(esk_server_listen(world.server, &listener, NULL, &addresses, &error) == ESK_OK);
+    ESK_ASSERT(esk_server_accept(world.server, &error) == ESK_OK);
     world.port = (uint16_t)atoi(strrchr(addresses.texts[0], ':') + 1);
 }
 

@@ -66,13 +66,13 @@ static void run_open(struct esk_mail *mail) {
     complete_command(shard_of_command(mail)->server, 0);
 }
 
-/* Shard 0 links the new listener itself, because it may be walking the list to resume an earlier
- * listener. */
-static void run_listen(struct esk_mail *mail) {
+static void run_accept(struct esk_mail *mail) {
     struct esk_server *server = shard_of_command(mail)->server;
-    server->new_listener->next = server->listeners;
-    server->listeners = server->new_listener;
-    complete_command(server, eski_listener_watch(server->new_listener));
+    int failed = 0;
+    for (struct eski_listener *each = server->listeners; each && !failed; each = each->next) {
+        failed = eski_listener_watch(each);
+    }
+    complete_command(server, failed);
 }
 
 static void run_certificates(struct esk_mail *mail) {
@@ -173,17 +173,18 @@ bool esk_server_address_is_loopback(const char *address) {
     return strncmp(address, "127.", 4) == 0 || strncmp(address, "[::1]:", 6) == 0;
 }
 
-/* Hands a socket to shard 0, which owns it even after a failure. Returns 0 or an errno value. */
-static int add_listener(struct esk_server *server, const struct esk_listener *settings,
-                        struct esk_certificates *certificates, int fd) {
-    server->new_listener = esk_alloc(sizeof *server->new_listener);
-    *server->new_listener = (struct eski_listener){
+/* Takes the socket. No shard looks at the list before esk_server_accept. */
+static void add_listener(struct esk_server *server, const struct esk_listener *settings,
+                         struct esk_certificates *certificates, int fd) {
+    struct eski_listener *listener = esk_alloc(sizeof *listener);
+    *listener = (struct eski_listener){
+        .next = server->listeners,
         .server = server,
         .settings = *settings,
         .certificates = certificates ? esk_certificates_retain(certificates) : NULL,
         .fd = fd,
     };
-    return command(server, 1, run_listen);
+    server->listeners = listener;
 }
 
 enum esk_err esk_server_listen(struct esk_server *server, const struct esk_listener *listener,
@@ -204,13 +205,15 @@ enum esk_err esk_server_listen(struct esk_server *server, const struct esk_liste
     for (uint32_t i = 0; i < addresses->count; i++) {
         settings.is_loopback &= esk_server_address_is_loopback(addresses->texts[i]);
     }
-    int failed = 0;
-    while (sockets.count > 0 && !failed) {
-        failed = add_listener(server, &settings, certificates, sockets.fds[--sockets.count]);
+    while (sockets.count > 0) {
+        add_listener(server, &settings, certificates, sockets.fds[--sockets.count]);
     }
-    esk_sockets_close(&sockets);
-    return failed ? esk_fail_errno(error, ESK_ERR_IO, failed, "cannot listen at %s", listener->bind)
-                  : ESK_OK;
+    return ESK_OK;
+}
+
+enum esk_err esk_server_accept(struct esk_server *server, struct esk_error *error) {
+    int failed = command(server, 1, run_accept);
+    return failed ? esk_fail_errno(error, ESK_ERR_IO, failed, "cannot accept connections") : ESK_OK;
 }
 
 void esk_server_replace_certificates(struct esk_server *server, const struct esk_certificates *old,

@@ -53,6 +53,9 @@ bool esk_server_address_is_loopback(const char *address);
 enum esk_err esk_server_listen(struct esk_server *server, const struct esk_listener *listener,
                                struct esk_certificates *certificates,
                                struct esk_server_addresses *addresses, struct esk_error *error);
+/* Begins to accept connections, which have waited until now. Call it once, after the last
+ * esk_server_listen, so that a client that is served finds all listeners. Error: ESK_ERR_IO. */
+enum esk_err esk_server_accept(struct esk_server *server, struct esk_error *error);
 
 /* Makes every listener that uses the `old` certificates use `renewed` for new connections. Open
  * connections keep the old ones. Both are borrowed during the call. */

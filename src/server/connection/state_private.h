@@ -78,7 +78,6 @@ struct esk_server {
     uint32_t full_at;
     struct esk_executor *tls_helper; /* Runs handshakes; NULL until a listener uses TLS. */
     /* The arguments of the main thread's current command for shard 0. */
-    struct eski_listener *new_listener;
     const struct esk_certificates *old_certificates;
     struct esk_certificates *renewed_certificates;
     struct eski_shard *shards;
