@@ -1,15 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """Changing passwords, repeating wrong ones, and HTTP Basic as its standard describes it."""
 import base64
+import threading
 import urllib.request
 
 import pytest
 from certificate_users_test import authority, https, identity, start  # noqa: F401
+from kafka_access_test import Refused, log_in
 from logins_test import at_once, basic
 
 from harness import oidc
 from harness.access import Admin
 from harness.logins import set_password
+from harness.waiting import until
 
 
 @pytest.fixture
@@ -51,6 +54,37 @@ def test_repeats_of_an_old_password_do_not_throttle_their_address(admin):
     assert {basic(admin.broker, user, "new").status for user in ("ann", "user0")} == {200}
     set_password(admin.kafka, "user0", "old")
     assert basic(admin.broker, "user0", "old").status == 200
+
+
+def test_scram_clients_with_an_old_password_do_not_lock_out_other_users(admin):
+    users, others = [f"user{i}" for i in range(12)], ["ann", "bob", "eve"]
+    for user in users + others:
+        set_password(admin.kafka, user, "new")
+
+    def is_throttled(number):
+        with pytest.raises((Refused, ConnectionError)) as refusal:
+            log_in(admin.broker.kafka(), "old", "SCRAM-SHA-256", users[number])
+        return refusal.type is ConnectionError
+
+    def act(number):
+        if number < len(users):
+            until(lambda: has_ended.is_set() or (is_throttled(number) and throttled.add(number)))
+            return
+        try:
+            until(lambda: len(throttled) == len(users))
+            for user in others:
+                log_in(admin.broker.kafka(), "new", "SCRAM-SHA-256", user)
+                next_refusals()
+        finally:
+            has_ended.set()
+
+    def next_refusals():
+        throttled.clear()
+        until(lambda: throttled)
+
+    has_ended, throttled = threading.Event(), set()
+    assert not any(at_once(len(users), is_throttled))
+    at_once(len(users) + 1, act)
 
 
 def test_a_password_is_not_ignored_beside_a_certificate(start, authority):  # noqa: F811

@@ -9,6 +9,9 @@ struct rate {
     uint64_t burst, interval_ns;
 };
 static const struct rate of_address = {30, ESK_NS_PER_S / 5}, of_user = {10, ESK_NS_PER_S};
+/* The part of an address's bucket that is open to a user with a recent failure. */
+static const struct rate of_address_again = {20, ESK_NS_PER_S / 5};
+#define RECENT_NS (600 * ESK_NS_PER_S)
 
 struct eski_login_source eski_throttle_source(const struct eski_throttle *throttle,
                                               const uint8_t address[ESK_CLIENT_ADDRESS_BYTES],
@@ -33,10 +36,17 @@ static void take_token(atomic_uint_fast64_t *bucket, struct rate rate, uint64_t 
     }
 }
 
+static struct rate address_rate(const struct eski_throttle *throttle,
+                                const struct eski_login_source *source, uint64_t now_ns) {
+    uint64_t full_ns = throttle->by_user[source->user_bucket];
+    return full_ns != 0 && now_ns < full_ns + RECENT_NS ? of_address_again : of_address;
+}
+
 bool eski_throttle_admits(struct eski_throttle *throttle, const struct eski_login_source *source,
                           uint64_t now_ns) {
+    const struct rate rate = address_rate(throttle, source, now_ns);
     return has_token(throttle->by_user[source->user_bucket], of_user, now_ns) &&
-           (has_token(throttle->by_address[source->address_bucket], of_address, now_ns) ||
+           (has_token(throttle->by_address[source->address_bucket], rate, now_ns) ||
             eski_digests_have(&throttle->known, &source->digest));
 }
 
@@ -46,6 +56,7 @@ void eski_throttle_record(struct eski_throttle *throttle, const struct eski_logi
         eski_digests_add(&throttle->known, &source->digest);
         return;
     }
+    take_token(&throttle->by_address[source->address_bucket],
+               address_rate(throttle, source, now_ns), now_ns);
     take_token(&throttle->by_user[source->user_bucket], of_user, now_ns);
-    take_token(&throttle->by_address[source->address_bucket], of_address, now_ns);
 }

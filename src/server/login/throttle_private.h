@@ -6,6 +6,9 @@
  * empty the bucket of an address that it shares with others. A user who has already logged in from
  * an address is subject only to the smaller bucket. An IPv6 address counts as its /64 network.
  *
+ * Many such clients cannot empty it either, although SCRAM hides that they repeat one password. The
+ * last third of the address's bucket is kept for the names that have not failed there recently.
+ *
  * The buckets are fixed arrays, indexed by keyed digests. Clients that collide share a bucket, and
  * nothing is ever evicted. Any thread may call these functions. Times are monotonic. */
 #ifndef ESK_SERVER_LOGIN_THROTTLE_PRIVATE_H

@@ -58,6 +58,18 @@ static void many_names_limit_an_address_except_for_its_known_users(void **state)
     assert_int_equal(guess(*state, here, NULL, 1), 5);
 }
 
+static void names_that_keep_failing_leave_room_for_the_others(void **state) {
+    const struct eski_login_source ann = eski_throttle_source(*state, here, esk_slice_text("ann"));
+    int admitted = 0;
+    for (uint64_t now_s = 0; now_s <= 60; now_s++) {
+        for (char name[] = "a"; name[0] < 'a' + 12; name[0]++) {
+            admitted += guess(*state, here, name, now_s);
+        }
+        assert_true(now_s == 0 || eski_throttle_admits(*state, &ann, now_s * ESK_NS_PER_S));
+    }
+    assert_int_equal(admitted + guess(*state, here, NULL, 60), 30 + 60 * 5);
+}
+
 static void an_ipv6_network_is_one_address(void **state) {
     assert_int_equal(guess(*state, (uint8_t[16]){0xfd, [15] = 1}, "ann", 0), 10);
     assert_int_equal(guess(*state, (uint8_t[16]){0xfd, [8] = 1}, "ann", 0), 0);
@@ -69,6 +81,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(one_name_is_limited_at_one_address_only, setup, teardown),
         cmocka_unit_test_setup_teardown(many_names_limit_an_address_except_for_its_known_users,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(names_that_keep_failing_leave_room_for_the_others, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(an_ipv6_network_is_one_address, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
