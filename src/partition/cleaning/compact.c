@@ -135,6 +135,7 @@ static void count_io(struct eski_compaction *compaction) {
 
 static struct eski_compaction_load measure_load(const struct esk_log_shard *shard) {
     struct eski_compaction_load load = {
+        .now_ns = esk_loop_now_ns(shard->loop),
         .compactable_bytes = esk_counter_get(&shard->metrics.compactable_bytes),
         .io_bytes = esk_counter_get(&shard->metrics.compaction_io_bytes)};
     if (shard->options.count_flushes != NULL) {

@@ -8,8 +8,12 @@
 
 /* The most bytes that compaction usually reads and writes for each byte of its backlog. */
 #define IO_PER_BYTE 6
-/* Flushes count as delayed if they take half as long again as at best, plus this much: 0.5 ms. */
-#define TOLERATED_NS UINT64_C(500000)
+/* Flushes count as delayed if they take half as long again as at best, plus a fiftieth of the time
+ * between them, which is kept between 0.5 and 5 ms. Where writes are rare, an average consists of
+ * one flush, and the disk's usual variation would keep the pause at its longest. */
+#define TOLERATED_SHARE 50
+#define TOLERATED_NS_MIN UINT64_C(500000)
+#define TOLERATED_NS_MAX UINT64_C(5000000)
 /* A shorter pause becomes no pause, because a thread cannot sleep more precisely: 0.1 ms. */
 #define PAUSE_NS_MIN UINT64_C(100000)
 #define BACK_OFF_FACTOR 4
@@ -32,7 +36,10 @@ void eski_compaction_pacer_update(struct eski_compaction_pacer *pacer,
     if (flush_count > 0 && load->flush_ns > pacer->last.flush_ns) {
         uint64_t flush_ns = (load->flush_ns - pacer->last.flush_ns) / flush_count;
         pacer->best_flush_ns = ESK_MIN(flush_ns, pacer->best_flush_ns);
-        delays_clients = flush_ns > pacer->best_flush_ns + pacer->best_flush_ns / 2 + TOLERATED_NS;
+        uint64_t tolerated_ns = (load->now_ns - pacer->last.now_ns) / flush_count / TOLERATED_SHARE;
+        tolerated_ns = ESK_MAX(tolerated_ns, TOLERATED_NS_MIN);
+        tolerated_ns = ESK_MIN(tolerated_ns, TOLERATED_NS_MAX);
+        delays_clients = flush_ns > pacer->best_flush_ns + pacer->best_flush_ns / 2 + tolerated_ns;
         pacer->last = *load;
     } else if (!is_behind) {
         return;

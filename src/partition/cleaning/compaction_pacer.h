@@ -13,6 +13,7 @@
 
 /* Totals that never decrease. */
 struct eski_compaction_load {
+    uint64_t now_ns;
     uint64_t flush_count, flush_ns; /* The flushes of all journals, and their duration. */
     uint64_t compactable_bytes;     /* What the shard's compacted partitions have received. */
     uint64_t io_bytes;              /* What the shard's compaction has read and written. */
