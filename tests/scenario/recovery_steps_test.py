@@ -4,6 +4,7 @@
 import pytest
 
 from harness import damage
+from harness.kafka_admin import metric
 from harness.recovery import restored
 from harness.transactions import Producer
 from harness.waiting import attempts, until
@@ -74,3 +75,16 @@ def test_a_commit_whose_marker_was_compacted_away_before_a_gap_stays(make_broker
     broker.start("--accept-data-loss").wait_for_event("replica-damaged")
     values = until(lambda: broker.client().values("t"), "the end of the recovery")
     assert values == ["committed", "later"]
+
+
+def test_a_trim_across_a_gap_counts_only_records(make_broker):
+    broker = make_broker()
+    broker.client().create_topic("t", segment_bytes=4096)
+    broker.client().produce("t", "a", "b", "c")
+    broker = restored(make_broker, broker)
+    client = broker.client()
+    last = [client.produce("t", "x" * 4000)[0]["offset"] for _ in range(3)][-1]
+    broker.esk("topic", "trim", "t", "--before", str(last))
+    until(lambda: client.post("/admin/run-retention")
+          and metric(broker, "cleanup_removed_records_total") >= 5)
+    assert metric(broker, "cleanup_removed_records_total") == 5

@@ -15,6 +15,7 @@
 #include "base/min_max.h"
 #include "base/mutation.h"
 #include "partition/cleaning/tier_retention_private.h"
+#include "partition/log/gaps.h"
 #include "partition/log/raft/raft.h"
 #include "partition/mirrored.h"
 
@@ -210,7 +211,7 @@ void eski_log_start_applied(struct esk_partition *partition) {
         removal->files[i] = (struct dropped){segment->base_offset, segment->revision};
         bytes += segment->bytes;
         esk_counter_add(&shard->metrics.cleanup_records,
-                        segment->end_offset <= partition->log_start
+                        segment->end_offset <= partition->log_start && !eski_segment_is_gap(segment)
                             ? segment->end_offset - segment->base_offset
                             : 0);
     }
