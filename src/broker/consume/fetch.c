@@ -41,7 +41,8 @@ void esk_fetch_item_release(struct esk_fetch_item *item) {
 static void apply_limits(struct esk_fetch *fetch) {
     uint64_t bytes = 0;
     bool has_more = false;
-    for (struct esk_fetch_item *item = fetch->items; item < fetch->items + fetch->count; item++) {
+    for (struct esk_fetch_item *item = fetch->examined; item != NULL; item = item->next) {
+        fetch->is_caught_up &= item->err == ESK_OK && item->preferred_node == 0;
         if (item->err != ESK_OK || (bytes > 0 && (item->bytes > item->bytes_max ||
                                                   bytes + item->bytes > fetch->bytes_max))) {
             has_more |= item->err == ESK_OK && item->bytes > 0;
@@ -52,14 +53,37 @@ static void apply_limits(struct esk_fetch *fetch) {
             item->err == ESK_OK &&
             item->offset < (fetch->ends_at_stable ? item->stable_offset : item->high_watermark);
     }
+    fetch->is_caught_up &= !has_more;
     if (fetch->is_shrunk && has_more && bytes > fetch->bytes_max / 2) {
         esk_limit_refuse(ESK_LIMIT_FETCH_MEMORY);
     }
 }
 
+/* Takes the shards' results. Only a continued fetch uses their order of the items, because the
+ * caller gave no order for it. */
+static void collect_items(struct esk_fetch *fetch) {
+    struct esk_fetch_item **end = &fetch->examined;
+    fetch->is_caught_up = true;
+    for (uint32_t i = 0; i < fetch->home->broker->shard_count; i++) {
+        fetch->is_caught_up &= !fetch->shard_fetches[i].lacks_watch;
+        *end = fetch->is_continued ? fetch->shard_fetches[i].items : NULL;
+        while (*end != NULL) {
+            end = &(*end)->next;
+        }
+    }
+    for (size_t i = 0; i < fetch->count && !fetch->is_continued; i++) {
+        *end = &fetch->items[i];
+        end = &fetch->items[i].next;
+    }
+    *end = NULL;
+}
+
 static void count_mail_back(struct esk_fetch *fetch) {
     if (--fetch->mails_out == 0) {
-        free(fetch->shard_fetches);
+        collect_items(fetch);
+        if (!fetch->keeps_watches) {
+            free(fetch->shard_fetches);
+        }
         apply_limits(fetch);
         eski_operation_end(fetch->home);
         fetch->done(fetch);
@@ -105,39 +129,44 @@ static void on_wait_over(struct esk_timer *timer) {
 static struct eski_shard_fetch *open_shard_fetch(struct esk_fetch *fetch,
                                                  struct esk_broker_shard *owner) {
     struct eski_shard_fetch *shard_fetch = &fetch->shard_fetches[owner->index];
-    if (!shard_fetch->is_out) {
-        shard_fetch->is_out = true;
+    if (shard_fetch->owner == NULL) {
         shard_fetch->fetch = fetch;
         shard_fetch->owner = owner;
         shard_fetch->back = on_shard_fetch_done;
         esk_list_init(&shard_fetch->due);
-        fetch->mails_out++;
+        fetch->owner_count++;
     }
     return shard_fetch;
 }
 
-static void assign_items_to_shards(struct esk_fetch *fetch) {
-    for (struct esk_fetch_item *item = fetch->items; item < fetch->items + fetch->count; item++) {
-        if (item->err != ESK_OK) {
-            fetch->is_ending = true;
-            continue;
+static uint32_t at_most(uint64_t bytes, uint32_t most) {
+    return (uint32_t)ESK_MIN(bytes, most);
+}
+
+/* Sends each shard fetch to its owner, where `run` gets it. */
+static void send_out(struct esk_fetch *fetch, void (*run)(struct esk_mail *mail)) {
+    uint32_t share = fetch->bytes_max / fetch->owner_count;
+    fetch->mails_out = fetch->owner_count;
+    atomic_store(&fetch->found_bytes, 0);
+    eski_operation_begin(fetch->home);
+    for (uint32_t i = 0; i < fetch->home->broker->shard_count; i++) {
+        struct eski_shard_fetch *shard_fetch = &fetch->shard_fetches[i];
+        if (shard_fetch->owner != NULL) {
+            shard_fetch->is_out = true;
+            shard_fetch->items = NULL;
+            shard_fetch->bytes = 0;
+            shard_fetch->unfit_bytes = 0;
+            shard_fetch->bytes_max =
+                ESK_MAX(share, at_most(SHARD_FETCH_BYTES_MIN, fetch->bytes_max));
+            shard_fetch->may_wait = !fetch->is_ending;
+            eski_post(shard_fetch->owner, &shard_fetch->mail, run);
         }
-        item->shard_fetch =
-            open_shard_fetch(fetch, eski_owner(fetch->home->broker, item->group_id));
-        item->next = item->shard_fetch->items;
-        item->shard_fetch->items = item;
-        esk_list_append(&item->shard_fetch->due, &item->watch.link);
     }
 }
 
-static uint32_t at_most(uint64_t bytes, uint32_t most) {
-    return bytes < most ? (uint32_t)bytes : most;
-}
-
-void esk_broker_fetch(struct esk_broker_shard *shard, struct esk_fetch *fetch) {
+static void start(struct esk_fetch *fetch, bool may_wait) {
+    struct esk_broker_shard *shard = fetch->home;
     const struct esk_broker *broker = shard->broker;
-    fetch->home = shard;
-    fetch->shard_fetches = esk_alloc_zeroed(broker->shard_count, sizeof *fetch->shard_fetches);
     fetch->bytes_max = at_most(broker->options.fetch_bytes_max, fetch->bytes_max);
     uint64_t allowance = esk_fetch_memory_allowance(shard);
     fetch->is_shrunk = allowance < fetch->bytes_max;
@@ -148,28 +177,47 @@ void esk_broker_fetch(struct esk_broker_shard *shard, struct esk_fetch *fetch) {
     if (atomic_load(&shard->memory_used) > broker->memory_share / 2) {
         fetch->wait_ms = at_most(SCARCE_WAIT_MS_MAX, fetch->wait_ms);
     }
-    fetch->is_ending = fetch->wait_ms == 0 || fetch->bytes_min == 0 || fetch->count == 0;
-    assign_items_to_shards(fetch);
-    if (fetch->mails_out == 0) {
-        /* No shard has work. Use an empty shard fetch, so that `done` does not run inside this
-         * call. */
-        (void)open_shard_fetch(fetch, shard);
-    }
+    fetch->is_ending = !may_wait || fetch->wait_ms == 0 || fetch->bytes_min == 0;
     if (!fetch->is_ending) {
         fetch->timer.run = on_wait_over;
         esk_timer_start(shard->loop, &fetch->timer,
                         esk_loop_now_ns(shard->loop) + (uint64_t)fetch->wait_ms * ESK_NS_PER_MS);
     }
-    eski_operation_begin(shard);
-    uint32_t share = fetch->bytes_max / ESK_MAX(fetch->mails_out, 1);
-    for (uint32_t i = 0; i < broker->shard_count; i++) {
-        struct eski_shard_fetch *shard_fetch = &fetch->shard_fetches[i];
-        if (shard_fetch->is_out) {
-            shard_fetch->bytes_max = share > SHARD_FETCH_BYTES_MIN
-                                         ? share
-                                         : at_most(SHARD_FETCH_BYTES_MIN, fetch->bytes_max);
-            shard_fetch->may_wait = !fetch->is_ending;
-            eski_post(shard_fetch->owner, &shard_fetch->mail, eski_shard_fetch_run);
+    send_out(fetch, eski_shard_fetch_run);
+}
+
+void esk_broker_fetch(struct esk_broker_shard *shard, struct esk_fetch *fetch) {
+    bool may_wait = fetch->count > 0;
+    fetch->home = shard;
+    fetch->shard_fetches =
+        esk_alloc_zeroed(shard->broker->shard_count, sizeof *fetch->shard_fetches);
+    fetch->owner_count = 0;
+    for (struct esk_fetch_item *item = fetch->items; item < fetch->items + fetch->count; item++) {
+        if (item->err != ESK_OK) {
+            may_wait = false;
+            continue;
         }
+        item->shard_fetch = open_shard_fetch(fetch, eski_owner(shard->broker, item->group_id));
+        esk_list_append(&item->shard_fetch->due, &item->watch.link);
     }
+    if (fetch->owner_count == 0) {
+        /* No shard has work. Use an empty shard fetch, so that `done` does not run inside this
+         * call. */
+        (void)open_shard_fetch(fetch, shard);
+    }
+    start(fetch, may_wait);
+}
+
+void esk_fetch_continue(struct esk_fetch *fetch) {
+    ESK_ASSERT(fetch->keeps_watches);
+    ESK_ASSERT(fetch->is_caught_up);
+    fetch->is_continued = true;
+    start(fetch, true);
+}
+
+void esk_fetch_unwatch(struct esk_fetch *fetch) {
+    ESK_ASSERT(fetch->keeps_watches);
+    fetch->keeps_watches = false;
+    fetch->is_continued = true;
+    send_out(fetch, eski_shard_fetch_unwatch);
 }

@@ -36,10 +36,11 @@ struct esk_fetch_item {
     struct esk_buffer aborted;
     uint32_t bytes;
     struct esk_buffer parts; /* An array of struct esk_fetch_part. */
+    struct esk_fetch_item *next; /* The next of the items in `examined`. */
     /* Internal state: */
     struct eski_shard_fetch *shard_fetch;
-    struct esk_fetch_item *next; /* The next item of the same shard fetch. */
     struct esk_watch watch;
+    bool is_examined;  /* The item is in its shard fetch's list. */
     bool is_confirmed; /* A read barrier has confirmed the log's bounds. */
 };
 
@@ -56,17 +57,30 @@ struct esk_fetch {
     /* The nodes in the client's rack, whose followers may serve it (KIP-392). Borrowed. If NULL,
      * only leaders serve. */
     const struct esk_node_set *rack_nodes;
+    /* The items keep watching their partitions after `done`, for esk_fetch_continue. The caller
+     * must then end with esk_fetch_unwatch. */
+    bool keeps_watches;
     void (*done)(struct esk_fetch *fetch);
+    /* Output: the items that may have changed, in the order in which the limits were applied. */
+    struct esk_fetch_item *examined;
+    bool is_caught_up; /* Output: no item has an error or records left to read. */
     /* Internal state: */
     struct esk_broker_shard *home;
     struct eski_shard_fetch *shard_fetches; /* Indexed by shard. */
+    uint32_t owner_count; /* The shard fetches in use. */
     uint32_t mails_out;
+    bool is_continued;
     bool is_ending;
     bool is_shrunk; /* bytes_max was lowered for lack of memory. */
     struct esk_timer timer;
     atomic_uint_fast64_t found_bytes;
 };
 void esk_broker_fetch(struct esk_broker_shard *shard, struct esk_fetch *fetch);
+/* Fetches again from the items' offsets, and examines only the partitions that have changed. The
+ * last fetch must have kept its watches and be caught up. Set the byte limits and wait_ms anew. */
+void esk_fetch_continue(struct esk_fetch *fetch);
+/* Removes the watches that a finished fetch has kept, and then calls `done`. */
+void esk_fetch_unwatch(struct esk_fetch *fetch);
 /* Ends the wait, so that `done` runs soon with what was read. Valid only before `done`. */
 void esk_fetch_expedite(struct esk_fetch *fetch);
 /* Frees an item's batches. Call this for every item after `done`, from any thread. */

@@ -9,11 +9,12 @@
 #include "partition/replicas.h"
 
 /* The owner shard has exclusive use of this struct and its items from the start until `back` runs
- * in the home shard. */
+ * in the home shard. While watches are kept, it also owns `due`, is_waiting and the items' watches
+ * between fetches. */
 struct eski_shard_fetch {
     struct esk_fetch *fetch;
     struct esk_broker_shard *owner;
-    struct esk_fetch_item *items;
+    struct esk_fetch_item *items; /* The items that this fetch has examined. */
     struct esk_link due; /* The items to examine next, linked by watch.link. */
     uint32_t bytes_max;
     uint32_t bytes;
@@ -21,6 +22,7 @@ struct eski_shard_fetch {
     uint64_t unfit_bytes;
     bool may_wait;
     bool is_waiting;
+    bool lacks_watch; /* An examined item does not watch its partition. */
     bool is_reading; /* A read or read barrier is in progress. */
     /* esk_partition_read has not returned yet, so its caller continues the fetch, not on_read. */
     bool is_read_early;
@@ -41,6 +43,8 @@ struct eski_shard_fetch {
 };
 
 void eski_shard_fetch_run(struct esk_mail *mail);
+/* Removes the kept watches of the shard's items, and returns the shard fetch. */
+void eski_shard_fetch_unwatch(struct esk_mail *mail);
 /* Stops the shard fetch from waiting. Runs in the owner's loop; harmless if the shard fetch has
  * already finished. */
 void eski_shard_fetch_recall(struct eski_shard_fetch *shard_fetch);

@@ -53,11 +53,15 @@ static void close_if_nearly_full(struct eski_shard_fetch *shard_fetch,
 /* Finishes examining an item: watches its partition if the fetch may still wait, and otherwise ends
  * the wait. `partition` may be NULL if the item has an error. */
 static void watch_or_end(struct esk_fetch_item *item, struct esk_partition *partition) {
-    close_if_nearly_full(item->shard_fetch, item);
+    struct eski_shard_fetch *shard_fetch = item->shard_fetch;
+    close_if_nearly_full(shard_fetch, item);
     item->watch.changed = on_changed;
-    item->shard_fetch->may_wait = item->shard_fetch->may_wait && item->err == ESK_OK &&
-                                  item->offset >= eski_fetch_end(item) &&
-                                  esk_partition_watch(partition, &item->watch);
+    bool is_at_end = item->err == ESK_OK && item->offset >= eski_fetch_end(item);
+    bool needs_watch = shard_fetch->may_wait || shard_fetch->fetch->keeps_watches;
+    if (!is_at_end || (needs_watch && !esk_partition_watch(partition, &item->watch))) {
+        shard_fetch->may_wait = false;
+        shard_fetch->lacks_watch = true;
+    }
 }
 
 static void on_read(struct esk_read *read, enum esk_err err) {
@@ -196,6 +200,12 @@ static enum esk_err read_offsets_view(struct esk_fetch_item *item,
 
 static void read_item(struct esk_fetch_item *item) {
     struct eski_shard_fetch *shard_fetch = item->shard_fetch;
+    if (!item->is_examined) {
+        item->is_examined = true;
+        item->is_confirmed = false;
+        item->next = shard_fetch->items;
+        shard_fetch->items = item;
+    }
     struct esk_partition *partition = esk_log_shard_find(shard_fetch->owner->log, item->group_id);
     bool is_view = esk_offsets_view_has_group(shard_fetch->owner, item->group_id);
     item->err = is_view ? read_offsets_view(item, partition) : check_position(item, partition);
@@ -252,8 +262,22 @@ void eski_shard_fetch_run(struct esk_mail *mail) {
         shard_fetch->may_wait && atomic_load(&fetch->found_bytes) < fetch->bytes_min;
     if (!shard_fetch->is_waiting) {
         for (struct esk_fetch_item *item = shard_fetch->items; item != NULL; item = item->next) {
-            esk_list_remove(&item->watch.link);
+            item->is_examined = false;
+            if (!fetch->keeps_watches) {
+                esk_list_remove(&item->watch.link);
+            }
         }
         eski_post(fetch->home, mail, shard_fetch->back);
     }
+}
+
+void eski_shard_fetch_unwatch(struct esk_mail *mail) {
+    struct eski_shard_fetch *shard_fetch = ESK_CONTAINER(mail, struct eski_shard_fetch, mail);
+    struct esk_fetch *fetch = shard_fetch->fetch;
+    for (struct esk_fetch_item *item = fetch->items; item < fetch->items + fetch->count; item++) {
+        if (item->shard_fetch == shard_fetch) {
+            esk_list_remove(&item->watch.link);
+        }
+    }
+    eski_post(fetch->home, mail, shard_fetch->back);
 }

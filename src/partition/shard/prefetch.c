@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A fetch examines every partition of its session, although most have no new records. That work is
+/* A new fetch examines every partition of its session, although most have no new records. That work is
  * little more than a chain of cache misses for each partition. Requesting the cache lines of many
  * partitions at once lets the misses overlap. */
 #include "partition/prefetch.h"

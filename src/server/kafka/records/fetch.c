@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Fetch, with sessions (KIP-227) and read_committed (KIP-98). Batches go to the socket as stored:
  * from memory by reference, or from the page cache by sendfile. Only versions below 4 need the
- * batches converted to message sets, which a helper thread does. */
+ * batches converted to message sets, which a helper thread does.
+ *
+ * A session whose consumer has caught up keeps its fetch, which goes on watching the partitions.
+ * The next Fetch continues it, and so costs nothing for the partitions that have no new records. */
 #include "server/kafka/records/handlers.h"
 
 #include "base/min_max.h"
@@ -9,6 +12,7 @@
 #include "broker/access/client_quotas.h"
 #include "broker/access/quotas.h"
 #include "broker/consume/fetch.h"
+#include "broker/core/memory.h"
 #include "broker/metadata/replica_set.h"
 #include "server/connection/connection.h"
 #include "server/kafka/protocol/isolation.h"
@@ -33,6 +37,11 @@
 #define CONVERTED_BYTES_MAX (128u << 20)
 /* The longest wait of a repeated read. A request to end the wait may have come before the read. */
 #define REPEATED_WAIT_MS_MAX 500
+/* A session with fewer partitions gains nothing by keeping its fetch. */
+#define KEPT_PARTITIONS_MIN 8
+/* A kept fetch is replaced after this long (1 s), so that the consumer also learns of the changes
+ * that call no watch, such as a new log start offset. */
+#define KEPT_NS ESK_NS_PER_S
 
 struct row {
     struct eski_fetch_entry *entry;
@@ -40,13 +49,18 @@ struct row {
     int64_t offset; /* Where the read begins. */
 };
 
-struct fetch {
+struct eski_fetch {
     struct esk_kafka_call *call;
     struct eski_fetch_list list;
     struct row *rows; /* Parallel to broker_fetch.items. */
     struct esk_fetch broker_fetch;
     uint64_t acl_version; /* The version of the ACLs that authorized the request. */
+    uint64_t login_expires_ns; /* Changes when the client authenticates again. */
     uint64_t deadline_ns;
+    /* Only if the fetch keeps its watches: until when it may be continued, and the memory that is
+     * charged for it. */
+    uint64_t kept_until_ns;
+    uint64_t kept_bytes;
     bool reads_again; /* The conversion has skipped batches without messages for the client. */
 };
 
@@ -57,8 +71,101 @@ static bool is_same_topic(const struct eski_fetch_entry *a, const struct eski_fe
            memcmp(&a->id, &b->id, sizeof a->id) == 0;
 }
 
+static struct row *row_of(const struct eski_fetch *fetch, const struct esk_fetch_item *item) {
+    return &fetch->rows[item - fetch->broker_fetch.items];
+}
+
+static uint64_t now_ns(const struct esk_kafka_call *call) {
+    return esk_loop_now_ns(esk_broker_shard_loop(call->broker));
+}
+
 static uint32_t not_negative(int32_t number) {
     return number < 0 ? 0 : (uint32_t)number;
+}
+
+/* --- Keeping a fetch for the session's next request --- */
+
+static void on_unwatched(struct esk_fetch *broker_fetch) {
+    struct eski_fetch *fetch = ESK_CONTAINER(broker_fetch, struct eski_fetch, broker_fetch);
+    esk_broker_memory_release(broker_fetch->home, fetch->kept_bytes);
+    free(broker_fetch->items);
+    free(fetch->rows);
+    free(fetch);
+}
+
+void eski_fetch_discard(struct eski_fetch *fetch) {
+    if (fetch != NULL) {
+        fetch->broker_fetch.done = on_unwatched;
+        esk_fetch_unwatch(&fetch->broker_fetch);
+    }
+}
+
+static bool is_where_asked(const struct eski_fetch *fetch, const struct eski_fetch_entry *entry) {
+    const struct esk_fetch_item *item = &fetch->broker_fetch.items[entry->row];
+    return item->offset == (uint64_t)entry->offset && item->leader_epoch == entry->leader_epoch &&
+           item->bytes_max == not_negative(entry->bytes_max);
+}
+
+/* Returns whether the request asks for exactly what follows the kept fetch's last response. */
+static bool may_continue(const struct eski_fetch *fetch, const struct esk_kafka_call *call,
+                         const struct eski_fetch_list *list) {
+    const struct esk_kafka_fetch_request *request = call->request;
+    bool may = list->has_same_partitions && now_ns(call) < fetch->kept_until_ns &&
+               fetch->login_expires_ns == call->session->expires_ns &&
+               fetch->acl_version == esk_caller_acl_version(call->caller) &&
+               fetch->broker_fetch.ends_at_stable == (request->isolation_level == READ_COMMITTED);
+    for (size_t i = 0; may && i < list->updated_count; i++) {
+        may = is_where_asked(fetch, list->updated[i]);
+    }
+    for (const struct esk_fetch_item *item = fetch->broker_fetch.examined; may && item != NULL;
+         item = item->next) {
+        may = is_where_asked(fetch, row_of(fetch, item)->entry);
+    }
+    return may;
+}
+
+/* Creates a fetch of all the list's partitions. It outlives the call if it will keep its watches. */
+static struct eski_fetch *create_fetch(struct esk_kafka_call *call,
+                                       const struct eski_fetch_list *list, bool may_keep) {
+    struct eski_fetch *fetch;
+    uint64_t bytes = list->count * (sizeof(struct esk_fetch_item) + sizeof(struct row));
+    if (may_keep && list->has_same_partitions && list->progress->is_caught_up &&
+        list->count >= KEPT_PARTITIONS_MIN &&
+        esk_broker_memory_acquire_spare(call->broker, bytes)) {
+        fetch = esk_alloc_zeroed(1, sizeof *fetch);
+        fetch->broker_fetch.items = esk_alloc_zeroed(list->count, sizeof(struct esk_fetch_item));
+        fetch->rows = esk_alloc_zeroed(list->count, sizeof *fetch->rows);
+        fetch->kept_bytes = bytes;
+        fetch->kept_until_ns = now_ns(call) + KEPT_NS;
+    } else {
+        fetch = esk_kafka_alloc(call, 1, sizeof *fetch);
+        ESK_KAFKA_NEW(call, fetch->broker_fetch.items, list->count);
+        ESK_KAFKA_NEW(call, fetch->rows, list->count);
+    }
+    fetch->acl_version = esk_caller_acl_version(call->caller);
+    fetch->login_expires_ns = call->session->expires_ns;
+    for (size_t i = 0; i < list->count; i++) {
+        struct eski_fetch_entry *entry = list->entries[i];
+        entry->row = (uint32_t)i;
+        fetch->rows[i] = (struct row){.entry = entry, .offset = entry->offset};
+    }
+    return fetch;
+}
+
+/* Releases the answered fetch's batches, and leaves the fetch to its session or discards it. */
+static void end_fetch(struct eski_fetch *fetch) {
+    struct esk_fetch *broker_fetch = &fetch->broker_fetch;
+    for (struct esk_fetch_item *item = broker_fetch->examined; item != NULL; item = item->next) {
+        esk_fetch_item_release(item);
+    }
+    if (fetch->list.progress != NULL) {
+        fetch->list.progress->is_caught_up = broker_fetch->is_caught_up;
+    }
+    if (broker_fetch->keeps_watches && broker_fetch->is_caught_up) {
+        fetch->list.progress->kept = fetch;
+    } else if (broker_fetch->keeps_watches) {
+        eski_fetch_discard(fetch);
+    }
 }
 
 /* --- Building the Fetch response --- */
@@ -116,11 +223,9 @@ static void list_aborted(struct esk_kafka_call *call, const struct esk_fetch_ite
     qsort(listed, count, sizeof(*listed), compare_first_offsets);
 }
 
-static struct esk_kafka_fetch_response_partition_data describe_item(const struct fetch *fetch,
-                                                                    size_t index) {
+static struct esk_kafka_fetch_response_partition_data describe_item(const struct eski_fetch *fetch, const struct esk_fetch_item *item) {
     const struct esk_kafka_fetch_request *request = fetch->call->request;
-    const struct esk_fetch_item *item = &fetch->broker_fetch.items[index];
-    const struct row *row = &fetch->rows[index];
+    const struct row *row = row_of(fetch, item);
     bool is_read = item->err == ESK_OK;
     struct esk_kafka_fetch_response_partition_data data = {
         .partition_index = row->entry->partition,
@@ -152,16 +257,15 @@ static struct esk_kafka_fetch_response_partition_data describe_item(const struct
 
 /* Returns whether the response lists a partition. An incremental response lists only those that
  * have something new to tell. */
-static bool is_listed(const struct fetch *fetch, size_t index) {
-    const struct esk_fetch_item *item = &fetch->broker_fetch.items[index];
-    const struct eski_fetch_entry *entry = fetch->rows[index].entry;
+static bool is_listed(const struct eski_fetch *fetch, const struct esk_fetch_item *item) {
+    const struct eski_fetch_entry *entry = row_of(fetch, item)->entry;
     return !fetch->list.is_incremental || item->bytes > 0 || item->err != ESK_OK ||
            item->preferred_node != 0 ||
            (int64_t)item->high_watermark != entry->sent_high_watermark ||
            (int64_t)item->start_offset != entry->sent_start_offset;
 }
 
-static void check_isolation(const struct fetch *fetch) {
+static void check_isolation(const struct eski_fetch *fetch) {
     bool is_isolated = esk_broker_is_isolated(fetch->call->broker);
     for (size_t i = 0; i < fetch->list.count; i++) {
         if (fetch->rows[i].code == ESK_KAFKA_ERR_NONE) {
@@ -175,7 +279,7 @@ static void check_isolation(const struct fetch *fetch) {
 
 /* Moves the partitions that got records to the end, so that the next Fetch serves the others
  * first. */
-static void rotate_entries(const struct fetch *fetch) {
+static void rotate_entries(const struct eski_fetch *fetch) {
     size_t count = fetch->list.count;
     struct eski_fetch_entry **next = fetch->list.entries;
     for (size_t i = 0; i < count; i++) {
@@ -191,13 +295,14 @@ static void rotate_entries(const struct fetch *fetch) {
 }
 
 static void answer_fetch(struct esk_kafka_call *call) {
-    struct fetch *fetch = call->state;
+    struct eski_fetch *fetch = call->state;
     struct esk_kafka_fetch_response response = {.session_id = fetch->list.session_id};
     struct esk_kafka_fetch_response_fetchable_topic_response *topics;
     struct esk_kafka_fetch_response_partition_data *data;
     size_t listed_count = 0;
-    for (size_t i = 0; i < fetch->list.count; i++) {
-        listed_count += is_listed(fetch, i);
+    struct esk_fetch_item *examined = fetch->broker_fetch.examined;
+    for (const struct esk_fetch_item *item = examined; item != NULL; item = item->next) {
+        listed_count += is_listed(fetch, item);
     }
     response.responses.items = ESK_KAFKA_NEW(call, topics, listed_count);
     ESK_KAFKA_NEW(call, data, listed_count);
@@ -205,17 +310,17 @@ static void answer_fetch(struct esk_kafka_call *call) {
     const struct eski_fetch_entry *last = NULL;
     uint64_t held_bytes = 0;
     uint64_t sent_bytes = 0;
-    for (size_t i = 0; i < fetch->list.count; i++) {
-        if (!is_listed(fetch, i)) {
+    for (const struct esk_fetch_item *item = examined; item != NULL; item = item->next) {
+        if (!is_listed(fetch, item)) {
             continue;
         }
-        struct eski_fetch_entry *entry = fetch->rows[i].entry;
-        *data = describe_item(fetch, i);
+        struct eski_fetch_entry *entry = row_of(fetch, item)->entry;
+        *data = describe_item(fetch, item);
         entry->sent_high_watermark = data->high_watermark;
         entry->sent_start_offset = data->log_start_offset;
         if (data->records.size > 0) {
             sent_bytes += data->records.size;
-            held_bytes += bytes_in_memory(&fetch->broker_fetch.items[i]);
+            held_bytes += bytes_in_memory(item);
         }
         if (data->current_leader.leader_id >= 0 && response.node_endpoints.count == 0) {
             ESK_KAFKA_FILL_NODES(call, response.node_endpoints, node_id);
@@ -229,13 +334,13 @@ static void answer_fetch(struct esk_kafka_call *call) {
         last = entry;
         data++;
     }
-    rotate_entries(fetch);
+    if (!fetch->broker_fetch.is_caught_up) {
+        rotate_entries(fetch);
+    }
     response.throttle_time_ms = esk_kafka_throttle(call, ESK_QUOTA_CONSUME, sent_bytes);
     esk_kafka_charge_records(call, held_bytes);
     esk_kafka_send_records(call, &response, send_item);
-    for (size_t i = 0; i < fetch->list.count; i++) {
-        esk_fetch_item_release(&fetch->broker_fetch.items[i]);
-    }
+    end_fetch(fetch);
     esk_kafka_answer(call, NULL);
 }
 
@@ -246,7 +351,7 @@ static void answer_fetch(struct esk_kafka_call *call) {
  * cannot advance past them, and they would take the place of the one batch that may be oversized in
  * every Fetch. If the response would begin with such batches, the read is repeated after them. */
 static void convert_items(struct esk_kafka_call *call) {
-    struct fetch *fetch = call->state;
+    struct eski_fetch *fetch = call->state;
     size_t total = 0;
     size_t converted_bytes = 0;
     for (size_t i = 0; i < fetch->list.count && !(fetch->reads_again && total > 0); i++) {
@@ -286,8 +391,10 @@ static void convert_items(struct esk_kafka_call *call) {
 }
 
 /* Applies ACLs that changed while the request waited for records. */
-static void authorize_again(struct fetch *fetch) {
+static void authorize_again(struct eski_fetch *fetch) {
+    struct esk_fetch_item **end = &fetch->broker_fetch.examined;
     for (size_t i = 0; i < fetch->list.count; i++) {
+        struct esk_fetch_item *item = &fetch->broker_fetch.items[i];
         struct row *row = &fetch->rows[i];
         struct esk_topic_view topic;
         if (row->code == ESK_KAFKA_ERR_NONE) {
@@ -295,16 +402,21 @@ static void authorize_again(struct fetch *fetch) {
                 eski_kafka_open_topic(fetch->call, row->entry->name, &row->entry->id, &topic);
         }
         if (row->code != ESK_KAFKA_ERR_NONE) {
-            esk_fetch_item_release(&fetch->broker_fetch.items[i]);
-            fetch->broker_fetch.items[i] = (struct esk_fetch_item){.err = ESK_ERR_NOT_FOUND};
+            esk_fetch_item_release(item);
+            item->err = ESK_ERR_NOT_FOUND;
+            item->preferred_node = 0;
+            fetch->broker_fetch.is_caught_up = false;
         }
+        *end = item;
+        end = &item->next;
     }
+    *end = NULL;
 }
 
-static void start_fetch(struct fetch *fetch, uint32_t wait_ms);
+static void start_fetch(struct eski_fetch *fetch, uint32_t wait_ms);
 
 static void on_converted(struct esk_kafka_call *call) {
-    struct fetch *fetch = call->state;
+    struct eski_fetch *fetch = call->state;
     if (!fetch->reads_again) {
         answer_fetch(call);
         return;
@@ -317,15 +429,13 @@ static void on_converted(struct esk_kafka_call *call) {
         esk_kafka_answer(call, NULL);
         return;
     }
-    uint64_t now_ns = esk_loop_now_ns(esk_broker_shard_loop(call->broker));
-    uint64_t left_ms =
-        fetch->deadline_ns > now_ns ? (fetch->deadline_ns - now_ns) / ESK_NS_PER_MS : 0;
-    start_fetch(fetch, left_ms < REPEATED_WAIT_MS_MAX ? (uint32_t)left_ms : REPEATED_WAIT_MS_MAX);
+    uint64_t left_ns = fetch->deadline_ns - ESK_MIN(fetch->deadline_ns, now_ns(call));
+    start_fetch(fetch, (uint32_t)ESK_MIN(left_ns / ESK_NS_PER_MS, REPEATED_WAIT_MS_MAX));
 }
 
 static void on_fetched(struct esk_fetch *broker_fetch) {
-    struct esk_kafka_call *call = ESK_CONTAINER(broker_fetch, struct fetch, broker_fetch)->call;
-    struct fetch *fetch = call->state;
+    struct esk_kafka_call *call = ESK_CONTAINER(broker_fetch, struct eski_fetch, broker_fetch)->call;
+    struct eski_fetch *fetch = call->state;
     call->expedite = NULL;
     if (fetch->acl_version != esk_caller_acl_version(call->caller)) {
         authorize_again(fetch);
@@ -349,7 +459,7 @@ static int16_t open_for_reading(struct esk_kafka_call *call, const struct eski_f
     return code;
 }
 
-static void fill_items(struct fetch *fetch) {
+static void fill_items(struct eski_fetch *fetch) {
     struct esk_topic_view topic;
     int16_t code = ESK_KAFKA_ERR_NONE;
     for (size_t i = 0; i < fetch->list.count; i++) {
@@ -376,60 +486,76 @@ static void fill_items(struct fetch *fetch) {
 }
 
 static void expedite_fetch(struct esk_kafka_call *call) {
-    struct fetch *fetch = call->state;
+    struct eski_fetch *fetch = call->state;
     esk_fetch_expedite(&fetch->broker_fetch);
 }
 
-static void start_fetch(struct fetch *fetch, uint32_t wait_ms) {
+static void set_limits(struct eski_fetch *fetch, uint32_t wait_ms) {
+    struct esk_kafka_call *call = fetch->call;
+    const struct esk_kafka_fetch_request *request = call->request;
+    fetch->broker_fetch.bytes_min = esk_client_quota_bound_consume(
+        call->broker, call->caller, call->client_id, not_negative(request->min_bytes));
+    fetch->broker_fetch.bytes_max = esk_client_quota_bound_consume(
+        call->broker, call->caller, call->client_id, not_negative(request->max_bytes));
+    fetch->broker_fetch.wait_ms = wait_ms;
+    call->expedite = expedite_fetch;
+}
+
+static void start_fetch(struct eski_fetch *fetch, uint32_t wait_ms) {
     struct esk_kafka_call *call = fetch->call;
     const struct esk_kafka_fetch_request *request = call->request;
     fetch->broker_fetch = (struct esk_fetch){
         .items = fetch->broker_fetch.items,
         .count = fetch->list.count,
-        .bytes_min = esk_client_quota_bound_consume(call->broker, call->caller, call->client_id,
-                                                    not_negative(request->min_bytes)),
-        .bytes_max = esk_client_quota_bound_consume(call->broker, call->caller, call->client_id,
-                                                    not_negative(request->max_bytes)),
-        .wait_ms = wait_ms,
         .takes_spans =
             call->version >= BATCH_VERSION && esk_connection_sends_files(call->session->connection),
         .ends_at_stable = request->isolation_level == READ_COMMITTED,
         .rack_nodes = fetch->broker_fetch.rack_nodes,
+        .keeps_watches = fetch->kept_bytes > 0,
         .done = on_fetched,
     };
+    set_limits(fetch, wait_ms);
     fill_items(fetch);
-    call->expedite = expedite_fetch;
     esk_broker_fetch(call->broker, &fetch->broker_fetch);
 }
 
 void esk_kafka_fetch(struct esk_kafka_call *call) {
     const struct esk_kafka_fetch_request *request = call->request;
-    struct fetch *fetch = call->state = esk_kafka_alloc(call, 1, sizeof *fetch);
-    fetch->call = call;
-    fetch->acl_version = esk_caller_acl_version(call->caller);
-    int16_t code = eski_fetch_list_of(call, &fetch->list);
+    struct eski_fetch_list list;
+    int16_t code = eski_fetch_list_of(call, &list);
     if (code != ESK_KAFKA_ERR_NONE) {
         esk_kafka_answer(call, &(struct esk_kafka_fetch_response){.error_code = code});
         return;
     }
+    struct eski_fetch *kept = NULL;
+    if (list.progress != NULL) {
+        kept = list.progress->kept;
+        list.progress->kept = NULL;
+    }
     int32_t throttle_ms = esk_kafka_throttle(call, ESK_QUOTA_CONSUME, 0);
     /* As in Kafka, a throttled Fetch returns no partitions and no new session. */
     if (throttle_ms > 0) {
-        esk_kafka_answer(
-            call, &(struct esk_kafka_fetch_response){
-                      .throttle_time_ms = throttle_ms,
-                      .session_id = fetch->list.is_incremental ? fetch->list.session_id : 0});
+        eski_fetch_discard(kept);
+        esk_kafka_answer(call, &(struct esk_kafka_fetch_response){
+                                   .throttle_time_ms = throttle_ms,
+                                   .session_id = list.is_incremental ? list.session_id : 0});
         return;
     }
-    ESK_KAFKA_NEW(call, fetch->broker_fetch.items, fetch->list.count);
-    ESK_KAFKA_NEW(call, fetch->rows, fetch->list.count);
-    for (size_t i = 0; i < fetch->list.count; i++) {
-        struct eski_fetch_entry *entry = fetch->list.entries[i];
-        fetch->rows[i] = (struct row){.entry = entry, .offset = entry->offset};
-    }
-    fetch->broker_fetch.rack_nodes = esk_kafka_nodes_in_rack(call, request->rack_id);
+    /* With a rack, each Fetch must choose the replicas anew. */
+    const struct esk_node_set *rack_nodes = esk_kafka_nodes_in_rack(call, request->rack_id);
+    bool continues = kept != NULL && rack_nodes == NULL && may_continue(kept, call, &list);
+    struct eski_fetch *fetch = continues ? kept : create_fetch(call, &list, rack_nodes == NULL);
     uint32_t wait_ms = not_negative(request->max_wait_ms);
-    fetch->deadline_ns =
-        esk_loop_now_ns(esk_broker_shard_loop(call->broker)) + wait_ms * ESK_NS_PER_MS;
+    call->state = fetch;
+    fetch->call = call;
+    fetch->list = list;
+    fetch->deadline_ns = now_ns(call) + wait_ms * ESK_NS_PER_MS;
+    if (continues) {
+        set_limits(fetch, wait_ms);
+        esk_fetch_continue(&fetch->broker_fetch);
+        return;
+    }
+    eski_fetch_discard(kept);
+    fetch->broker_fetch.rack_nodes = rack_nodes;
     start_fetch(fetch, wait_ms);
 }

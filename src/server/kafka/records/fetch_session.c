@@ -22,6 +22,7 @@ struct session {
     bool has_ids;
     struct esk_buffer entries; /* An array of pointers to all entries, in serving order. */
     struct esk_map by_key;
+    struct eski_fetch_progress progress;
 };
 
 static struct eski_fetch_entry **entries_of(const struct session *session) {
@@ -42,6 +43,7 @@ static void end_session(struct esk_kafka_session *connection) {
     if (session == NULL) {
         return;
     }
+    eski_fetch_discard(session->progress.kept);
     void *entry;
     for (size_t at = 0; esk_map_next(&session->by_key, &at, NULL, &entry);) {
         free_entry(session, entry);
@@ -75,9 +77,10 @@ static struct esk_slice key_of(struct esk_slice name, const struct esk_kafka_uui
     return esk_slice(key, esk_writer_size(&writer));
 }
 
-/* Adds or updates a partition in the session. Returns false if the session is full or memory is
- * short. */
-static bool remember(struct session *session, const struct eski_fetch_entry *asked) {
+/* Adds or updates a partition, and returns the session's entry. Returns NULL if the session is full
+ * or memory is short. */
+static struct eski_fetch_entry *remember(struct session *session,
+                                         const struct eski_fetch_entry *asked) {
     uint8_t room[KEY_BYTES_MAX];
     struct esk_slice key = key_of(asked->name, &asked->id, asked->partition, room);
     struct eski_fetch_entry *entry = esk_map_get(&session->by_key, key);
@@ -85,18 +88,18 @@ static bool remember(struct session *session, const struct eski_fetch_entry *ask
         entry->leader_epoch = asked->leader_epoch;
         entry->bytes_max = asked->bytes_max;
         entry->offset = asked->offset;
-        return true;
+        return entry;
     }
     if (session->by_key.count == ENTRIES_MAX ||
         !esk_broker_memory_acquire_spare(session->broker, bytes_of(asked))) {
-        return false;
+        return NULL;
     }
     entry = esk_alloc(sizeof *entry + asked->name.size);
     *entry = *asked;
     entry->name.data = memcpy(entry + 1, asked->name.data, asked->name.size);
     esk_map_put(&session->by_key, key, entry);
     esk_buffer_append(&session->entries, (const void *)&entry, sizeof(struct eski_fetch_entry *));
-    return true;
+    return entry;
 }
 
 static void forget_topic(struct session *session,
@@ -195,12 +198,17 @@ int16_t eski_fetch_list_of(struct esk_kafka_call *call, struct eski_fetch_list *
     } else if (check_incremental(call, session) != ESK_KAFKA_ERR_NONE) {
         return check_incremental(call, session);
     }
+    size_t count_before = session->by_key.count;
+    struct eski_fetch_entry **updated =
+        (struct eski_fetch_entry **)esk_kafka_alloc(call, list->count, sizeof(void *));
     for (size_t i = 0; i < list->count; i++) {
-        if (!remember(session, list->entries[i])) {
+        updated[i] = remember(session, list->entries[i]);
+        if (updated[i] == NULL) {
             end_session(call->session);
             return is_incremental ? ESK_KAFKA_ERR_FETCH_SESSION_ID_NOT_FOUND : ESK_KAFKA_ERR_NONE;
         }
     }
+    bool has_added = session->by_key.count != count_before;
     if (is_incremental) {
         forget_topics(session, request);
     }
@@ -209,7 +217,15 @@ int16_t eski_fetch_list_of(struct esk_kafka_call *call, struct eski_fetch_list *
         return ESK_KAFKA_ERR_NONE;
     }
     session->epoch = session->epoch == INT32_MAX ? 1 : session->epoch + 1;
-    *list = (struct eski_fetch_list){entries_of(session), session->by_key.count, session->id,
-                                     is_incremental};
+    *list = (struct eski_fetch_list){
+        .entries = entries_of(session),
+        .count = session->by_key.count,
+        .session_id = session->id,
+        .is_incremental = is_incremental,
+        .has_same_partitions = !has_added && session->by_key.count == count_before,
+        .updated = updated,
+        .updated_count = list->count,
+        .progress = &session->progress,
+    };
     return ESK_KAFKA_ERR_NONE;
 }

@@ -15,11 +15,21 @@ struct eski_fetch_entry {
     int32_t leader_epoch;
     int32_t bytes_max;
     bool is_forgotten; /* The current request removes the partition from the session. */
+    uint32_t row;      /* The entry's index in the fetch that the session keeps. */
     int64_t offset;
     /* The high watermark that was last sent to the client; -1 if nothing or an error was sent. */
     int64_t sent_high_watermark;
     int64_t sent_start_offset;
 };
+
+/* What a session remembers of its last Fetch. */
+struct eski_fetch_progress {
+    bool is_caught_up;
+    struct eski_fetch *kept; /* The last fetch, if it still watches its partitions; or NULL. */
+};
+
+/* Frees a fetch that a session has kept. Does nothing for NULL. */
+void eski_fetch_discard(struct eski_fetch *fetch);
 
 struct eski_fetch_list {
     /* In serving order, which the caller may change. A linked list would be slower to walk, because
@@ -28,6 +38,11 @@ struct eski_fetch_list {
     size_t count;
     int32_t session_id;  /* 0 if there is no session. */
     bool is_incremental; /* Unchanged partitions are omitted from the response. */
+    /* The request neither adds nor removes partitions. It updates the entries in `updated`. */
+    bool has_same_partitions;
+    struct eski_fetch_entry **updated;
+    size_t updated_count;
+    struct eski_fetch_progress *progress; /* The session's, or NULL. */
 };
 
 /* Fills `list`, which stays valid until the call ends. Returns NONE, or a fetch session error for
