@@ -33,9 +33,15 @@ enum esk_err esk_compress(enum esk_codec codec, struct esk_slice input, struct e
 
 /* Returns whether every Kafka client can decompress `input`. `inflated` is the result of
  * esk_inflate for that input. The check is needed because Esker's libraries accept more variants
- * than the clients do. The output of esk_compress is always portable. Blocks the thread; the
- * sequences of a zstd frame that is larger than its window are decoded a second time. */
+ * than the clients do. The output of esk_compress is always portable. Other input that passes also
+ * needs esk_codec_widen_window. */
 bool esk_codec_is_portable(enum esk_codec codec, struct esk_slice input, struct esk_slice inflated);
+
+/* Raises the window that a portable zstd frame declares to the next size that covers its content,
+ * which is at most an eighth larger. A streaming decoder, such as Java's, may fail or return wrong
+ * bytes if a match reaches beyond the window, and libzstd does not report such matches. Returns
+ * whether the frame has changed. Does nothing for other codecs. */
+bool esk_codec_widen_window(enum esk_codec codec, uint8_t *frame, size_t inflated_size);
 
 /* Returns "none", "gzip" and so on, or "unknown" for an invalid value. */
 const char *esk_codec_name(enum esk_codec codec);

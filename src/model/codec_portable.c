@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Recognises the variants of each codec's framing that all Kafka clients can read. A batch in any
  * other variant would block some consumers at its offset permanently. The input has already been
- * decompressed successfully, so these checks only classify it. */
+ * decompressed successfully, so these checks can trust its framing. */
 #include "model/codec_private.h"
+
+#include "base/min_max.h"
 
 #include <zlib.h>
 #include <zstd.h>
@@ -14,6 +16,10 @@
 
 /* The default window limit of streaming decoders. */
 #define ZSTD_WINDOW_BYTES_MAX (UINT64_C(1) << 27)
+#define ZSTD_AT_FLAGS 4
+#define ZSTD_AT_WINDOW 5
+#define ZSTD_BLOCK_RLE 1
+#define ZSTD_BLOCK_COMPRESSED 2
 
 /* Accepts a single gzip member, because librdkafka stops after the first member. The trailer gives
  * the size of the last member, so if that is the whole size, any earlier member is empty. */
@@ -78,24 +84,54 @@ static bool is_portable_lz4(struct esk_slice input) {
     return !reader.failed && esk_reader_left(&reader) == 0;
 }
 
-/* Accepts one standard zstd frame whose window size decoders allow and whose matches stay within
- * that window. */
-static bool is_portable_zstd(struct esk_slice input, struct esk_slice inflated) {
+static bool has_zstd_window(const uint8_t *frame) {
+    return !(frame[ZSTD_AT_FLAGS] & ESKI_ZSTD_SINGLE_SEGMENT);
+}
+
+/* Returns whether no block is evidently larger than streaming decoders allow (RFC 8878, 3.1.1.2).
+ * Only they check this. */
+static bool zstd_blocks_fit(struct esk_reader *reader, uint64_t window_bytes, uint64_t content_bytes) {
+    const uint64_t block_bytes_max = ESK_MIN(window_bytes, ZSTD_BLOCKSIZE_MAX);
+    uint64_t content_bytes_max = 0;
+    for (uint64_t header = 0; !(header & 1) && !reader->failed;) {
+        header = eski_read_little(reader, 3);
+        uint64_t type = header >> 1 & 3;
+        uint64_t size = header >> 3;
+        if (size > block_bytes_max) {
+            return false;
+        }
+        esk_read_bytes(reader, type == ZSTD_BLOCK_RLE ? 1 : size);
+        content_bytes_max += type == ZSTD_BLOCK_COMPRESSED ? block_bytes_max : size;
+    }
+    return content_bytes <= content_bytes_max;
+}
+
+/* Accepts one standard zstd frame whose window and blocks have sizes that decoders allow. */
+static bool is_portable_zstd(struct esk_slice input, size_t inflated_size) {
     struct esk_reader reader = esk_reader(input);
     if (eski_read_little(&reader, 4) != ZSTD_MAGICNUMBER ||
         ZSTD_findFrameCompressedSize(input.data, input.size) != input.size) {
         return false;
     }
     uint8_t flags = esk_read_u8(&reader);
-    if (flags & ESKI_ZSTD_SINGLE_SEGMENT) {
+    if (!has_zstd_window(input.data)) {
         return true; /* The window covers the whole content. */
     }
     uint64_t window = eski_zstd_window_bytes(esk_read_u8(&reader));
     esk_read_bytes(&reader, (1U << (flags & 3)) / 2);             /* Skip the dictionary id. */
     esk_read_bytes(&reader, flags >> 6 ? 1U << (flags >> 6) : 0); /* Skip the content size. */
-    struct esk_slice blocks = esk_read_bytes(&reader, esk_reader_left(&reader));
     return window <= ZSTD_WINDOW_BYTES_MAX &&
-           (inflated.size <= window || eski_zstd_fits_window(blocks, window, inflated.size));
+           zstd_blocks_fit(&reader, ESK_MAX(window, inflated_size), inflated_size);
+}
+
+bool esk_codec_widen_window(enum esk_codec codec, uint8_t *frame, size_t inflated_size) {
+    bool is_widened = false;
+    while (codec == ESK_CODEC_ZSTD && has_zstd_window(frame) &&
+           eski_zstd_window_bytes(frame[ZSTD_AT_WINDOW]) < inflated_size) {
+        frame[ZSTD_AT_WINDOW]++;
+        is_widened = true;
+    }
+    return is_widened;
 }
 
 bool esk_codec_is_portable(enum esk_codec codec, struct esk_slice input,
@@ -110,7 +146,7 @@ bool esk_codec_is_portable(enum esk_codec codec, struct esk_slice input,
     case ESK_CODEC_LZ4:
         return is_portable_lz4(input);
     case ESK_CODEC_ZSTD:
-        return is_portable_zstd(input, inflated);
+        return is_portable_zstd(input, inflated.size);
     }
     return false;
 }

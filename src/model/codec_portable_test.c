@@ -116,9 +116,9 @@ static void zstd_keeps_to_a_window_of_at_most_128_mib(void **state) {
         uint8_t window_log;
         bool is_portable;
     } cases[] = {
-        {100, 27, true},           {100, 28, false},
-        {PERIOD_BYTES, 17, true},  {SAMPLE_BYTES, 19, true}, /* The content exceeds the window. */
-        {SAMPLE_BYTES, 17, false}, /* A match reaches beyond the window. */
+        {100, 27, true},
+        {100, 28, false},
+        {SAMPLE_BYTES, 17, true},
     };
     struct esk_buffer packed = {0};
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
@@ -128,10 +128,27 @@ static void zstd_keeps_to_a_window_of_at_most_128_mib(void **state) {
     }
 }
 
+static void a_zstd_block_has_at_most_128_kib(void **state) {
+    (void)state;
+    for (uint32_t excess = 0; excess <= 1; excess++) {
+        uint32_t header = ((128 << 10) + excess) << 3 | 3; /* The last block repeats one byte. */
+        struct esk_buffer packed = {0};
+        esk_buffer_append(&packed, "\x28\xb5\x2f\xfd\0\x50", 6);
+        for (unsigned i = 0; i < 4; i++) {
+            esk_buffer_u8(&packed, (uint8_t)(header >> 8 * i));
+        }
+        struct esk_slice content = sample((128 << 10) + excess);
+        assert_int_equal(esk_codec_is_portable(ESK_CODEC_ZSTD, esk_buffer_slice(&packed), content),
+                         !excess);
+        esk_buffer_fini(&packed);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_the_broker_compresses_is_portable),
         cmocka_unit_test(a_second_frame_is_not_portable),
+        cmocka_unit_test(a_zstd_block_has_at_most_128_kib),
         cmocka_unit_test(lz4_needs_independent_blocks_that_are_not_empty),
         cmocka_unit_test(snappy_is_a_bare_block_or_framing_of_version_1),
         cmocka_unit_test(zstd_keeps_to_a_window_of_at_most_128_mib),

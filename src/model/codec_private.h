@@ -44,8 +44,4 @@ struct ZSTD_DCtx_s *eski_inflater_zstd_context(void);
  * input, and if the result exceeds limit_bytes. */
 bool eski_lz4_inflate_blocks(struct esk_slice input, size_t limit_bytes, struct esk_buffer *output);
 
-/* Returns whether the blocks of a zstd frame without a dictionary are well formed, hold
- * content_bytes, and have neither a match nor a block size that window_bytes forbids. */
-bool eski_zstd_fits_window(struct esk_slice blocks, uint64_t window_bytes, uint64_t content_bytes);
-
 #endif

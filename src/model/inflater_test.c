@@ -100,54 +100,15 @@ static void a_damaged_lz4_frame_is_never_accepted_against_the_library(void **sta
     esk_buffer_fini(&packed);
 }
 
-static void every_frame_that_libzstd_writes_fits_its_window(void **state) {
-    (void)state;
-    for (int log = 10; log <= 18; log += 2) {
-        for (int level = -3; level <= 13; level += 4) {
-            struct esk_buffer text = {0}, packed = {0};
-            make_text(300000, (size_t)3 << (level + 3), &text);
-            struct esk_slice blocks = pack_zstd(esk_buffer_slice(&text), log, level, &packed);
-            assert_true(eski_zstd_fits_window(blocks, 1 << log, text.size));
-            assert_false(eski_zstd_fits_window(blocks, 1 << log, text.size + 1));
-            check_zstd_against_streaming(esk_buffer_slice(&packed), text.size);
-            esk_buffer_fini(&text);
-            esk_buffer_fini(&packed);
-        }
-    }
-}
-
-/* Two blocks of 1,024 equal bytes, and a block with a single match of 515 to 1,026 bytes. */
-static bool match_fits_1024_bytes(unsigned offset, unsigned length) {
-    uint8_t blocks[] = "\x02\x20\0a"
-                       "\x02\x20\0b"
-                       "\x4d\0\0"
-                       "\0\1\x54\0\x0a\x2d...";
-    /* The highest bit of the offset's value also marks the end of the stream. */
-    unsigned bits = (offset + 3) << 9 | (length - 515);
-    for (unsigned i = 0; i < 3; i++) {
-        blocks[sizeof blocks - 4 + i] = (uint8_t)(bits >> 8 * i);
-    }
-    return eski_zstd_fits_window(esk_slice(blocks, sizeof blocks - 1), 1024, 2048 + length);
-}
-
-static void the_window_limits_offsets_and_blocks_to_the_byte(void **state) {
-    (void)state;
-    assert_true(match_fits_1024_bytes(1024, 1024));
-    assert_false(match_fits_1024_bytes(1025, 1024));
-    assert_false(match_fits_1024_bytes(1024, 1025));
-}
-
-static bool is_portable_zstd(const struct esk_buffer *packed, const struct esk_buffer *text) {
-    return esk_codec_is_portable(ESK_CODEC_ZSTD, esk_buffer_slice(packed), esk_buffer_slice(text));
-}
-
-static void a_zstd_frame_with_a_match_beyond_its_window_is_not_portable(void **state) {
+static void a_zstd_window_is_widened_just_to_cover_the_content(void **state) {
     (void)state;
     struct esk_buffer text = {0}, packed = {0};
     pack_zstd(make_text(700000, 450000, &text), 19, 9, &packed);
-    assert_true(is_portable_zstd(&packed, &text));
-    packed.data[AT_ZSTD_WINDOW] = (17 - 10) << 3;
-    assert_false(is_portable_zstd(&packed, &text));
+    packed.data[AT_ZSTD_WINDOW] = (17 - 10) << 3; /* The matches now reach beyond the window. */
+    check_zstd_against_streaming(esk_buffer_slice(&packed), text.size);
+    assert_true(esk_codec_widen_window(ESK_CODEC_ZSTD, packed.data, text.size));
+    assert_int_equal(eski_zstd_window_bytes(packed.data[AT_ZSTD_WINDOW]), 720896);
+    assert_false(esk_codec_widen_window(ESK_CODEC_ZSTD, packed.data, text.size));
     esk_buffer_fini(&text);
     esk_buffer_fini(&packed);
 }
@@ -155,8 +116,7 @@ static void a_zstd_frame_with_a_match_beyond_its_window_is_not_portable(void **s
 static void a_damaged_zstd_frame_is_portable_only_if_it_streams(void **state) {
     (void)state;
     struct esk_buffer text = {0}, packed = {0};
-    assert_true(
-        eski_zstd_fits_window(pack_zstd(make_text(2049, 2049, &text), 11, 9, &packed), 2048, 2049));
+    pack_zstd(make_text(2049, 2049, &text), 11, 9, &packed);
     for (size_t bit = 0; bit < packed.size * 8; bit++) {
         packed.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
         check_zstd_against_streaming(esk_buffer_slice(&packed), 8192);
@@ -212,9 +172,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(lz4_frames_of_independent_blocks_are_decoded_in_place),
         cmocka_unit_test(a_damaged_lz4_frame_is_never_accepted_against_the_library),
-        cmocka_unit_test(every_frame_that_libzstd_writes_fits_its_window),
-        cmocka_unit_test(the_window_limits_offsets_and_blocks_to_the_byte),
-        cmocka_unit_test(a_zstd_frame_with_a_match_beyond_its_window_is_not_portable),
+        cmocka_unit_test(a_zstd_window_is_widened_just_to_cover_the_content),
         cmocka_unit_test(a_damaged_zstd_frame_is_portable_only_if_it_streams),
         cmocka_unit_test(a_zstd_frame_of_unknown_size_does_not_allocate_the_limit),
         cmocka_unit_test(a_thread_keeps_a_buffer_up_to_the_limit),

@@ -34,16 +34,16 @@ static inline bool check_lz4_against_library(struct esk_slice input, size_t limi
     return is_accepted;
 }
 
-/* A streaming decoder must get the same bytes from a portable frame that exceeds its window. */
+/* A streaming decoder must get the same bytes from a portable frame whose window was widened. */
 static inline void check_zstd_against_streaming(struct esk_slice input, size_t limit_bytes) {
     struct esk_buffer whole = {0};
-    (void)eski_zstd_fits_window(input, 1 << 17, limit_bytes); /* It must survive any input. */
+    struct esk_block *frame = esk_block_copy(input);
     if (esk_inflate(ESK_CODEC_ZSTD, input, limit_bytes, &whole, NULL) == ESK_OK &&
         esk_codec_is_portable(ESK_CODEC_ZSTD, input, esk_buffer_slice(&whole)) &&
-        !(input.data[4] & ESKI_ZSTD_SINGLE_SEGMENT) &&
-        whole.size > eski_zstd_window_bytes(input.data[5])) {
+        esk_codec_widen_window(ESK_CODEC_ZSTD, frame->data, whole.size) &&
+        whole.size <= ZSTD_BLOCKSIZE_MAX) { /* A larger frame may hide an oversized block. */
         ZSTD_DStream *stream = ZSTD_createDStream();
-        ZSTD_inBuffer in = {input.data, input.size, 0};
+        ZSTD_inBuffer in = {frame->data, input.size, 0};
         uint8_t piece[1024];
         size_t made = 0;
         for (size_t hint = 1; hint != 0;) {
@@ -57,6 +57,7 @@ static inline void check_zstd_against_streaming(struct esk_slice input, size_t l
         ESK_ASSERT(made == whole.size);
         ZSTD_freeDStream(stream);
     }
+    esk_block_release(frame);
     esk_buffer_fini(&whole);
 }
 

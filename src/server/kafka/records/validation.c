@@ -237,7 +237,10 @@ static void store_batch(struct eski_batch_validation *validation, const struct c
         attributes |= ESK_BATCH_LOG_APPEND_TIME;
         newest_ms = validation->result->log_append_time_ms = validation->now_ms;
     }
-    if (batch->needs_compressing || attributes != batch->header.attributes ||
+    bool is_changed =
+        batch->needs_compressing ||
+        esk_codec_widen_window(batch->codec, at + ESK_BATCH_HEADER_BYTES, batch->records.size);
+    if (is_changed || attributes != batch->header.attributes ||
         newest_ms != batch->header.max_timestamp_ms) {
         esk_store_u32(at + ESK_BATCH_AT_LENGTH, size - ESK_BATCH_LENGTH_BYTES);
         esk_store_u16(at + ESK_BATCH_AT_ATTRIBUTES, attributes);
