@@ -2,11 +2,34 @@
 #include "platform/pacer.h"
 
 #include "base/list.h"
+#include "base/min_max.h"
 #include "base/time_units.h"
 
 #define MAILS_AT_ONCE 256 /* About a millisecond of work. */
+#define WRITES_PER_INTERVAL 3 /* The interval is this many times the duration of a write. */
+#define SMOOTHING 32          /* A reported duration has the weight 1 / SMOOTHING. */
 
 static void run_released(struct esk_mail *own);
+
+static uint64_t interval_ns(struct esk_pace *pace) {
+    uint64_t write_ns = atomic_load_explicit(&pace->write_ns, memory_order_relaxed);
+    uint64_t ms = (write_ns * WRITES_PER_INTERVAL + ESK_NS_PER_MS - 1) / ESK_NS_PER_MS;
+    return ESK_MIN(ESK_MAX(ms, pace->interval_ms_min), pace->interval_ms_max) * ESK_NS_PER_MS;
+}
+
+void esk_pacer_report(struct esk_pacer *pacer, uint64_t write_ns) {
+    struct esk_pace *pace = pacer->pace;
+    if (!pacer->needs_duration) {
+        return;
+    }
+    pacer->needs_duration = false;
+    /* The limit keeps one stalled write from lengthening the interval for long. It does not matter
+     * if another loop overwrites this update. */
+    write_ns = ESK_MIN(write_ns, pace->interval_ms_max * ESK_NS_PER_MS);
+    uint64_t before_ns = atomic_load_explicit(&pace->write_ns, memory_order_relaxed);
+    atomic_store_explicit(&pace->write_ns, (before_ns * (SMOOTHING - 1) + write_ns) / SMOOTHING,
+                          memory_order_relaxed);
+}
 
 static void post(struct esk_pacer *pacer, void (*run)(struct esk_mail *own)) {
     pacer->mail.run = run;
@@ -30,7 +53,9 @@ static void examine(struct esk_mail *own) {
     }
     pthread_mutex_unlock(&pacer->mutex);
     if (pacer->released != NULL) {
-        pacer->due_ns = (now_ns / pacer->interval_ns + 1) * pacer->interval_ns;
+        uint64_t step_ns = interval_ns(pacer->pace);
+        pacer->due_ns = (now_ns / step_ns + 1) * step_ns;
+        pacer->needs_duration = true;
         esk_timer_stop(pacer->loop, &pacer->timer);
         post(pacer, run_released);
     } else if (has_work) {
@@ -63,9 +88,9 @@ static void on_timer(struct esk_timer *timer) {
     }
 }
 
-void esk_pacer_init(struct esk_pacer *pacer, struct esk_loop *loop, uint32_t interval_ms) {
+void esk_pacer_init(struct esk_pacer *pacer, struct esk_loop *loop, struct esk_pace *pace) {
     *pacer = (struct esk_pacer){.loop = loop,
-                                .interval_ns = interval_ms * ESK_NS_PER_MS,
+                                .pace = pace,
                                 .timer.run = on_timer,
                                 .mutex = PTHREAD_MUTEX_INITIALIZER};
 }
@@ -86,7 +111,7 @@ static bool add(struct esk_pacer *pacer, struct esk_mail *mail, uint64_t bytes, 
 
 void esk_pacer_run(struct esk_pacer *pacer, struct esk_mail *mail, uint64_t bytes, bool may_wait) {
     pthread_mutex_lock(&pacer->mutex);
-    bool is_paced = pacer->state != ESK_PACER_IDLE || (may_wait && pacer->interval_ns > 0);
+    bool is_paced = pacer->state != ESK_PACER_IDLE || (may_wait && pacer->pace->interval_ms_max > 0);
     bool wakes = is_paced && add(pacer, mail, bytes, may_wait);
     pthread_mutex_unlock(&pacer->mutex);
     if (wakes) {

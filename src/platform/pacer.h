@@ -5,16 +5,27 @@
  * Work never waits unless other work has already run in the same interval, so a light load is not
  * delayed. The intervals are multiples of the monotonic clock. All loops therefore release their
  * work at the same time, and a request for several loops waits only once. One sender's mails run in
- * the order in which they were given. A pacer without work needs no cleanup. */
+ * the order in which they were given. A pacer without work needs no cleanup.
+ *
+ * The interval is a few times the duration of a write, up to a limit. A fast disk and an idle
+ * processor therefore cause short waits. A slow disk, a busy processor and replication, which all
+ * gain more by fewer writes, cause longer waits. */
 #ifndef ESK_PLATFORM_PACER_H
 #define ESK_PLATFORM_PACER_H
 
 #include "platform/executor.h"
 
 #include <pthread.h>
+#include <stdatomic.h>
 
 /* Work of this size is released at once. Cloud volumes count a larger write as several. */
 #define ESK_PACER_BYTES_MAX (256u << 10)
+
+/* What the pacers of all loops share, so that their intervals agree. */
+struct esk_pace {
+    uint32_t interval_ms_min, interval_ms_max; /* With a maximum of 0, no work waits. */
+    atomic_uint_fast64_t write_ns;             /* The smoothed duration of a write. */
+};
 
 enum esk_pacer_state {
     ESK_PACER_IDLE,   /* All mails have run. */
@@ -24,7 +35,8 @@ enum esk_pacer_state {
 
 struct esk_pacer {
     struct esk_loop *loop;
-    uint64_t interval_ns;
+    struct esk_pace *pace;
+    bool needs_duration;       /* No write was reported since work was last released. */
     uint64_t due_ns;           /* The end of the interval in which work was last released. */
     struct esk_mail *released; /* The mails that are about to run. */
     struct esk_timer timer;
@@ -36,8 +48,9 @@ struct esk_pacer {
     bool is_urgent;
 };
 
-/* With an interval of 0, no work waits. */
-void esk_pacer_init(struct esk_pacer *pacer, struct esk_loop *loop, uint32_t interval_ms);
+void esk_pacer_init(struct esk_pacer *pacer, struct esk_loop *loop, struct esk_pace *pace);
+/* Reports how long a mail's write took from its release. Runs in the pacer's loop. */
+void esk_pacer_report(struct esk_pacer *pacer, uint64_t write_ns);
 
 /* Runs the mail, which will write `bytes`, in the pacer's loop by the end of the interval. A mail
  * that may not wait also releases all waiting mails. Any loop may call this. If the pacer's loop

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 static uint64_t clock_ns, timer_ns;
+static struct esk_pace pace;
 static struct esk_pacer pacer;
 static struct esk_mail mails[600];
 static size_t given, run, posted;
@@ -61,7 +62,8 @@ static void begin(uint32_t interval_ms) {
     static struct esk_loop loop = {{&executor_ops}, &ops};
     given = run = posted = 0;
     is_local = false;
-    esk_pacer_init(&pacer, &loop, interval_ms);
+    pace = (struct esk_pace){.interval_ms_min = interval_ms, .interval_ms_max = interval_ms};
+    esk_pacer_init(&pacer, &loop, &pace);
 }
 
 static void add(uint64_t bytes, bool may_wait) {
@@ -133,6 +135,31 @@ static void nothing_waits_without_an_interval(void **state) {
     assert_int_equal(give(10001, 1, true), 0);
 }
 
+/* Returns the interval after many writes that each took write_us. */
+static uint64_t interval_ms_after(uint64_t write_us) {
+    uint64_t time_us = (clock_ns / 1000 / 60000 + 1) * 60000; /* A multiple of every interval. */
+    for (int i = 0; i < 200; i++, time_us += 60000) {
+        given = run = 0;
+        give(time_us, 1, true);
+        esk_pacer_report(&pacer, write_us * 1000);
+    }
+    give(time_us, 1, true);
+    assert_int_equal(give(time_us, 1, true), 1);
+    uint64_t interval_ns = timer_ns - clock_ns;
+    give(time_us, 1, false);
+    return interval_ns / 1000000;
+}
+
+static void the_interval_follows_the_duration_of_writes(void **state) {
+    (void)state;
+    begin(5);
+    pace.interval_ms_min = 1;
+    assert_int_equal(interval_ms_after(200), 1);
+    assert_int_equal(interval_ms_after(900), 3);
+    assert_int_equal(interval_ms_after(20000), 5);
+    assert_int_equal(interval_ms_after(200), 1);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(work_runs_once_in_each_interval),
@@ -140,6 +167,7 @@ int main(void) {
         cmocka_unit_test(work_that_joins_waiting_work_does_not_wake_the_loop),
         cmocka_unit_test(urgent_work_bypasses_an_idle_pacer),
         cmocka_unit_test(nothing_waits_without_an_interval),
+        cmocka_unit_test(the_interval_follows_the_duration_of_writes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -16,6 +16,7 @@
 #include "base/min_max.h"
 #include "broker/mirror/control/leader.h"
 #include "broker/mirror/records/records.h"
+#include "model/option_defaults.h"
 #include "observe/exposition.h"
 
 #include <stdlib.h>
@@ -24,6 +25,10 @@ void eski_shards_create(struct esk_broker *broker, uint32_t journal_count) {
     const struct esk_broker_options *options = &broker->options;
     /* An old layout may have more journals than this run has loops. */
     uint32_t count = ESK_MAX(journal_count, options->shard_count);
+    /* An operator who raises the delay wants fewer disk operations, however fast they are. */
+    broker->pace.interval_ms_max = options->flush_delay_ms;
+    broker->pace.interval_ms_min =
+        options->flush_delay_ms > ESK_DEFAULT_FLUSH_DELAY ? options->flush_delay_ms : 1;
     broker->journal_count = journal_count;
     broker->shard_count = count;
     broker->shards = esk_alloc_zeroed(count, sizeof(struct esk_broker_shard));
@@ -34,7 +39,7 @@ void eski_shards_create(struct esk_broker *broker, uint32_t journal_count) {
         esk_list_init(&shard->revision_waits);
         eski_leaders_init(shard);
         shard->loop = options->loops[i % options->shard_count];
-        esk_pacer_init(&shard->pacer, shard->loop, options->flush_delay_ms);
+        esk_pacer_init(&shard->pacer, shard->loop, &broker->pace);
         shard->offsets = esk_alloc_zeroed(options->offset_partitions, sizeof(struct esk_offsets *));
         eski_replica_reconciler_init(shard);
         eski_memory_start(shard);

@@ -34,13 +34,16 @@ static void on_replicated(struct esk_read_barrier *call, enum esk_err err) {
 
 static void on_written(struct esk_submit *submit, enum esk_err err) {
     struct esk_append *append = ESK_CONTAINER(submit, struct esk_append, submit);
+    struct esk_broker_shard *owner = eski_owner(append->home->broker, append->group_id);
     append->base_offset = submit->base_offset;
+    if (err == ESK_OK) {
+        esk_pacer_report(&owner->pacer, esk_loop_now_ns(owner->loop) - append->submitted_ns);
+    }
     if (err != ESK_OK || !append->awaits_replicas) {
         return_result(append, err);
         return;
     }
-    struct esk_partition *partition = esk_log_shard_find(
-        eski_owner(append->home->broker, append->group_id)->log, append->group_id);
+    struct esk_partition *partition = esk_log_shard_find(owner->log, append->group_id);
     if (partition == NULL) {
         return_result(append, ESK_ERR_OUTCOME_UNKNOWN);
         return;
@@ -51,8 +54,8 @@ static void on_written(struct esk_submit *submit, enum esk_err err) {
 
 static void append_run(struct esk_mail *mail) {
     struct esk_append *append = ESK_CONTAINER(mail, struct esk_append, mail);
-    struct esk_partition *partition = esk_log_shard_find(
-        eski_owner(append->home->broker, append->group_id)->log, append->group_id);
+    struct esk_broker_shard *owner = eski_owner(append->home->broker, append->group_id);
+    struct esk_partition *partition = esk_log_shard_find(owner->log, append->group_id);
     if (partition == NULL) {
         append->err = eski_missing_partition(append->home);
         eski_post(append->home, mail, append_back);
@@ -79,6 +82,7 @@ static void append_run(struct esk_mail *mail) {
         .done = on_written,
     };
     append->batch = NULL;
+    append->submitted_ns = esk_loop_now_ns(owner->loop);
     esk_partition_submit(partition, &append->submit);
 }
 

@@ -40,6 +40,7 @@ struct esk_append {
     enum esk_in_sync_failure in_sync_failure; /* Output. */
     /* Internal state: */
     bool awaits_replicas;
+    uint64_t submitted_ns;
     struct esk_in_sync_wait wait;
     struct esk_broker_shard *home;
     struct esk_mail mail;

@@ -10,11 +10,29 @@
 /* Each request that no response prompted lets this many requests wait, up to the maximum. */
 #define CREDIT_STEP 8
 #define CREDIT_MAX 32
+/* A producer that sends only once in this many delays loses at most 5 % of its rate by waiting. */
+#define SELDOM_DELAYS 20
+/* The turnaround follows longer times by this fraction of the difference. */
+#define TURNAROUND_STEPS 16
+
+/* Records the time since the last response, and returns whether it contains a pause. */
+static bool ends_pause(struct esk_send_pattern *pattern, uint64_t now_ns, uint64_t delay_ns) {
+    uint64_t gap_ns = now_ns - pattern->answered_ns;
+    if (pattern->answered_ns == 0 || gap_ns >= delay_ns * SELDOM_DELAYS) {
+        return true;
+    }
+    uint64_t usual_ns = pattern->turnaround_ns;
+    if (usual_ns == 0 || gap_ns <= usual_ns) {
+        pattern->turnaround_ns = gap_ns + 1; /* It is 0 only while it is unknown. */
+        return false;
+    }
+    pattern->turnaround_ns += (gap_ns - usual_ns) / TURNAROUND_STEPS;
+    return gap_ns >= usual_ns + usual_ns / 4 + delay_ns / 2; /* A quarter allows for jitter. */
+}
 
 bool esk_send_pattern_request(struct esk_send_pattern *pattern, uint64_t batch_count,
                               uint64_t bytes, uint64_t now_ns, uint64_t delay_ns) {
-    uint64_t pause_ns = batch_count > 1 ? delay_ns / 2 : delay_ns * 2;
-    bool has_paused = pattern->in_flight == 0 && now_ns >= pattern->answered_ns + pause_ns;
+    bool has_paused = pattern->in_flight == 0 && ends_pause(pattern, now_ns, delay_ns);
     bool is_unprompted =
         pattern->answered_ns < pattern->requested_ns && now_ns >= pattern->requested_ns + BURST_NS;
     pattern->requested_ns = now_ns;

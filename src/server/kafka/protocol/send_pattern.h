@@ -3,9 +3,9 @@
  * producer down. A producer that sends whenever it gets a response must not be delayed, because its
  * rate is its number of requests in flight divided by the latency. A producer that sends on its own
  * schedule loses no throughput. There are two signs of such a producer:
- * - It pauses although it has all its responses. Before a request for several partitions, half of
- *   the delay counts as a pause. Otherwise it takes twice the delay, so that the linger.ms of a
- *   producer that waits for each record does not count.
+ * - It pauses although it has all its responses. The time from a response to the next request also
+ *   contains the network's round trip and linger.ms, which are the same for each request. Only what
+ *   exceeds the shortest recent such time counts as a pause. This also works behind a proxy.
  * - It sends again some time after its last request, although it got no response in between.
  *
  * A producer with five requests in flight can send no more. It may wait only if its batches have
@@ -19,6 +19,7 @@
 /* A new connection's pattern is all zeros. */
 struct esk_send_pattern {
     uint64_t requested_ns, answered_ns;
+    uint64_t turnaround_ns; /* About the shortest recent time from a response to a request. */
     uint32_t in_flight;
     uint32_t credit; /* The number of requests that may still wait without a new sign. */
 };

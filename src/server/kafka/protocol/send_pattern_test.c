@@ -26,19 +26,18 @@ static unsigned count_waits(struct esk_send_pattern *pattern, unsigned depth, ui
     return count;
 }
 
-static void a_producer_that_sends_after_each_response_never_waits(void **state) {
+static void a_producer_that_sends_after_each_response_waits_only_at_first(void **state) {
     (void)state;
     for (unsigned depth = 1; depth < 8; depth++) {
-        assert_int_equal(count_waits(&(struct esk_send_pattern){0}, depth, 50, 1000), 0);
+        assert_int_equal(count_waits(&(struct esk_send_pattern){0}, depth, 50, 1000), 1);
     }
-    assert_int_equal(count_waits(&(struct esk_send_pattern){0}, 1, 9000, 100),
-                     0); /* A slow disk. */
+    assert_int_equal(count_waits(&(struct esk_send_pattern){0}, 1, 9000, 100), 1); /* A slow disk. */
 }
 
 static void a_producer_with_its_own_schedule_waits(void **state) {
     (void)state;
-    assert_int_equal(count_waits(&(struct esk_send_pattern){0}, 1, 500, 4500), 100);
-    assert_int_equal(count_waits(&(struct esk_send_pattern){0}, 2, 1000, 100), 199);
+    assert_int_equal(count_waits(&(struct esk_send_pattern){0}, 1, 500, 45000), 100);
+    assert_in_range(count_waits(&(struct esk_send_pattern){0}, 2, 1000, 100), 199, 200);
 }
 
 static void the_waits_end_when_a_producer_changes(void **state) {
@@ -63,21 +62,34 @@ static void a_producer_at_its_limit_waits_only_if_its_batches_have_room(void **s
     assert_false(fifth_request_waits(1, 100));
 }
 
-static void lingering_is_a_pause_only_before_several_batches(void **state) {
+/* Sends 100 requests for two partitions, each after the response to the one before. Every second
+ * request comes later by extra_us. Returns how many may wait. */
+static unsigned count_distant_waits(uint64_t round_trip_us, uint64_t extra_us) {
+    struct esk_send_pattern pattern = {.answered_ns = 1};
+    unsigned count = 0;
+    for (uint64_t i = 0; i < 100; i++) {
+        uint64_t now_ns = pattern.answered_ns + (round_trip_us + i % 2 * extra_us) * 1000;
+        count += esk_send_pattern_request(&pattern, 2, 200, now_ns, DELAY_NS);
+        esk_send_pattern_answer(&pattern, now_ns + 300000);
+    }
+    return count;
+}
+
+static void a_round_trip_is_no_pause(void **state) {
     (void)state;
-    struct esk_send_pattern single = {0};
-    struct esk_send_pattern several = {0};
-    assert_false(esk_send_pattern_request(&single, 1, 100, DELAY_NS + 1, DELAY_NS));
-    assert_true(esk_send_pattern_request(&several, 2, 200, DELAY_NS - 1, DELAY_NS));
+    for (uint64_t round_trip_us = 500; round_trip_us < 30000; round_trip_us *= 2) {
+        assert_int_equal(count_distant_waits(round_trip_us, round_trip_us / 5), 0);
+        assert_int_equal(count_distant_waits(round_trip_us, round_trip_us + 2000), 50);
+    }
 }
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_producer_that_sends_after_each_response_never_waits),
+        cmocka_unit_test(a_producer_that_sends_after_each_response_waits_only_at_first),
         cmocka_unit_test(a_producer_with_its_own_schedule_waits),
         cmocka_unit_test(the_waits_end_when_a_producer_changes),
         cmocka_unit_test(a_producer_at_its_limit_waits_only_if_its_batches_have_room),
-        cmocka_unit_test(lingering_is_a_pause_only_before_several_batches),
+        cmocka_unit_test(a_round_trip_is_no_pause),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
