@@ -77,7 +77,7 @@ static void the_next_file_is_made_in_time_for_the_pace(void **unused) {
     assert_null(f.journal->rotation.next);
     fill(&index, bytes / 8 * 3, 1000000);
     assert_non_null(f.journal->rotation.next); /* At this pace, preparation starts early. */
-    assert_true(f.journal->rotation.is_urgent);
+    assert_int_equal(f.journal->rotation.fill_pause_ns, 0);
 }
 
 static void files_are_recycled_once_checkpoints_pass(void **unused) {

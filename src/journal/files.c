@@ -13,13 +13,20 @@
 #include <stdlib.h>
 
 /* The size of the first file that is prepared after a start. An idle broker needs no other. */
-#define FIRST_FILE_BYTES (16u << 20)
+#define FIRST_FILE_BYTES (8u << 20)
 #define PACE_STEPS 16 /* The fill rate is measured over steps of 1/16 of a file. */
 /* On a full disk, one truncation of the current file frees 1/16 of a file. */
 #define CUT_STEPS 16
 /* An upper estimate of the time to prepare a file at the throttled rate (0.7 s plus syncs). If the
  * current file will be full sooner, the next file is prepared without throttling. */
 #define LEISURE_NS 1e9
+#define FILE_LIFE_NS 8e9 /* A new file is large enough for 8 s at the present rate. */
+/* A light load's files double until they have this fraction of held_bytes_max. A round of
+ * checkpoints would release more smaller files than can be kept as spares. */
+#define SETTLED_FILES 8
+/* The least pause after a slice of zeros limits filling to about 100 MB/s, or 0.7 s per file. */
+#define FILL_PAUSE_NS_MIN 1e6
+#define FILL_PAUSE_NS_MAX 20e6
 
 struct eski_file *eski_file_create(struct esk_journal *journal, uint64_t number) {
     struct eski_file *file = esk_alloc_zeroed(1, sizeof(*file));
@@ -96,17 +103,46 @@ static void record_pace(struct esk_journal *journal, uint64_t now) {
     }
 }
 
-/* Returns true if the current file will be full before the next file can be prepared at the normal,
- * throttled rate. */
-static bool is_rushed(const struct esk_journal *journal) {
+/* Returns the time that the present load takes to write `bytes`. */
+static double time_to_write_ns(const struct esk_journal *journal, uint64_t bytes) {
+    uint64_t since_ns = esk_loop_now_ns(journal->options.loop) - journal->rotation.pace_since_ns;
+    double steps = (double)bytes * PACE_STEPS / (double)journal->options.file_bytes;
+    return steps * (double)ESK_MAX(journal->rotation.pace_ns, since_ns);
+}
+
+static double time_until_full_ns(const struct esk_journal *journal) {
     const struct eski_file *current = journal->rotation.current;
-    uint64_t now = esk_loop_now_ns(journal->options.loop);
     uint64_t end = current->prepared_bytes ? current->prepared_bytes : journal->options.file_bytes;
-    uint64_t left = current->position < end ? end - current->position : 0;
-    uint64_t since = now - journal->rotation.pace_since_ns;
-    double pace_ns = (double)ESK_MAX(journal->rotation.pace_ns, since);
-    double steps = (double)left * PACE_STEPS / (double)journal->options.file_bytes;
-    return steps * pace_ns < LEISURE_NS;
+    return time_to_write_ns(journal, end - ESK_MIN(end, current->position));
+}
+
+/* Returns the size for the next file. Every byte of a new file is first written as a zero, so a
+ * light load gets smaller files. */
+static uint64_t next_file_bytes(const struct esk_journal *journal) {
+    const struct esk_journal_options *options = &journal->options;
+    uint64_t grown = ESK_MIN(2 * journal->rotation.current->prepared_bytes,
+                             options->held_bytes_max / SETTLED_FILES);
+    uint64_t bytes = FIRST_FILE_BYTES;
+    while (bytes < options->file_bytes &&
+           (bytes < grown || time_to_write_ns(journal, bytes) < FILE_LIFE_NS)) {
+        bytes *= 2;
+    }
+    return ESK_MIN(bytes, options->file_bytes);
+}
+
+/* Returns the pause after each slice of zeros, such that the next file is ready well before it is
+ * needed. Returns 0 if even the least pause is too long. */
+static uint64_t fill_pause_ns(const struct esk_journal *journal) {
+    const struct eski_journal_rotation *rotation = &journal->rotation;
+    double left_ns = time_until_full_ns(journal);
+    if (left_ns < LEISURE_NS) {
+        return 0;
+    }
+    bool is_awaited = rotation->current->prepared_bytes == 0 || rotation->current->stale ||
+                      journal->helper_jobs > 1;
+    double slices = (double)next_file_bytes(journal) / ESKI_FILL_SLICE_BYTES;
+    double pause_ns = is_awaited ? 0 : ESK_MIN(left_ns / 2 / slices, FILL_PAUSE_NS_MAX);
+    return (uint64_t)ESK_MAX(pause_ns, FILL_PAUSE_NS_MIN);
 }
 
 static void drop_next(struct eski_file *file);
@@ -157,12 +193,13 @@ static void prepare_in_helper(struct esk_mail *mail) {
 void eski_files_prepare(struct esk_journal *journal) {
     struct eski_file *current = journal->rotation.current;
     record_pace(journal, esk_loop_now_ns(journal->options.loop));
-    bool rushed = is_rushed(journal);
+    uint64_t pause_ns = fill_pause_ns(journal);
+    bool rushed = pause_ns == 0;
     bool wanted =
         current->stale ||
         (current->prepared_bytes == 0 ? journal->commit.durable_position > 0
                                       : rushed || current->position > current->prepared_bytes / 2);
-    atomic_store_explicit(&journal->rotation.is_urgent, rushed, memory_order_relaxed);
+    atomic_store_explicit(&journal->rotation.fill_pause_ns, pause_ns, memory_order_relaxed);
     if (!wanted || journal->rotation.next || journal->rotation.preparing ||
         journal->state != ESKI_JOURNAL_RUNNING ||
         (journal->rotation.prepare_no_space && journal->retry_at_ns != 0)) {
@@ -176,8 +213,7 @@ void eski_files_prepare(struct esk_journal *journal) {
     prepare->header.previous_file = current->number;
     prepare->file = eski_file_create(journal, journal->rotation.number_next);
     prepare->file->generation = journal->rotation.header.generation;
-    bool is_small = current->prepared_bytes == 0 && journal->options.file_bytes > FIRST_FILE_BYTES;
-    prepare->fill_bytes = is_small ? FIRST_FILE_BYTES : journal->options.file_bytes;
+    prepare->fill_bytes = next_file_bytes(journal);
     if (journal->rotation.spare_count > 0) {
         prepare->spare = journal->rotation.spares[0];
         journal->rotation.spare_count--;

@@ -93,7 +93,8 @@ struct eski_journal_rotation {
     size_t spare_count;
     uint64_t number_next;
     struct eski_file_header header; /* The header fields common to this generation's files. */
-    atomic_bool is_urgent; /* The next file is needed soon, so it is filled without pauses. */
+    /* The helper's pause after each slice of zeros, or 0 if the next file is needed soon. */
+    atomic_uint_fast64_t fill_pause_ns;
     /* When the journal began to fill the current step, which is 1/PACE_STEPS of a file. */
     uint64_t pace_since_ns;
     uint64_t pace_position; /* The file position at which the current step began. */

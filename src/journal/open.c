@@ -253,7 +253,7 @@ static struct esk_journal *create(const struct esk_journal_options *options,
     esk_list_init(&journal->rotation.releasing);
     esk_list_init(&journal->commit.queue);
     esk_list_init(&journal->commit.pending);
-    atomic_init(&journal->rotation.is_urgent, false);
+    atomic_init(&journal->rotation.fill_pause_ns, 0);
     journal->rotation.pace_ns = UINT64_MAX;
     atomic_init(&journal->abandon, false);
     journal->rotation.number_next = recovery->number_max + 2;

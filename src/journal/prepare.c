@@ -12,19 +12,12 @@
 #include "base/memory.h"
 #include "base/min_max.h"
 #include "base/mutation.h"
-#include "base/time_units.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* The bytes of zeros per write while a new file is filled. This size halves the journal's p99
- * latency compared with 1 MiB. */
-#define FILL_SLICE_BYTES (128u << 10)
 /* The bytes of zeros per write when the file is needed soon. */
 #define FILL_URGENT_BYTES (1u << 20)
-/* The pause after each write of zeros, which limits filling to about 100 MB/s, or 0.7 s per
- * file. */
-#define FILL_PAUSE_NS ESK_NS_PER_MS
 /* The least size of a new file on a nearly full disk; a smaller file is not worth a roll. */
 #define FILE_BYTES_LEAST (1u << 20)
 #define SYNC_BYTES (1u << 20)     /* In the buffered modes, the bytes filled between syncs. */
@@ -217,8 +210,9 @@ static enum esk_err fill(struct esk_journal *journal, struct esk_file *file, uin
             err = esk_fail(error, ESK_ERR_AGAIN, "closing");
             break;
         }
-        bool is_urgent = atomic_load_explicit(&journal->rotation.is_urgent, memory_order_relaxed);
-        size_t slice = is_urgent ? FILL_URGENT_BYTES : FILL_SLICE_BYTES;
+        uint64_t pause_ns =
+            atomic_load_explicit(&journal->rotation.fill_pause_ns, memory_order_relaxed);
+        size_t slice = pause_ns == 0 ? FILL_URGENT_BYTES : ESKI_FILL_SLICE_BYTES;
         size_t size = until - from < slice ? (size_t)(until - from) : slice;
         struct esk_slice part = esk_slice(zeros, size);
         err = esk_file_write(file, &part, 1, from, error);
@@ -226,8 +220,8 @@ static enum esk_err fill(struct esk_journal *journal, struct esk_file *file, uin
         if (err == ESK_OK && journal->mode != ESKI_MODE_DIRECT && from % SYNC_BYTES == 0) {
             err = final_error(esk_file_sync(file, error)); /* Avoids one large sync at the end. */
         }
-        if (err == ESK_OK && !is_urgent) {
-            esk_pause(journal->options.platform, FILL_PAUSE_NS);
+        if (err == ESK_OK && pause_ns > 0) {
+            esk_pause(journal->options.platform, pause_ns);
         }
     }
     free(zeros);

@@ -90,7 +90,8 @@ static bool has_zstd_window(const uint8_t *frame) {
 
 /* Returns whether no block is evidently larger than streaming decoders allow (RFC 8878, 3.1.1.2).
  * Only they check this. */
-static bool zstd_blocks_fit(struct esk_reader *reader, uint64_t window_bytes, uint64_t content_bytes) {
+static bool zstd_blocks_fit(struct esk_reader *reader, uint64_t window_bytes,
+                            uint64_t content_bytes) {
     const uint64_t block_bytes_max = ESK_MIN(window_bytes, ZSTD_BLOCKSIZE_MAX);
     uint64_t content_bytes_max = 0;
     for (uint64_t header = 0; !(header & 1) && !reader->failed;) {

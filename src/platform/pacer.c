@@ -5,7 +5,7 @@
 #include "base/min_max.h"
 #include "base/time_units.h"
 
-#define MAILS_AT_ONCE 256 /* About a millisecond of work. */
+#define MAILS_AT_ONCE 256     /* About a millisecond of work. */
 #define WRITES_PER_INTERVAL 3 /* The interval is this many times the duration of a write. */
 #define SMOOTHING 32          /* A reported duration has the weight 1 / SMOOTHING. */
 
@@ -89,10 +89,8 @@ static void on_timer(struct esk_timer *timer) {
 }
 
 void esk_pacer_init(struct esk_pacer *pacer, struct esk_loop *loop, struct esk_pace *pace) {
-    *pacer = (struct esk_pacer){.loop = loop,
-                                .pace = pace,
-                                .timer.run = on_timer,
-                                .mutex = PTHREAD_MUTEX_INITIALIZER};
+    *pacer = (struct esk_pacer){
+        .loop = loop, .pace = pace, .timer.run = on_timer, .mutex = PTHREAD_MUTEX_INITIALIZER};
 }
 
 /* Adds a mail with the mutex held. Returns whether the loop must be told. */
@@ -111,7 +109,8 @@ static bool add(struct esk_pacer *pacer, struct esk_mail *mail, uint64_t bytes, 
 
 void esk_pacer_run(struct esk_pacer *pacer, struct esk_mail *mail, uint64_t bytes, bool may_wait) {
     pthread_mutex_lock(&pacer->mutex);
-    bool is_paced = pacer->state != ESK_PACER_IDLE || (may_wait && pacer->pace->interval_ms_max > 0);
+    bool is_paced =
+        pacer->state != ESK_PACER_IDLE || (may_wait && pacer->pace->interval_ms_max > 0);
     bool wakes = is_paced && add(pacer, mail, bytes, may_wait);
     pthread_mutex_unlock(&pacer->mutex);
     if (wakes) {

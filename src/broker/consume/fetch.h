@@ -35,7 +35,7 @@ struct esk_fetch_item {
     /* With ends_at_stable, a struct esk_aborted_range for each aborted transaction in `parts`. */
     struct esk_buffer aborted;
     uint32_t bytes;
-    struct esk_buffer parts; /* An array of struct esk_fetch_part. */
+    struct esk_buffer parts;     /* An array of struct esk_fetch_part. */
     struct esk_fetch_item *next; /* The next of the items in `examined`. */
     /* Internal state: */
     struct eski_shard_fetch *shard_fetch;
@@ -67,7 +67,7 @@ struct esk_fetch {
     /* Internal state: */
     struct esk_broker_shard *home;
     struct eski_shard_fetch *shard_fetches; /* Indexed by shard. */
-    uint32_t owner_count; /* The shard fetches in use. */
+    uint32_t owner_count;                   /* The shard fetches in use. */
     uint32_t mails_out;
     bool is_continued;
     bool is_ending;

@@ -15,7 +15,7 @@ struct eski_shard_fetch {
     struct esk_fetch *fetch;
     struct esk_broker_shard *owner;
     struct esk_fetch_item *items; /* The items that this fetch has examined. */
-    struct esk_link due; /* The items to examine next, linked by watch.link. */
+    struct esk_link due;          /* The items to examine next, linked by watch.link. */
     uint32_t bytes_max;
     uint32_t bytes;
     /* Bytes read in vain, because the read's first batch exceeded the fetch's byte limits. */
@@ -23,7 +23,7 @@ struct eski_shard_fetch {
     bool may_wait;
     bool is_waiting;
     bool lacks_watch; /* An examined item does not watch its partition. */
-    bool is_reading; /* A read or read barrier is in progress. */
+    bool is_reading;  /* A read or read barrier is in progress. */
     /* esk_partition_read has not returned yet, so its caller continues the fetch, not on_read. */
     bool is_read_early;
     struct esk_fetch_item *current;

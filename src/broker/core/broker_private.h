@@ -111,7 +111,7 @@ struct esk_broker {
     struct esk_fair_queue *control_turns;   /* Leads to `control_worker`. */
     struct eski_tier_manager *tier_manager; /* NULL without tiered storage. */
     bool has_missed_tier; /* Shard 0 has logged the warning that tiered storage is off. */
-    struct esk_usage_registry *usages;           /* The usage of each API key. */
+    struct esk_usage_registry *usages; /* The usage of each API key. */
     struct esk_pace pace;
     struct esk_budget_table *quota_budgets;      /* The budgets of the catalogue's client quotas. */
     atomic_uint_fast64_t throttle_granted_ns[2]; /* Leader and follower; see throttle.c. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A new fetch examines every partition of its session, although most have no new records. That work is
- * little more than a chain of cache misses for each partition. Requesting the cache lines of many
- * partitions at once lets the misses overlap. */
+/* A new fetch examines every partition of its session, although most have no new records. That work
+ * is little more than a chain of cache misses for each partition. Requesting the cache lines of
+ * many partitions at once lets the misses overlap. */
 #include "partition/prefetch.h"
 
 #include "base/assert.h"

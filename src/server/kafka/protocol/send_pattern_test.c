@@ -31,7 +31,8 @@ static void a_producer_that_sends_after_each_response_waits_only_at_first(void *
     for (unsigned depth = 1; depth < 8; depth++) {
         assert_int_equal(count_waits(&(struct esk_send_pattern){0}, depth, 50, 1000), 1);
     }
-    assert_int_equal(count_waits(&(struct esk_send_pattern){0}, 1, 9000, 100), 1); /* A slow disk. */
+    assert_int_equal(count_waits(&(struct esk_send_pattern){0}, 1, 9000, 100),
+                     1); /* A slow disk. */
 }
 
 static void a_producer_with_its_own_schedule_waits(void **state) {

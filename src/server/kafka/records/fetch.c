@@ -54,7 +54,7 @@ struct eski_fetch {
     struct eski_fetch_list list;
     struct row *rows; /* Parallel to broker_fetch.items. */
     struct esk_fetch broker_fetch;
-    uint64_t acl_version; /* The version of the ACLs that authorized the request. */
+    uint64_t acl_version;      /* The version of the ACLs that authorized the request. */
     uint64_t login_expires_ns; /* Changes when the client authenticates again. */
     uint64_t deadline_ns;
     /* Only if the fetch keeps its watches: until when it may be continued, and the memory that is
@@ -124,7 +124,8 @@ static bool may_continue(const struct eski_fetch *fetch, const struct esk_kafka_
     return may;
 }
 
-/* Creates a fetch of all the list's partitions. It outlives the call if it will keep its watches. */
+/* Creates a fetch of all the list's partitions. It outlives the call if it will keep its watches.
+ */
 static struct eski_fetch *create_fetch(struct esk_kafka_call *call,
                                        const struct eski_fetch_list *list, bool may_keep) {
     struct eski_fetch *fetch;
@@ -223,7 +224,8 @@ static void list_aborted(struct esk_kafka_call *call, const struct esk_fetch_ite
     qsort(listed, count, sizeof(*listed), compare_first_offsets);
 }
 
-static struct esk_kafka_fetch_response_partition_data describe_item(const struct eski_fetch *fetch, const struct esk_fetch_item *item) {
+static struct esk_kafka_fetch_response_partition_data
+describe_item(const struct eski_fetch *fetch, const struct esk_fetch_item *item) {
     const struct esk_kafka_fetch_request *request = fetch->call->request;
     const struct row *row = row_of(fetch, item);
     bool is_read = item->err == ESK_OK;
@@ -434,7 +436,8 @@ static void on_converted(struct esk_kafka_call *call) {
 }
 
 static void on_fetched(struct esk_fetch *broker_fetch) {
-    struct esk_kafka_call *call = ESK_CONTAINER(broker_fetch, struct eski_fetch, broker_fetch)->call;
+    struct esk_kafka_call *call =
+        ESK_CONTAINER(broker_fetch, struct eski_fetch, broker_fetch)->call;
     struct eski_fetch *fetch = call->state;
     call->expedite = NULL;
     if (fetch->acl_version != esk_caller_acl_version(call->caller)) {
