@@ -80,6 +80,19 @@ static void the_next_file_is_made_in_time_for_the_pace(void **unused) {
     assert_int_equal(f.journal->rotation.fill_pause_ns, 0);
 }
 
+static void a_light_load_gets_small_files_that_are_filled_slowly(void **unused) {
+    (void)unused;
+    uint64_t index = 2;
+    f.options.file_bytes = 64 << 20;
+    f.options.held_bytes_max = 256 << 20;
+    start();
+    append_many(1, 1);
+    fill(&index, 5 << 20, 100000000);
+    assert_int_equal(f.journal->rotation.current->prepared_bytes, 8 << 20);
+    assert_int_equal(f.journal->rotation.next->prepared_bytes, 16 << 20);
+    assert_true(f.journal->rotation.fill_pause_ns > 10000000);
+}
+
 static void files_are_recycled_once_checkpoints_pass(void **unused) {
     (void)unused;
     start();
@@ -492,6 +505,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(the_first_file_is_prepared_after_the_first_response),
         TEST(the_next_file_is_made_in_time_for_the_pace),
+        TEST(a_light_load_gets_small_files_that_are_filled_slowly),
         TEST(files_are_recycled_once_checkpoints_pass),
         TEST(without_room_for_a_spares_name_the_file_goes),
         TEST(an_entry_above_its_checkpoint_holds_its_file),

@@ -6,7 +6,7 @@
 #include "base/time_units.h"
 
 #define MAILS_AT_ONCE 256     /* About a millisecond of work. */
-#define WRITES_PER_INTERVAL 3 /* The interval is this many times the duration of a write. */
+#define WRITES_PER_INTERVAL 4 /* The interval is this many times the duration of a write. */
 #define SMOOTHING 32          /* A reported duration has the weight 1 / SMOOTHING. */
 
 static void run_released(struct esk_mail *own);

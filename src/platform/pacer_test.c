@@ -155,7 +155,7 @@ static void the_interval_follows_the_duration_of_writes(void **state) {
     begin(5);
     pace.interval_ms_min = 1;
     assert_int_equal(interval_ms_after(200), 1);
-    assert_int_equal(interval_ms_after(900), 3);
+    assert_int_equal(interval_ms_after(700), 3);
     assert_int_equal(interval_ms_after(20000), 5);
     assert_int_equal(interval_ms_after(200), 1);
 }

@@ -3,7 +3,7 @@
 by its producer id."""
 import pytest
 
-from harness.compression import LZ4, NOT_PORTABLE, PORTABLE, RECORDS, batch_with, lz4
+from harness.compression import LZ4, NOT_PORTABLE, PORTABLE, RECORDS, ZSTD, batch_with, lz4, zstd
 from harness.kafka import batch, batches, crc32c
 from harness.kafka_errors import Errors
 from harness.transactions import Producer
@@ -30,6 +30,14 @@ def test_a_variant_that_some_client_cannot_read_is_compressed_anew(broker):
         assert stored_body(kafka, codec, body) == body
     count = 2 * len(NOT_PORTABLE) + len(PORTABLE)
     assert broker.client().values("orders") == ["tea", "jam"] * count
+
+
+def test_a_zstd_window_is_widened_to_cover_the_records(broker):
+    broker.client().create_topic("orders")
+    records = batch("t" * 1500, "j" * 1500)[61:]
+    stored = stored_body(broker.kafka(), ZSTD, zstd(records, window_log=10))
+    assert stored == zstd(records)[:5] + bytes([1 << 3 | 4]) + zstd(records)[6:]  # 3 KiB
+    assert broker.client().values("orders") == ["t" * 1500, "j" * 1500]
 
 
 @pytest.fixture

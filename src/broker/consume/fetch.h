@@ -63,13 +63,13 @@ struct esk_fetch {
     void (*done)(struct esk_fetch *fetch);
     /* Output: the items that may have changed, in the order in which the limits were applied. */
     struct esk_fetch_item *examined;
+    bool is_continued; /* Output: esk_fetch_continue started this fetch. */
     bool is_caught_up; /* Output: no item has an error or records left to read. */
     /* Internal state: */
     struct esk_broker_shard *home;
     struct eski_shard_fetch *shard_fetches; /* Indexed by shard. */
     uint32_t owner_count;                   /* The shard fetches in use. */
     uint32_t mails_out;
-    bool is_continued;
     bool is_ending;
     bool is_shrunk; /* bytes_max was lowered for lack of memory. */
     struct esk_timer timer;

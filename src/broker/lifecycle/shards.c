@@ -21,14 +21,18 @@
 
 #include <stdlib.h>
 
+/* A shorter delay costs much more CPU, and saves little time. */
+#define FLUSH_DELAY_MS_MIN 2
+
 void eski_shards_create(struct esk_broker *broker, uint32_t journal_count) {
     const struct esk_broker_options *options = &broker->options;
     /* An old layout may have more journals than this run has loops. */
     uint32_t count = ESK_MAX(journal_count, options->shard_count);
     /* An operator who raises the delay wants fewer disk operations, however fast they are. */
     broker->pace.interval_ms_max = options->flush_delay_ms;
-    broker->pace.interval_ms_min =
-        options->flush_delay_ms > ESK_DEFAULT_FLUSH_DELAY ? options->flush_delay_ms : 1;
+    broker->pace.interval_ms_min = options->flush_delay_ms > ESK_DEFAULT_FLUSH_DELAY
+                                       ? options->flush_delay_ms
+                                       : FLUSH_DELAY_MS_MIN;
     broker->journal_count = journal_count;
     broker->shard_count = count;
     broker->shards = esk_alloc_zeroed(count, sizeof(struct esk_broker_shard));

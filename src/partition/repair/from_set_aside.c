@@ -8,7 +8,7 @@
 #include "partition/repair/repair_private.h"
 
 #include "model/record_batch.h"
-#include "storage/set_aside.h"
+#include "storage/set_aside_search.h"
 
 #include <stdlib.h>
 

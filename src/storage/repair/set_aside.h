@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Copies segments into <data-dir>/lost, where repairs find them (storage/set_aside.h). */
+/* Copies segments into <data-dir>/lost, where repairs find them (storage/set_aside_search.h). */
 #ifndef ESK_STORAGE_REPAIR_SET_ASIDE_H
 #define ESK_STORAGE_REPAIR_SET_ASIDE_H
 

@@ -336,7 +336,7 @@ static void answer_fetch(struct esk_kafka_call *call) {
         last = entry;
         data++;
     }
-    if (!fetch->broker_fetch.is_caught_up) {
+    if (!fetch->broker_fetch.is_continued || !fetch->broker_fetch.is_caught_up) {
         rotate_entries(fetch);
     }
     response.throttle_time_ms = esk_kafka_throttle(call, ESK_QUOTA_CONSUME, sent_bytes);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Searches <data-dir>/lost for a Raft group's folders and segment files. */
-#include "storage/set_aside.h"
+#include "storage/set_aside_search.h"
 
 #include "model/limits.h"
 #include "model/record_batch.h"

@@ -2,8 +2,8 @@
 /* Finds the files of a Raft group that this node has moved to <data-dir>/lost. Such files may hold
  * records that were never committed, and these functions do not validate them. All calls block and
  * change nothing. */
-#ifndef ESK_STORAGE_SET_ASIDE_H
-#define ESK_STORAGE_SET_ASIDE_H
+#ifndef ESK_STORAGE_SET_ASIDE_SEARCH_H
+#define ESK_STORAGE_SET_ASIDE_SEARCH_H
 
 #include "base/bytes.h"
 #include "storage/segment/segment.h"
