@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The mixed load on a simulated cloud volume, against Esker and against Kafka in turn.
 
-usage: cloud_volume_bench.py [--case NAME]... [--without kafka] [--esker-option=--NAME=VALUE]...
+usage: cloud_volume_bench.py [--case NAME]... [--without kafka | --other ESKER]
 
 lib/volume.py describes the volume. In the case `replay`, another consumer reads old records from
 the volume as fast as it can.
@@ -14,6 +14,7 @@ import os
 import pathlib
 import subprocess
 import sys
+import tempfile
 from typing import Any
 
 from lib import Run
@@ -32,9 +33,10 @@ OLD_PARTITIONS = 4
 
 def start(run: Any, stack: contextlib.ExitStack, volume: pathlib.Path) -> list[Target]:
     device = Disk(volume).device / "stat"
-    pid, address = mixed.start_esker(run, stack, parent=volume)
-    targets = [mixed.age_journals(run, Target("Esker", [pid], {"addr": address, "device": device}))]
-    if not run.arguments.without:
+    targets = [mixed.age_journals(run, mixed.start_esker(run, stack, build, parent=volume,
+                                                         device=device))
+               for build in mixed.builds(run)]
+    if mixed.has_kafka(run):
         kafka = Kafka(mixed.TOOLS, volume / "kafka", False)
         mixed.start_kafka(kafka, stack, {})
         targets += mixed.kafka_targets(kafka.name, [kafka.pid], addr=f"127.0.0.1:{kafka.port}",
@@ -44,9 +46,12 @@ def start(run: Any, stack: contextlib.ExitStack, volume: pathlib.Path) -> list[T
 
 def fixed_rate(run: Any, targets: list[Target], load: Load) -> None:
     # A Kafka that flushes falls behind even at the lowest rate, and would need minutes above it.
-    medians = mixed.measure(run, targets if load is LOADS["5k"] else targets[:2], load)
-    mixed.headlines(run, f"cloud volume, {load.title}", medians, "records_per_second", "p99_ms")
-    ours, *theirs = (found["p99_ms"] for found in medians.values())
+    rounds = mixed.measure(run, targets if load is LOADS["5k"] else targets[:2], load)
+    if run.arguments.other:
+        mixed.compare_builds(run, f"cloud volume, {load.title}", load, rounds)
+        return
+    mixed.headlines(run, f"cloud volume, {load.title}", rounds, "records_per_second", "p99_ms")
+    ours, *theirs = (found["p99_ms"] for found in mixed.medians(rounds).values())
     run.goal(f"{load.title}: end-to-end p99", ours, max([P99_GOAL_MS, *theirs[:1]]), " ms")
 
 
@@ -81,8 +86,12 @@ def replay(run: Any, targets: list[Target], volume: pathlib.Path) -> None:
                                                     "alone_ms": alone["produce_p99_ms"]}
 
     load = Load("5,000/s beside a replay", 100, 5000, keyed=True)
-    medians = mixed.measure(run, targets, load, beside_replay)
-    mixed.headlines(run, f"cloud volume, {load.title}", medians, "produce_p99_ms")
+    rounds = mixed.measure(run, targets, load, beside_replay)
+    if run.arguments.other:
+        mixed.compare_builds(run, f"cloud volume, {load.title}", load, rounds)
+    else:
+        mixed.headlines(run, f"cloud volume, {load.title}", rounds, "produce_p99_ms")
+    medians = mixed.medians(rounds)
     for name, found in medians.items():
         run.note(f"{load.title}, {name}: produce p99 {found['produce_p99_ms']:.1f} ms, and "
                  f"{found['alone_ms']:.1f} ms without the replay of {found['replayed']:,.0f}/s")
@@ -92,17 +101,21 @@ def replay(run: Any, targets: list[Target], volume: pathlib.Path) -> None:
 
 def main() -> int:
     cases = [*LOADS, "replay"]
-    with (Run("The mixed load on a cloud volume",
-              add_options=functools.partial(mixed.add_options, cases)) as run,
-          contextlib.ExitStack() as stack):
+    with Run("The mixed load on a cloud volume",
+             add_options=functools.partial(mixed.add_options, cases)) as run:
         mixed.get_tools(run)
-        volume = stack.enter_context(cloud_volume(run.folder))
-        targets = start(run, stack, volume)
-        for name in run.arguments.case or cases:
-            if name in LOADS:
-                fixed_rate(run, targets, LOADS[name])
-            else:
-                replay(run, targets[:2], volume)
+        chosen = run.arguments.case or cases
+        # Esker keeps its topics, and one volume has no room for all those of two builds.
+        for group in [[name] for name in chosen] if run.arguments.other else [chosen]:
+            with contextlib.ExitStack() as stack:
+                folder = stack.enter_context(tempfile.TemporaryDirectory(dir=run.folder))
+                volume = stack.enter_context(cloud_volume(pathlib.Path(folder)))
+                targets = start(run, stack, volume)
+                for name in group:
+                    if name in LOADS:
+                        fixed_rate(run, targets, LOADS[name])
+                    else:
+                        replay(run, targets[:2], volume)
     return int(run.code)
 
 

@@ -2,9 +2,10 @@
 """A mirror from one Kafka 4.4 node into one Esker broker, beside MirrorMaker 2 into Esker.
 
 Records have 1,000 bytes and are not compressed. The copying rate is that of a backlog in 16
-partitions, after a first backlog has warmed the JVMs. Its CPU time is that of Esker and MirrorMaker
+partitions, after backlogs have warmed MirrorMaker up. Its CPU time is that of Esker and MirrorMaker
 together. The lag is the time until Esker has the ends that Kafka had at some moment.
 """
+import argparse
 import contextlib
 import os
 import pathlib
@@ -19,6 +20,7 @@ from typing import Any
 
 from lib import Process, Run
 from peers.peers import JVM, Kafka
+from peers.warmup import warm_up
 
 # isort: split
 from harness.kafka import KafkaClient, batch
@@ -33,6 +35,7 @@ LAG_RATE = 20000
 LAG_BATCH_RECORDS = 50
 MEMORY_MIB = 512
 PATIENCE_S = 300
+CASES = ["mirror-maker", "promotion", "memory"]
 
 
 class Side:
@@ -131,7 +134,8 @@ def copy_backlog(run: Any, source: Side, target: Side, pids: list[int]) -> tuple
     for partition in range(PARTITIONS):
         assert not gate.send("load", "gate", partition=partition)
     data, before = records(BATCH_RECORDS), target.ends("load")
-    requests = run.seconds * BACKLOG_RECORDS // (BATCH_RECORDS * PARTITIONS)
+    backlog = 10000 if run.quick else run.seconds * BACKLOG_RECORDS
+    requests = backlog // (BATCH_RECORDS * PARTITIONS)
     for _ in range(requests):
         source.produce("load", data)
     os.sync()
@@ -173,17 +177,19 @@ def longest_lag_s(run: Any, source: Side, target: Side, name: str) -> float:
     return longest_s
 
 
-def measure(run: Any, source: Side, copier: Any) -> list[float]:
-    """Returns the rate, the CPU time and the lag."""
+def measure(run: Any, source: Side, copier: Any) -> list[list[float]]:
+    """Returns the rate and the CPU time of each round, and the lag."""
     source.create("load")
     source.produce("load", records(1))
     broker = run.broker()
     target = Side(broker.door("kafka"))
     with copier(run, source, broker) as pids:
         target.await_ends("load", [1] * PARTITIONS)
+        if jvms := pids[1:]:
+            warm_up(run, jvms, lambda: copy_backlog(run, source, target, pids), "MirrorMaker")
         rounds = [copy_backlog(run, source, target, pids) for _ in range(1 + run.rounds)][1:]
-        figures = [*map(median, zip(*rounds, strict=True)),
-                   longest_lag_s(run, source, target, copier.__name__)]
+        figures = [*map(list, zip(*rounds, strict=True)),
+                   [longest_lag_s(run, source, target, copier.__name__)]]
     run.stop(broker)
     source.kafka.call("DeleteTopics", 5, TopicNames=["load"], TimeoutMs=60000)
     return figures
@@ -194,16 +200,17 @@ def compare(run: Any, source: Side) -> None:
         source.kafka.call("FindCoordinator", 3, Key="tx", KeyType=1)
         if not Producer(source.kafka).code:
             break
-    # MirrorMaker goes first, and its first backlog also warms Kafka.
+    # MirrorMaker goes first, and its warm-up also warms Kafka.
     theirs, ours = (measure(run, source, copier) for copier in (mirror_maker, mirror))
     for what, unit, own, other in zip(
             ("copying a backlog", "CPU time per record", "longest lag at 20,000 records/s"),
             (" records/s", " µs", " s"), ours, theirs, strict=True):
-        run.note(f"{what}: mirror {own:,.2f}{unit}, MirrorMaker 2 {other:,.2f}{unit}")
+        run.note(f"{what}: mirror {median(own):,.2f}{unit}, "
+                 f"MirrorMaker 2 {median(other):,.2f}{unit}")
         run.headline(f"mirror: {what}", own, unit, {"MirrorMaker 2": other})
-    run.goal("rate to MirrorMaker's", ours[0] / theirs[0], 2, at_least=True)
-    run.goal("CPU to MirrorMaker's and Esker's", ours[1] / theirs[1], 1 / 4)
-    run.goal("longest lag", ours[2], 1, " s")
+    run.goal("rate to MirrorMaker's", median(ours[0]) / median(theirs[0]), 2, at_least=True)
+    run.goal("CPU to MirrorMaker's and Esker's", median(ours[1]) / median(theirs[1]), 1 / 4)
+    run.goal("longest lag", ours[2][0], 1, " s")
 
 
 def copy_many(source: Side, broker: Any, partitions: int, count: int) -> None:
@@ -241,12 +248,22 @@ def memory(run: Any) -> None:
     run.goal(what, peak_mib, MEMORY_MIB, " MiB")
 
 
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--case", action="append", choices=CASES,
+                        help="run and record only this case; may be repeated")
+
+
 def main() -> int:
-    with Run("Mirroring", seconds=3, rounds=3) as run:
-        with kafka_source(run) as source:
-            compare(run, source)
-            promotion(run, source)
-        memory(run)
+    with Run("Mirroring", seconds=3, rounds=3, add_options=add_options) as run:
+        chosen = run.arguments.case or CASES
+        if {"mirror-maker", "promotion"} & set(chosen):
+            with kafka_source(run) as source:
+                if "mirror-maker" in chosen:
+                    compare(run, source)
+                if "promotion" in chosen:
+                    promotion(run, source)
+        if "memory" in chosen:
+            memory(run)
     return int(run.code)
 
 

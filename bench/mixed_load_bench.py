@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Producers and consumers at the same time, against Esker and against Kafka in turn.
 
-usage: mixed_load_bench.py [--case NAME]... [--without kafka] [--esker-option=--NAME=VALUE]...
+usage: mixed_load_bench.py [--case NAME]... [--without kafka | --other ESKER]
 
 bench/README.md describes the method.
 """
@@ -9,28 +9,30 @@ import contextlib
 import dataclasses
 import functools
 import itertools
+import os
 import sys
 from collections.abc import Callable, Iterator
 from typing import Any
 
 from lib import Run
+from lib.held_disk import Disk
 
 # isort: split
 from harness.certificates import Authority, certtool
 from peers import mixed
 from peers.clusters import EskerTrio, KafkaTrio, Trio, wait_until
-from peers.mixed import TOOLS, Load, Target, kafka_targets, start_esker, start_kafka
-from peers.pair import Figures
+from peers.mixed import TOOLS, Load, Rounds, Target, kafka_targets, start_esker, start_kafka
 from peers.peers import Kafka, free_port
 
 Setup = Callable[[Any, contextlib.ExitStack], Iterator[Target]]
 DEVICE_REQUEST_GOALS = {16: 4500, 2: 3000}  # by the number of shards
+YOUNG = Load("a new broker's first minute at 5,000/s", 100, 5000, keyed=True)
 
 
 def one_node(run: Any, stack: contextlib.ExitStack) -> Iterator[Target]:
     """Like the other setups, starts Esker first, and Kafka only if the caller asks for more."""
-    pid, address = start_esker(run, stack)
-    yield mixed.age_journals(run, Target("Esker", [pid], {"addr": address}))
+    for build in mixed.builds(run):
+        yield mixed.age_journals(run, start_esker(run, stack, build))
     kafka = Kafka(TOOLS, run.folder / "kafka", False)
     start_kafka(kafka, stack, {})
     yield from kafka_targets(kafka.name, [kafka.pid], addr=f"127.0.0.1:{kafka.port}")
@@ -39,9 +41,9 @@ def one_node(run: Any, stack: contextlib.ExitStack) -> Iterator[Target]:
 def one_node_with_tls(run: Any, stack: contextlib.ExitStack) -> Iterator[Target]:
     authority = Authority(run.folder / "certificates")
     server = authority.server()
-    pid, address = start_esker(run, stack, "--tls-cert", server.certificate,
-                               "--tls-key", server.key)
-    yield Target("Esker", [pid], {"addr": address, "ca": authority.certificate})
+    for build in mixed.builds(run):
+        yield start_esker(run, stack, build, "--tls-cert", server.certificate,
+                          "--tls-key", server.key, ca=authority.certificate)
     # Kafka reads the key, as PKCS #8, and the certificate from one file.
     store = authority.folder / "kafka.pem"
     certtool("--to-p8", "--password=", "--load-privkey", server.key, "--outfile", store)
@@ -65,18 +67,24 @@ def start_trio(trio: Trio, stack: contextlib.ExitStack) -> list[int]:
 
 
 def three_nodes(run: Any, stack: contextlib.ExitStack) -> Iterator[Target]:
-    esker, kafka = EskerTrio(run, TOOLS), KafkaTrio(run, TOOLS)
-    pids = start_trio(esker, stack)
-    yield mixed.age_journals(
-        run, Target(esker.name, pids, {"addr": ",".join(esker.addresses), "replicas": 3}))
+    for build in mixed.builds(run):
+        esker = EskerTrio(run, TOOLS)
+        esker.program, esker.options = build.program, build.options
+        pids = start_trio(esker, stack)
+        yield mixed.age_journals(
+            run, Target(build.name, pids, {"addr": ",".join(esker.addresses), "replicas": 3}))
+    kafka = KafkaTrio(run, TOOLS)
     pids = start_trio(kafka, stack)
     yield from kafka_targets(kafka.name, pids, addr=",".join(kafka.addresses), replicas=3)
 
 
 def many_and_few_shards(run: Any, stack: contextlib.ExitStack) -> Iterator[Target]:
-    for shards in DEVICE_REQUEST_GOALS:
-        pid, address = start_esker(run, stack, "--shards", shards)
-        yield mixed.age_journals(run, Target(f"{shards} shards", [pid], {"addr": address}))
+    """With --other, both builds have many shards."""
+    ours, *other = mixed.builds(run)
+    many, few = DEVICE_REQUEST_GOALS
+    for build, shards in (ours, many), (other[0], many) if other else (ours, few):
+        named = build if other else dataclasses.replace(build, name=f"{shards} shards")
+        yield mixed.age_journals(run, start_esker(run, stack, named, "--shards", shards))
 
 
 @dataclasses.dataclass(frozen=True)
@@ -88,6 +96,7 @@ class Case:
 
 CASES = {
     "5k": Case(Load("5,000/s, keyed, 100 partitions", 100, 5000, keyed=True), 0.25),
+    "5k-wide": Case(Load("5,000/s, keyed, 1,000 partitions", 1000, 5000, keyed=True), 0.25),
     "20k": Case(Load("20,000/s, keyed, 100 partitions", 100, 20000, keyed=True), 0.3),
     "fanout": Case(Load("20,000/s, 16 partitions, each read three times", 16, 20000, reads=3), 0.3),
     "full": Case(Load("full speed, 16 partitions", 16), 0.6),
@@ -104,43 +113,72 @@ CASES = {
 }
 
 
-def ratio_goal(run: Any, load: Load, medians: dict[str, Figures], figure: str, goal: float) -> None:
-    (_, ours), (name, theirs), *_ = medians.items()
+def ratio_goal(run: Any, load: Load, rounds: Rounds, figure: str, goal: float) -> None:
+    (_, ours), (name, theirs), *_ = mixed.medians(rounds).items()
     run.goal(f"{load.title}: {mixed.FIGURES[figure][0]}, ratio to {name}",
              ours[figure] / theirs[figure], goal, at_least=figure == "records_per_second")
 
 
-def compare_with_kafka(run: Any, load: Load, medians: dict[str, Figures]) -> None:
-    mixed.headlines(run, f"Kafka protocol, mixed load: {load.title}", medians,
-                    "records_per_second", "cpu_us", "memory_mb", *(["p99_ms"] if load.rate else []))
-    ratio_goal(run, load, medians, "p99_ms" if load.rate else "records_per_second", 1)
+def compare_with_kafka(run: Any, case: Case, rounds: Rounds) -> None:
+    mixed.table_row(run, case.load, rounds)
+    if mixed.has_kafka(run):
+        ratio_goal(run, case.load, rounds, "p99_ms" if case.load.rate else "records_per_second", 1)
+        ratio_goal(run, case.load, rounds, "cpu_us", case.cpu_goal)
 
 
-def compare_shards(run: Any, load: Load, medians: dict[str, Figures]) -> None:
-    mixed.headlines(run, f"16 shards, {load.title}", medians, "cpu_us", "memory_mb",
+def compare_shards(run: Any, case: Case, rounds: Rounds) -> None:
+    load = case.load
+    if run.arguments.other:
+        mixed.compare_builds(run, f"16 shards, {load.title}", load, rounds)
+        return
+    mixed.headlines(run, f"16 shards, {load.title}", rounds, "cpu_us", "memory_mb",
                     "device_requests_per_second", "written_per_byte")
-    for (name, found), goal in zip(medians.items(), DEVICE_REQUEST_GOALS.values(), strict=True):
+    ratio_goal(run, load, rounds, "cpu_us", case.cpu_goal)
+    for (name, found), goal in zip(mixed.medians(rounds).items(), DEVICE_REQUEST_GOALS.values(),
+                                   strict=True):
         title = f"{load.title}, {name}"
         run.goal(f"{title}: device requests", found["device_requests_per_second"], goal, "/s")
         run.goal(f"{title}: bytes written per byte", found["written_per_byte"], 7)
 
 
+def young(run: Any) -> None:
+    """Each turn has a new broker. Its bytes count from its start until its last checkpoint."""
+    disk, rounds = Disk(run.folder), Rounds()
+    for build in mixed.alternating(mixed.builds(run), run.arguments.rounds or 1):
+        with contextlib.ExitStack() as stack:
+            os.sync()
+            _, before = disk.transferred_bytes()
+            found = mixed.turn(run, start_esker(run, stack, build, keep=True), YOUNG, warmup=0,
+                               secs=run.arguments.seconds or (1 if run.quick else 60))
+            written = disk.transferred_bytes()[1] - before
+        found["written_per_byte"] = written / found["records"] / YOUNG.record_bytes
+        rounds.setdefault(build.name, []).append(found)
+    mixed.print_medians(run, YOUNG, rounds)
+    if run.arguments.other:
+        mixed.compare_builds(run, YOUNG.title, YOUNG, rounds)
+    else:
+        mixed.headlines(run, YOUNG.title, rounds, "written_per_byte")
+    run.goal(f"{YOUNG.title}: bytes written per byte",
+             mixed.medians(rounds)["Esker"]["written_per_byte"], 4)
+
+
 def main() -> int:
+    names = [*CASES, "young"]
     with Run("Producers and consumers at the same time", seconds=3,
-             add_options=functools.partial(mixed.add_options, CASES)) as run:
+             add_options=functools.partial(mixed.add_options, names)) as run:
         mixed.get_tools(run)
-        cases = [case for name, case in CASES.items() if name in (run.arguments.case or CASES)]
+        chosen = run.arguments.case or names
+        cases = [case for name, case in CASES.items() if name in chosen]
         for setup, group in itertools.groupby(cases, lambda case: case.setup):
-            has_kafka = setup is not many_and_few_shards
-            compare = compare_with_kafka if has_kafka else compare_shards
+            is_shards = setup is many_and_few_shards
+            count = None if is_shards or mixed.has_kafka(run) else len(mixed.builds(run))
             with contextlib.ExitStack() as stack:
-                count = 1 if has_kafka and run.arguments.without else None
                 targets = list(itertools.islice(setup(run, stack), count))
                 for case in group:
-                    medians = mixed.measure(run, targets, case.load)
-                    if len(targets) > 1:
-                        compare(run, case.load, medians)
-                        ratio_goal(run, case.load, medians, "cpu_us", case.cpu_goal)
+                    compare = compare_shards if is_shards else compare_with_kafka
+                    compare(run, case, mixed.measure(run, targets, case.load))
+        if "young" in chosen:
+            young(run)
     return int(run.code)
 
 

@@ -6,14 +6,17 @@ benchmark, with these fields:
   date, commit, machine  when the run took place, which commit it measured, and on which hardware
   headlines              the rows for the page: [{what, value, unit, beside}], where `beside` maps
                          the name of each thing that was compared to its figure from the same run;
-                         a row from an earlier run of other cases has its own commit and machine
+                         a row from an earlier run of other cases has its own commit and machine;
+                         `rounds` and `beside_rounds`, if present, have the figures of each round
   results                all lines that the run printed, including its goals; not shown on the page
+A run with `--other` is kept under the name "NAME --other".
 """
 import json
 import pathlib
 import re
 import tomllib
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
+from statistics import median
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING or __package__:
@@ -39,7 +42,8 @@ HEAD = """\
 In every figure on this page, Esker acknowledges a record only after it has flushed the record.
 *Ratio* is Esker's figure divided by the other figure, so a higher ratio is better for rates and a
 lower ratio is better for times. Compare figures only within a row: the benchmarks ran on small
-virtual machines whose speed varies. [Benchmarks](../../bench/README.md) has the method, the
+virtual machines whose speed varies. Parentheses give the lowest and the highest round.
+[Benchmarks](../../bench/README.md) has the method, the
 commands and the hardware.
 
 In the labels, "100 B × 1,300" is a batch of 1,300 records of 100 bytes, and "16 × 5 in flight"
@@ -88,6 +92,12 @@ The shares come from `perf` profiles of the mixed load.
   time. By calculation, a p99 of 25 ms at 80,000 records/s would need 3,700 writes a second. From
   40,000 records/s, the clients and the simulated volume also fill both cores.
 """
+MIXED_PREFIX = chart.PREFIX
+OTHER_SUFFIX = " --other"
+# The columns of the comparison with another build, by the name of the figure.
+RATIO_COLUMNS = {"rate": "rate", "broker CPU per record": "CPU", "end-to-end p50": "p50",
+                 "end-to-end p99": "p99", "device requests": "device requests",
+                 "bytes written per byte": "bytes written"}
 MIXED_COLUMNS = ["rate", "broker CPU per record", "end-to-end p99", "memory"]
 METHOD = """\
 <!-- Made from bench/results.json and benchmarks.toml by bench/lib/report.py; do not edit. -->
@@ -161,51 +171,111 @@ def number(value: float) -> str:
     return f"{value:#.3g}".rstrip(".")
 
 
-def ratio(value: float, other: float) -> str:
-    found = value / other
-    return f"{found:.0f}" if found >= 10 else f"{found:#.2g}".rstrip(".")
+def new_headline(what: str, value: float | list[float], unit: str,
+                 beside: Mapping[str, float | list[float]]) -> dict[str, Any]:
+    def rounds(figure: float | list[float]) -> list[float]:
+        return [round(each, 3) for each in (figure if isinstance(figure, list) else [figure])]
+
+    others = {name: rounds(figure) for name, figure in beside.items()}
+    found = {"what": what, "value": round(median(rounds(value)), 3), "unit": unit,
+             "beside": {name: round(median(each), 3) for name, each in others.items()}}
+    return found | ({"rounds": rounds(value), "beside_rounds": others}
+                    if len(rounds(value)) > 1 else {})
+
+
+def rounds_of(headline: dict[str, Any], name: str | None = None) -> list[float]:
+    """Returns the rounds of Esker, or of what it was compared with, or else the median."""
+    if name is None:
+        return list(headline.get("rounds", [headline["value"]]))
+    return list(headline.get("beside_rounds", {}).get(name, [headline["beside"][name]]))
+
+
+def ratios(headline: dict[str, Any], name: str) -> list[float]:
+    """Returns Esker's figure divided by the other one, for each round in which that is not 0."""
+    ours, theirs = rounds_of(headline), rounds_of(headline, name)
+    if len(ours) != len(theirs):
+        theirs = [median(theirs)] * len(ours)
+    return [own / other for own, other in zip(ours, theirs, strict=True) if other]
+
+
+def figure_cell(rounds: list[float], unit: str) -> str:
+    spread = f" ({number(min(rounds))}–{number(max(rounds))})" if len(rounds) > 1 else ""
+    return number(median(rounds)) + unit + spread
+
+
+def ratio_cell(headline: dict[str, Any], name: str) -> str:
+    def text(ratio: float) -> str:
+        return f"{ratio:.0f}" if ratio >= 10 else f"{ratio:.{2 if ratio >= 0.095 else 3}f}"
+
+    found = ratios(headline, name)
+    spread = f" ({text(min(found))}–{text(max(found))})" if len(found) > 1 else ""
+    return text(median(found)) + spread if found else ""
 
 
 def headline_rows(headline: dict[str, Any]) -> Iterator[list[str]]:
-    first = [headline["what"], number(headline["value"]) + headline["unit"]]
-    for name, value in headline["beside"].items():
-        yield [*first, name, number(value) + headline["unit"], ratio(headline["value"], value)]
+    first = [headline["what"], figure_cell(rounds_of(headline), headline["unit"])]
+    for name in headline["beside"]:
+        yield [*first, name, figure_cell(rounds_of(headline, name), headline["unit"]),
+               ratio_cell(headline, name)]
         first = ["", ""]
     if not headline["beside"]:
         yield [*first, "", "", ""]
 
 
-def mixed_table(results: Results, titles: list[str] | None = None) -> str:
+def headlines_of(results: Results, names: Sequence[str]) -> list[dict[str, Any]]:
+    return [each for name in names for each in results.get(name, {}).get("headlines", [])]
+
+
+def mixed_table(headlines: list[dict[str, Any]], titles: list[str] | None = None) -> str:
     """Returns a row for each broker in each case of the mixed load, or in the given cases."""
     cases: dict[str, dict[str, dict[str, str]]] = {}
-    for headline in results.get("mixed_load", {}).get("headlines", []):
-        title, _, column = headline["what"].removeprefix(chart.PREFIX).rpartition(": ")
-        if headline["what"].startswith(chart.PREFIX) and (titles is None or title in titles):
-            for broker, value in {"**Esker**": headline["value"], **headline["beside"]}.items():
-                cells = cases.setdefault(title, {}).setdefault(broker, {})
-                cells[column] = number(value) + headline["unit"].removeprefix(" records")
+    for headline in headlines:
+        title, _, column = headline["what"].removeprefix(MIXED_PREFIX).rpartition(": ")
+        if headline["what"].startswith(MIXED_PREFIX) and (titles is None or title in titles):
+            for broker in None, *headline["beside"]:
+                cells = cases.setdefault(title, {}).setdefault(broker or "**Esker**", {})
+                cells[column] = figure_cell(rounds_of(headline, broker),
+                                            headline["unit"].removeprefix(" records"))
     table = f"| workload | broker | {' | '.join(MIXED_COLUMNS)} |\n|---|---|{'---:|' * 4}\n"
     for title, brokers in cases.items():
         for row, (broker, cells) in enumerate(brokers.items()):
             figures = " | ".join(cells.get(column, "") for column in MIXED_COLUMNS)
             table += f"| {'' if row else title} | {broker} | {figures} |\n"
-    return table
+    return table if cases else ""
+
+
+def ratio_table(headlines: list[dict[str, Any]]) -> str:
+    """Returns a row for each case that was compared with another build."""
+    cases: dict[str, dict[str, str]] = {}
+    for headline in headlines:
+        title, _, column = headline["what"].rpartition(": ")
+        [other] = headline["beside"]
+        cases.setdefault(title, {})[column] = ratio_cell(headline, other)
+    table = f"| workload | {' | '.join(RATIO_COLUMNS.values())} |\n|---|{'---:|' * 6}\n"
+    for title, cells in cases.items():
+        table += f"| {title} | {' | '.join(cells.get(name, '') for name in RATIO_COLUMNS)} |\n"
+    return table if cases else ""
+
+
+def plain_table(results: Results, names: Sequence[str], suffix: str) -> str:
+    rows = ""
+    for name in names:
+        for headline in headlines_of(results, [name]):
+            if not headline["what"].startswith(MIXED_PREFIX):
+                for cells in headline_rows(headline | {"what": headline["what"] + suffix}):
+                    rows += "| " + " | ".join([*cells, f"`{name}`" if cells[0] else ""]) + " |\n"
+    return rows and ("| workload | Esker | compared with | its figure | ratio | benchmark |\n"
+                     f"|---|---:|---|---:|---:|---|\n{rows}")
 
 
 def section_text(section: dict[str, Any], results: Results) -> str:
-    rows = ""
-    for name in section["benchmarks"]:
-        for headline in results.get(name, {}).get("headlines", []):
-            if headline["what"].startswith(chart.PREFIX):
-                continue
-            labelled = headline | {"what": headline["what"] + section.get("suffix", "")}
-            for cells in headline_rows(labelled):
-                rows += "| " + " | ".join([*cells, f"`{name}`" if cells[0] else ""]) + " |\n"
-    tables = [mixed_table(results)] if "mixed_load" in section["benchmarks"] else []
-    if rows:
-        tables.append("| workload | Esker | compared with | its figure | ratio | benchmark |\n"
-                      f"|---|---:|---|---:|---:|---|\n{rows}")
-    if not tables:
+    names = section["benchmarks"]
+    if any(name.endswith(OTHER_SUFFIX) for name in names):
+        tables = [ratio_table(headlines_of(results, names))]
+    else:
+        tables = [mixed_table(headlines_of(results, names)),
+                  plain_table(results, names, section.get("suffix", ""))]
+    if not any(tables):
         return ""
     return "\n".join(filter(None, [f"\n## {section['title']}\n", section["text"], *tables]))
 
@@ -230,7 +300,9 @@ def inventory(results: Results) -> str:
 
 def readme(text: str, results: Results) -> str:
     """Returns the README's text with current figures in its table."""
-    return README_TABLE.sub(lambda _: mixed_table(results, TEXTS["readme"]["cases"]), text, count=1)
+    table = mixed_table(headlines_of(results, TEXTS["readme"]["benchmarks"]),
+                        TEXTS["readme"]["cases"])
+    return README_TABLE.sub(lambda old: table or old[0], text, count=1)
 
 
 def make_pages() -> None:

@@ -134,14 +134,11 @@ class Run:
         self.say(f"FAIL  {what}")
         self.code = 1
 
-    def headline(self, what: str, value: float, unit: str,
-                 beside: dict[str, float] | None = None) -> None:
-        """A figure for the first table of docs/reference/performance.md. beside: what this run
-        measured of
-        something else, {name: value}."""
-        self.headlines.append({"what": what, "value": round(value, 3), "unit": unit,
-                               "beside": {name: round(other, 3)
-                                          for name, other in (beside or {}).items()}})
+    def headline(self, what: str, value: float | list[float], unit: str,
+                 beside: dict[str, float] | dict[str, list[float]] | None = None) -> None:
+        """A figure for docs/reference/performance.md. beside: what this run measured of something
+        else, by name. A list has the figure of each round, and the page shows median and range."""
+        self.headlines.append(report.new_headline(what, value, unit, beside or {}))
 
     def as_recorded(self) -> dict:
         commit = shutil.which("git") and subprocess.run(

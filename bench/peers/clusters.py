@@ -7,7 +7,7 @@ import pathlib
 import shutil
 import subprocess
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from harness.broker import esk_binary
@@ -106,13 +106,17 @@ class Trio:
 
 class EskerTrio(Trio):
     name = "Esker"
+    program: str | None = None  # another build than the one under test
+    options: Sequence[str] = ()
 
     def add(self) -> Any:
         key = self.run.folder / "cluster.key"
         doors = {door: f"127.0.0.1:{free_port()}" for door in ("kafka", "cluster")}
         node = self.run.broker("--bind-binary", "127.0.0.1:0", "--bind-kafka", doors["kafka"],
                                "--cluster-bind", doors["cluster"], "--cluster-key", str(key),
-                               *(["--join", self.first] if self.nodes else []), start=False)
+                               *(["--join", self.first] if self.nodes else []), *self.options,
+                               start=False)
+        node.program = self.program
         if not self.nodes:
             self.first: str = doors["cluster"]
             key.touch(0o600)

@@ -12,10 +12,11 @@ import os
 import pathlib
 import subprocess
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from statistics import median
-from typing import Any
+from typing import Any, TypeVar
 
+from lib import report
 from lib.held_disk import Disk
 from lib.run import ROOT
 from peers.pair import Figures
@@ -29,6 +30,7 @@ KAFKA_TOPIC_CONFIGS = f"retention.bytes=-1,segment.bytes={1 << 30}"
 FIGURES = {
     "records_per_second": ("rate", " records/s"),
     "cpu_us": ("broker CPU per record", " µs"),
+    "p50_ms": ("end-to-end p50", " ms"),
     "p99_ms": ("end-to-end p99", " ms"),
     "produce_p99_ms": ("produce p99", " ms"),
     "memory_mb": ("memory", " MB"),
@@ -36,6 +38,16 @@ FIGURES = {
     "written_per_byte": ("bytes written per byte", ""),
 }
 TOPIC_NUMBERS = itertools.count(1)
+
+Rounds = dict[str, list[Figures]]  # by the name of the target; the first is the build under test
+T = TypeVar("T")
+
+
+@dataclasses.dataclass(frozen=True)
+class Build:
+    name: str
+    program: str | None  # None is the build under test
+    options: list[str]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -61,18 +73,42 @@ class Load:
 def add_options(cases: Iterable[str], parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--case", action="append", choices=list(cases),
                         help="run and record only this case; may be repeated")
-    parser.add_argument("--without", choices=["kafka"], help="run only Esker, as for a profile")
-    parser.add_argument("--esker-option", action="append", default=[], metavar="=--NAME=VALUE",
-                        help="an option for a single Esker broker, such as --shards=16")
+    instead = parser.add_mutually_exclusive_group()
+    instead.add_argument("--without", choices=["kafka"], help="run only Esker, as for a profile")
+    instead.add_argument("--other", metavar="ESKER", type=os.path.abspath,
+                         help="compare with this build of Esker instead of Kafka")
+    for name, whose in ("--esker-option", "the build under test"), ("--other-option", "--other"):
+        parser.add_argument(name, action="append", default=[], metavar="=--NAME=VALUE",
+                            help=f"an option for {whose}, such as --shards=16")
+
+
+def has_kafka(run: Any) -> bool:
+    return not (run.arguments.without or run.arguments.other)
+
+
+def builds(run: Any) -> list[Build]:
+    found = [Build("Esker", None, run.arguments.esker_option)]
+    if other := run.arguments.other:
+        try:
+            version = subprocess.check_output([other, "--version"], text=True).split()[1]
+        except (OSError, subprocess.CalledProcessError, IndexError) as problem:
+            raise SystemExit(f"--other must be the program esker: {problem}") from problem
+        found.append(Build(f"Esker {version}", other, run.arguments.other_option))
+    return found
 
 
 def get_tools(run: Any) -> None:
-    if run.record and (run.arguments.without or run.arguments.esker_option):
-        raise SystemExit("--record needs Kafka and Esker's default options.")
+    if run.record and (run.arguments.without or any(build.options for build in builds(run))):
+        raise SystemExit("--record needs Kafka or --other, and Esker's default options.")
+    release = report.TEXTS["other_release"]
+    if run.record and run.arguments.other and f" {release}." not in builds(run)[1].name:
+        raise SystemExit(f"--record with --other needs release {release}; see benchmarks.toml.")
+    if run.arguments.other:
+        run.name += report.OTHER_SUFFIX
     subprocess.run([ROOT / "bench" / "peers" / "get.sh", TOOLS], check=True)
     if not (TOOLS / "peerload").exists():
         raise SystemExit("The load generator could not be built. It needs Go.")
-    if not run.arguments.without and not Kafka.is_there(TOOLS):
+    if has_kafka(run) and not Kafka.is_there(TOOLS):
         raise SystemExit("Kafka could not be downloaded. `--without kafka` runs only Esker.")
 
 
@@ -83,13 +119,15 @@ def kafka_targets(name: str, pids: list[int], **options: object) -> Iterator[Tar
                  options | {"configs": KAFKA_TOPIC_CONFIGS + ",flush.messages=1"})
 
 
-def start_esker(run: Any, stack: contextlib.ExitStack, *options: object,
-                parent: pathlib.Path | None = None) -> tuple[int, str]:
-    broker = run.broker(*map(str, options), *run.arguments.esker_option, start=False, parent=parent)
+def start_esker(run: Any, stack: contextlib.ExitStack, build: Build, *options: object,
+                parent: pathlib.Path | None = None, wrapper: Sequence[str] = (),
+                **load_options: object) -> Target:
+    broker = run.broker(*map(str, options), *build.options, start=False, parent=parent)
+    broker.program, broker.wrapper = build.program, list(wrapper)
     broker.start(ready=False)  # The harness would ask for /readyz without TLS.
     broker.wait_for_event("ready")
     stack.callback(run.stop, broker)
-    return broker.pid, broker.door("kafka")
+    return Target(build.name, [broker.pid], {"addr": broker.door("kafka"), **load_options})
 
 
 def start_kafka(kafka: Kafka, stack: contextlib.ExitStack, settings: dict[str, object]) -> None:
@@ -143,16 +181,31 @@ def age_journals(run: Any, esker: Target) -> Target:
     return aged
 
 
+def alternating(items: Sequence[T], rounds: int) -> Iterator[T]:
+    """Yields all items once for each round. Every other round has the reverse order."""
+    for number in range(rounds):
+        yield from reversed(items) if number % 2 else items
+
+
 def measure(run: Any, targets: list[Target], load: Load,
-            take_turn: Callable[[Any, Target, Load], Figures] = turn) -> dict[str, Figures]:
-    """Returns and prints the medians of each target, by its name."""
+            take_turn: Callable[[Any, Target, Load], Figures] = turn) -> Rounds:
     kafka = next((target for target in targets if target.name.startswith("Kafka")), None)
     if kafka is not None:
         warm_up(run, kafka.pids, lambda: take_turn(run, kafka, load))
-    rounds = [[take_turn(run, target, load) for target in targets] for _ in range(run.rounds)]
-    medians = {target.name: {name: median(each[name] for each in reports) for name in reports[0]}
-               for target, *reports in zip(targets, *rounds, strict=True)}
-    for name, found in medians.items():
+    rounds: Rounds = {target.name: [] for target in targets}
+    for target in alternating(targets, run.rounds):
+        rounds[target.name].append(take_turn(run, target, load))
+    print_medians(run, load, rounds)
+    return rounds
+
+
+def medians(rounds: Rounds) -> dict[str, Figures]:
+    return {name: {figure: median(each[figure] for each in reports) for figure in reports[0]}
+            for name, reports in rounds.items()}
+
+
+def print_medians(run: Any, load: Load, rounds: Rounds) -> None:
+    for name, found in medians(rounds).items():
         # At full speed, the latency only shows how long the producers' buffers are.
         latency = f", p50 {found['p50_ms']:.2f} ms, p99 {found['p99_ms']:.2f} ms"
         run.note(f"{load.title}, {name}: {found['records_per_second']:,.0f} records/s, "
@@ -161,13 +214,33 @@ def measure(run: Any, targets: list[Target], load: Load,
                  f"{found['device_requests_per_second']:,.0f} device requests/s, "
                  f"{found['written_per_byte']:.2f} bytes written per byte, "
                  f"{found['memory_mb']:,.0f} MB of memory")
-    return medians
 
 
-def headlines(run: Any, title: str, medians: dict[str, Figures], *figures: str) -> None:
+def headlines(run: Any, title: str, rounds: Rounds, *figures: str) -> None:
     """Records these figures of the first target, each beside those of the other targets."""
-    (_, ours), *others = medians.items()
+    (_, ours), *others = rounds.items()
     for figure in figures:
         label, unit = FIGURES[figure]
-        run.headline(f"{title}: {label}", ours[figure], unit,
-                     {name: found[figure] for name, found in others})
+        run.headline(f"{title}: {label}", [each[figure] for each in ours], unit,
+                     {name: [each[figure] for each in theirs] for name, theirs in others})
+
+
+def compare_builds(run: Any, title: str, load: Load, rounds: Rounds) -> None:
+    """Prints and records the ratios to the build of --other."""
+    latencies = ["p50_ms", "p99_ms"] if load.rate else []
+    figures = ["records_per_second", "cpu_us", *latencies, "device_requests_per_second",
+               "written_per_byte"]
+    headlines(run, title, rounds, *figures)
+    _, other = rounds
+    run.say(f"{title}, ratio to {other}: median (lowest–highest round)")
+    for figure, headline in zip(figures, run.headlines[-len(figures):], strict=True):
+        run.say(f"  {FIGURES[figure][0]:<24}{report.ratio_cell(headline, other)}")
+
+
+def table_row(run: Any, load: Load, rounds: Rounds) -> None:
+    """Records a case for the table of the comparison with Kafka or with --other."""
+    if run.arguments.other:
+        compare_builds(run, load.title, load, rounds)
+    else:
+        headlines(run, report.MIXED_PREFIX + load.title, rounds, "records_per_second", "cpu_us",
+                  "memory_mb", *(["p99_ms"] if load.rate else []))

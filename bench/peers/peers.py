@@ -31,6 +31,7 @@ class Peer:
         self.folder = pathlib.Path(folder)
         self.folder.mkdir(parents=True)
         self.process = None
+        self.wrapper = []  # a command to put before the program
 
     @property
     def pid(self):
@@ -38,7 +39,7 @@ class Peer:
 
     def spawn(self, command):
         with open(self.folder / "log", "ab") as log:
-            self.process = subprocess.Popen(command, stdout=log, stderr=log,
+            self.process = subprocess.Popen([*self.wrapper, *command], stdout=log, stderr=log,
                                             stdin=subprocess.DEVNULL)
 
     def load_program(self, command, **options):

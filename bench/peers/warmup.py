@@ -21,7 +21,7 @@ def compiler_seconds(pids: list[int]) -> dict[str, float]:
                     running_ns, waiting_ns, _ = (thread / "schedstat").read_bytes().split()
                     found[thread.name] = (int(running_ns) + int(waiting_ns)) / 1e9
     if not found:
-        raise SystemExit("Kafka's compiler threads were not found. The warm-up needs a HotSpot "
+        raise SystemExit("The JVM's compiler threads were not found. The warm-up needs a HotSpot "
                          "JVM and /proc/PID/schedstat; `--warmup-seconds 0` skips it.")
     return found
 
@@ -35,13 +35,13 @@ def busy_share(pids: list[int], load: Callable[[], object], seconds: float) -> f
     return busy / len(pids) / (time.monotonic() - began)
 
 
-def warm_up(run: Any, pids: list[int], load: Callable[[], object]) -> None:
-    """Repeats the load that is about to be measured against the Kafka nodes with these pids."""
+def warm_up(run: Any, pids: list[int], load: Callable[[], object], name: str = "Kafka") -> None:
+    """Repeats the load that is about to be measured against the JVMs with these pids."""
     if run.warmup_seconds == 0:
         return
     end = time.monotonic() + PERIODS_MAX * run.warmup_seconds
     while (share := busy_share(pids, load, run.warmup_seconds)) >= BUSY_SHARE_MAX:
         if time.monotonic() >= end:
-            run.note(f"Kafka is not warm: it still compiled for {share:.0%} of the time")
+            run.note(f"{name} is not warm: it still compiled for {share:.0%} of the time")
             break
     os.sync()

@@ -9,7 +9,7 @@ import pytest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "bench"))
-from lib import Run, chart, report
+from lib import Run, cgroup, chart, report
 
 
 def a_run(rate, text):
@@ -50,7 +50,7 @@ def test_a_run_takes_the_place_of_the_last_one(files, monkeypatch):
     assert found["first"]["results"] == ["new", "latency: 3 ms (goal: at most 2 ms; missed)"]
     assert found["consume"] == a_run(7, "kept")
     text = page.read_text(encoding="utf-8")
-    assert "| produce | 2,000 records/s | a peer | 500 records/s | 4.0 |" in text
+    assert "| produce | 2,000 records/s | a peer | 500 records/s | 4.00 |" in text
     assert text.count("`first`") == 1
     assert "1,000 records/s" not in text and "| produce | 7 records/s |" in text
 
@@ -83,6 +83,32 @@ def test_a_run_of_some_cases_keeps_the_others_with_their_commit(files):
     assert [each["value"] for each in run["headlines"]] == [7, 2]
     assert run["results"] == ["kept", "case: 2"]
     assert "| def5678, abc1234 |" in report.INVENTORY.read_text(encoding="utf-8")
+
+
+def test_the_page_has_the_ranges_and_the_median_of_the_ratios(files):
+    report.record("first", a_run(0, "") | {"headlines": [
+        report.new_headline("produce", [10, 40, 30], " ms", {"a peer": [20, 10, 60]})]})
+    assert ("| produce | 30 ms (10–40) | a peer | 20 ms (10–60) | 0.50 (0.50–4.00) |"
+            in report.PAGE.read_text(encoding="utf-8"))
+
+
+def test_a_comparison_with_a_release_has_its_own_table(files):
+    for name, what in ("sustained", chart.PREFIX + "a: rate"), ("sustained --other", "a: rate"):
+        report.record(name, a_run(0, "") | {"headlines": [
+            report.new_headline(what, [2, 6], "/s", {"b": [2, 2]})]})
+    text = report.PAGE.read_text(encoding="utf-8")
+    assert "| a | **Esker** | 4/s (2–6) |" in text and "| a | 2.00 (1.00–3.00) |  |" in text
+
+
+@pytest.mark.parametrize("own, parent, file", [
+    ("4:memory:/a/b\n0::/", "memory/a/b", "memory.limit_in_bytes"),
+    ("4:cpu,memory:/not/mounted", "memory", "memory.limit_in_bytes"),
+    ("0::/a/b", "a", "memory.max")])
+def test_the_memory_cgroup_is_made_next_to_the_benchmarks(tmp_path, own, parent, file):
+    for folder, controllers in ("memory/a/b", ""), ("a/b", ""), ("a", "io memory"):
+        (tmp_path / folder).mkdir(parents=True, exist_ok=True)
+        (tmp_path / folder / "cgroup.subtree_control").write_text(controllers)
+    assert cgroup.place(own, tmp_path)[:2] == (tmp_path / parent, file)
 
 
 def test_the_chart_has_a_bar_to_scale_for_each_series(files):

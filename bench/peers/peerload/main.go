@@ -9,6 +9,7 @@
 //	peerload probe   -addr A,B,C -topic T -parts N   writes to all partitions until stdin ends
 //	peerload transactions -addr A -topic T -parts N -conns C -batch B -size S -secs N
 //	peerload mixed   -addr A -topic T -parts N -conns C -size S -secs N -rate R   see mixed.go
+//	peerload drain   -addr A -topic T -parts N -size S -secs N   reads what mixed has written
 //	peerload nats    -addr A -topic T -conns C -size S -secs N
 //
 // kafka sends produce requests that are built once, over plain TCP with many in flight; nats publishes
@@ -33,7 +34,7 @@ func fail(err error) {
 
 func main() {
 	if len(os.Args) < 2 {
-		fmt.Fprintln(os.Stderr, "usage: peerload ready|create|kafka|fetch|transactions|mixed|probe|nats [options]")
+		fmt.Fprintln(os.Stderr, "usage: peerload ready|create|kafka|fetch|transactions|mixed|drain|probe|nats [options]")
 		os.Exit(2)
 	}
 	flags := flag.NewFlagSet(os.Args[1], flag.ExitOnError)
@@ -66,6 +67,8 @@ func main() {
 		tell(load.transactions())
 	case "mixed":
 		tell(load.mixed(mixed))
+	case "drain":
+		tell(load.drain(mixed))
 	case "nats":
 		tell(load.nats())
 	default:

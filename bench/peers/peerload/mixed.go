@@ -4,6 +4,9 @@
 // a warm-up phase and a measured phase, checks what arrived, and deletes the topic. A phase ends
 // when the consumers have received all of its records. The program exits with 1 if a produce fails,
 // or if a record is lost, duplicated or changed.
+//
+// With -drain, the topic must exist, and the clients start at its end. The measured phase then lasts
+// until one more consumer has read the older records, and the rate is that consumer's.
 
 package main
 
@@ -33,7 +36,8 @@ var codecs = map[string]kgo.CompressionCodec{
 
 type mixedOptions struct {
 	rate, reads                     int
-	keyed, keep                     bool
+	records, unread                 uint64
+	keyed, keep, draining           bool
 	warmup                          float64
 	codec, authority, pids, configs string
 	device                          string
@@ -44,6 +48,9 @@ func (o *mixedOptions) declare(flags *flag.FlagSet) {
 	flags.IntVar(&o.reads, "reads", 1, "mixed: sets of consumers, each of which reads every record")
 	flags.BoolVar(&o.keyed, "keyed", false, "mixed: give each record a key")
 	flags.BoolVar(&o.keep, "keep", false, "mixed: do not delete the topic at the end")
+	flags.BoolVar(&o.draining, "drain", false, "mixed: read the topic's older records meanwhile")
+	flags.Uint64Var(&o.records, "records", 0, "mixed: stop after this many records; 0 is no limit")
+	flags.Uint64Var(&o.unread, "unread", 0, "mixed: wait while this many records are unread; 0 is no limit")
 	flags.Float64Var(&o.warmup, "warmup", 1, "mixed: seconds of load before the measurement")
 	flags.StringVar(&o.codec, "codec", "none", "mixed: none, lz4 or zstd")
 	flags.StringVar(&o.authority, "ca", "", "mixed: use TLS, and trust the authority in this PEM file")
@@ -54,10 +61,11 @@ func (o *mixedOptions) declare(flags *flag.FlagSet) {
 
 type mixedReport struct {
 	Records          uint64  `json:"records"`
+	Deleted          uint64  `json:"deleted_records"` // by retention
 	RecordsPerSecond float64 `json:"records_per_second"`
 	P50              float64 `json:"p50_ms"`
 	P99              float64 `json:"p99_ms"`
-	BrokerCPU        float64 `json:"cpu_us"` // for each produced record
+	BrokerCPU        float64 `json:"cpu_us"` // for each produced or drained record
 	ClientCPU        float64 `json:"client_cpu_us"`
 	ProduceP99       float64 `json:"produce_p99_ms"` // until the acknowledgement; only at a fixed rate
 	Requests         float64 `json:"device_requests_per_second"`
@@ -68,13 +76,13 @@ type mixedReport struct {
 type mixedProducer struct {
 	client    *kgo.Client
 	sent      atomic.Uint64
-	latencies []time.Duration // franz-go calls the promises of a client one at a time
+	latencies histogram // franz-go calls the promises of a client one at a time
 }
 
 type mixedConsumer struct {
 	client    *kgo.Client
 	arrivals  arrivals
-	latencies []time.Duration
+	latencies histogram
 }
 
 type mixedRun struct {
@@ -84,12 +92,33 @@ type mixedRun struct {
 	began     time.Time
 	producers []mixedProducer
 	consumers []mixedConsumer // `reads` sets of `conns` consumers
+	sent      atomic.Uint64
 	received  atomic.Uint64
 	measuring atomic.Bool
+	drained   atomic.Bool
 }
 
 func commaList(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' })
+}
+
+// awaitConsumers waits until fewer than `unread` of the sent records have not arrived. 0 is no limit.
+func (m *mixedRun) awaitConsumers(sent, unread uint64) {
+	if unread == 0 || sent < unread {
+		return
+	}
+	expected, last := (sent-unread+1)*uint64(m.reads), m.received.Load()
+	if last >= expected {
+		return
+	}
+	for progressed := time.Now(); last < expected; {
+		time.Sleep(time.Millisecond)
+		if received := m.received.Load(); received > last {
+			last, progressed = received, time.Now()
+		} else if time.Since(progressed) > mixedPatience {
+			fail(fmt.Errorf("only %d of %d records arrived", last, expected))
+		}
+	}
 }
 
 // produce sends one producer's records of a phase. At a fixed rate, the time at which a record is
@@ -101,7 +130,7 @@ func (m *mixedRun) produce(number int, start, end time.Duration) {
 		fail(err)
 		if m.rate > 0 && m.measuring.Load() {
 			id, _ := m.bodies.parse(record.Value)
-			producer.latencies = append(producer.latencies, time.Since(m.began)-id.due)
+			producer.latencies.add(time.Since(m.began) - id.due)
 		}
 		unused.Put(record)
 	}
@@ -111,9 +140,10 @@ func (m *mixedRun) produce(number int, start, end time.Duration) {
 			due = start + time.Duration(turn)*time.Second/time.Duration(m.rate)
 			time.Sleep(due - time.Since(m.began))
 		}
-		if due >= end {
+		if due >= end || m.drained.Load() || (m.records > 0 && m.sent.Load() >= m.records) {
 			break
 		}
+		m.awaitConsumers(m.sent.Add(1), m.unread)
 		id := recordID{uint64(number), producer.sent.Add(1) - 1, due}
 		record := unused.Get().(*kgo.Record)
 		*record = kgo.Record{Key: record.Key[:0], Value: m.bodies.appendValue(record.Value[:0], id)}
@@ -143,7 +173,7 @@ func (m *mixedRun) consume(ctx context.Context, consumer *mixedConsumer) {
 			}
 			consumer.arrivals.add(id)
 			if measuring {
-				consumer.latencies = append(consumer.latencies, now-id.due)
+				consumer.latencies.add(now - id.due)
 			}
 		})
 		m.received.Add(uint64(fetches.NumRecords()))
@@ -152,28 +182,18 @@ func (m *mixedRun) consume(ctx context.Context, consumer *mixedConsumer) {
 
 // phase produces for the duration and waits for the consumers. It returns the number of records
 // that were sent since the program started.
-func (m *mixedRun) phase(duration time.Duration) (sent uint64) {
+func (m *mixedRun) phase(duration time.Duration) uint64 {
 	var producing sync.WaitGroup
 	start := time.Since(m.began)
 	for number := range m.producers {
 		producing.Go(func() { m.produce(number, start, start+duration) })
 	}
 	producing.Wait()
-	for number := range m.producers {
-		sent += m.producers[number].sent.Load()
-	}
-	expected := sent * uint64(m.reads)
-	for last, progressed := uint64(0), time.Now(); last < expected; time.Sleep(time.Millisecond) {
-		if received := m.received.Load(); received > last {
-			last, progressed = received, time.Now()
-		} else if time.Since(progressed) > mixedPatience {
-			fail(fmt.Errorf("only %d of %d records arrived", last, expected))
-		}
-	}
-	return sent
+	m.awaitConsumers(m.sent.Load(), 1)
+	return m.sent.Load()
 }
 
-func (m *mixedRun) connect() {
+func (m *mixedRun) connect(starts []int64) {
 	m.producers = make([]mixedProducer, m.conns)
 	for number := range m.producers {
 		// Idempotence and acks=all are the defaults of franz-go.
@@ -185,7 +205,7 @@ func (m *mixedRun) connect() {
 	for number := range m.consumers {
 		assigned := map[int32]kgo.Offset{}
 		for partition := number % m.conns; partition < m.parts; partition += m.conns {
-			assigned[int32(partition)] = kgo.NewOffset().AtStart()
+			assigned[int32(partition)] = kgo.NewOffset().At(starts[partition])
 		}
 		m.consumers[number].arrivals.seen = make([][]uint64, m.conns)
 		m.consumers[number].client = m.client(
@@ -198,22 +218,33 @@ func (m *mixedRun) measure() (found mixedReport, sent uint64) {
 	m.measuring.Store(true)
 	start, brokers, client := time.Now(), cpuSeconds(m.pids), cpuSeconds("self")
 	requests, written := deviceCounts(m.device)
+	var drained uint64
+	var draining sync.WaitGroup
+	if m.draining {
+		draining.Go(func() {
+			drained = m.drainApart()
+			found.RecordsPerSecond = float64(drained) / time.Since(start).Seconds()
+			m.drained.Store(true)
+		})
+	}
 	sent = m.phase(m.duration)
+	draining.Wait()
 	found.Records = sent - before
 	records := float64(found.Records)
-	found.RecordsPerSecond = records / time.Since(start).Seconds()
-	found.BrokerCPU = (cpuSeconds(m.pids) - brokers) * 1e6 / records
+	if !m.draining {
+		found.RecordsPerSecond = records / time.Since(start).Seconds()
+	}
+	found.BrokerCPU = (cpuSeconds(m.pids) - brokers) * 1e6 / (records + float64(drained))
 	found.ClientCPU = (cpuSeconds("self") - client) * 1e6 / records
 	requestsAfter, writtenAfter := deviceCounts(m.device)
 	found.Requests = (requestsAfter - requests) / time.Since(start).Seconds()
 	found.Written = (writtenAfter - written) / records / float64(m.size)
 	found.Memory = residentBytes(m.pids) / 1e6
-	var latencies []time.Duration
+	var latencies histogram
 	for number := range m.producers {
-		latencies = append(latencies, m.producers[number].latencies...)
+		latencies.merge(&m.producers[number].latencies)
 	}
-	slices.Sort(latencies)
-	found.ProduceP99 = quantile(latencies, .99)
+	found.ProduceP99 = latencies.quantile(.99)
 	return found, sent
 }
 
@@ -227,8 +258,12 @@ func (l load) mixed(options mixedOptions) mixedReport {
 	}
 	m := &mixedRun{load: l, mixedOptions: options, bodies: makeBodies(l.size), began: time.Now()}
 	admin := m.client()
-	m.createTopic(admin)
-	m.connect()
+	if !m.draining {
+		m.createTopic(admin)
+	}
+	older, err := m.offsets(admin, endOffset)
+	fail(err)
+	m.connect(older)
 	var consuming sync.WaitGroup
 	ctx, stop := context.WithCancel(context.Background())
 	for number := range m.consumers {
@@ -238,26 +273,28 @@ func (l load) mixed(options mixedOptions) mixedReport {
 	stop()
 	consuming.Wait()
 
-	var latencies []time.Duration
+	var latencies histogram
 	for set := range slices.Chunk(m.consumers, m.conns) {
 		var all []*arrivals
 		for number := range set {
 			all = append(all, &set[number].arrivals)
-			latencies = append(latencies, set[number].latencies...)
+			latencies.merge(&set[number].latencies)
 			set[number].client.Close()
 		}
 		fail(checkOnce(all, sent))
 	}
 	// The consumers stop at the expected count, so they would miss a duplicate at the very end.
-	stored, err := m.storedRecords(admin)
+	ends, err := m.offsets(admin, endOffset)
 	fail(err)
-	if stored != sent {
-		fail(fmt.Errorf("the topic has %d records, but the producers sent %d", stored, sent))
+	if stored := sum(ends) - sum(older); stored != sent {
+		fail(fmt.Errorf("the topic got %d records, but the producers sent %d", stored, sent))
 	}
+	starts, err := m.offsets(admin, startOffset)
+	fail(err)
+	found.Deleted = sum(starts)
 	if !m.keep {
 		m.deleteTopic(admin)
 	}
-	slices.Sort(latencies)
-	found.P50, found.P99 = quantile(latencies, .5), quantile(latencies, .99)
+	found.P50, found.P99 = latencies.quantile(.5), latencies.quantile(.99)
 	return found
 }

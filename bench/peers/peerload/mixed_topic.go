@@ -50,37 +50,48 @@ func (m *mixedRun) createTopic(admin *kgo.Client) {
 	fail(err)
 	fail(kerr.ErrorForCode(response.Topics[0].ErrorCode))
 	for deadline := time.Now().Add(mixedPatience); ; time.Sleep(100 * time.Millisecond) {
-		if _, err = m.storedRecords(admin); err == nil || time.Now().After(deadline) {
+		if _, err = m.offsets(admin, endOffset); err == nil || time.Now().After(deadline) {
 			break
 		}
 	}
 	fail(err)
 }
 
-// storedRecords returns the sum of the partitions' end offsets.
-func (m *mixedRun) storedRecords(admin *kgo.Client) (sum uint64, err error) {
+// The timestamps with which ListOffsets asks for the bounds of a partition.
+const endOffset, startOffset = -1, -2
+
+func sum(offsets []int64) (total uint64) {
+	for _, offset := range offsets {
+		total += uint64(offset)
+	}
+	return total
+}
+
+// offsets returns the endOffset or the startOffset of each partition.
+func (m *mixedRun) offsets(admin *kgo.Client, which int64) ([]int64, error) {
+	found := make([]int64, m.parts)
 	topic := kmsg.NewListOffsetsRequestTopic()
 	topic.Topic = m.topic
 	for number := range m.parts {
 		partition := kmsg.NewListOffsetsRequestTopicPartition()
-		partition.Partition, partition.Timestamp = int32(number), -1 // asks for the end offset
+		partition.Partition, partition.Timestamp = int32(number), which
 		topic.Partitions = append(topic.Partitions, partition)
 	}
 	request := kmsg.NewPtrListOffsetsRequest()
 	request.Topics = append(request.Topics, topic)
 	response, err := request.RequestWith(context.Background(), admin)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	for _, answered := range response.Topics {
 		for _, partition := range answered.Partitions {
 			if err := kerr.ErrorForCode(partition.ErrorCode); err != nil {
-				return 0, fmt.Errorf("list the offset of partition %d: %w", partition.Partition, err)
+				return nil, fmt.Errorf("list the offset of partition %d: %w", partition.Partition, err)
 			}
-			sum += uint64(partition.Offset)
+			found[partition.Partition] = partition.Offset
 		}
 	}
-	return sum, nil
+	return found, nil
 }
 
 func (m *mixedRun) deleteTopic(admin *kgo.Client) {
