@@ -41,6 +41,10 @@ include(cmake/install.cmake)
 esk_test_support()
 esk_tests()
 esk_pytests()
+# Definitions, error codes and golden vectors against Kafka's own jars, where Maven answers.
+add_test(NAME kafka.against_jars COMMAND Python3::Interpreter -B
+    ${CMAKE_SOURCE_DIR}/tests/golden/kafka/make_vectors.py check)
+set_tests_properties(kafka.against_jars PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 900 LABELS further)
 foreach(extra tests/sim tests/fuzz bench)
     if(EXISTS ${CMAKE_SOURCE_DIR}/${extra}/CMakeLists.txt)
         add_subdirectory(${extra})

@@ -218,9 +218,7 @@ format)
     ;;
 generate)
     packages build
-    compile release esk_generated
-    cp -r "$root/build/release/generated/docs" "$root/build/release/generated/monitoring" "$root"
-    cp "$root/monitoring/prometheus-rules.yml" "$root/packaging/helm/esker/files"
+    python3 -B "$root/tools/generate.py" --update
     ;;
 bare)
     exec sh "$root/tools/try_bare.sh" "$@"

@@ -8,8 +8,7 @@ find_package(Python3 3.11 REQUIRED COMPONENTS Interpreter)
 
 set(ESK_GENERATED ${PROJECT_BINARY_DIR}/generated)
 add_custom_command(OUTPUT ${ESK_GENERATED}/base/errors.c ${ESK_GENERATED}/base/errors.h
-    COMMAND Python3::Interpreter -B tools/generate_errors.py --out ${ESK_GENERATED}
-        definitions/errors.toml
+    COMMAND Python3::Interpreter -B tools/generate.py --out ${ESK_GENERATED} generate_errors
     DEPENDS tools/generate_errors.py definitions/errors.toml
     WORKING_DIRECTORY ${PROJECT_SOURCE_DIR} VERBATIM)
 

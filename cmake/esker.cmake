@@ -46,40 +46,33 @@ if(ESK_FUZZ)
     target_link_options(esk_flags INTERFACE -fsanitize=fuzzer-no-link)
 endif()
 
-# esk_generate(tools/generator.py "definitions/input ..." "folder/output ...")
-# runs the generator with --out DIR INPUTS; outputs are paths below DIR, which is on the include
-# path. A .c output of a folder of src/ becomes a source of that folder's library. Every library and
-# program waits for all generators. Further arguments are files that the generator also reads.
-add_custom_target(esk_generated)
-add_dependencies(esk_flags esk_generated)
-function(esk_generate script inputs outputs)
-    list(TRANSFORM inputs PREPEND ${CMAKE_SOURCE_DIR}/)
-    list(TRANSFORM outputs PREPEND ${ESK_GENERATED}/ OUTPUT_VARIABLE files)
-    add_custom_command(OUTPUT ${files}
-        COMMAND Python3::Interpreter -B ${CMAKE_SOURCE_DIR}/${script} --out ${ESK_GENERATED}
-            ${inputs}
-        DEPENDS ${CMAKE_SOURCE_DIR}/${script} ${CMAKE_SOURCE_DIR}/VERSION ${inputs} ${ARGN}
-        VERBATIM)
-    string(SHA1 hash "${script} ${outputs}")
-    string(SUBSTRING ${hash} 0 12 hash)
-    add_custom_target(generate_${hash} DEPENDS ${files})
-    add_dependencies(esk_generated generate_${hash})
+# Runs tools/generate.py, which writes below ESK_GENERATED, a folder on the include path. A .c output
+# of a folder of src/ becomes a source of that folder's library. Every library and program waits for
+# the target esk_generated. The generators themselves say which files they write, so CMake runs again
+# when one of them changes.
+function(esk_generated_sources)
+    set(driver ${Python3_EXECUTABLE} -B ${CMAKE_SOURCE_DIR}/tools/generate.py)
+    file(GLOB scripts CONFIGURE_DEPENDS tools/generate*.py tools/kafka_*.py)
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${scripts})
+    execute_process(COMMAND ${driver} --list OUTPUT_VARIABLE outputs COMMAND_ERROR_IS_FATAL ANY)
+    string(REGEX MATCHALL "[^\n]+\\.(c|h|inc)\n" outputs "${outputs}")
+    list(TRANSFORM outputs STRIP)
     foreach(output ${outputs})
         if(output MATCHES "^(.+)/[^/]+\\.c$")
             string(REPLACE "/" "_" id ${CMAKE_MATCH_1})
             set_property(GLOBAL APPEND PROPERTY ESK_GENERATED_${id} ${ESK_GENERATED}/${output})
         endif()
     endforeach()
+    list(TRANSFORM outputs PREPEND ${ESK_GENERATED}/)
+    file(GLOB inputs CONFIGURE_DEPENDS VERSION tools/*.py definitions/*.toml definitions/*/*.toml
+        definitions/kafka/*/*.json console/* src/atlas/web/* src/server/kafka/apis.c
+        src/server/es01/calls.c)
+    add_custom_command(OUTPUT generated.stamp BYPRODUCTS ${outputs} DEPENDS ${inputs}
+        COMMAND ${driver} --out ${ESK_GENERATED}
+        COMMAND ${CMAKE_COMMAND} -E touch generated.stamp VERBATIM)
+    add_custom_target(esk_generated DEPENDS generated.stamp)
+    add_dependencies(esk_flags esk_generated)
 endfunction()
-
-# Each definitions/NAME.cmake and definitions/NAME/generate.cmake holds esk_generate calls.
-macro(esk_generated_sources)
-    file(GLOB hooks CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/definitions/*.cmake
-        ${CMAKE_SOURCE_DIR}/definitions/*/generate.cmake)
-    foreach(hook ${hooks})
-        include(${hook})
-    endforeach()
-endmacro()
 
 # llhttp: the library where the distribution has one, else the C sources that Debian 12's
 # node-llhttp ships, compiled in strict mode (the default takes "X : b" and chunks without CRLF).

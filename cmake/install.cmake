@@ -15,3 +15,7 @@ endforeach()
 
 # packaging/installation.py reads the build's architecture and sysroot from this file.
 file(CONFIGURE OUTPUT target.txt CONTENT "${CMAKE_LIBRARY_ARCHITECTURE}\n${CMAKE_SYSROOT}\n")
+# The manual pages and the completion of both programs.
+foreach(folder man bash-completion zsh fish)
+    install(DIRECTORY ${ESK_GENERATED}/share/${folder} DESTINATION share)
+endforeach()

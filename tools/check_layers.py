@@ -96,9 +96,9 @@ class Layers:
 
 
 def generated_headers(root):
-    """The headers that the esk_generate calls below definitions/ name."""
+    """The headers that the generators name."""
     found = set()
-    for hook in (root / "definitions").glob("**/*.cmake"):
+    for hook in [*root.glob("tools/generate_*.py"), *root.glob("tools/kafka_*.py")]:
         found.update(re.findall(r"[\w/]+\.(?:h|inc)\b", hook.read_text(encoding="utf-8")))
     return found
 

@@ -3,7 +3,6 @@
 
 One more module, setting_table.js, is made of definitions/topic_settings.toml.
 """
-import argparse
 import json
 import pathlib
 import tomllib
@@ -33,18 +32,9 @@ def setting_table(definitions: str) -> bytes:
     return f"export const SETTINGS = [\n{lines}];\n".encode()
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--out", required=True, type=pathlib.Path)
-    parser.add_argument("settings", type=pathlib.Path)
-    parser.add_argument("files", nargs="+", type=pathlib.Path)
-    arguments = parser.parse_args()
-    target = arguments.out / "server/http/calls/console_files.inc"
-    target.parent.mkdir(parents=True, exist_ok=True)
-    files = {path.name: path.read_bytes() for path in arguments.files}
-    files["setting_table.js"] = setting_table(arguments.settings.read_text(encoding="utf-8"))
-    target.write_text("".join(row(*file) for file in files.items()), encoding="ascii")
-
-
-if __name__ == "__main__":
-    main()
+def generate(root: pathlib.Path) -> dict[str, str]:
+    files = {path.name: path.read_bytes() for path in sorted((root / "console").iterdir())
+             if path.suffix in TYPES}
+    settings = (root / "definitions/topic_settings.toml").read_text("utf-8")
+    files["setting_table.js"] = setting_table(settings)
+    return {"server/http/calls/console_files.inc": "".join(row(*file) for file in files.items())}

@@ -1,11 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Makes model/entries.h, model/entries.c and docs/internals/format-entries.md from
-definitions/entries.toml.
-
-usage: generate_entries.py --out DIR definitions/entries.toml
-"""
-import argparse
-import pathlib
+definitions/entries.toml."""
 import tomllib
 
 TYPES = {  # type -> (C type, reader, buffer appender, size in the documentation)
@@ -153,18 +148,8 @@ def check(families):
                                  "its version is the newest")
 
 
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--out", required=True, type=pathlib.Path)
-    parser.add_argument("definitions", type=pathlib.Path)
-    arguments = parser.parse_args()
-    families = tomllib.loads(arguments.definitions.read_text())["family"]
+def generate(root):
+    families = tomllib.loads((root / "definitions/entries.toml").read_text("utf-8"))["family"]
     check(families)
-    for path, text in (("model/entries.h", header(families)), ("model/entries.c", source(families)),
-                       ("docs/internals/format-entries.md", document(families))):
-        target = arguments.out / path
-        target.parent.mkdir(parents=True, exist_ok=True)
-        target.write_text(text)
-
-
-main()
+    return {"model/entries.h": header(families), "model/entries.c": source(families),
+            "docs/internals/format-entries.md": document(families)}

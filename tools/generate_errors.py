@@ -1,9 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Makes base/errors.h, base/errors.c and errors.md from definitions/errors.toml.
-
-usage: generate_errors.py --out DIR definitions/errors.toml
-"""
-import argparse
+"""Makes base/errors.h, base/errors.c and errors.md from definitions/errors.toml."""
 import json
 import pathlib
 import re
@@ -123,7 +119,7 @@ OPTIONAL = {"phrase": str, "explanation": str}  # else the name in lower case, a
 KAFKA_ERRORS = pathlib.Path(__file__).parents[1] / "definitions/kafka/error/errors.json"
 
 
-class Invalid(Exception):
+class Invalid(ValueError):
     """The table breaks one of its rules."""
 
 
@@ -183,21 +179,5 @@ def render(errors):
     }
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--out", required=True, type=pathlib.Path)
-    parser.add_argument("table", type=pathlib.Path)
-    arguments = parser.parse_args()
-    try:
-        errors = load(arguments.table.read_text(encoding="utf-8"))
-    except (Invalid, tomllib.TOMLDecodeError) as problem:
-        raise SystemExit(f"{arguments.table}: {problem}") from None
-    for path, text in render(errors).items():
-        target = arguments.out / path
-        target.parent.mkdir(parents=True, exist_ok=True)
-        if not target.exists() or target.read_text(encoding="utf-8") != text:
-            target.write_text(text, encoding="utf-8")  # else nothing needs to be built anew
-
-
-if __name__ == "__main__":
-    main()
+def generate(root):
+    return render(load((root / "definitions/errors.toml").read_text("utf-8")))

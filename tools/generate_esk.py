@@ -1,11 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Makes esk/command_table.h and .c and docs/reference/esk.md from definitions/esk.toml;
-generate_shell.py makes the manual pages and the completion of it.
-
-usage: generate_esk.py --out DIR definitions/esk.toml
-"""
-import argparse
-import pathlib
+generate_shell.py makes the manual pages and the completion of it."""
 import re
 import tomllib
 
@@ -166,7 +161,7 @@ KINDS = {"text", "choice", "flag", *UNITS}
 COMMAND_FIELDS = {"name", "arguments", "summary", "detail", "examples"}
 
 
-class Invalid(Exception):
+class Invalid(ValueError):
     """The table breaks one of its rules."""
 
 
@@ -367,20 +362,5 @@ def render(global_options, commands):
     }
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--out", required=True, type=pathlib.Path)
-    parser.add_argument("table", type=pathlib.Path)
-    arguments = parser.parse_args()
-    try:
-        table = load(arguments.table.read_text(encoding="utf-8"))
-    except (Invalid, tomllib.TOMLDecodeError) as problem:
-        raise SystemExit(f"{arguments.table}: {problem}") from None
-    for path, text in render(*table).items():
-        target = arguments.out / path
-        target.parent.mkdir(parents=True, exist_ok=True)
-        target.write_text(text, encoding="utf-8")
-
-
-if __name__ == "__main__":
-    main()
+def generate(root):
+    return render(*load((root / "definitions/esk.toml").read_text("utf-8")))

@@ -3,13 +3,25 @@
 
 usage: generate_libraries.py LAYERS.toml
 
-Each folder of the table becomes one library, which links every folder that it may include.
+Each folder of the table becomes one library, which links every folder that it may include. For
+tools/generate.py, the module also makes src/README.md.
 """
+import pathlib
 import sys
 import tomllib
 from typing import Any
 
 import check_layers
+
+PAGE = """\
+<!-- Made from definitions/layers.toml by tools/generate_libraries.py; do not edit. -->
+# The source folders
+
+[The architecture](../docs/internals/architecture.md#layers) explains the layers.
+
+| layer | folder | contents |
+|---|---|---|
+"""
 
 
 def libraries(table: dict[str, Any]) -> list[str]:
@@ -26,6 +38,16 @@ def libraries(table: dict[str, Any]) -> list[str]:
                      f'"{";".join(system)}")')
     folders = ";".join(layers.folders)
     return [f'set(ESK_FOLDERS "{folders}")', *calls]
+
+
+def generate(root: pathlib.Path) -> dict[str, str]:
+    folders = tomllib.loads((root / "definitions/layers.toml").read_text("utf-8"))["folder"]
+    page = PAGE
+    for row in sorted(folders, key=lambda row: (row["layer"], row["name"])):
+        if "about" not in row:
+            raise ValueError(f"{row['name']}: the row needs `about`")
+        page += f"| {row['layer']} | `{row['name']}` | {row['about']} |\n"
+    return {"src/README.md": page}
 
 
 def main() -> None:

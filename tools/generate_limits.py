@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Makes observe/limit_table.h, .c and docs/reference/limits.md from definitions/limits.toml."""
-import argparse
 import json
 import pathlib
 import re
@@ -126,20 +125,5 @@ def render(limits: list[Row]) -> dict[str, str]:
             "docs/reference/limits.md": DOCUMENT.format(rows="".join(map(page_row, limits)))}
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--out", required=True, type=pathlib.Path)
-    parser.add_argument("table", type=pathlib.Path)
-    arguments = parser.parse_args()
-    try:
-        files = render(load(arguments.table.read_text(encoding="utf-8")))
-    except (Invalid, tomllib.TOMLDecodeError) as problem:
-        raise SystemExit(f"{arguments.table}: {problem}") from None
-    for path, text in files.items():
-        target = arguments.out / path
-        target.parent.mkdir(parents=True, exist_ok=True)
-        target.write_text(text, encoding="utf-8")
-
-
-if __name__ == "__main__":
-    main()
+def generate(root: pathlib.Path) -> dict[str, str]:
+    return render(load((root / "definitions/limits.toml").read_text("utf-8")))

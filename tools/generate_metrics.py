@@ -1,10 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Makes observe/metric_table.h, .c and docs/reference/metrics.md from definitions/metrics.toml.
-
-usage: generate_metrics.py --out DIR definitions/metrics.toml
-"""
-import argparse
-import pathlib
+"""Makes observe/metric_table.h, .c and docs/reference/metrics.md from definitions/metrics.toml."""
 import re
 import tomllib
 
@@ -73,7 +68,7 @@ terms such as shard and journal.
 {rows}"""
 
 
-class Invalid(Exception):
+class Invalid(ValueError):
     """The table breaks one of its rules."""
 
 
@@ -151,20 +146,5 @@ def render(metrics):
     }
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--out", required=True, type=pathlib.Path)
-    parser.add_argument("table", type=pathlib.Path)
-    arguments = parser.parse_args()
-    try:
-        metrics = load(arguments.table.read_text(encoding="utf-8"))
-    except (Invalid, tomllib.TOMLDecodeError) as problem:
-        raise SystemExit(f"{arguments.table}: {problem}") from None
-    for path, text in render(metrics).items():
-        target = arguments.out / path
-        target.parent.mkdir(parents=True, exist_ok=True)
-        target.write_text(text, encoding="utf-8")
-
-
-if __name__ == "__main__":
-    main()
+def generate(root):
+    return render(load((root / "definitions/metrics.toml").read_text("utf-8")))

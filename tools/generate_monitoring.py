@@ -4,7 +4,6 @@
 Each row of limits.toml in the same folder adds an alert.
 A panel or an alert that names a metric or a label that does not exist fails the build.
 """
-import argparse
 import itertools
 import json
 import pathlib
@@ -110,21 +109,8 @@ def render(text: str) -> dict[str, str]:
         raise Invalid(f"a panel or an alert needs {name}, which is not there") from None
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--out", required=True, type=pathlib.Path)
-    parser.add_argument("table", type=pathlib.Path)
-    arguments = parser.parse_args()
-    try:
-        tables = arguments.table, arguments.table.with_name("limits.toml")
-        files = render("".join(table.read_text(encoding="utf-8") for table in tables))
-    except Invalid as problem:
-        raise SystemExit(f"{arguments.table}: {problem}") from None
-    folder = arguments.out / "monitoring"
-    folder.mkdir(parents=True, exist_ok=True)
-    for name, text in files.items():
-        (folder / name).write_text(text, encoding="utf-8")
-
-
-if __name__ == "__main__":
-    main()
+def generate(root: pathlib.Path) -> dict[str, str]:
+    files = render("".join((root / "definitions" / name).read_text("utf-8")
+                           for name in ("metrics.toml", "limits.toml")))
+    return {f"monitoring/{name}": text for name, text in files.items()} | {
+        "packaging/helm/esker/files/prometheus-rules.yml": files["prometheus-rules.yml"]}

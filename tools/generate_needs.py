@@ -1,9 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Generates the authorizer's table of requests, and its page, from definitions/needs.toml.
-
-usage: generate_needs.py --out DIR definitions/needs.toml
-"""
-import argparse
+"""Generates the authorizer's table of requests, and its page, from definitions/needs.toml."""
 import pathlib
 import re
 import tomllib
@@ -83,24 +79,7 @@ def page_row(need: Need) -> str:
     return f"| {need['about']} | {operations} | {' | '.join(requests)} |\n"
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--out", required=True, type=pathlib.Path)
-    parser.add_argument("table", type=pathlib.Path)
-    arguments = parser.parse_args()
-    try:
-        needs = load(arguments.table.read_text(encoding="utf-8"))
-    except ValueError as problem:
-        raise SystemExit(f"{arguments.table}: {problem}") from None
-    outputs = {
-        "broker/access/need_table.c": TABLE.format(rows="".join(map(table_rows, needs))),
-        "docs/reference/acl-operations.md": PAGE.format(rows="".join(map(page_row, needs))),
-    }
-    for path, text in outputs.items():
-        target = arguments.out / path
-        target.parent.mkdir(parents=True, exist_ok=True)
-        target.write_text(text, encoding="utf-8")
-
-
-if __name__ == "__main__":
-    main()
+def generate(root: pathlib.Path) -> dict[str, str]:
+    needs = load((root / "definitions/needs.toml").read_text("utf-8"))
+    return {"broker/access/need_table.c": TABLE.format(rows="".join(map(table_rows, needs))),
+            "docs/reference/acl-operations.md": PAGE.format(rows="".join(map(page_row, needs)))}

@@ -4,7 +4,6 @@
 A route that definitions/openapi does not describe is listed without schemas, so that the broker
 still builds. The test tools.generate_openapi reports such a route.
 """
-import argparse
 import http
 import json
 import pathlib
@@ -191,30 +190,14 @@ def describe(version: str, routes: list[Table], settings: list[Table],
     return document
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--out", required=True, type=pathlib.Path)
-    for name in ("version", "routes", "settings"):
-        parser.add_argument(name, type=pathlib.Path)
-    parser.add_argument("files", nargs="+", type=pathlib.Path)
-    arguments = parser.parse_args()
-    version = arguments.version.read_text("utf-8").strip()
-    try:
-        routes = tomllib.loads(arguments.routes.read_text("utf-8"))["route"]
-        settings = tomllib.loads(arguments.settings.read_text("utf-8"))["setting"]
-        definitions = load({path.name: path.read_text("utf-8") for path in arguments.files})
-        document = describe(version, routes, settings, definitions)
-    except (Invalid, tomllib.TOMLDecodeError) as problem:
-        raise SystemExit(f"definitions/openapi: {problem}") from None
-    text = json.dumps(document, separators=(",", ":")).encode("ascii")
-    target = arguments.out / "server/http/calls/openapi.inc"
-    target.parent.mkdir(parents=True, exist_ok=True)
-    target.write_text("".join(literal(text[at:at + 1000]) for at in range(0, len(text), 1000)))
-    (arguments.out / "openapi.json").write_bytes(text + b"\n")
-    for name, page in pages(routes, definitions).items():
-        (arguments.out / name).parent.mkdir(parents=True, exist_ok=True)
-        (arguments.out / name).write_text(page, "utf-8")
-
-
-if __name__ == "__main__":
-    main()
+def generate(root: pathlib.Path) -> dict[str, str]:
+    folder = root / "definitions"
+    routes = tomllib.loads((folder / "routes.toml").read_text("utf-8"))["route"]
+    settings = tomllib.loads((folder / "topic_settings.toml").read_text("utf-8"))["setting"]
+    definitions = load({path.name: path.read_text("utf-8")
+                        for path in sorted(folder.glob("openapi/*.toml"))})
+    version = (root / "VERSION").read_text("utf-8").strip()
+    text = json.dumps(describe(version, routes, settings, definitions), separators=(",", ":"))
+    lines = (literal(text[at:at + 1000].encode("ascii")) for at in range(0, len(text), 1000))
+    return {"server/http/calls/openapi.inc": "".join(lines), "openapi.json": text + "\n",
+            **pages(routes, definitions)}

@@ -1,10 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Makes esker/option_table.h, .c, model/option_defaults.h and docs/reference/options.md.
-
-usage: generate_options.py --out DIR definitions/options.toml
-"""
-import argparse
-import pathlib
+"""Makes esker/option_table.h, .c, model/option_defaults.h and docs/reference/options.md."""
 import re
 import tomllib
 
@@ -129,7 +124,7 @@ KINDS = {"path", "text", "address", "choice", "origin", "hosts", "listener", "to
          *UNITS}
 
 
-class Invalid(Exception):
+class Invalid(ValueError):
     """The table breaks one of its rules."""
 
 
@@ -274,20 +269,5 @@ def render(options):
     }
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--out", required=True, type=pathlib.Path)
-    parser.add_argument("table", type=pathlib.Path)
-    arguments = parser.parse_args()
-    try:
-        options = load(arguments.table.read_text(encoding="utf-8"))
-    except (Invalid, tomllib.TOMLDecodeError) as problem:
-        raise SystemExit(f"{arguments.table}: {problem}") from None
-    for path, text in render(options).items():
-        target = arguments.out / path
-        target.parent.mkdir(parents=True, exist_ok=True)
-        target.write_text(text, encoding="utf-8")
-
-
-if __name__ == "__main__":
-    main()
+def generate(root):
+    return render(load((root / "definitions/options.toml").read_text("utf-8")))

@@ -3,8 +3,6 @@
 
     generate_routes.py --out DIR definitions/routes.toml
 """
-import argparse
-import pathlib
 import re
 import tomllib
 
@@ -154,7 +152,7 @@ ACCESS = ("none", "key", "read", "write", "admin")
 METHODS = ("GET", "POST", "PUT", "DELETE")
 
 
-class Invalid(Exception):
+class Invalid(ValueError):
     """The table breaks one of its rules."""
 
 
@@ -256,20 +254,5 @@ def render(routes):
     }
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--out", required=True, type=pathlib.Path)
-    parser.add_argument("table", type=pathlib.Path)
-    arguments = parser.parse_args()
-    try:
-        routes = load(arguments.table.read_text(encoding="utf-8"))
-    except (Invalid, tomllib.TOMLDecodeError) as problem:
-        raise SystemExit(f"{arguments.table}: {problem}") from None
-    for path, text in render(routes).items():
-        target = arguments.out / path
-        target.parent.mkdir(parents=True, exist_ok=True)
-        target.write_text(text, encoding="utf-8")
-
-
-if __name__ == "__main__":
-    main()
+def generate(root):
+    return render(load((root / "definitions/routes.toml").read_text("utf-8")))

@@ -1,10 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Makes the manual pages and the completion for bash, zsh and fish, below share/, from
-definitions/esk.toml and definitions/options.toml.
-
-usage: generate_shell.py --out DIR definitions/esk.toml definitions/options.toml
-"""
-import argparse
+definitions/esk.toml and definitions/options.toml."""
 import pathlib
 import re
 import sys
@@ -47,22 +43,7 @@ def render(esk_table, options):
     return files
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--out", required=True, type=pathlib.Path)
-    parser.add_argument("esk", type=pathlib.Path)
-    parser.add_argument("options", type=pathlib.Path)
-    arguments = parser.parse_args()
-    try:
-        files = render(generate_esk.load(arguments.esk.read_text(encoding="utf-8")),
-                       generate_options.load(arguments.options.read_text(encoding="utf-8")))
-    except (generate_esk.Invalid, generate_options.Invalid) as problem:
-        raise SystemExit(str(problem)) from None
-    for path, text in files.items():
-        target = arguments.out / path
-        target.parent.mkdir(parents=True, exist_ok=True)
-        target.write_text(text, encoding="utf-8")
-
-
-if __name__ == "__main__":
-    main()
+def generate(root):
+    folder = root / "definitions"
+    return render(generate_esk.load((folder / "esk.toml").read_text("utf-8")),
+                  generate_options.load((folder / "options.toml").read_text("utf-8")))

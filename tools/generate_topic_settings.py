@@ -1,10 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Makes model/topic_table.h and .c and docs/reference/topic-settings.md from
-definitions/topic_settings.toml.
-
-usage: generate_topic_settings.py --out DIR definitions/topic_settings.toml
-"""
-import argparse
+definitions/topic_settings.toml."""
 import dataclasses
 import json
 import pathlib
@@ -210,20 +206,5 @@ def render(settings: list[Setting]) -> dict[str, str]:
     }
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--out", required=True, type=pathlib.Path)
-    parser.add_argument("table", type=pathlib.Path)
-    arguments = parser.parse_args()
-    try:
-        files = render(load(arguments.table.read_text(encoding="utf-8")))
-    except (TypeError, ValueError) as problem:
-        raise SystemExit(f"{arguments.table}: {problem}") from None
-    for path, text in files.items():
-        target = arguments.out / path
-        target.parent.mkdir(parents=True, exist_ok=True)
-        target.write_text(text, encoding="utf-8")
-
-
-if __name__ == "__main__":
-    main()
+def generate(root: pathlib.Path) -> dict[str, str]:
+    return render(load((root / "definitions/topic_settings.toml").read_text("utf-8")))

@@ -22,7 +22,7 @@ SIMPLE: dict[str, Table] = {
 }
 
 
-class Invalid(Exception):
+class Invalid(ValueError):
     """A definition breaks one of the notation's rules."""
 
 

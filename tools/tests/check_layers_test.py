@@ -104,7 +104,8 @@ def make_tree(root, text):
     (root / "definitions" / "layers.toml").write_text(
         '[[folder]]\nname = "base"\nlayer = 0\n'
         '[[library]]\nname = "x"\nheaders = []\nfolders = []\n[language]\nheaders = []\n')
-    (root / "definitions" / "errors.cmake").write_text('esk_generate(a b "base/made.h")')
+    (root / "tools").mkdir()
+    (root / "tools" / "generate_made.py").write_text('{"base/made.h": ""}')
     (root / "src" / "base" / "a.c").write_text(text)
 
 

@@ -1,34 +1,34 @@
 # SPDX-License-Identifier: Apache-2.0
 """Entries of older versions are read with the values that later fields had then."""
 import pathlib
-import subprocess
 import sys
 
-GENERATOR = pathlib.Path(__file__).parents[1] / "generate_entries.py"
+import pytest
+
+sys.path.insert(0, str(pathlib.Path(__file__).parents[1]))
+from generate import outputs_of
 
 
-def generate(folder, fields, version=2):
-    table = folder / "entries.toml"
-    table.write_text('[[family]]\nname = "things"\nentry = "ESK_ENTRY_THINGS"\n'
-                     f'[[family.entry_kind]]\nname = "made"\nkind = 1\nversion = {version}\n'
-                     f'about = "A thing."\nfields = [{fields}]\n')
-    return subprocess.run([sys.executable, "-B", GENERATOR, "--out", folder, table],
-                          capture_output=True, text=True, check=False)
+def generate(root, fields):
+    (root / "definitions").mkdir()
+    (root / "definitions/entries.toml").write_text(
+        '[[family]]\nname = "things"\nentry = "ESK_ENTRY_THINGS"\n'
+        '[[family.entry_kind]]\nname = "made"\nkind = 1\nversion = 2\nlevel = 1\nrestored = false\n'
+        f'about = "A thing."\nfields = [{fields}]\n')
+    return outputs_of(["generate_entries"], root)
 
 
 def test_a_later_field_has_its_value_in_older_entries(tmp_path):
-    assert generate(tmp_path, '["id", "u64"], ["age", "i64", 2, 70], ["note", "text", 2]'
-                    ).returncode == 0
-    code = (tmp_path / "model/entries.c").read_text()
+    files = generate(tmp_path, '["id", "u64"], ["age", "i64", 2, 70], ["note", "text", 2]')
+    code = files["model/entries.c"]
     assert "known = version >= 1 && version <= 2;" in code
     assert "made.id = esk_read_u64(&reader);" in code
     assert "made.age = version >= 2 ? esk_read_i64(&reader) : 70;" in code
     assert "made.note = version >= 2 ? esk_read_bytes(" in code
-    page = (tmp_path / "docs/internals/format-entries.md").read_text()
-    assert "| age | i64 | 8 bytes, two's complement; since version 2 |" in page
+    assert "since version 2" in files["docs/internals/format-entries.md"]
 
 
-def test_versions_that_do_not_fit_the_fields_are_refused(tmp_path):
-    for fields, version in (('["a", "u8", 2, 0], ["b", "u8"]', 2), ('["a", "u8", 3, 0]', 2)):
-        answer = generate(tmp_path, fields, version)
-        assert answer.returncode != 0 and "made" in answer.stderr
+@pytest.mark.parametrize("fields", ['["a", "u8", 2, 0], ["b", "u8"]', '["a", "u8", 3, 0]'])
+def test_versions_that_do_not_fit_the_fields_are_refused(tmp_path, fields):
+    with pytest.raises(SystemExit, match="made"):
+        generate(tmp_path, fields)

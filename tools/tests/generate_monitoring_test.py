@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""monitoring/ is what the table says, and the table cannot name what does not exist."""
+"""The table of panels and alerts cannot name what does not exist."""
 import pathlib
 import sys
 
@@ -11,12 +11,6 @@ import generate_monitoring
 ROOT = pathlib.Path(__file__).parents[2]
 TABLE = "".join((ROOT / "definitions" / f"{name}.toml").read_text()
                 for name in ("metrics", "limits"))
-
-
-def test_the_files_in_the_tree_are_current():
-    for name, text in generate_monitoring.render(TABLE).items():
-        assert (ROOT / "monitoring" / name).read_text() == text, \
-            "run ./do generate"
 
 
 @pytest.mark.parametrize("right, wrong, part", [

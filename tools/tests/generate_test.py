@@ -1,0 +1,39 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The committed outputs are current, and a forgotten column or row fails the build."""
+import pathlib
+import re
+import shutil
+import sys
+
+import pytest
+
+sys.path.insert(0, str(pathlib.Path(__file__).parents[1]))
+import generate
+
+
+def test_the_committed_outputs_are_current():
+    outputs = generate.committed(generate.outputs_of(generate.GENERATORS))
+    assert {"docs/reference/esk.md", "monitoring/prometheus-rules.yml",
+            "src/README.md"} < set(outputs)
+    assert generate.outdated(generate.ROOT, outputs) == [], "run ./do generate"
+
+
+def test_only_changed_outputs_are_written(tmp_path):
+    generate.write(tmp_path, {"a/same.h": "1", "a/other.h": "1"})
+    assert generate.outdated(tmp_path, {"a/same.h": "1", "a/other.h": "2", "new.h": "1"}) == [
+        "a/other.h", "new.h"]
+
+
+@pytest.mark.parametrize(("generator", "table", "forgotten", "named"), [
+    ("topic_settings", "topic_settings", r"^level = .*", "level"),
+    ("topic_settings", "topic_settings", r"^mirrored = .*", "mirrored"),
+    ("esk", "esk", r"^function = .*", "function"),
+    ("libraries", "layers", r"^about = .*", "base.*about")])
+def test_what_is_forgotten_is_named(tmp_path, generator, table, forgotten, named):
+    shutil.copytree(generate.ROOT / "definitions", tmp_path / "definitions",
+                    ignore=shutil.ignore_patterns("kafka", "openapi"))
+    (tmp_path / "src").symlink_to(generate.ROOT / "src")
+    path = tmp_path / "definitions" / f"{table}.toml"
+    path.write_text(re.sub(forgotten, "", path.read_text(), count=1, flags=re.M))
+    with pytest.raises(SystemExit, match=named):
+        generate.outputs_of([f"generate_{generator}"], tmp_path)
