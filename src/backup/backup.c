@@ -65,7 +65,7 @@ static enum esk_err take_image(struct job *job) {
     }
     job->backup.total_bytes = eski_image_prepare(backups->data_folder, &job->scope);
     pthread_rwlock_wrlock(&backups->lock);
-    enum esk_err err = eski_image_create(backups->inner, backups->data_folder, &job->scope,
+    enum esk_err err = eski_image_create(backups->platform.inner, backups->data_folder, &job->scope,
                                          &job->image, &job->backup.error);
     atomic_store(&backups->image, err ? NULL : job->image); /* The backup's instant. */
     pthread_rwlock_unlock(&backups->lock);
@@ -73,7 +73,8 @@ static enum esk_err take_image(struct job *job) {
         return err;
     }
     esk_archive_begin(ESK_ARCHIVE_VERSION_FOLDER, job->backup.total_bytes,
-                      esk_wall_ms(backups->inner), &job->backup.checksum, &job->backup.bytes);
+                      esk_wall_ms(backups->platform.inner), &job->backup.checksum,
+                      &job->backup.bytes);
     if (job->missing.size > 0) {
         esk_archive_write_file(ESK_ARCHIVE_MISSING_FILE, esk_buffer_slice(&job->missing),
                                &job->backup.checksum, &job->backup.bytes);
@@ -221,8 +222,7 @@ struct esk_backup *esk_backup_create(struct esk_backups *backups,
 
 struct esk_backups *esk_backups_create(struct esk_platform *inner, const char *data_folder) {
     struct esk_backups *backups = esk_alloc_zeroed(1, sizeof(*backups));
-    backups->platform.ops = &eski_watch_ops;
-    backups->inner = inner;
+    backups->platform = (struct esk_platform){&eski_watch_ops, inner};
     backups->data_folder = data_folder;
     backups->worker = esk_worker_create(inner, "backup", 1);
     pthread_rwlockattr_t kind; /* Prefer writers, or a busy broker would starve take_image. */
@@ -235,7 +235,7 @@ struct esk_backups *esk_backups_create(struct esk_platform *inner, const char *d
 
 void esk_backups_destroy(struct esk_backups *backups) {
     if (backups) {
-        esk_worker_destroy(backups->inner, backups->worker);
+        esk_worker_destroy(backups->platform.inner, backups->worker);
         pthread_rwlock_destroy(&backups->lock);
         free(backups);
     }

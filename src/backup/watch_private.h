@@ -9,7 +9,6 @@
 
 struct esk_backups {
     struct esk_platform platform;
-    struct esk_platform *inner;
     const char *data_folder;
     struct esk_executor *worker; /* One thread that creates, reads and destroys images. */
     struct esk_mail tidying;

@@ -54,7 +54,6 @@ struct esk_descriptors esk_descriptors_divide(uint64_t limit, uint32_t shard_cou
 
 struct guard {
     struct esk_platform platform;
-    struct esk_platform *inner;
     bool (*relieve)(void *context);
     void *context;
 };
@@ -69,7 +68,7 @@ static bool should_retry(struct guard *guard, enum esk_err err, unsigned *tries)
         return false;
     }
     if (!guard->relieve(guard->context)) {
-        esk_pause(guard->inner, PAUSE_NS);
+        esk_pause(guard->platform.inner, PAUSE_NS);
     }
     return true;
 }
@@ -80,14 +79,9 @@ static enum esk_err file_open(struct esk_platform *platform, const char *path, u
     unsigned tries = 0;
     enum esk_err err;
     do {
-        err = esk_file_open(guard->inner, path, flags, file, error);
+        err = esk_file_open(guard->platform.inner, path, flags, file, error);
     } while (should_retry(guard, err, &tries));
     return err;
-}
-
-static enum esk_err folder_make(struct esk_platform *platform, const char *path,
-                                struct esk_error *error) {
-    return esk_folder_make(guard_of(platform)->inner, path, error);
 }
 
 /* A sync that has started never fails with ESK_ERR_LIMIT, so a retry never repeats a failed
@@ -98,7 +92,7 @@ static enum esk_err folder_sync(struct esk_platform *platform, const char *path,
     unsigned tries = 0;
     enum esk_err err;
     do {
-        err = esk_folder_sync(guard->inner, path, error);
+        err = esk_folder_sync(guard->platform.inner, path, error);
     } while (should_retry(guard, err, &tries));
     return err;
 }
@@ -124,78 +118,21 @@ static enum esk_err folder_list(struct esk_platform *platform, const char *path,
     unsigned tries = 0;
     enum esk_err err;
     do {
-        err = esk_folder_list(guard->inner, path, visit_and_record, &visit, error);
+        err = esk_folder_list(guard->platform.inner, path, visit_and_record, &visit, error);
     } while (!visit.begun && should_retry(guard, err, &tries));
     return err;
 }
 
-static enum esk_err path_rename(struct esk_platform *platform, const char *from, const char *to,
-                                struct esk_error *error) {
-    return esk_path_rename(guard_of(platform)->inner, from, to, error);
-}
-
-static enum esk_err path_remove(struct esk_platform *platform, const char *path,
-                                struct esk_error *error) {
-    return esk_path_remove(guard_of(platform)->inner, path, error);
-}
-
-static enum esk_err path_space(struct esk_platform *platform, const char *path,
-                               uint64_t *free_bytes, uint64_t *total_bytes,
-                               struct esk_error *error) {
-    return esk_path_space(guard_of(platform)->inner, path, free_bytes, total_bytes, error);
-}
-
-static enum esk_err path_sync_all(struct esk_platform *platform, const char *path,
-                                  struct esk_error *error) {
-    return esk_path_sync_all(guard_of(platform)->inner, path, error);
-}
-
-static uint64_t monotonic_ns(struct esk_platform *platform) {
-    return esk_monotonic_ns(guard_of(platform)->inner);
-}
-
-static int64_t wall_ms(struct esk_platform *platform) {
-    return esk_wall_ms(guard_of(platform)->inner);
-}
-
-static void random_bytes(struct esk_platform *platform, void *bytes, size_t size) {
-    esk_random_bytes(guard_of(platform)->inner, bytes, size);
-}
-
-static struct esk_executor *worker_create(struct esk_platform *platform, const char *name,
-                                          unsigned threads) {
-    return esk_worker_create(guard_of(platform)->inner, name, threads);
-}
-
-static void worker_destroy(struct esk_platform *platform, struct esk_executor *worker) {
-    esk_worker_destroy(guard_of(platform)->inner, worker);
-}
-
-static void pause_ns(struct esk_platform *platform, uint64_t ns) {
-    esk_pause(guard_of(platform)->inner, ns);
-}
-
 static const struct esk_platform_ops ops = {
-    .monotonic_ns = monotonic_ns,
-    .wall_ms = wall_ms,
-    .random_bytes = random_bytes,
-    .worker_create = worker_create,
-    .worker_destroy = worker_destroy,
-    .pause = pause_ns,
     .file_open = file_open,
-    .folder_make = folder_make,
     .folder_sync = folder_sync,
     .folder_list = folder_list,
-    .path_rename = path_rename,
-    .path_remove = path_remove,
-    .path_space = path_space,
-    .path_sync_all = path_sync_all,
 };
 
 struct esk_platform *esk_descriptors_guard_create(struct esk_platform *inner,
                                                   bool (*relieve)(void *context), void *context) {
     struct guard *guard = esk_alloc(sizeof(*guard));
-    *guard = (struct guard){{&ops}, inner, relieve, context};
+    *guard = (struct guard){{&ops, inner}, relieve, context};
     return &guard->platform;
 }
 

@@ -90,7 +90,7 @@ static void an_open_without_a_descriptor_is_tried_again(void **state) {
                                                 .folder_sync = scarce_sync,
                                                 .folder_list = scarce_list,
                                                 .pause = scarce_pause};
-    struct scarce scarce = {.platform = {&ops}, .refusals = 5, .closable = 3};
+    struct scarce scarce = {.platform = {.ops = &ops}, .refusals = 5, .closable = 3};
     struct esk_platform *guard = esk_descriptors_guard_create(&scarce.platform, relieve, &scarce);
     struct esk_file *file;
     assert_int_equal(esk_file_open(guard, "x", ESK_FILE_READ, &file, NULL), ESK_OK);

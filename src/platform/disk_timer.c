@@ -13,7 +13,6 @@
 
 struct disk_timer {
     struct esk_platform platform;
-    struct esk_platform *inner;
     atomic_uint_fast64_t now_ms;          /* Never 0. */
     atomic_uint_fast64_t begun_ms[SLOTS]; /* 0 in a free slot. */
     atomic_uint_fast64_t flushes;
@@ -22,7 +21,6 @@ struct disk_timer {
 
 struct timed_file {
     struct esk_file file;
-    struct esk_file *inner;
     struct disk_timer *timer;
     bool writes_flush;
 };
@@ -94,15 +92,13 @@ static enum esk_err file_read(struct esk_file *file, void *buffer, size_t size, 
                               unsigned flags, size_t *got, struct esk_error *error) {
     const struct call call =
         flags & ESK_READ_NOWAIT ? (struct call){.slot = SLOTS} : begin_call(timed(file)->timer);
-    return end_call(call,
-                    esk_file_read(timed(file)->inner, buffer, size, position, flags, got, error));
+    return end_call(call, esk_file_read(file->inner, buffer, size, position, flags, got, error));
 }
 
 static enum esk_err file_write(struct esk_file *file, const struct esk_slice *slices, size_t count,
                                uint64_t position, size_t *written, struct esk_error *error) {
-    struct esk_file *inner = timed(file)->inner;
     const struct call call = begin_call(timed(file)->timer);
-    enum esk_err err = inner->ops->write(inner, slices, count, position, written, error);
+    enum esk_err err = esk_file_write_some(file->inner, slices, count, position, written, error);
     return timed(file)->writes_flush ? end_flush(call, err) : end_call(call, err);
 }
 
@@ -125,13 +121,13 @@ static void write_ended(struct esk_mail *mail) {
 
 static bool file_write_begin(struct esk_file *file, struct esk_write *outer) {
     if (!timed(file)->writes_flush) {
-        return esk_file_write_begin(timed(file)->inner, outer);
+        return esk_file_write_begin(file->inner, outer);
     }
     struct disk_timer *timer = timed(file)->timer;
     struct timed_write *write = esk_alloc(sizeof(*write));
     *write = (struct timed_write){*outer, outer, {timer, atomic_load(&timer->now_ms), SLOTS}};
     write->inner.mail.run = write_ended;
-    bool has_begun = esk_file_write_begin(timed(file)->inner, &write->inner);
+    bool has_begun = esk_file_write_begin(file->inner, &write->inner);
     if (!has_begun) {
         free(write);
     }
@@ -141,54 +137,59 @@ static bool file_write_begin(struct esk_file *file, struct esk_write *outer) {
 static enum esk_err file_write_back(struct esk_file *file, uint64_t position, uint64_t size,
                                     uint64_t lag, struct esk_error *error) {
     const struct call call = begin_call(timed(file)->timer);
-    return end_call(call, esk_file_write_back(timed(file)->inner, position, size, lag, error));
+    return end_call(call, esk_file_write_back(file->inner, position, size, lag, error));
 }
 
 static enum esk_err file_sync(struct esk_file *file, struct esk_error *error) {
     const struct call call = begin_call(timed(file)->timer);
-    return end_flush(call, esk_file_sync(timed(file)->inner, error));
+    return end_flush(call, esk_file_sync(file->inner, error));
 }
 
 static enum esk_err file_truncate(struct esk_file *file, uint64_t size, struct esk_error *error) {
     const struct call call = begin_call(timed(file)->timer);
-    return end_call(call, esk_file_truncate(timed(file)->inner, size, error));
+    return end_call(call, esk_file_truncate(file->inner, size, error));
 }
 
 static enum esk_err file_allocate(struct esk_file *file, uint64_t position, uint64_t size,
                                   struct esk_error *error) {
     const struct call call = begin_call(timed(file)->timer);
-    return end_call(call, esk_file_allocate(timed(file)->inner, position, size, error));
+    return end_call(call, esk_file_allocate(file->inner, position, size, error));
 }
 
 static enum esk_err file_size(struct esk_file *file, uint64_t *size, struct esk_error *error) {
     const struct call call = begin_call(timed(file)->timer);
-    return end_call(call, esk_file_size(timed(file)->inner, size, error));
+    return end_call(call, esk_file_size(file->inner, size, error));
 }
 
 static enum esk_err file_drop_cache(struct esk_file *file, struct esk_error *error) {
     const struct call call = begin_call(timed(file)->timer);
-    return end_call(call, esk_file_drop_cache(timed(file)->inner, error));
+    return end_call(call, esk_file_drop_cache(file->inner, error));
 }
 
 static enum esk_err file_lock(struct esk_file *file, struct esk_error *error) {
     const struct call call = begin_call(timed(file)->timer);
-    return end_call(call, esk_file_lock(timed(file)->inner, error));
+    return end_call(call, esk_file_lock(file->inner, error));
 }
 
 static void file_close(struct esk_file *file) {
     const struct call call = begin_call(timed(file)->timer);
-    esk_file_close(timed(file)->inner);
+    esk_file_close(file->inner);
     (void)end_call(call, ESK_OK);
     free(timed(file));
 }
 
-static int file_descriptor(const struct esk_file *file) {
-    return timed(file)->inner->ops->descriptor(timed(file)->inner);
-}
-
 static const struct esk_file_ops file_ops = {
-    file_read,     file_write, file_write_begin, file_write_back, file_sync,  file_truncate,
-    file_allocate, file_size,  file_drop_cache,  file_lock,       file_close, file_descriptor,
+    .read = file_read,
+    .write = file_write,
+    .write_begin = file_write_begin,
+    .write_back = file_write_back,
+    .sync = file_sync,
+    .truncate = file_truncate,
+    .allocate = file_allocate,
+    .size = file_size,
+    .drop_cache = file_drop_cache,
+    .lock = file_lock,
+    .close = file_close,
 };
 
 /* --- Calls on paths --- */
@@ -197,10 +198,10 @@ static enum esk_err file_open(struct esk_platform *platform, const char *path, u
                               struct esk_file **file, struct esk_error *error) {
     struct esk_file *inner = NULL;
     const struct call call = begin_call(timer_of(platform));
-    enum esk_err err = esk_file_open(call.timer->inner, path, flags, &inner, error);
+    enum esk_err err = esk_file_open(platform->inner, path, flags, &inner, error);
     if (err == ESK_OK) {
         struct timed_file *made = esk_alloc(sizeof(*made));
-        *made = (struct timed_file){{&file_ops}, inner, call.timer, (flags & ESK_FILE_DSYNC) != 0};
+        *made = (struct timed_file){{&file_ops, inner}, call.timer, (flags & ESK_FILE_DSYNC) != 0};
         *file = &made->file;
     }
     return end_call(call, err);
@@ -209,38 +210,38 @@ static enum esk_err file_open(struct esk_platform *platform, const char *path, u
 static enum esk_err folder_make(struct esk_platform *platform, const char *path,
                                 struct esk_error *error) {
     const struct call call = begin_call(timer_of(platform));
-    return end_call(call, esk_folder_make(call.timer->inner, path, error));
+    return end_call(call, esk_folder_make(platform->inner, path, error));
 }
 
 static enum esk_err folder_sync(struct esk_platform *platform, const char *path,
                                 struct esk_error *error) {
     const struct call call = begin_call(timer_of(platform));
-    return end_call(call, esk_folder_sync(call.timer->inner, path, error));
+    return end_call(call, esk_folder_sync(platform->inner, path, error));
 }
 
 static enum esk_err path_rename(struct esk_platform *platform, const char *from, const char *to,
                                 struct esk_error *error) {
     const struct call call = begin_call(timer_of(platform));
-    return end_call(call, esk_path_rename(call.timer->inner, from, to, error));
+    return end_call(call, esk_path_rename(platform->inner, from, to, error));
 }
 
 static enum esk_err path_remove(struct esk_platform *platform, const char *path,
                                 struct esk_error *error) {
     const struct call call = begin_call(timer_of(platform));
-    return end_call(call, esk_path_remove(call.timer->inner, path, error));
+    return end_call(call, esk_path_remove(platform->inner, path, error));
 }
 
 static enum esk_err path_space(struct esk_platform *platform, const char *path,
                                uint64_t *free_bytes, uint64_t *total_bytes,
                                struct esk_error *error) {
     const struct call call = begin_call(timer_of(platform));
-    return end_call(call, esk_path_space(call.timer->inner, path, free_bytes, total_bytes, error));
+    return end_call(call, esk_path_space(platform->inner, path, free_bytes, total_bytes, error));
 }
 
 static enum esk_err path_sync_all(struct esk_platform *platform, const char *path,
                                   struct esk_error *error) {
     const struct call call = begin_call(timer_of(platform));
-    return end_call(call, esk_path_sync_all(call.timer->inner, path, error));
+    return end_call(call, esk_path_sync_all(platform->inner, path, error));
 }
 
 struct listing {
@@ -263,45 +264,11 @@ static enum esk_err folder_list(struct esk_platform *platform, const char *path,
                                                       bool is_folder),
                                 void *context, struct esk_error *error) {
     struct listing listing = {begin_call(timer_of(platform)), visit, context};
-    enum esk_err err =
-        esk_folder_list(timer_of(platform)->inner, path, visit_untimed, &listing, error);
+    enum esk_err err = esk_folder_list(platform->inner, path, visit_untimed, &listing, error);
     return end_call(listing.call, err);
 }
 
-/* --- Calls that are not timed --- */
-
-static uint64_t monotonic_ns(struct esk_platform *platform) {
-    return esk_monotonic_ns(timer_of(platform)->inner);
-}
-
-static int64_t wall_ms(struct esk_platform *platform) {
-    return esk_wall_ms(timer_of(platform)->inner);
-}
-
-static void random_bytes(struct esk_platform *platform, void *bytes, size_t size) {
-    esk_random_bytes(timer_of(platform)->inner, bytes, size);
-}
-
-static struct esk_executor *worker_create(struct esk_platform *platform, const char *name,
-                                          unsigned threads) {
-    return esk_worker_create(timer_of(platform)->inner, name, threads);
-}
-
-static void worker_destroy(struct esk_platform *platform, struct esk_executor *worker) {
-    esk_worker_destroy(timer_of(platform)->inner, worker);
-}
-
-static void pause_ns(struct esk_platform *platform, uint64_t ns) {
-    esk_pause(timer_of(platform)->inner, ns);
-}
-
 static const struct esk_platform_ops ops = {
-    .monotonic_ns = monotonic_ns,
-    .wall_ms = wall_ms,
-    .random_bytes = random_bytes,
-    .worker_create = worker_create,
-    .worker_destroy = worker_destroy,
-    .pause = pause_ns,
     .file_open = file_open,
     .folder_make = folder_make,
     .folder_sync = folder_sync,
@@ -314,8 +281,7 @@ static const struct esk_platform_ops ops = {
 
 struct esk_platform *esk_disk_timer_create(struct esk_platform *inner) {
     struct disk_timer *timer = esk_alloc_zeroed(1, sizeof(*timer));
-    timer->platform.ops = &ops;
-    timer->inner = inner;
+    timer->platform = (struct esk_platform){&ops, inner};
     atomic_store(&timer->now_ms, 1);
     return &timer->platform;
 }

@@ -22,7 +22,7 @@ static void close_slowly(struct esk_file *file) {
 static enum esk_err open_file(struct esk_platform *platform, const char *path, unsigned flags,
                               struct esk_file **file, struct esk_error *error) {
     static const struct esk_file_ops ops = {.close = close_slowly};
-    static struct esk_file only = {&ops};
+    static struct esk_file only = {.ops = &ops};
     (void)platform, (void)path, (void)flags, (void)error;
     *file = &only;
     return ESK_OK;

@@ -17,17 +17,20 @@
 enum esk_err esk_file_open(struct esk_platform *platform, const char *path, unsigned flags,
                            struct esk_file **file, struct esk_error *error) {
     ESK_ASSERT(flags & (ESK_FILE_READ | ESK_FILE_WRITE));
+    ESKI_FIND_LAYER(platform, file_open);
     return platform->ops->file_open(platform, path, flags, file, error);
 }
 
 void esk_file_close(struct esk_file *file) {
     if (file) {
+        ESKI_FIND_LAYER(file, close);
         file->ops->close(file);
     }
 }
 
 enum esk_err esk_file_read(struct esk_file *file, void *buffer, size_t size, uint64_t position,
                            unsigned flags, size_t *got, struct esk_error *error) {
+    ESKI_FIND_LAYER(file, read);
     return file->ops->read(file, buffer, size, position, flags, got, error);
 }
 
@@ -48,11 +51,11 @@ static enum esk_err write_from(struct esk_file *file, const struct esk_slice *sl
                                size_t skip, uint64_t position, size_t *written,
                                struct esk_error *error) {
     if (skip == 0) {
-        return file->ops->write(file, slices, count, position, written, error);
+        return esk_file_write_some(file, slices, count, position, written, error);
     }
     /* A partly written slice is rare, so its remainder is written in a separate call. */
     struct esk_slice rest = {slices->data + skip, slices->size - skip};
-    return file->ops->write(file, &rest, 1, position, written, error);
+    return esk_file_write_some(file, &rest, 1, position, written, error);
 }
 
 enum esk_err esk_file_write(struct esk_file *file, const struct esk_slice *slices, size_t count,
@@ -92,20 +95,24 @@ enum esk_err esk_file_write(struct esk_file *file, const struct esk_slice *slice
 
 bool esk_file_write_begin(struct esk_file *file, struct esk_write *write) {
     write->file = file;
+    ESKI_FIND_LAYER(file, write_begin);
     return file->ops->write_begin && file->ops->write_begin(file, write);
 }
 
 enum esk_err esk_file_write_back(struct esk_file *file, uint64_t position, uint64_t size,
                                  uint64_t lag, struct esk_error *error) {
     ESK_ASSERT(lag <= position);
+    ESKI_FIND_LAYER(file, write_back);
     return file->ops->write_back ? file->ops->write_back(file, position, size, lag, error) : ESK_OK;
 }
 
 enum esk_err esk_file_sync(struct esk_file *file, struct esk_error *error) {
+    ESKI_FIND_LAYER(file, sync);
     return file->ops->sync(file, error);
 }
 
 enum esk_err esk_file_truncate(struct esk_file *file, uint64_t size, struct esk_error *error) {
+    ESKI_FIND_LAYER(file, truncate);
     return file->ops->truncate(file, size, error);
 }
 
@@ -125,19 +132,35 @@ enum esk_err esk_file_shrink(struct esk_platform *platform, struct esk_file *fil
 
 enum esk_err esk_file_allocate(struct esk_file *file, uint64_t position, uint64_t size,
                                struct esk_error *error) {
+    ESKI_FIND_LAYER(file, allocate);
     return file->ops->allocate(file, position, size, error);
 }
 
 enum esk_err esk_file_size(struct esk_file *file, uint64_t *size, struct esk_error *error) {
+    ESKI_FIND_LAYER(file, size);
     return file->ops->size(file, size, error);
 }
 
 enum esk_err esk_file_drop_cache(struct esk_file *file, struct esk_error *error) {
+    ESKI_FIND_LAYER(file, drop_cache);
     return file->ops->drop_cache(file, error);
 }
 
 enum esk_err esk_file_lock(struct esk_file *file, struct esk_error *error) {
+    ESKI_FIND_LAYER(file, lock);
     return file->ops->lock(file, error);
+}
+
+int esk_file_descriptor(const struct esk_file *file) {
+    ESKI_FIND_LAYER(file, descriptor);
+    return file->ops->descriptor(file);
+}
+
+enum esk_err esk_file_write_some(struct esk_file *file, const struct esk_slice *slices,
+                                 size_t count, uint64_t position, size_t *written,
+                                 struct esk_error *error) {
+    ESKI_FIND_LAYER(file, write);
+    return file->ops->write(file, slices, count, position, written, error);
 }
 
 enum esk_err esk_file_load(struct esk_platform *platform, const char *path, size_t limit_bytes,
@@ -274,36 +297,43 @@ enum esk_err esk_file_store_private(struct esk_platform *platform, const char *p
 
 enum esk_err esk_folder_make(struct esk_platform *platform, const char *path,
                              struct esk_error *error) {
+    ESKI_FIND_LAYER(platform, folder_make);
     return platform->ops->folder_make(platform, path, error);
 }
 
 enum esk_err esk_folder_sync(struct esk_platform *platform, const char *path,
                              struct esk_error *error) {
+    ESKI_FIND_LAYER(platform, folder_sync);
     return platform->ops->folder_sync(platform, path, error);
 }
 
 enum esk_err esk_folder_list(struct esk_platform *platform, const char *path,
                              enum esk_err (*visit)(void *context, const char *name, bool is_folder),
                              void *context, struct esk_error *error) {
+    ESKI_FIND_LAYER(platform, folder_list);
     return platform->ops->folder_list(platform, path, visit, context, error);
 }
 
 enum esk_err esk_path_rename(struct esk_platform *platform, const char *from, const char *to,
                              struct esk_error *error) {
+    ESKI_FIND_LAYER(platform, path_rename);
     return platform->ops->path_rename(platform, from, to, error);
 }
 
 enum esk_err esk_path_remove(struct esk_platform *platform, const char *path,
                              struct esk_error *error) {
+    ESKI_FIND_LAYER(platform, path_remove);
     return platform->ops->path_remove(platform, path, error);
 }
 
 enum esk_err esk_path_space(struct esk_platform *platform, const char *path, uint64_t *free_bytes,
                             uint64_t *total_bytes, struct esk_error *error) {
+    ESKI_FIND_LAYER(platform, path_space);
     return platform->ops->path_space(platform, path, free_bytes, total_bytes, error);
 }
 
 enum esk_err esk_path_sync_all(struct esk_platform *platform, const char *path,
                                struct esk_error *error) {
+    ESKI_FIND_LAYER(platform, path_sync_all);
     return platform->ops->path_sync_all(platform, path, error);
 }

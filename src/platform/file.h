@@ -79,7 +79,14 @@ struct esk_file_ops {
 };
 struct esk_file {
     const struct esk_file_ops *ops;
+    struct esk_file *inner; /* Like the `inner` of struct esk_platform. */
 };
+
+/* Moves `layer`, a platform or a file, inwards past the wrappers that leave `operation` out. */
+#define ESKI_FIND_LAYER(layer, operation)                                                          \
+    while ((layer)->ops->operation == NULL && (layer)->inner != NULL) {                            \
+        (layer) = (layer)->inner;                                                                  \
+    }
 
 enum esk_err esk_file_open(struct esk_platform *platform, const char *path, unsigned flags,
                            struct esk_file **file, struct esk_error *error);
@@ -96,6 +103,10 @@ enum esk_err esk_file_read_exactly(struct esk_file *file, void *buffer, size_t s
  * some of the bytes may have been written. */
 enum esk_err esk_file_write(struct esk_file *file, const struct esk_slice *slices, size_t count,
                             uint64_t position, struct esk_error *error);
+/* Makes one write, which may be short. Wrappers use it to pass a write on. */
+enum esk_err esk_file_write_some(struct esk_file *file, const struct esk_slice *slices,
+                                 size_t count, uint64_t position, size_t *written,
+                                 struct esk_error *error);
 /* Starts an asynchronous write. Returns false if the file cannot do that now, in which case a
  * worker must write. Call it on write->loop, for an ESK_FILE_DIRECT file, and only to overwrite
  * existing bytes, because growing a file may block in the file system. Writes complete in any
@@ -124,6 +135,7 @@ enum esk_err esk_file_size(struct esk_file *file, uint64_t *size, struct esk_err
 enum esk_err esk_file_drop_cache(struct esk_file *file, struct esk_error *error);
 /* Locks the file exclusively until it is closed. Returns ESK_ERR_CONFLICT if the lock is held. */
 enum esk_err esk_file_lock(struct esk_file *file, struct esk_error *error);
+int esk_file_descriptor(const struct esk_file *file); /* Never blocks. */
 
 /* Reads a whole small file, or returns ESK_ERR_TOO_LARGE if it exceeds limit_bytes. The caller
  * frees *bytes with free(). */

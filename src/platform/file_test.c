@@ -55,7 +55,7 @@ static void writes_go_on_after_short_ones(void **state) {
     const struct esk_slice slices[] = {esk_slice_text("ab"), esk_slice_text(""),
                                        esk_slice_text("cdefg"), esk_slice_text("h")};
     for (size_t step = 1; step <= 9; step++) {
-        struct memory_file memory = {.file = {&memory_ops}, .step = step, .fail_behind = 64};
+        struct memory_file memory = {.file = {.ops = &memory_ops}, .step = step, .fail_behind = 64};
         assert_int_equal(esk_file_write(&memory.file, slices, 4, 3, NULL), ESK_OK);
         assert_int_equal(memory.size, 11);
         assert_memory_equal(memory.bytes + 3, "abcdefgh", 8);
@@ -65,7 +65,7 @@ static void writes_go_on_after_short_ones(void **state) {
 static void a_write_reports_the_error_after_a_short_one(void **state) {
     (void)state;
     const struct esk_slice slices[] = {esk_slice_text("abcdef")};
-    struct memory_file memory = {.file = {&memory_ops}, .step = 2, .fail_behind = 4};
+    struct memory_file memory = {.file = {.ops = &memory_ops}, .step = 2, .fail_behind = 4};
     struct esk_error error = {0};
     assert_int_equal(esk_file_write(&memory.file, slices, 1, 0, &error), ESK_ERR_NO_SPACE);
     assert_int_equal(memory.size, 4);
@@ -74,7 +74,7 @@ static void a_write_reports_the_error_after_a_short_one(void **state) {
 
 static void an_exact_read_of_a_short_file_is_corrupt(void **state) {
     (void)state;
-    struct memory_file memory = {.file = {&memory_ops}, .bytes = "12345", .size = 5};
+    struct memory_file memory = {.file = {.ops = &memory_ops}, .bytes = "12345", .size = 5};
     uint8_t got[8];
     struct esk_error error = {0};
     assert_int_equal(esk_file_read_exactly(&memory.file, got, 4, 1, &error), ESK_OK);
@@ -95,9 +95,30 @@ static void the_folder_of_a_path(void **state) {
     }
 }
 
+static int64_t five_ms(struct esk_platform *platform) {
+    assert_null(platform->inner);
+    return 5;
+}
+
+static void a_wrapper_forwards_what_it_leaves_out(void **state) {
+    (void)state;
+    static const struct esk_platform_ops clock_ops = {.wall_ms = five_ms}, no_ops;
+    struct esk_platform clock = {.ops = &clock_ops}, middle = {&no_ops, &clock};
+    assert_int_equal(esk_wall_ms(&(struct esk_platform){&no_ops, &middle}), 5);
+
+    static const struct esk_file_ops no_file_ops;
+    struct memory_file memory = {.file = {.ops = &memory_ops}, .step = 2, .fail_behind = 64};
+    struct esk_file wrapper = {&no_file_ops, &memory.file};
+    const struct esk_slice text = esk_slice_text("12345");
+    assert_int_equal(esk_file_write(&wrapper, &text, 1, 0, NULL), ESK_OK);
+    assert_memory_equal(memory.bytes, "12345", 5);
+    assert_false(esk_file_write_begin(&wrapper, &(struct esk_write){0}));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_folder_of_a_path),
+        cmocka_unit_test(a_wrapper_forwards_what_it_leaves_out),
         cmocka_unit_test(writes_go_on_after_short_ones),
         cmocka_unit_test(a_write_reports_the_error_after_a_short_one),
         cmocka_unit_test(an_exact_read_of_a_short_file_is_corrupt),

@@ -43,30 +43,39 @@ struct esk_platform_ops {
 };
 struct esk_platform {
     const struct esk_platform_ops *ops;
+    /* The wrapped platform, which serves every operation that is NULL in `ops`. NULL if this
+     * platform wraps none. */
+    struct esk_platform *inner;
 };
 
 static inline uint64_t esk_monotonic_ns(struct esk_platform *platform) {
+    ESKI_FIND_LAYER(platform, monotonic_ns);
     return platform->ops->monotonic_ns(platform);
 }
 
 static inline int64_t esk_wall_ms(struct esk_platform *platform) {
+    ESKI_FIND_LAYER(platform, wall_ms);
     return platform->ops->wall_ms(platform);
 }
 
 static inline void esk_random_bytes(struct esk_platform *platform, void *bytes, size_t size) {
+    ESKI_FIND_LAYER(platform, random_bytes);
     platform->ops->random_bytes(platform, bytes, size);
 }
 
 static inline struct esk_executor *esk_worker_create(struct esk_platform *platform,
                                                      const char *name, unsigned threads) {
+    ESKI_FIND_LAYER(platform, worker_create);
     return platform->ops->worker_create(platform, name, threads);
 }
 
 static inline void esk_worker_destroy(struct esk_platform *platform, struct esk_executor *worker) {
+    ESKI_FIND_LAYER(platform, worker_destroy);
     platform->ops->worker_destroy(platform, worker);
 }
 
 static inline void esk_pause(struct esk_platform *platform, uint64_t ns) {
+    ESKI_FIND_LAYER(platform, pause);
     platform->ops->pause(platform, ns);
 }
 

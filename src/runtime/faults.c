@@ -16,13 +16,11 @@
 
 struct faults {
     struct esk_platform platform;
-    struct esk_platform *inner;
     struct eski_fault_rules rules;
 };
 
 struct faulty_file {
     struct esk_file file;
-    struct esk_file *inner;
     struct faults *faults;
     bool direct;
     char path[];
@@ -41,10 +39,10 @@ static int decide_after_delay(struct faults *faults, enum eski_fault_operation o
                               const char *path) {
     int what;
     while ((what = eski_fault_decide(&faults->rules, operation, path)) == ESKI_FAULT_STALL) {
-        esk_pause(faults->inner, STALL_NS);
+        esk_pause(&faults->platform, STALL_NS);
     }
     if (what == ESKI_FAULT_SLOW) {
-        esk_pause(faults->inner, SLOW_NS);
+        esk_pause(&faults->platform, SLOW_NS);
         return 0;
     }
     return what;
@@ -71,7 +69,7 @@ static enum esk_err file_read(struct esk_file *file, void *buffer, size_t size, 
     struct faulty_file *f = faulty(file);
     enum esk_err err =
         flags & ESK_READ_NOWAIT ? ESK_OK : inject_file(f, ESKI_FAULT_READ, "read", error);
-    return err ? err : f->inner->ops->read(f->inner, buffer, size, position, flags, got, error);
+    return err ? err : esk_file_read(file->inner, buffer, size, position, flags, got, error);
 }
 
 /* Writes half of the first non-empty slice, or the whole slice if it is too small to halve. */
@@ -84,7 +82,7 @@ static enum esk_err write_half(struct faulty_file *f, const struct esk_slice *sl
     }
     size_t half = part.size / 2 / unit * unit;
     part.size = half ? half : part.size;
-    return f->inner->ops->write(f->inner, &part, 1, position, written, error);
+    return esk_file_write_some(f->file.inner, &part, 1, position, written, error);
 }
 
 static enum esk_err file_write(struct esk_file *file, const struct esk_slice *slices, size_t count,
@@ -103,7 +101,7 @@ static enum esk_err file_write(struct esk_file *file, const struct esk_slice *sl
                               "write %s at position %llu (fault of a test)", f->path,
                               (unsigned long long)position);
     }
-    return f->inner->ops->write(f->inner, slices, count, position, written, error);
+    return esk_file_write_some(file->inner, slices, count, position, written, error);
 }
 
 /* Injects only errno faults into an asynchronous write. For a short, lost or delayed write it
@@ -112,7 +110,7 @@ static bool file_write_begin(struct esk_file *file, struct esk_write *write) {
     struct faulty_file *f = faulty(file);
     int what = eski_fault_decide(&f->faults->rules, ESKI_FAULT_WRITE, f->path);
     if (what == 0) {
-        return esk_file_write_begin(f->inner, write);
+        return esk_file_write_begin(file->inner, write);
     }
     if (what < 0) {
         return false;
@@ -128,53 +126,38 @@ static enum esk_err file_write_back(struct esk_file *file, uint64_t position, ui
                                     uint64_t lag, struct esk_error *error) {
     struct faulty_file *f = faulty(file);
     enum esk_err err = lag > 0 ? inject_file(f, ESKI_FAULT_SYNC, "write back", error) : ESK_OK;
-    return err ? err : esk_file_write_back(f->inner, position, size, lag, error);
+    return err ? err : esk_file_write_back(file->inner, position, size, lag, error);
 }
 
 static enum esk_err file_sync(struct esk_file *file, struct esk_error *error) {
     struct faulty_file *f = faulty(file);
     enum esk_err err = inject_file(f, ESKI_FAULT_SYNC, "sync", error);
-    return err ? err : f->inner->ops->sync(f->inner, error);
+    return err ? err : esk_file_sync(file->inner, error);
 }
 
 static enum esk_err file_truncate(struct esk_file *file, uint64_t size, struct esk_error *error) {
     struct faulty_file *f = faulty(file);
     enum esk_err err = inject_file(f, ESKI_FAULT_TRUNCATE, "truncate", error);
-    return err ? err : f->inner->ops->truncate(f->inner, size, error);
+    return err ? err : esk_file_truncate(file->inner, size, error);
 }
 
 static enum esk_err file_allocate(struct esk_file *file, uint64_t position, uint64_t size,
                                   struct esk_error *error) {
     struct faulty_file *f = faulty(file);
     enum esk_err err = inject_file(f, ESKI_FAULT_ALLOCATE, "allocate", error);
-    return err ? err : f->inner->ops->allocate(f->inner, position, size, error);
-}
-
-static enum esk_err file_size(struct esk_file *file, uint64_t *size, struct esk_error *error) {
-    struct faulty_file *f = faulty(file);
-    return f->inner->ops->size(f->inner, size, error);
-}
-
-static enum esk_err file_drop_cache(struct esk_file *file, struct esk_error *error) {
-    struct faulty_file *f = faulty(file);
-    return f->inner->ops->drop_cache(f->inner, error);
+    return err ? err : esk_file_allocate(file->inner, position, size, error);
 }
 
 static enum esk_err file_lock(struct esk_file *file, struct esk_error *error) {
     struct faulty_file *f = faulty(file);
     enum esk_err err = inject_file(f, ESKI_FAULT_LOCK, "lock", error);
-    return err ? err : f->inner->ops->lock(f->inner, error);
+    return err ? err : esk_file_lock(file->inner, error);
 }
 
 static void file_close(struct esk_file *file) {
     struct faulty_file *f = faulty(file);
-    esk_file_close(f->inner);
+    esk_file_close(file->inner);
     free(f);
-}
-
-static int file_descriptor(const struct esk_file *file) {
-    struct faulty_file *f = faulty(file);
-    return f->inner->ops->descriptor(f->inner);
 }
 
 static const struct esk_file_ops file_ops = {
@@ -185,11 +168,8 @@ static const struct esk_file_ops file_ops = {
     .sync = file_sync,
     .truncate = file_truncate,
     .allocate = file_allocate,
-    .size = file_size,
-    .drop_cache = file_drop_cache,
     .lock = file_lock,
     .close = file_close,
-    .descriptor = file_descriptor,
 };
 
 static enum esk_err file_open(struct esk_platform *platform, const char *path, unsigned flags,
@@ -198,15 +178,14 @@ static enum esk_err file_open(struct esk_platform *platform, const char *path, u
     struct esk_file *inner = NULL;
     enum esk_err err = inject(faults, ESKI_FAULT_OPEN, "open", path, error);
     if (err == ESK_OK) {
-        err = esk_file_open(faults->inner, path, flags, &inner, error);
+        err = esk_file_open(platform->inner, path, flags, &inner, error);
     }
     if (err != ESK_OK) {
         return err;
     }
     size_t length = strlen(path);
     struct faulty_file *f = esk_alloc(sizeof(*f) + length + 1);
-    f->file.ops = &file_ops;
-    f->inner = inner;
+    f->file = (struct esk_file){&file_ops, inner};
     f->faults = faults;
     f->direct = flags & ESK_FILE_DIRECT;
     memcpy(f->path, path, length + 1);
@@ -218,14 +197,14 @@ static enum esk_err folder_make(struct esk_platform *platform, const char *path,
                                 struct esk_error *error) {
     struct faults *faults = faults_of(platform);
     enum esk_err err = inject(faults, ESKI_FAULT_FOLDER, "make folder", path, error);
-    return err ? err : esk_folder_make(faults->inner, path, error);
+    return err ? err : esk_folder_make(platform->inner, path, error);
 }
 
 static enum esk_err folder_sync(struct esk_platform *platform, const char *path,
                                 struct esk_error *error) {
     struct faults *faults = faults_of(platform);
     enum esk_err err = inject(faults, ESKI_FAULT_FOLDER, "sync folder", path, error);
-    return err ? err : esk_folder_sync(faults->inner, path, error);
+    return err ? err : esk_folder_sync(platform->inner, path, error);
 }
 
 static enum esk_err folder_list(struct esk_platform *platform, const char *path,
@@ -234,83 +213,44 @@ static enum esk_err folder_list(struct esk_platform *platform, const char *path,
                                 void *context, struct esk_error *error) {
     struct faults *faults = faults_of(platform);
     enum esk_err err = inject(faults, ESKI_FAULT_FOLDER, "list", path, error);
-    return err ? err : esk_folder_list(faults->inner, path, visit, context, error);
+    return err ? err : esk_folder_list(platform->inner, path, visit, context, error);
 }
 
 static enum esk_err path_rename(struct esk_platform *platform, const char *from, const char *to,
                                 struct esk_error *error) {
     struct faults *faults = faults_of(platform);
     enum esk_err err = inject(faults, ESKI_FAULT_RENAME, "rename to", to, error);
-    return err ? err : esk_path_rename(faults->inner, from, to, error);
+    return err ? err : esk_path_rename(platform->inner, from, to, error);
 }
 
 static enum esk_err path_remove(struct esk_platform *platform, const char *path,
                                 struct esk_error *error) {
     struct faults *faults = faults_of(platform);
     enum esk_err err = inject(faults, ESKI_FAULT_REMOVE, "remove", path, error);
-    return err ? err : esk_path_remove(faults->inner, path, error);
-}
-
-static enum esk_err path_space(struct esk_platform *platform, const char *path,
-                               uint64_t *free_bytes, uint64_t *total_bytes,
-                               struct esk_error *error) {
-    return esk_path_space(faults_of(platform)->inner, path, free_bytes, total_bytes, error);
+    return err ? err : esk_path_remove(platform->inner, path, error);
 }
 
 static enum esk_err path_sync_all(struct esk_platform *platform, const char *path,
                                   struct esk_error *error) {
     struct faults *faults = faults_of(platform);
     enum esk_err err = inject(faults, ESKI_FAULT_SYNC, "sync the file system of", path, error);
-    return err ? err : esk_path_sync_all(faults->inner, path, error);
-}
-
-static uint64_t monotonic_ns(struct esk_platform *platform) {
-    return esk_monotonic_ns(faults_of(platform)->inner);
-}
-
-static int64_t wall_ms(struct esk_platform *platform) {
-    return esk_wall_ms(faults_of(platform)->inner);
-}
-
-static void random_bytes(struct esk_platform *platform, void *bytes, size_t size) {
-    esk_random_bytes(faults_of(platform)->inner, bytes, size);
-}
-
-static struct esk_executor *worker_create(struct esk_platform *platform, const char *name,
-                                          unsigned threads) {
-    return esk_worker_create(faults_of(platform)->inner, name, threads);
-}
-
-static void worker_destroy(struct esk_platform *platform, struct esk_executor *worker) {
-    esk_worker_destroy(faults_of(platform)->inner, worker);
-}
-
-static void pause_ns(struct esk_platform *platform, uint64_t ns) {
-    esk_pause(faults_of(platform)->inner, ns);
+    return err ? err : esk_path_sync_all(platform->inner, path, error);
 }
 
 static const struct esk_platform_ops platform_ops = {
-    .monotonic_ns = monotonic_ns,
-    .wall_ms = wall_ms,
-    .random_bytes = random_bytes,
-    .worker_create = worker_create,
-    .worker_destroy = worker_destroy,
-    .pause = pause_ns,
     .file_open = file_open,
     .folder_make = folder_make,
     .folder_sync = folder_sync,
     .folder_list = folder_list,
     .path_rename = path_rename,
     .path_remove = path_remove,
-    .path_space = path_space,
     .path_sync_all = path_sync_all,
 };
 
 enum esk_err esk_faults_create(struct esk_platform *inner, const char *rules,
                                struct esk_platform **platform, struct esk_error *error) {
     struct faults *faults = esk_alloc_zeroed(1, sizeof(*faults));
-    faults->platform.ops = &platform_ops;
-    faults->inner = inner;
+    faults->platform = (struct esk_platform){&platform_ops, inner};
     enum esk_err err = eski_fault_rules_parse(&faults->rules, rules, error);
     if (err != ESK_OK) {
         esk_faults_destroy(&faults->platform);

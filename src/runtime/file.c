@@ -306,7 +306,7 @@ enum esk_err eski_file_open(struct esk_platform *platform, const char *path, uns
     }
     size_t length = strlen(path);
     struct runtime_file *f = esk_alloc(sizeof(*f) + length + 1);
-    f->file.ops = &ops;
+    f->file = (struct esk_file){.ops = &ops};
     f->fd = fd;
     f->flags = flags;
     f->skips_syncs = skips_syncs;

@@ -400,9 +400,9 @@ enum esk_err simi_file_open(struct esk_platform *platform, const char *path, uns
         simi_assign(world, folder, name, inode);
     }
     struct sim_file *file = esk_alloc_zeroed(1, sizeof(*file));
-    *file = (struct sim_file){{&file_ops},         world, inode,
-                              esk_text_copy(path), flags, inode->errors_reported,
-                              world->files};
+    *file =
+        (struct sim_file){{.ops = &file_ops},     world,       inode, esk_text_copy(path), flags,
+                          inode->errors_reported, world->files};
     world->files = file;
     inode->opens++;
     *result = &file->file;

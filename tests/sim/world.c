@@ -18,7 +18,7 @@
 bool sim_hashes = true;
 
 void sim_world_init(struct sim_world *world, uint64_t seed, uint64_t disk_bytes) {
-    *world = (struct sim_world){.platform = {&simi_platform_ops}};
+    *world = (struct sim_world){.platform = {.ops = &simi_platform_ops}};
     world->random = sim_random_seed(seed, 0);
     world->bytes = sim_random_seed(seed, 1);
     sim_disk_init(&world->disk, seed, disk_bytes / SIM_PAGE);

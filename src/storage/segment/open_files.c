@@ -186,7 +186,7 @@ int esk_segment_lend(struct esk_segment *segment) {
         esk_list_remove(&segment->idle);
     }
     pthread_mutex_unlock(&files->lock);
-    return file != NULL ? file->ops->descriptor(file) : -1;
+    return file != NULL ? esk_file_descriptor(file) : -1;
 }
 
 void esk_segment_return(struct esk_segment *segment) {

@@ -287,7 +287,7 @@ static const struct esk_platform_ops fake_ops = {
 };
 
 void fake_disk_init(struct fake_disk *disk) {
-    *disk = (struct fake_disk){.platform = {&fake_ops}, .capacity = 1u << 30};
+    *disk = (struct fake_disk){.platform = {.ops = &fake_ops}, .capacity = 1u << 30};
     disk->write_max = UINT64_MAX;
     disk->random_byte = 0xa7;
     pthread_mutex_init(&disk->lock, NULL);

@@ -227,7 +227,7 @@ static const struct esk_file_ops fake_file_ops = {
 
 struct esk_file *fake_file_create(struct fake_disk *disk, struct fake_node *node, unsigned flags) {
     struct fake_file *f = esk_alloc(sizeof(*f));
-    *f = (struct fake_file){{&fake_file_ops}, disk, node, (flags & ESK_FILE_DIRECT) != 0};
+    *f = (struct fake_file){{.ops = &fake_file_ops}, disk, node, (flags & ESK_FILE_DIRECT) != 0};
     node->opens++;
     return &f->file;
 }
