@@ -48,13 +48,20 @@ uint8_t *eski_entry_encode(uint8_t *at, uint64_t group_id, const struct esk_entr
 
 static void checkpoint_encode(struct esk_writer *writer, const struct esk_checkpoint *checkpoint,
                               const struct esk_raft_group_clock *clock) {
+    uint64_t wall_ms = clock->is_unconfirmed ? -(uint64_t)clock->wall_ms : (uint64_t)clock->wall_ms;
     const uint64_t fields[] = {
-        checkpoint->applied_index,         checkpoint->applied_term,
-        checkpoint->next_offset,           checkpoint->log_start_offset,
-        checkpoint->segment_offset,        checkpoint->segment_bytes,
-        checkpoint->segment_limit_bytes,   (uint64_t)checkpoint->segment_timestamp_ms,
-        checkpoint->snapshot_index,        (uint64_t)clock->time_ms,
-        (uint64_t)clock->wall_ms,          (uint64_t)clock->monotonic_ms,
+        checkpoint->applied_index,
+        checkpoint->applied_term,
+        checkpoint->next_offset,
+        checkpoint->log_start_offset,
+        checkpoint->segment_offset,
+        checkpoint->segment_bytes,
+        checkpoint->segment_limit_bytes,
+        (uint64_t)checkpoint->segment_timestamp_ms,
+        checkpoint->snapshot_index,
+        (uint64_t)clock->time_ms,
+        wall_ms,
+        (uint64_t)clock->monotonic_ms,
         (uint64_t)clock->segment_begun_ms,
     };
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
@@ -103,7 +110,9 @@ static void checkpoint_decode(struct esk_reader *reader, struct esk_checkpoint *
 
 static void clock_decode(struct esk_reader *reader, struct esk_raft_group_clock *clock) {
     clock->time_ms = esk_read_i64(reader);
-    clock->wall_ms = esk_read_i64(reader);
+    int64_t wall_ms = esk_read_i64(reader);
+    clock->is_unconfirmed = wall_ms < 0;
+    clock->wall_ms = wall_ms < 0 ? (int64_t) - (uint64_t)wall_ms : wall_ms;
     clock->monotonic_ms = esk_read_i64(reader);
     clock->segment_begun_ms = esk_read_i64(reader);
 }

@@ -90,6 +90,8 @@ struct esk_raft_group_clock {
     int64_t monotonic_ms;
     /* When the checkpoint's active segment began, by the group's clock. */
     int64_t segment_begun_ms;
+    /* No majority of the nodes had confirmed wall_ms. It is set from ESK_LEVEL_REPAIR on. */
+    bool is_unconfirmed;
 };
 
 /* A value of voted_for that marks a replica that has lost entries or votes. Such a replica never

@@ -41,7 +41,7 @@ static uint64_t round_ms(const struct esk_broker_shard *shard) {
 
 static bool can_expire(const struct esk_committed *commit) {
     return commit->retention_ms == ESK_COMMIT_EXPIRES ||
-           commit->retention_ms == ESK_COMMIT_PROMOTED || commit->retention_ms > 0;
+           esk_committed_origin(commit) == ESK_COMMIT_PROMOTED || commit->retention_ms > 0;
 }
 
 /* Returns whether the commit has expired, if its age counts from `earliest_ms` at the earliest. */
@@ -56,7 +56,7 @@ static bool is_expired(const struct sweep *sweep, const struct esk_committed *co
 
 /* The retention of a mirror's copy begins with the first scan after its topic's promotion. */
 static bool begins_retention(const struct sweep *sweep, const struct esk_committed *commit) {
-    if (commit->retention_ms != ESK_COMMIT_MIRRORED) {
+    if (esk_committed_origin(commit) != ESK_COMMIT_MIRRORED) {
         return false;
     }
     const struct esk_topic *topic = esk_catalogue_topic(&sweep->shard->catalogue, commit->topic);
@@ -170,7 +170,7 @@ static void sweep_empty_group(struct sweep *sweep, const struct esk_consumer_gro
             expired_count++;
         } else if (metadata_bytes < METADATA_BYTES_PER_ENTRY && begins_retention(sweep, commit)) {
             struct esk_committed change = *commit;
-            change.retention_ms = ESK_COMMIT_PROMOTED;
+            esk_committed_set_origin(&change, ESK_COMMIT_PROMOTED);
             change.time_ms = sweep->now_ms;
             esk_buffer_append(&changes, &change, sizeof(change));
             metadata_bytes += change.metadata.size;

@@ -5,6 +5,22 @@
 
 #include <stdlib.h>
 
+/* The values of retention_ms that stand for an origin, in memory and in entries. */
+#define STORED_MIRRORED (-2)
+#define STORED_PROMOTED (-3)
+
+enum esk_commit_origin esk_committed_origin(const struct esk_committed *commit) {
+    return commit->retention_ms == STORED_MIRRORED   ? ESK_COMMIT_MIRRORED
+           : commit->retention_ms == STORED_PROMOTED ? ESK_COMMIT_PROMOTED
+                                                     : ESK_COMMIT_BY_CLIENT;
+}
+
+void esk_committed_set_origin(struct esk_committed *commit, enum esk_commit_origin origin) {
+    commit->retention_ms = origin == ESK_COMMIT_MIRRORED   ? STORED_MIRRORED
+                           : origin == ESK_COMMIT_PROMOTED ? STORED_PROMOTED
+                                                           : ESK_COMMIT_KEPT;
+}
+
 #define CHANGE_BYTES_MIN 7 /* Each of the seven fields takes at least one byte. */
 
 int esk_committed_compare(const struct esk_committed *left, const struct esk_committed *right) {
@@ -141,7 +157,7 @@ size_t esk_commits_omit_local(const struct esk_commits *commits, struct esk_comm
     for (size_t i = 0; i < count; i++) {
         const struct esk_committed *old =
             esk_commits_find(commits, changes[i].topic, changes[i].partition);
-        if (old == NULL || old->retention_ms == ESK_COMMIT_MIRRORED) {
+        if (old == NULL || esk_committed_origin(old) == ESK_COMMIT_MIRRORED) {
             changes[kept++] = changes[i];
         }
     }
@@ -197,7 +213,7 @@ static bool read_change(struct esk_reader *reader, struct esk_committed *change)
     change->retention_ms = esk_read_varint(reader);
     change->metadata = esk_read_bytes(reader, esk_read_uvarint(reader));
     return !reader->failed && leader_epoch == change->leader_epoch && change->time_ms >= 0 &&
-           change->retention_ms >= ESK_COMMIT_PROMOTED &&
+           change->retention_ms >= STORED_PROMOTED &&
            change->metadata.size <= ESK_COMMIT_METADATA_BYTES_MAX;
 }
 

@@ -10,12 +10,16 @@
 #define ESK_COMMIT_METADATA_BYTES_MAX 4096 /* Kafka's offset.metadata.max.bytes */
 /* As the offset of a change, this removes the partition's committed offset. */
 #define ESK_NO_COMMIT UINT64_MAX
-#define ESK_COMMIT_KEPT 0        /* As retention_ms: the committed offset never expires. */
-#define ESK_COMMIT_EXPIRES (-1)  /* As retention_ms: the broker's offset retention applies. */
-#define ESK_COMMIT_MIRRORED (-2) /* As retention_ms: a mirror copied it, and it never expires. */
-/* As retention_ms: a copy whose topic was promoted by time_ms, and which then expires like
- * ESK_COMMIT_EXPIRES. It needs ESK_LEVEL_4. */
-#define ESK_COMMIT_PROMOTED (-3)
+#define ESK_COMMIT_KEPT 0       /* As retention_ms: the committed offset never expires. */
+#define ESK_COMMIT_EXPIRES (-1) /* As retention_ms: the broker's offset retention applies. */
+
+enum esk_commit_origin {
+    ESK_COMMIT_BY_CLIENT,
+    ESK_COMMIT_MIRRORED, /* A mirror wrote it, and it never expires. */
+    /* A mirror wrote it, and its topic was promoted by time_ms. From then on, the broker's offset
+     * retention applies. It needs ESK_LEVEL_4. */
+    ESK_COMMIT_PROMOTED,
+};
 
 struct esk_committed {
     uint64_t topic;
@@ -23,13 +27,18 @@ struct esk_committed {
     int32_t leader_epoch; /* The leader epoch of the last record consumed, or -1 if unknown. */
     uint64_t offset;
     int64_t time_ms; /* The commit time by the offset partition's clock, or 0 if unknown. */
-    /* One of the four constants above, or a positive duration counted from time_ms. */
+    /* For a client's commit: ESK_COMMIT_KEPT, ESK_COMMIT_EXPIRES, or a positive duration counted
+     * from time_ms. The field also holds the origin, so that a commit fits into 64 bytes. */
     int64_t retention_ms;
     struct esk_slice metadata; /* Owned inside a struct esk_commits, and borrowed elsewhere. */
     /* If below 0, a Kafka client committed this value, and `offset` is 0. Only OffsetFetch shows
      * such a commit; for every other reader the partition has no commit. */
     int64_t negative_offset;
 };
+
+enum esk_commit_origin esk_committed_origin(const struct esk_committed *commit);
+/* Replaces the commit's retention too. For ESK_COMMIT_BY_CLIENT, it becomes ESK_COMMIT_KEPT. */
+void esk_committed_set_origin(struct esk_committed *commit, enum esk_commit_origin origin);
 
 /* Returns the next offset to consume, or ESK_NO_COMMIT if the commit is NULL or the client
  * committed a negative offset. */

@@ -461,8 +461,8 @@ static enum esk_err apply_reset(struct esk_offsets *offsets,
             commit->offset = esk_load_u64(change->starts.data + (size_t)commit->partition * 8);
             commit->leader_epoch = -1;
             commit->negative_offset = 0;
-            if (commit->retention_ms == ESK_COMMIT_MIRRORED) {
-                commit->retention_ms = ESK_COMMIT_KEPT;
+            if (esk_committed_origin(commit) == ESK_COMMIT_MIRRORED) {
+                esk_committed_set_origin(commit, ESK_COMMIT_BY_CLIENT);
             }
             report_commits(offsets, group, commit, 1);
         }

@@ -72,9 +72,10 @@ static void the_last_commit_counts_also_a_lower_one(void **state) {
 }
 
 static void copy_commits(struct esk_offsets *offsets, uint64_t offset) {
-    const struct esk_committed copied[] = {
-        {.topic = 20, .partition = 0, .offset = offset, .retention_ms = ESK_COMMIT_MIRRORED},
-        {.topic = 20, .partition = 1, .offset = offset, .retention_ms = ESK_COMMIT_MIRRORED}};
+    struct esk_committed copied[] = {{.topic = 20, .partition = 0, .offset = offset},
+                                     {.topic = 20, .partition = 1, .offset = offset}};
+    esk_committed_set_origin(&copied[0], ESK_COMMIT_MIRRORED);
+    esk_committed_set_origin(&copied[1], ESK_COMMIT_MIRRORED);
     struct esk_block *payload = esk_offsets_commit_payload(esk_slice_text("g"), copied, 2);
     payload->data[0] = ESK_OFFSETS_OFFSETS_COPIED;
     assert_int_equal(apply(offsets, payload), ESK_OK);

@@ -31,10 +31,8 @@ static int64_t monotonic_ms(const struct esk_partition *partition) {
  * shorter of the two times is used, so that data never expires early. */
 static int64_t passed_ms(const struct esk_raft_group_clock *mark, int64_t wall_ms, int64_t now_ms) {
     int64_t steadily = now_ms - mark->monotonic_ms;
-    /* The mark's wall clock time is stored negated if no majority had confirmed it. */
-    int64_t then_ms = llabs(mark->wall_ms);
-    bool known = then_ms >= PLAUSIBLE_MS && wall_ms >= then_ms;
-    int64_t by_wall = known ? wall_ms - then_ms : 0;
+    bool known = mark->wall_ms >= PLAUSIBLE_MS && wall_ms >= mark->wall_ms;
+    int64_t by_wall = known ? wall_ms - mark->wall_ms : 0;
     if (steadily < 0) {
         return by_wall;
     }
@@ -64,7 +62,7 @@ void eski_clock_begin(struct esk_partition *partition, const struct esk_raft_gro
     if (mark->time_ms > 0 && partition->shard->options.peers != NULL &&
         has_rebooted(mark, now_ms) && !ESK_MUTATED(DOWNTIME_BY_OWN_CLOCK)) {
         begin_ms = mark->time_ms + 1; /* This is later than every write before the mark. */
-        partition->downtime.is_open = mark->wall_ms >= PLAUSIBLE_MS;
+        partition->downtime.is_open = !mark->is_unconfirmed && mark->wall_ms >= PLAUSIBLE_MS;
         partition->downtime.offset_ms = mark->time_ms - mark->wall_ms;
     }
     partition->downtime.resumed_ms = begin_ms;
@@ -80,22 +78,24 @@ struct esk_raft_group_clock eski_clock_mark(const struct esk_partition *partitio
                                             const struct esk_checkpoint *checkpoint) {
     const struct eski_segment *segment =
         partition->machine == NULL ? eski_segment_at(partition, checkpoint->segment_offset) : NULL;
-    return (struct esk_raft_group_clock){
+    struct esk_raft_group_clock mark = {
         .time_ms = esk_partition_time_ms(partition),
-        .wall_ms = partition->shard->options.peers != NULL
-                       ? eski_downtime_mark_wall_ms(partition)
-                       : esk_wall_ms(partition->shard->platform),
+        .wall_ms = esk_wall_ms(partition->shard->platform),
         .monotonic_ms =
             partition->downtime.is_open ? ESKI_MARK_REBOOTED_MS : monotonic_ms(partition),
         .segment_begun_ms = segment == NULL ? 0 : segment->begun_ms,
     };
+    if (partition->shard->options.peers != NULL) {
+        eski_downtime_set_wall_time(partition, &mark);
+    }
+    return mark;
 }
 
 bool eski_clock_was_set(const struct esk_partition *partition,
                         const struct esk_raft_group_clock *mark) {
     int64_t by_wall = esk_wall_ms(partition->shard->platform) - mark->wall_ms;
     int64_t drift_ms = by_wall - (monotonic_ms(partition) - mark->monotonic_ms);
-    return drift_ms > DRIFT_MS || drift_ms < -DRIFT_MS;
+    return mark->is_unconfirmed || drift_ms > DRIFT_MS || drift_ms < -DRIFT_MS;
 }
 
 /* --- Assigning times to records and segments during recovery --- */

@@ -166,19 +166,21 @@ void eski_downtime_prepare_write(struct esk_partition *partition) {
     }
 }
 
-int64_t eski_downtime_mark_wall_ms(const struct esk_partition *partition) {
+void eski_downtime_set_wall_time(const struct esk_partition *partition,
+                                 struct esk_raft_group_clock *mark) {
     const struct esk_log_shard *shard = partition->shard;
     struct esk_time_bounds now;
-    /* The next start resumes with the same difference from the wall clock. */
+    mark->is_unconfirmed = false;
     if (partition->downtime.is_open) {
-        return esk_partition_time_ms(partition) - partition->downtime.offset_ms;
+        /* The next start resumes with the same difference from the wall clock. */
+        mark->wall_ms = esk_partition_time_ms(partition) - partition->downtime.offset_ms;
+    } else if (eski_cluster_time(shard, &now) && !ESK_MUTATED(MARK_BY_OWN_CLOCK)) {
+        mark->wall_ms = now.latest_ms;
+    } else {
+        mark->wall_ms = esk_wall_ms(shard->platform);
+        mark->is_unconfirmed = esk_log_shard_has_level(shard, ESK_LEVEL_REPAIR) &&
+                               mark->wall_ms > 0 && !ESK_MUTATED(MARK_BY_OWN_CLOCK);
     }
-    if (eski_cluster_time(shard, &now) && !ESK_MUTATED(MARK_BY_OWN_CLOCK)) {
-        return now.latest_ms;
-    }
-    int64_t own_ms = esk_wall_ms(shard->platform);
-    bool is_flagged = esk_log_shard_has_level(shard, ESK_LEVEL_REPAIR) && own_ms > 0;
-    return is_flagged && !ESK_MUTATED(MARK_BY_OWN_CLOCK) ? -own_ms : own_ms;
 }
 
 bool eski_downtime_mark_is_stale(const struct esk_partition *partition,
@@ -187,8 +189,9 @@ bool eski_downtime_mark_is_stale(const struct esk_partition *partition,
         return llabs(esk_partition_time_ms(partition) - mark->time_ms) > MARK_AGE_MS_MAX;
     }
     int64_t age_ms = monotonic_ms(partition->shard) - mark->monotonic_ms;
-    int64_t wall_ms = eski_downtime_mark_wall_ms(partition);
-    return age_ms < 0 || age_ms > MARK_AGE_MS_MAX || (wall_ms < 0) != (mark->wall_ms < 0) ||
-           llabs(llabs(wall_ms) - llabs(mark->wall_ms) - age_ms) > ESK_CLOCK_TOLERANCE_MS ||
+    struct esk_raft_group_clock now;
+    eski_downtime_set_wall_time(partition, &now);
+    return age_ms < 0 || age_ms > MARK_AGE_MS_MAX || now.is_unconfirmed != mark->is_unconfirmed ||
+           llabs(now.wall_ms - mark->wall_ms - age_ms) > ESK_CLOCK_TOLERANCE_MS ||
            llabs(esk_partition_time_ms(partition) - mark->time_ms - age_ms) > ESKI_CLOCK_SLACK_MS;
 }

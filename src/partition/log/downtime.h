@@ -51,8 +51,9 @@ void eski_downtime_prepare_write(struct esk_partition *partition);
 
 /* Appends the last checkpoint to the journal again, with a new clock reading (a mark). */
 void eski_downtime_store_mark(struct esk_partition *partition);
-/* Returns the wall clock time to store in a clock mark, negated if no majority has confirmed it. */
-int64_t eski_downtime_mark_wall_ms(const struct esk_partition *partition);
+/* Sets wall_ms and is_unconfirmed of a new clock mark. */
+void eski_downtime_set_wall_time(const struct esk_partition *partition,
+                                 struct esk_raft_group_clock *mark);
 /* Returns whether the stored clock reading `mark` is old or no longer agrees with the clocks. */
 bool eski_downtime_mark_is_stale(const struct esk_partition *partition,
                                  const struct esk_raft_group_clock *mark);

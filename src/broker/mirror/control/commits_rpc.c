@@ -73,8 +73,7 @@ static bool has_moved(const struct comparison *comparison, const struct esk_comm
     const struct esk_broker_shard *shard = comparison->call->rpc.server;
     for (size_t i = 0; i < commits->count; i++) {
         const struct esk_committed *commit = &commits->items[i];
-        if (commit->retention_ms == ESK_COMMIT_MIRRORED ||
-            commit->retention_ms == ESK_COMMIT_PROMOTED) {
+        if (esk_committed_origin(commit) != ESK_COMMIT_BY_CLIENT) {
             continue;
         }
         const struct esk_topic *topic = esk_catalogue_topic(&shard->catalogue, commit->topic);
@@ -99,7 +98,7 @@ static void compare_commit(struct comparison *comparison, struct esk_mirrored_gr
         return;
     }
     bool is_equal = esk_committed_position(local) == change.offset;
-    bool is_own = local != NULL && local->retention_ms != ESK_COMMIT_MIRRORED;
+    bool is_own = local != NULL && esk_committed_origin(local) != ESK_COMMIT_MIRRORED;
     if (is_own && comparison->has_moved && (source == NULL || local->offset >= source->offset)) {
         group->outcome = is_equal || group->outcome != ESK_MIRRORED_GROUP_EQUAL
                              ? group->outcome
@@ -108,7 +107,7 @@ static void compare_commit(struct comparison *comparison, struct esk_mirrored_gr
         group->outcome = is_equal ? group->outcome : ESK_MIRRORED_GROUP_DIFFERS;
     } else if (local == NULL || !is_equal || !esk_slice_equal(local->metadata, change.metadata)) {
         change.leader_epoch = -1;
-        change.retention_ms = ESK_COMMIT_MIRRORED;
+        esk_committed_set_origin(&change, ESK_COMMIT_MIRRORED);
         change.time_ms = esk_partition_time_ms(comparison->log);
         esk_buffer_append(&comparison->changes, &change, sizeof change);
         comparison->added_bytes += local == NULL ? sizeof change + change.metadata.size : 0;

@@ -24,7 +24,7 @@ static void list_group(void *context, const struct esk_consumer_group_state *gro
     struct listing *listing = context;
     for (size_t i = 0; i < group->commits.count && listing->names.size < NAMES_BYTES_MAX; i++) {
         const struct esk_committed *commit = &group->commits.items[i];
-        if (commit->retention_ms != ESK_COMMIT_MIRRORED) {
+        if (esk_committed_origin(commit) != ESK_COMMIT_MIRRORED) {
             continue;
         }
         const struct esk_topic *topic =
