@@ -3,13 +3,13 @@
 definitions/entries.toml."""
 import tomllib
 
-TYPES = {  # type -> (C type, reader, buffer appender, size in the documentation)
-    "u8": ("uint8_t", "esk_read_u8", "esk_buffer_u8", "1 byte"),
-    "u32": ("uint32_t", "esk_read_u32", "esk_buffer_u32", "4 bytes"),
-    "u64": ("uint64_t", "esk_read_u64", "esk_buffer_u64", "8 bytes"),
-    "i64": ("int64_t", "esk_read_i64", "esk_buffer_u64", "8 bytes, two's complement"),
-    "text": ("struct esk_slice", None, None, "u16 length, then bytes"),
-    "bytes": ("struct esk_slice", None, None, "u32 length, then bytes"),
+TYPES = {  # type -> (C type, reader, buffer appender)
+    "u8": ("uint8_t", "esk_read_u8", "esk_buffer_u8"),
+    "u32": ("uint32_t", "esk_read_u32", "esk_buffer_u32"),
+    "u64": ("uint64_t", "esk_read_u64", "esk_buffer_u64"),
+    "i64": ("int64_t", "esk_read_i64", "esk_buffer_u64"),
+    "text": ("struct esk_slice", None, None),
+    "bytes": ("struct esk_slice", None, None),
 }
 LENGTHS = {"text": "16", "bytes": "32"}  # bits of the length of what has one
 NOTE = "/* SPDX-License-Identifier: Apache-2.0 */\n" \
@@ -24,15 +24,30 @@ def structs(family, kind):
     return lines
 
 
+def part_labels(family):
+    """`case ESK_CATALOGUE_OF_KEYS:` stands for all kinds of a part, and NOT_OF for the others."""
+    upper, kinds, lines = f"ESK_{family['name'].upper()}", family["entry_kind"], []
+    for part in dict.fromkeys(kind["part"] for kind in kinds if "part" in kind):
+        for word, is_inside in ("OF", True), ("NOT_OF", False):
+            labels = ": \\\n    case ".join(f"{upper}_{kind['name'].upper()}" for kind in kinds
+                                            if (kind["part"] == part) == is_inside)
+            lines += [f"#define {upper}_{word}_{part.upper()} {labels}", ""]
+    return lines
+
+
 def header(families):
     out = [NOTE + "#ifndef ESK_MODEL_ENTRIES_H", "#define ESK_MODEL_ENTRIES_H", "",
-           '#include "base/error.h"', '#include "base/memory.h"', ""]
+           '#include "base/error.h"', '#include "base/memory.h"', "",
+           "/* The columns of a kind. All are 0 for a number that no kind has. */",
+           "struct esk_kind_rules {", "    const char *name;", "    uint8_t level;",
+           "    bool is_restored;", "};", ""]
     for family in families:
         prefix = f"esk_{family['name']}"
         upper = f"ESK_{family['name'].upper()}"
         out += [f"enum {prefix}_kind {{"]
         out += [f"    {upper}_{k['name'].upper()} = {k['kind']}," for k in family["entry_kind"]]
-        out += ["};", ""]
+        out += ["};", f"extern const struct esk_kind_rules {prefix}_kinds[256];", ""]
+        out += part_labels(family)
         for kind in family["entry_kind"]:
             out += structs(family, kind)
         out += ["/* A decoded payload; texts and bytes borrow from it. */",
@@ -86,7 +101,10 @@ def source(families):
     out = [NOTE + '#include "model/entries.h"', ""]
     for family in families:
         prefix = f"esk_{family['name']}"
-        out += [f"void {prefix}_encode(struct esk_buffer *out,",
+        out += [f"const struct esk_kind_rules {prefix}_kinds[256] = {{"]
+        out += [f'    [{k["kind"]}] = {{"{k["name"]}", {k["level"]}, {str(k["restored"]).lower()}}},'
+                for k in family["entry_kind"]]
+        out += ["};", "", f"void {prefix}_encode(struct esk_buffer *out,",
                 f"                     const struct {prefix}_change *change) {{",
                 "    esk_buffer_u8(out, (uint8_t)change->kind);", "    switch (change->kind) {"]
         for kind in family["entry_kind"]:
@@ -123,18 +141,19 @@ def document(families):
            "The payload of an entry is a `u8` kind, a `u8` version, and then the fields in order,",
            "big-endian. A snapshot is a sequence of such payloads, each preceded by its `u32`",
            "length. Applying these payloads in order rebuilds the state.", "",
-           "Each heading gives the number of a kind, its name and its newest version. The fields",
-           "`topic_id` and `topic` identify a topic by the Raft group id of its partition 0.",
-           ""]
+           "The fields `topic_id` and `topic` identify a topic by the Raft group id of its partition 0.",
+           "A `text` is a `u16` length and the bytes, and `bytes` is a `u32` length and the bytes. An",
+           "`i64` is in two's complement. *Level* is the feature level from which a kind is written.",
+           "A kind has version 1 unless a field names a later version.", ""]
     for family in families:
-        out += [f"## {family['name']} (`{family['entry']}`)", ""]
+        out += [f"## {family['name']} (`{family['entry']}`)", "",
+                "| kind | name | level | fields | meaning |", "|---|---|---|---|---|"]
         for kind in family["entry_kind"]:
-            out += [f"### {kind['kind']}: {kind['name']}, version {kind['version']}", "",
-                    kind["about"], "", "| field | type | on disk |", "|---|---|---|"]
-            for field, type_, *later in kind["fields"]:
-                since = f"; since version {later[0]}" if later else ""
-                out += [f"| {field} | {type_} | {TYPES[type_][3]}{since} |"]
-            out += [""]
+            fields = ", ".join(f"`{type_} {field}`" + (f" (since version {later[0]})" if later else "")
+                               for field, type_, *later in kind["fields"])
+            out += [f"| {kind['kind']} | `{kind['name']}` | {kind['level']} | {fields} | "
+                    f"{kind['about']} |"]
+        out += [""]
     return "\n".join(out)
 
 
@@ -142,9 +161,12 @@ def check(families):
     """A version is the newest of its fields; those of a later version come last."""
     for family in families:
         for kind in family["entry_kind"]:
+            for column in ["level", "restored"] + ["part"] * (family["name"] == "catalogue"):
+                if column not in kind:
+                    raise ValueError(f"{kind['name']}: the kind needs the column `{column}`")
             since = [later[0] if later else 1 for _, _, *later in kind["fields"]]
             if since != sorted(since) or max(since + [1]) > kind["version"]:
-                raise SystemExit(f"{kind['name']}: the fields of later versions come last, and "
+                raise ValueError(f"{kind['name']}: the fields of later versions come last, and "
                                  "its version is the newest")
 
 

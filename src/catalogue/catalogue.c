@@ -5,6 +5,7 @@
 
 #include "base/list.h"
 #include "catalogue/former_names.h"
+#include "catalogue/kinds_private.h"
 #include "catalogue/mirrored_metadata.h"
 #include "catalogue/raft_groups_private.h"
 #include "catalogue/topics_private.h"
@@ -26,10 +27,43 @@ void esk_catalogue_fini(struct esk_catalogue *catalogue) {
     esk_schemas_fini(&catalogue->schemas);
 }
 
-static enum esk_err apply_to_cluster(struct esk_catalogue *catalogue,
-                                     const struct esk_catalogue_change *change,
-                                     struct esk_error *error) {
+static bool keeps_former_names(const struct esk_catalogue *catalogue) {
+    return catalogue->nodes.count == 0 || catalogue->nodes.level >= ESK_LEVEL_3;
+}
+
+static enum esk_err apply_change(struct esk_catalogue *catalogue,
+                                 const struct esk_catalogue_change *change,
+                                 struct esk_topic_cursor *cursor, struct esk_error *error) {
     switch (change->kind) {
+    case ESK_CATALOGUE_OF_TOPICS:
+        return eski_topics_apply(catalogue, change, cursor, error);
+    case ESK_CATALOGUE_OF_MIRRORS:
+        return esk_mirrors_apply(catalogue, change, cursor, error);
+    case ESK_CATALOGUE_GROUP_OWNED:
+        return esk_owners_apply_owned(&catalogue->owners, &change->group_owned, error);
+    case ESK_CATALOGUE_GROUP_RELEASED:
+        return esk_owners_apply_released(&catalogue->owners, change->group_released.group, error);
+    case ESK_CATALOGUE_GROUP_SETTINGS:
+        return esk_group_settings_apply(&catalogue->group_settings, &change->group_settings, error);
+    case ESK_CATALOGUE_OF_QUOTAS:
+        return esk_client_quotas_apply(&catalogue->client_quotas, change, error);
+    case ESK_CATALOGUE_METRICS_SUBSCRIBED:
+        return esk_subscriptions_apply(&catalogue->subscriptions, change, error);
+    case ESK_CATALOGUE_OF_PRODUCERS:
+        return esk_producers_apply(&catalogue->producers, change, error);
+    case ESK_CATALOGUE_OF_TIER:
+        return esk_tier_state_apply(&catalogue->tier_state, change, error);
+    case ESK_CATALOGUE_OF_KEYS:
+        return esk_keys_apply(&catalogue->keys, change, keeps_former_names(catalogue), error);
+    case ESK_CATALOGUE_OF_MIRRORED:
+        return esk_mirrored_metadata_apply(catalogue, change, error);
+    case ESK_CATALOGUE_OF_SCHEMAS:
+        return esk_schemas_apply(&catalogue->schemas, change, error);
+    case ESK_CATALOGUE_OF_NODES:
+        if (change->kind == ESK_CATALOGUE_NODE_REMOVED) {
+            esk_broker_settings_remove_node(&catalogue->broker_settings, change->node_removed.node);
+        }
+        return esk_nodes_apply(&catalogue->nodes, change, error);
     case ESK_CATALOGUE_REVISED:
         return esk_fail(error, ESK_ERR_CORRUPT, "a revision of the catalogue is inside another");
     case ESK_CATALOGUE_GROUPS_PLACED:
@@ -46,84 +80,8 @@ static enum esk_err apply_to_cluster(struct esk_catalogue *catalogue,
             esk_uuid(change->cluster_refounded.uuid_high, change->cluster_refounded.uuid_low);
         esk_uuid_text(catalogue->uuid.bytes, catalogue->uuid_text);
         return ESK_OK;
-    case ESK_CATALOGUE_NODE_REMOVED:
-        esk_broker_settings_remove_node(&catalogue->broker_settings, change->node_removed.node);
-        return esk_nodes_apply(&catalogue->nodes, change, error);
-    default:
-        return esk_nodes_apply(&catalogue->nodes, change, error);
     }
-}
-
-static bool keeps_former_names(const struct esk_catalogue *catalogue) {
-    return catalogue->nodes.count == 0 || catalogue->nodes.level >= ESK_LEVEL_3;
-}
-
-static enum esk_err apply_change(struct esk_catalogue *catalogue,
-                                 const struct esk_catalogue_change *change,
-                                 struct esk_topic_cursor *cursor, struct esk_error *error) {
-    switch (change->kind) {
-    case ESK_CATALOGUE_TOPIC_CREATED:
-    case ESK_CATALOGUE_TOPIC_CONFIGURED:
-    case ESK_CATALOGUE_TOPIC_DEFINED:
-    case ESK_CATALOGUE_TOPIC_SETTINGS:
-    case ESK_CATALOGUE_PARTITIONS_ADDED:
-    case ESK_CATALOGUE_CLUSTER_IDENTIFIED:
-    case ESK_CATALOGUE_TOPIC_DELETED:
-    case ESK_CATALOGUE_TOPIC_GONE:
-    case ESK_CATALOGUE_NEXT_GROUP:
-    case ESK_CATALOGUE_BROKER_SETTINGS:
-        return eski_topics_apply(catalogue, change, cursor, error);
-    case ESK_CATALOGUE_MIRROR_DEFINED:
-    case ESK_CATALOGUE_MIRROR_TOPIC:
-    case ESK_CATALOGUE_MIRROR_TOPIC_RETIRED:
-    case ESK_CATALOGUE_MIRROR_SWITCHED:
-    case ESK_CATALOGUE_MIRROR_DELETED:
-        return esk_mirrors_apply(catalogue, change, cursor, error);
-    case ESK_CATALOGUE_GROUP_OWNED:
-        return esk_owners_apply_owned(&catalogue->owners, &change->group_owned, error);
-    case ESK_CATALOGUE_GROUP_RELEASED:
-        return esk_owners_apply_released(&catalogue->owners, change->group_released.group, error);
-    case ESK_CATALOGUE_GROUP_SETTINGS:
-        return esk_group_settings_apply(&catalogue->group_settings, &change->group_settings, error);
-    case ESK_CATALOGUE_CLIENT_QUOTA:
-    case ESK_CATALOGUE_CLIENT_QUOTA_EXTENDED:
-        return esk_client_quotas_apply(&catalogue->client_quotas, change, error);
-    case ESK_CATALOGUE_METRICS_SUBSCRIBED:
-        return esk_subscriptions_apply(&catalogue->subscriptions, change, error);
-    case ESK_CATALOGUE_PRODUCER_BLOCK:
-    case ESK_CATALOGUE_PRODUCER_IDS:
-    case ESK_CATALOGUE_PRODUCER_CREATED:
-    case ESK_CATALOGUE_PRODUCER_OWNED:
-    case ESK_CATALOGUE_PRODUCERS_USED:
-    case ESK_CATALOGUE_PRODUCERS_FORGOTTEN:
-        return esk_producers_apply(&catalogue->producers, change, error);
-    case ESK_CATALOGUE_TIER_STATE:
-    case ESK_CATALOGUE_TIER_CLAIMS:
-    case ESK_CATALOGUE_TIER_TOPIC:
-        return esk_tier_state_apply(&catalogue->tier_state, change, error);
-    case ESK_CATALOGUE_KEY_FORMER_NAMES:
-    case ESK_CATALOGUE_KEY_CREATED:
-    case ESK_CATALOGUE_EXPIRING_KEY_CREATED:
-    case ESK_CATALOGUE_KEY_EDITED:
-    case ESK_CATALOGUE_KEYS_USED:
-    case ESK_CATALOGUE_KEY_REVOKED:
-        return esk_keys_apply(&catalogue->keys, change, keeps_former_names(catalogue), error);
-    case ESK_CATALOGUE_ACLS_ADDED:
-    case ESK_CATALOGUE_ACLS_REMOVED:
-    case ESK_CATALOGUE_MIRROR_ACLS:
-    case ESK_CATALOGUE_MIRROR_SCHEMA:
-        return esk_mirrored_metadata_apply(catalogue, change, error);
-    case ESK_CATALOGUE_SCHEMA_REGISTERED:
-    case ESK_CATALOGUE_SCHEMA_VERSION:
-    case ESK_CATALOGUE_SCHEMA_DELETED:
-    case ESK_CATALOGUE_SCHEMA_SETTINGS:
-    case ESK_CATALOGUE_SCHEMA_CONFIG:
-    case ESK_CATALOGUE_SCHEMA_ALIAS:
-    case ESK_CATALOGUE_SCHEMA_NEXT_ID:
-        return esk_schemas_apply(&catalogue->schemas, change, error);
-    default:
-        return apply_to_cluster(catalogue, change, error);
-    }
+    eski_kind_misrouted(change);
 }
 
 struct esk_topic_cursor *esk_catalogue_shared(const struct esk_catalogue *catalogue,

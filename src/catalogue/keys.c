@@ -3,6 +3,7 @@
 #include "catalogue/keys.h"
 
 #include "catalogue/former_names.h"
+#include "catalogue/kinds_private.h"
 #include "model/names.h"
 #include "security/principal.h"
 
@@ -457,9 +458,12 @@ enum esk_err esk_keys_apply(struct esk_keys *keys, const struct esk_catalogue_ch
         return apply_edited(keys, &change->key_edited, error);
     case ESK_CATALOGUE_KEYS_USED:
         return apply_used(keys, change->keys_used.uses, error);
-    default:
+    case ESK_CATALOGUE_KEY_REVOKED:
         return apply_revoked(keys, change->key_revoked.key_id, error);
+    case ESK_CATALOGUE_NOT_OF_KEYS:
+        break;
     }
+    eski_kind_misrouted(change);
 }
 
 void esk_keys_install_snapshot_begin(struct esk_keys *keys) {

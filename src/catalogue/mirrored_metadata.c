@@ -4,6 +4,7 @@
 #include "catalogue/mirrored_metadata.h"
 
 #include "base/min_max.h"
+#include "catalogue/kinds_private.h"
 
 #include <stdlib.h>
 
@@ -136,12 +137,16 @@ enum esk_err esk_mirrored_metadata_apply(struct esk_catalogue *catalogue,
         return apply_acls(catalogue, &change->mirror_acls, error);
     case ESK_CATALOGUE_MIRROR_SCHEMA:
         return apply_schema(&catalogue->schemas, &change->mirror_schema, error);
-    default:
+    case ESK_CATALOGUE_ACLS_ADDED:
+    case ESK_CATALOGUE_ACLS_REMOVED:
         make_local(&catalogue->mirrors, change->kind == ESK_CATALOGUE_ACLS_ADDED
                                             ? change->acls_added.acls
                                             : change->acls_removed.acls);
         return esk_acls_apply(&catalogue->acls, change, error);
+    case ESK_CATALOGUE_NOT_OF_MIRRORED:
+        break;
     }
+    eski_kind_misrouted(change);
 }
 
 /* --- Snapshots --- */

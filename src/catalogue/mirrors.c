@@ -5,6 +5,7 @@
 #include "catalogue/mirrors.h"
 
 #include "base/assert.h"
+#include "catalogue/kinds_private.h"
 #include "catalogue/raft_groups_private.h"
 #include "catalogue/topics_private.h"
 
@@ -203,10 +204,12 @@ enum esk_err esk_mirrors_apply(struct esk_catalogue *catalogue,
         return apply_topic(catalogue, &change->mirror_topic, cursor, error);
     case ESK_CATALOGUE_MIRROR_TOPIC_RETIRED:
         return apply_retired(&catalogue->mirrors, &change->mirror_topic_retired, error);
-    default:
-        ESK_ASSERT(change->kind == ESK_CATALOGUE_MIRROR_SWITCHED);
+    case ESK_CATALOGUE_MIRROR_SWITCHED:
         return apply_switched(catalogue, &change->mirror_switched, error);
+    case ESK_CATALOGUE_NOT_OF_MIRRORS:
+        break;
     }
+    eski_kind_misrouted(change);
 }
 
 void esk_mirrors_snapshot(const struct esk_catalogue *catalogue,

@@ -3,6 +3,7 @@
 #include "catalogue/nodes.h"
 
 #include "base/assert.h"
+#include "catalogue/kinds_private.h"
 #include "platform/network.h"
 #include "transport/kinds.h"
 
@@ -214,35 +215,33 @@ static enum esk_err apply_removed(struct esk_nodes *nodes, uint32_t id, struct e
 
 enum esk_err esk_nodes_apply(struct esk_nodes *nodes, const struct esk_catalogue_change *change,
                              struct esk_error *error) {
-    if (change->kind == ESK_CATALOGUE_NODE_DESCRIBED) {
+    switch (change->kind) {
+    case ESK_CATALOGUE_NODE_DESCRIBED:
         return apply_described(nodes, &change->node_described, error);
-    }
-    if (change->kind == ESK_CATALOGUE_NODE_LISTENERS) {
+    case ESK_CATALOGUE_NODE_LISTENERS:
         return apply_listeners(nodes, &change->node_listeners, error);
-    }
-    if (change->kind == ESK_CATALOGUE_NODE_NAMED) {
+    case ESK_CATALOGUE_NODE_NAMED:
         return apply_named(nodes, &change->node_named, error);
-    }
-    if (change->kind == ESK_CATALOGUE_NODE_SECURITY) {
+    case ESK_CATALOGUE_NODE_SECURITY:
         return apply_security(nodes, &change->node_security, error);
-    }
-    if (change->kind == ESK_CATALOGUE_NODE_VERSION) {
+    case ESK_CATALOGUE_NODE_VERSION:
         return apply_version(nodes, &change->node_version, error);
-    }
-    if (change->kind == ESK_CATALOGUE_CLUSTER_FOUNDED) {
+    case ESK_CATALOGUE_CLUSTER_FOUNDED:
         nodes->rebuild_after_ms = change->cluster_founded.rebuild_after_ms;
         return ESK_OK;
-    }
-    if (change->kind == ESK_CATALOGUE_NODE_REMOVED) {
+    case ESK_CATALOGUE_NODE_REMOVED:
         return apply_removed(nodes, change->node_removed.node, error);
+    case ESK_CATALOGUE_LEVEL_RAISED:
+        if (change->level_raised.level > esk_feature_level()) {
+            return esk_fail(error, ESK_ERR_VERSION,
+                            "the cluster has feature level %u; this program knows level %u, so "
+                            "upgrade this node",
+                            change->level_raised.level, esk_feature_level());
+        }
+        nodes->level = change->level_raised.level;
+        return ESK_OK;
+    case ESK_CATALOGUE_NOT_OF_NODES:
+        break;
     }
-    ESK_ASSERT(change->kind == ESK_CATALOGUE_LEVEL_RAISED);
-    if (change->level_raised.level > esk_feature_level()) {
-        return esk_fail(
-            error, ESK_ERR_VERSION,
-            "the cluster has feature level %u; this program knows level %u, so upgrade this node",
-            change->level_raised.level, esk_feature_level());
-    }
-    nodes->level = change->level_raised.level;
-    return ESK_OK;
+    eski_kind_misrouted(change);
 }

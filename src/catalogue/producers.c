@@ -4,6 +4,7 @@
  * applying it recreates the order. */
 #include "catalogue/producers.h"
 
+#include "catalogue/kinds_private.h"
 #include "model/names.h"
 
 #include <stdlib.h>
@@ -178,9 +179,10 @@ enum esk_err esk_producers_apply(struct esk_producers *producers,
                           error);
     case ESK_CATALOGUE_PRODUCERS_FORGOTTEN:
         return apply_each(producers, change->producers_forgotten.ids, NULL, error);
-    default:
-        return fail_inconsistent(error, "its kind does not apply to producers", 0);
+    case ESK_CATALOGUE_NOT_OF_PRODUCERS:
+        break;
     }
+    eski_kind_misrouted(change);
 }
 
 static void emit_change(struct esk_buffer *payload, const struct esk_catalogue_change *change,

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
+#include "catalogue/kinds_private.h"
 #include "model/names.h"
 
 #include <stdlib.h>
@@ -471,7 +472,7 @@ enum esk_err esk_schemas_apply(struct esk_schemas *schemas,
                               error);
     case ESK_CATALOGUE_SCHEMA_ALIAS:
         return apply_settings(schemas, &change->schema_alias, error);
-    default:
+    case ESK_CATALOGUE_SCHEMA_NEXT_ID:
         if (change->schema_next_id.next_id < schemas->next_id ||
             change->schema_next_id.next_id > INT32_MAX) {
             return fail_inconsistent(error, "ids would be used again",
@@ -479,5 +480,8 @@ enum esk_err esk_schemas_apply(struct esk_schemas *schemas,
         }
         schemas->next_id = change->schema_next_id.next_id;
         return ESK_OK;
+    case ESK_CATALOGUE_NOT_OF_SCHEMAS:
+        break;
     }
+    eski_kind_misrouted(change);
 }

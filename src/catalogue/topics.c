@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/min_max.h"
+#include "catalogue/kinds_private.h"
 #include "catalogue/raft_groups_private.h"
 #include "model/limits.h"
 #include "model/names.h"
@@ -258,10 +259,14 @@ static enum esk_err apply_current(struct esk_catalogue *catalogue,
         return apply_deleted(catalogue, change->topic_deleted.topic_id, error);
     case ESK_CATALOGUE_TOPIC_GONE:
         return apply_gone(catalogue, change->topic_gone.topic_id, error);
-    default:
-        ESK_ASSERT(change->kind == ESK_CATALOGUE_NEXT_GROUP);
+    case ESK_CATALOGUE_NEXT_GROUP:
         return apply_next_group(catalogue, change->next_group.next_group, error);
+    case ESK_CATALOGUE_TOPIC_CREATED: /* These two have been upgraded. */
+    case ESK_CATALOGUE_TOPIC_CONFIGURED:
+    case ESK_CATALOGUE_NOT_OF_TOPICS:
+        break;
     }
+    eski_kind_misrouted(change);
 }
 
 enum esk_err eski_topics_apply(struct esk_catalogue *catalogue,

@@ -57,7 +57,7 @@ def test_tokens_wait_for_the_feature_level(make_cluster, options):
 
     for node in nodes:
         cluster.settle()
-        assert "every node has been upgraded" in list_topics().error
+        assert "upgrade all nodes" in list_topics().error
         node.environment = {}
         node.restart()
     cluster.until(lambda: list_topics().status == 200, "a token that is accepted")

@@ -27,6 +27,9 @@ def test_only_changed_outputs_are_written(tmp_path):
 @pytest.mark.parametrize(("generator", "table", "forgotten", "named"), [
     ("topic_settings", "topic_settings", r"^level = .*", "level"),
     ("topic_settings", "topic_settings", r"^mirrored = .*", "mirrored"),
+    ("entries", "entries", r"^level = .*", "topic_created.*level"),
+    ("entries", "entries", r"^restored = .*", "topic_created.*restored"),
+    ("entries", "entries", r"^part = .*", "topic_created.*part"),
     ("esk", "esk", r"^function = .*", "function"),
     ("libraries", "layers", r"^about = .*", "base.*about")])
 def test_what_is_forgotten_is_named(tmp_path, generator, table, forgotten, named):

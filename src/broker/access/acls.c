@@ -70,9 +70,9 @@ static enum esk_err decide_entry(struct esk_change *submitted,
         return ESK_OK;
     }
     const enum esk_feature_level level = esk_acls_level(list);
-    if (!esk_broker_has_level(change->shard->broker, level)) {
-        return esk_fail(error, ESK_ERR_CONFLICT,
-                        "these ACLs need feature level %d: upgrade all nodes first", (int)level);
+    if (esk_require_level(change->shard->broker, level, "one of these ACLs", ESK_ERR_CONFLICT,
+                          error) != ESK_OK) {
+        return ESK_ERR_CONFLICT;
     }
     if (change->removes) {
         *entry = (struct esk_catalogue_change){.kind = ESK_CATALOGUE_ACLS_REMOVED,

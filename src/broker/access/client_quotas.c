@@ -126,14 +126,14 @@ static enum esk_err decide_quota(struct esk_change *change, const struct esk_cat
         return ESK_OK;
     }
     if (esk_client_quota_has_unenforced(&quota) &&
-        !esk_broker_has_level(operation->broker, ESK_LEVEL_4)) {
-        return esk_fail(error, ESK_ERR_INVALID,
-                        "request_percentage and controller_mutation_rate can be stored only after "
-                        "every node has been upgraded");
+        esk_require_level(operation->broker, ESK_LEVEL_4,
+                          "storing request_percentage or controller_mutation_rate", ESK_ERR_INVALID,
+                          error) != ESK_OK) {
+        return ESK_ERR_INVALID;
     }
-    if (!esk_broker_has_level(operation->broker, ESK_LEVEL_DEPLOYMENT)) {
-        return esk_fail(error, ESK_ERR_INVALID,
-                        "until every node has been upgraded, only API keys can have quotas");
+    if (esk_require_level(operation->broker, ESK_LEVEL_DEPLOYMENT,
+                          "a quota that is not an API key's", ESK_ERR_INVALID, error) != ESK_OK) {
+        return ESK_ERR_INVALID;
     }
     if (old == NULL && catalogue->client_quotas.by_entity.count >= ESK_CLIENT_QUOTAS_MAX) {
         esk_limit_refuse(ESK_LIMIT_CLIENT_QUOTAS);

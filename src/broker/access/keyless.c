@@ -40,10 +40,9 @@ enum esk_err esk_broker_caller_keyless(const struct esk_broker_shard *shard,
                         esk_principal_source_name(source), reason.text);
     }
     if (shard->broker->options.auth_required &&
-        !esk_broker_has_level(shard->broker, ESK_LEVEL_ACLS)) {
-        return esk_fail(error, ESK_ERR_UNAUTHENTICATED,
-                        "a %s can name a user only after every node has been upgraded",
-                        esk_principal_source_name(source));
+        esk_require_level(shard->broker, ESK_LEVEL_ACLS, "a user without a key",
+                          ESK_ERR_UNAUTHENTICATED, error) != ESK_OK) {
+        return ESK_ERR_UNAUTHENTICATED;
     }
     *caller = caller_of(shard, source, name);
     /* Only a key that an earlier release created can have an id in the keyless range. */

@@ -69,6 +69,14 @@ bool esk_broker_has_level(const struct esk_broker *broker, enum esk_feature_leve
     return atomic_load(&broker->feature_level) >= (uint32_t)level;
 }
 
+enum esk_err esk_require_level(const struct esk_broker *broker, enum esk_feature_level level,
+                               const char *feature, enum esk_err refusal, struct esk_error *error) {
+    return level <= ESK_LEVEL_CLUSTER || esk_broker_has_level(broker, level)
+               ? ESK_OK
+               : esk_fail(error, refusal, "%s needs feature level %d: upgrade all nodes first",
+                          feature, (int)level);
+}
+
 void eski_broker_update_level(struct esk_broker *broker) {
     const struct esk_nodes *nodes = &broker->shards[0].catalogue.nodes;
     /* A standalone broker, or a first node without peers, has no older release to wait for. */

@@ -20,6 +20,10 @@ bool esk_broker_ready(const struct esk_broker *broker);
 
 /* Returns whether the messages and formats of `level` may be written. Any thread may call it. */
 bool esk_broker_has_level(const struct esk_broker *broker, enum esk_feature_level level);
+/* Returns ESK_OK if the cluster has `level`. Otherwise fails with `refusal`, and says that
+ * `feature`, such as "a mirror", needs an upgrade. Any thread may call it. */
+enum esk_err esk_require_level(const struct esk_broker *broker, enum esk_feature_level level,
+                               const char *feature, enum esk_err refusal, struct esk_error *error);
 
 /* Returns false while produces are refused because the disk is full. Any thread may call it while
  * the broker is ready. */

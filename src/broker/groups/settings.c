@@ -77,10 +77,11 @@ static enum esk_err check_dead_letters(const struct esk_broker_shard *shard,
                         "the caller may not write to the dead-letter topic '%.*s'", (int)name.size,
                         (const char *)name.data);
     }
-    if (asked->caller->groups != NULL && !esk_broker_has_level(shard->broker, ESK_LEVEL_3)) {
-        return esk_fail(
-            error, ESK_ERR_INVALID,
-            "a token with groups can set a dead-letter topic once all nodes are upgraded");
+    if (asked->caller->groups != NULL &&
+        esk_require_level(shard->broker, ESK_LEVEL_3,
+                          "a dead-letter topic that a token with groups sets", ESK_ERR_INVALID,
+                          error) != ESK_OK) {
+        return ESK_ERR_INVALID;
     }
     esk_caller_store(asked->caller, &job->caller);
     return asked->checks_dead_letter_topic && asked->is_named[TOPIC_NAME]
@@ -88,11 +89,12 @@ static enum esk_err check_dead_letters(const struct esk_broker_shard *shard,
                : ESK_OK;
 }
 
-static enum esk_err check_level(const struct settings_job *job, struct esk_error *error) {
+static enum esk_err check_level(const struct esk_broker *broker, const struct settings_job *job,
+                                struct esk_error *error) {
     for (size_t id = ESK_GROUP_KAFKA_SETTING_COUNT; id < ESK_GROUP_SETTING_COUNT; id++) {
         if (job->configuration->values[id].data != NULL) {
-            return esk_fail(error, ESK_ERR_INVALID, "%s can be set once all nodes are upgraded",
-                            esk_group_setting_rows[id].name);
+            return esk_require_level(broker, ESK_LEVEL_RECORDS, esk_group_setting_rows[id].name,
+                                     ESK_ERR_INVALID, error);
         }
     }
     return ESK_OK;
@@ -184,7 +186,7 @@ void esk_broker_group_configure(struct esk_broker_shard *shard,
     job->configuration = configuration;
     job->refusal.code = esk_broker_has_level(shard->broker, ESK_LEVEL_RECORDS)
                             ? check_dead_letters(shard, job, &job->refusal)
-                            : check_level(job, &job->refusal);
+                            : check_level(shard->broker, job, &job->refusal);
     job->change = (struct esk_change){.decide = decide_settings, .done = settings_changed};
     esk_change_submit(shard, &job->change);
 }

@@ -262,10 +262,8 @@ static enum esk_err check_conditional(const struct esk_broker_shard *shard,
         return esk_fail(&produce->error, ESK_ERR_INVALID,
                         "a conditional append needs at least one record");
     }
-    return esk_broker_has_level(shard->broker, ESK_LEVEL_RECORDS)
-               ? ESK_OK
-               : esk_fail(&produce->error, ESK_ERR_UNAVAILABLE,
-                          "conditional appends work only when all nodes have been upgraded");
+    return esk_require_level(shard->broker, ESK_LEVEL_RECORDS, "a conditional append",
+                             ESK_ERR_UNAVAILABLE, &produce->error);
 }
 
 /* Starts a sealed produce and returns true. If *err is already an error, there are no records or

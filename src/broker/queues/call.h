@@ -89,8 +89,9 @@ struct esk_queue_call {
  * does not exist. */
 void esk_broker_queue_call(struct esk_broker_shard *shard, struct esk_queue_call *call);
 extern const struct esk_rpc_kind esk_queue_rpc;
-/* Returns whether the actions that need ESK_LEVEL_RECORDS may be used. */
-bool esk_queues_have_delays(const struct esk_broker_shard *shard);
+/* Returns ESK_ERR_CONFLICT until the actions that need ESK_LEVEL_RECORDS may be used. */
+enum esk_err esk_queues_require_delays(const struct esk_broker_shard *shard, const char *feature,
+                                       struct esk_error *error);
 
 struct esk_consumer_group_state;
 struct esk_queue_totals {

@@ -8,8 +8,9 @@
 
 #define LAST_LOCK_MS_MIN 30000
 
-bool esk_queues_have_delays(const struct esk_broker_shard *shard) {
-    return esk_broker_has_level(shard->broker, ESK_LEVEL_RECORDS);
+enum esk_err esk_queues_require_delays(const struct esk_broker_shard *shard, const char *feature,
+                                       struct esk_error *error) {
+    return esk_require_level(shard->broker, ESK_LEVEL_RECORDS, feature, ESK_ERR_CONFLICT, error);
 }
 
 static uint32_t setting_of(const struct esk_broker_shard *shard, struct esk_slice group,

@@ -144,6 +144,17 @@ static enum esk_err decide_deletion(struct esk_change *change,
 
 /* --- Changing the compatibility level and the mode --- */
 
+static enum esk_err require_level(struct esk_schema_operation *operation,
+                                  enum esk_feature_level level, const char *feature,
+                                  struct esk_error *error) {
+    enum esk_err err =
+        esk_require_level(operation->shard->broker, level, feature, ESK_ERR_FORBIDDEN, error);
+    if (err != ESK_OK) {
+        operation->fault = ESK_SCHEMA_FAULT_NOT_PERMITTED;
+    }
+    return err;
+}
+
 /* Checks that IMPORT mode may be entered. That mode disables compatibility checks and stops
  * serializers from registering, so it must be forced if schemas already exist. */
 static enum esk_err check_import(struct esk_schema_operation *operation,
@@ -154,21 +165,23 @@ static enum esk_err check_import(struct esk_schema_operation *operation,
          operation->subject.size == 0 && !has_schemas && at != &schemas->versions; at = at->next) {
         has_schemas = !ESK_CONTAINER(at, struct esk_schema, link)->is_deleted;
     }
-    bool has_level = esk_broker_has_level(operation->shard->broker, ESK_LEVEL_REPAIR);
-    if (has_level && (!has_schemas || operation->is_forced)) {
+    if (require_level(operation, ESK_LEVEL_REPAIR, "IMPORT mode", error) != ESK_OK) {
+        return ESK_ERR_FORBIDDEN;
+    }
+    if (!has_schemas || operation->is_forced) {
         return ESK_OK;
     }
     operation->fault = ESK_SCHEMA_FAULT_NOT_PERMITTED;
-    return esk_fail(error, ESK_ERR_FORBIDDEN, "%s",
-                    has_level ? "there are schemas already; force=true sets IMPORT mode anyway"
-                              : "IMPORT mode needs all nodes of the cluster to run this release");
+    return esk_fail(error, ESK_ERR_FORBIDDEN,
+                    "there are schemas already; force=true sets IMPORT mode anyway");
 }
 
 static enum esk_err check_alias(struct esk_schema_operation *operation,
                                 const struct esk_subject *subject, struct esk_error *error) {
-    const char *reason = !esk_broker_has_level(operation->shard->broker, ESK_LEVEL_4)
-                             ? "an alias needs feature level 4: upgrade all nodes first"
-                         : operation->subject.size == 0 ? "only a subject can be an alias"
+    if (require_level(operation, ESK_LEVEL_4, "an alias", error) != ESK_OK) {
+        return ESK_ERR_FORBIDDEN;
+    }
+    const char *reason = operation->subject.size == 0 ? "only a subject can be an alias"
                          : subject != NULL && subject->live_count > 0
                              ? "an alias would hide the subject's versions; delete them first"
                              : NULL;
@@ -204,11 +217,9 @@ static enum esk_err decide_settings(struct esk_change *change,
     if (operation->set.normalize != 0 &&
         !esk_broker_has_level(operation->shard->broker, ESK_LEVEL_3)) {
         operation->set.normalize = 0; /* Older releases ignore it next to a compatibility level. */
-        if (operation->set.level == 0) {
-            operation->fault = ESK_SCHEMA_FAULT_NOT_PERMITTED;
-            return esk_fail(error, ESK_ERR_FORBIDDEN,
-                            "normalize needs feature level %d: upgrade all nodes first",
-                            ESK_LEVEL_3);
+        if (operation->set.level == 0 &&
+            require_level(operation, ESK_LEVEL_3, "normalize", error) != ESK_OK) {
+            return ESK_ERR_FORBIDDEN;
         }
     }
     struct esk_schema_settings now = {

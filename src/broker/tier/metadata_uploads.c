@@ -11,26 +11,15 @@
  * since a delayed older PUT may have replaced them. */
 #define REWRITES_PER_DELAY 24
 
-static const bool is_copied[UINT8_MAX + 1] = {
-    [ESK_CATALOGUE_TOPIC_DEFINED] = true,   [ESK_CATALOGUE_PARTITIONS_ADDED] = true,
-    [ESK_CATALOGUE_TOPIC_DELETED] = true,   [ESK_CATALOGUE_PRODUCER_IDS] = true,
-    [ESK_CATALOGUE_SCHEMA_VERSION] = true,  [ESK_CATALOGUE_SCHEMA_DELETED] = true,
-    [ESK_CATALOGUE_SCHEMA_NEXT_ID] = true,  [ESK_CATALOGUE_SCHEMA_SETTINGS] = true,
-    [ESK_CATALOGUE_GROUP_SETTINGS] = true,  [ESK_CATALOGUE_TIER_STATE] = true,
-    [ESK_CATALOGUE_TIER_TOPIC] = true,      [ESK_CATALOGUE_ACLS_ADDED] = true,
-    [ESK_CATALOGUE_BROKER_SETTINGS] = true, [ESK_CATALOGUE_SCHEMA_CONFIG] = true,
-    [ESK_CATALOGUE_SCHEMA_ALIAS] = true,
-};
-
-static void append_if_copied(void *out, struct esk_slice payload) {
-    if (is_copied[payload.data[0]]) {
+static void append_if_restored(void *out, struct esk_slice payload) {
+    if (esk_catalogue_kinds[payload.data[0]].is_restored) {
         esk_buffer_u32(out, (uint32_t)payload.size);
         esk_buffer_append(out, payload.data, payload.size);
     }
 }
 
 static void encode_catalogue(struct esk_broker_shard *shard0, void *out) {
-    shard0->catalogue.machine.ops->snapshot(&shard0->catalogue.machine, append_if_copied, out);
+    shard0->catalogue.machine.ops->snapshot(&shard0->catalogue.machine, append_if_restored, out);
 }
 
 /* Uploads `bytes` unless their hash equals *hash, and frees them. */

@@ -223,14 +223,15 @@ static enum esk_err restore_group(struct eski_restore *restore, struct esk_slice
     struct esk_committed *commits = NULL;
     size_t count = 0, kept = 0;
     enum esk_err err = esk_offsets_decode(payload, &entry, restore->error);
-    /* An entry that only creates a share group has no offsets to adjust, so it is submitted as it
-     * is. */
-    if (err == ESK_OK && entry.kind == ESK_OFFSETS_QUEUE_STORED) {
-        return submit_to_group(restore, entry.queue_stored.group, esk_block_copy(payload));
-    }
-    if (err != ESK_OK || entry.kind != ESK_OFFSETS_OFFSETS_COMMITTED) {
+    if (err != ESK_OK || !esk_offsets_kinds[entry.kind].is_restored) {
         return err;
     }
+    /* An entry that only creates a share group has no offsets to adjust, so it is submitted as it
+     * is. */
+    if (entry.kind == ESK_OFFSETS_QUEUE_STORED) {
+        return submit_to_group(restore, entry.queue_stored.group, esk_block_copy(payload));
+    }
+    ESK_ASSERT(entry.kind == ESK_OFFSETS_OFFSETS_COMMITTED); /* Each restored kind needs a step. */
     const struct esk_slice group = entry.offsets_committed.group;
     err = esk_commits_decode(entry.offsets_committed.commits, &commits, &count, restore->error);
     for (size_t i = 0; i < count && err == ESK_OK; i++) {

@@ -141,42 +141,44 @@ static bool fit_entry(const struct esk_catalogue *catalogue, struct esk_catalogu
                 (struct esk_schema_settings){.level = alias.level, .mode = alias.mode});
         }
         return true;
+    /* Other steps of the restore take these. */
+    case ESK_CATALOGUE_TOPIC_DEFINED:
+    case ESK_CATALOGUE_PARTITIONS_ADDED:
+    case ESK_CATALOGUE_TOPIC_DELETED:
+    case ESK_CATALOGUE_TIER_STATE:
+        return false;
     default:
-        return entry->kind == ESK_CATALOGUE_SCHEMA_SETTINGS ||
-               entry->kind == ESK_CATALOGUE_SCHEMA_CONFIG ||
-               entry->kind == ESK_CATALOGUE_ACLS_ADDED ||
-               entry->kind == ESK_CATALOGUE_GROUP_SETTINGS;
+        return esk_catalogue_kinds[entry->kind].is_restored;
     }
 }
 
-static enum esk_err decide_taking(void *payload, const struct esk_catalogue *catalogue,
+struct taking {
+    const struct esk_broker *broker;
+    struct esk_slice payload;
+};
+
+static enum esk_err decide_taking(void *context, const struct esk_catalogue *catalogue,
                                   struct esk_catalogue_change *entry, struct esk_error *error) {
-    enum esk_err err = esk_catalogue_decode(*(struct esk_slice *)payload, entry, error);
+    const struct taking *taking = context;
+    enum esk_err err = esk_catalogue_decode(taking->payload, entry, error);
     if (err != ESK_OK || catalogue->tier_state.phase != ESK_TIER_STATE_RESTORING ||
         !fit_entry(catalogue, entry)) {
         entry->kind = 0;
     }
-    if (entry->kind == ESK_CATALOGUE_BROKER_SETTINGS && catalogue->nodes.count > 0 &&
-        catalogue->nodes.level < ESK_LEVEL_DEPLOYMENT) {
-        return esk_fail(error, ESK_ERR_CONFLICT,
-                        "the lost cluster has topic defaults; upgrade every node to restore them");
-    }
-    if (entry->kind == ESK_CATALOGUE_ACLS_ADDED && catalogue->nodes.count > 0 &&
-        catalogue->nodes.level < esk_acls_level(entry->acls_added.acls)) {
-        return esk_fail(error, ESK_ERR_CONFLICT,
-                        "the source has ACLs, which need feature level %d: upgrade all nodes first",
-                        (int)esk_acls_level(entry->acls_added.acls));
-    }
-    return err;
+    return entry->kind == ESK_CATALOGUE_ACLS_ADDED
+               ? esk_require_level(taking->broker, esk_acls_level(entry->acls_added.acls),
+                                   "restoring the source's ACLs", ESK_ERR_CONFLICT, error)
+               : err;
 }
 
 enum esk_err eski_restore_registry(struct eski_restore *restore) {
     struct esk_reader reader = esk_reader(esk_buffer_slice(&restore->entries));
     enum esk_err err = ESK_OK;
     while (err == ESK_OK && esk_reader_left(&reader) > 0) {
-        struct esk_slice payload = esk_read_bytes(&reader, esk_read_u32(&reader));
-        err = eski_tier_manager_change(restore->tier_manager, decide_taking, &payload,
-                                       restore->error);
+        struct taking taking = {restore->tier_manager->shard0->broker,
+                                esk_read_bytes(&reader, esk_read_u32(&reader))};
+        err =
+            eski_tier_manager_change(restore->tier_manager, decide_taking, &taking, restore->error);
     }
     return err;
 }

@@ -65,9 +65,9 @@ static enum esk_err decide_settings(struct esk_change *change,
             differs = true;
         }
     }
-    if (differs && !esk_broker_has_level(operation->broker, ESK_LEVEL_DEPLOYMENT)) {
-        return esk_fail(error, ESK_ERR_INVALID,
-                        "broker configs can be set only after every node has been upgraded");
+    if (differs && esk_require_level(operation->broker, ESK_LEVEL_DEPLOYMENT,
+                                     "setting a broker config", ESK_ERR_INVALID, error) != ESK_OK) {
+        return ESK_ERR_INVALID;
     }
     if (differs && !operation->is_dry_run) {
         *entry = esk_broker_settings_entry(&throttles, esk_buffer_slice(&operation->stored));

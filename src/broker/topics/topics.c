@@ -152,11 +152,10 @@ static enum esk_err check_setting_levels(const struct topic_job *job, struct esk
     const struct esk_topic_config_change *change = job->operation.config;
     for (enum esk_setting_id id = 0; change != NULL && id < ESK_SETTING_COUNT; id++) {
         const struct esk_setting *setting = &esk_topic_settings[id];
-        if ((change->values.given & ESK_SETTING_BIT(id)) && setting->level > ESK_LEVEL_CLUSTER &&
-            !esk_broker_has_level(job->shard0->broker, setting->level)) {
-            return esk_fail(error, ESK_ERR_CONFLICT,
-                            "%s needs feature level %d: upgrade all nodes first", setting->name,
-                            setting->level);
+        if ((change->values.given & ESK_SETTING_BIT(id)) &&
+            esk_require_level(job->shard0->broker, setting->level, setting->name, ESK_ERR_CONFLICT,
+                              error) != ESK_OK) {
+            return ESK_ERR_CONFLICT;
         }
     }
     return ESK_OK;

@@ -166,10 +166,9 @@ static enum esk_err find_group(const struct esk_broker_shard *shard,
         (topic != NULL ? topic->partition_count : shard->broker->options.offset_partitions)) {
         return eski_unknown_partition(acceptance->topic, acceptance->partition, &acceptance->error);
     }
-    if (!esk_broker_has_level(shard->broker, ESK_LEVEL_REPAIR)) {
-        return esk_fail(&acceptance->error, ESK_ERR_CONFLICT,
-                        "accepting a loss needs feature level %d: upgrade all nodes first",
-                        ESK_LEVEL_REPAIR);
+    if (esk_require_level(shard->broker, ESK_LEVEL_REPAIR, "accepting a loss", ESK_ERR_CONFLICT,
+                          &acceptance->error) != ESK_OK) {
+        return ESK_ERR_CONFLICT;
     }
     *group_id = topic != NULL ? esk_partition_group(&topic->groups, acceptance->partition)
                               : ESK_FIRST_OFFSET_GROUP + acceptance->partition;

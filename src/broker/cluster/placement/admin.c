@@ -172,10 +172,12 @@ static enum esk_err check_count(const struct esk_move *move, const struct esk_pl
                         "cannot have %u",
                         esk_nodes_eligible_count(&catalogue->nodes), move->nodes.count);
     }
-    if (factor != count && !esk_broker_has_level(move->broker, ESK_LEVEL_DEPLOYMENT)) {
-        return esk_fail(error, ESK_ERR_INVALID,
-                        "a reassignment can change the replication factor only after every node "
-                        "has been upgraded; the topic's setting replicas changes it now");
+    if (factor != count &&
+        esk_require_level(move->broker, ESK_LEVEL_DEPLOYMENT,
+                          "unlike the topic's setting replicas, a reassignment that changes the "
+                          "replication factor",
+                          ESK_ERR_INVALID, error) != ESK_OK) {
+        return ESK_ERR_INVALID;
     }
     return ESK_OK;
 }

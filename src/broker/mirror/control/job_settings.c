@@ -54,10 +54,9 @@ static enum esk_err check_settings(struct eski_mirror_job *job, struct esk_error
     err = err ? err : check_patterns("exclude_topics", job->operation->excluded_topics, error);
     err = err ? err : check_patterns("exclude_groups", job->operation->excluded_groups, error);
     if (err == ESK_OK &&
-        job->operation->excluded_topics.size + job->operation->excluded_groups.size > 0 &&
-        !esk_broker_has_level(job->shard->broker, ESK_LEVEL_4)) {
-        err = esk_fail(error, ESK_ERR_CONFLICT,
-                       "exclusions need feature level %d: upgrade all nodes first", ESK_LEVEL_4);
+        job->operation->excluded_topics.size + job->operation->excluded_groups.size > 0) {
+        err = esk_require_level(job->shard->broker, ESK_LEVEL_4, "an exclusion", ESK_ERR_CONFLICT,
+                                error);
     }
     if (err == ESK_OK && given->bootstrap_servers.data != NULL) {
         err = esk_source_check_servers(esk_arena_text(arena, given->bootstrap_servers), error);
@@ -69,9 +68,9 @@ static enum esk_err check_settings(struct eski_mirror_job *job, struct esk_error
     if (err == ESK_OK && given->schema_registry.size > 0) {
         err = check_registry(esk_arena_text(arena, given->schema_registry), error);
     }
-    if (err == ESK_OK && !esk_broker_has_level(job->shard->broker, ESK_LEVEL_3)) {
-        err = esk_fail(error, ESK_ERR_CONFLICT,
-                       "mirrors need feature level %d: upgrade all nodes first", ESK_LEVEL_3);
+    if (err == ESK_OK) {
+        err =
+            esk_require_level(job->shard->broker, ESK_LEVEL_3, "a mirror", ESK_ERR_CONFLICT, error);
     }
     return err;
 }

@@ -166,9 +166,9 @@ void eski_mirror_list(struct eski_mirror_job *job) {
 void eski_mirror_promote(struct eski_mirror_job *job) {
     struct esk_error error;
     /* A leader of release 0.4 would take a dry run for a promotion. */
-    if (job->operation->is_dry_run && !esk_broker_has_level(job->shard->broker, ESK_LEVEL_4)) {
-        esk_fail(&error, ESK_ERR_CONFLICT,
-                 "a dry run needs feature level %d: upgrade all nodes first", ESK_LEVEL_4);
+    if (job->operation->is_dry_run &&
+        esk_require_level(job->shard->broker, ESK_LEVEL_4, "a dry run", ESK_ERR_CONFLICT, &error) !=
+            ESK_OK) {
         eski_mirror_job_end(job, error.code, &error);
     } else {
         call_leader(job, ESK_MIRROR_REQUEST_PROMOTION);

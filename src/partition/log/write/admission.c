@@ -18,6 +18,7 @@
 #include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
+#include "model/entries.h"
 #include "observe/limits.h"
 #include "storage/space/ballast.h"
 
@@ -302,6 +303,16 @@ void eski_submit_queue_kick(struct esk_partition *partition) {
     }
 }
 
+/* Returns whether some node could not read the entry. This is no assertion, because the node that
+ * asked for the entry may have learned of a raised level first. */
+static bool is_above_level(const struct esk_log_shard *shard, const struct esk_submit *submit) {
+    if (submit->kind != ESK_ENTRY_OFFSETS || submit->block->size == 0) {
+        return false;
+    }
+    uint8_t level = esk_offsets_kinds[submit->block->data[0]].level;
+    return level > ESK_LEVEL_CLUSTER && !esk_log_shard_has_level(shard, level);
+}
+
 void esk_partition_submit(struct esk_partition *partition, struct esk_submit *submit) {
     struct esk_log_shard *shard = partition->shard;
     eski_assert_in_loop(shard);
@@ -320,6 +331,8 @@ void esk_partition_submit(struct esk_partition *partition, struct esk_submit *su
     if (!eski_is_leading(partition) || shard->stopping ||
         (submit->sequences != NULL && eski_sequences_are_stale(submit->sequences))) {
         eski_submit_fail(submit, eski_leadership_refusal(partition));
+    } else if (is_above_level(shard, submit)) {
+        eski_submit_fail(submit, ESK_ERR_UNAVAILABLE);
     } else if (replica == NULL ||
                (esk_list_empty(&replica->queue) && group_has_room(partition, submit))) {
         enter_shard(submit);

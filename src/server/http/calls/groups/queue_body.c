@@ -85,10 +85,10 @@ bool eski_queue_topic(struct esk_request *request, struct esk_slice name,
 }
 
 bool eski_queue_require_level(struct esk_request *request, const char *feature) {
-    bool has_level = esk_queues_have_delays(request->broker);
-    if (!has_level) {
-        esk_respond_error_text(request, ESK_ERR_CONFLICT,
-                               "%s is available once all nodes are upgraded", feature);
+    struct esk_error error;
+    enum esk_err err = esk_queues_require_delays(request->broker, feature, &error);
+    if (err != ESK_OK) {
+        esk_respond_error(request, err, &error);
     }
-    return has_level;
+    return err == ESK_OK;
 }
