@@ -42,16 +42,34 @@ def load(text: str) -> list[Need]:
     seen = set()
     for need in needs:
         about = need.get("about")
-        if not about or not set(need) <= {"about", "login", *PROTOCOLS, *RESOURCES}:
-            raise ValueError(f"{about}: a row has only `about`, `login`, protocols and resources")
+        if not about or not set(need) <= {"about", "login", "rule", *PROTOCOLS, *RESOURCES}:
+            raise ValueError(f"{about}: the row has an unknown column")
         operations = [need[resource] for resource in RESOURCES if resource in need]
-        if not (operations or need.get("login")) or not set(operations) <= set(OPERATIONS):
-            raise ValueError(f"{about}: a row needs some of {', '.join(OPERATIONS)}")
+        is_ruled = bool(operations or need.get("login")) != ("rule" in need)
+        if not is_ruled or not set(operations) <= set(OPERATIONS):
+            raise ValueError(f"{about}: a row needs `rule`, or some of {', '.join(OPERATIONS)}")
         for request in requests_of(need):
             if request in seen:
                 raise ValueError(f"{about}: {request[1]} is in two rows")
             seen.add(request)
     return needs
+
+
+def served_requests(root: pathlib.Path) -> set[tuple[str, str]]:
+    """Reads the names from the tables of the three servers."""
+    apis = (root / "src/server/kafka/apis.c").read_text("utf-8")
+    calls = (root / "src/server/es01/calls.c").read_text("utf-8")
+    routes = tomllib.loads((root / "definitions/routes.toml").read_text("utf-8"))["route"]
+    return ({("kafka", name) for name in re.findall(r'\{"(\w+)",', apis)}
+            | {("es01", name) for name in re.findall(r'\{ESK_ES01_\w+,\s+"(\w+)"', calls)}
+            | {("http", route["operation"]) for route in routes})
+
+
+def check_complete(needs: list[Need], served: set[tuple[str, str]]) -> None:
+    listed = {request for need in needs for request in requests_of(need)}
+    for protocol, name in sorted(served ^ listed):
+        fault = "is not served" if (protocol, name) in listed else "needs a row"
+        raise ValueError(f"definitions/needs.toml: the {protocol} request {name} {fault}")
 
 
 def requests_of(need: Need) -> list[tuple[str, str]]:
@@ -62,7 +80,7 @@ def table_rows(need: Need) -> str:
     fields = ", ".join(
         f".{resource} = ESK_ACL_{re.sub(r'(?<=.)(?=[A-Z])', '_', need[resource]).upper()}"
         for resource in RESOURCES if resource in need)
-    fields = (".login = true, " if need.get("login") else "") + fields
+    fields = f".login = {str(need.get('login', False)).lower()}, {fields}"
     return "".join(f'    {{ESK_NEED_{protocol.upper()}, "{name}", {{{fields}}}}},\n'
                    for protocol, name in requests_of(need))
 
@@ -81,5 +99,7 @@ def page_row(need: Need) -> str:
 
 def generate(root: pathlib.Path) -> dict[str, str]:
     needs = load((root / "definitions/needs.toml").read_text("utf-8"))
+    check_complete(needs, served_requests(root))
+    rows = "".join(page_row(need) for need in needs if "rule" not in need)
     return {"broker/access/need_table.c": TABLE.format(rows="".join(map(table_rows, needs))),
-            "docs/reference/acl-operations.md": PAGE.format(rows="".join(map(page_row, needs)))}
+            "docs/reference/acl-operations.md": PAGE.format(rows=rows)}

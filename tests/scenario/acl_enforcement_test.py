@@ -452,14 +452,3 @@ def test_acls_wait_for_the_feature_level(make_cluster):
     old.environment = {}
     old.restart()
     cluster.until(lambda: access.codes(access.create(kafka, wanted)) == [NONE])
-
-
-def test_the_table_of_needs_names_only_existing_requests():
-    def table(name, key):
-        return tomllib.loads((ROOT / "definitions" / name).read_text())[key]
-
-    routes = {route["operation"] for route in table("routes.toml", "route")}
-    needs = table("needs.toml", "need")
-    assert all(definitions(api) for need in needs for api in need.get("kafka", []))
-    listed = {operation for need in needs for operation in need.get("http", [])}
-    assert listed <= routes

@@ -30,6 +30,9 @@ def test_only_changed_outputs_are_written(tmp_path):
     ("entries", "entries", r"^level = .*", "topic_created.*level"),
     ("entries", "entries", r"^restored = .*", "topic_created.*restored"),
     ("entries", "entries", r"^part = .*", "topic_created.*part"),
+    ("needs", "needs", r'"Produce"', "kafka request Produce needs a row"),
+    ("needs", "needs", r'"topic_trim"', "http request topic_trim needs a row"),
+    ("needs", "needs", r', "watch"', "es01 request watch needs a row"),
     ("esk", "esk", r"^function = .*", "function"),
     ("libraries", "layers", r"^about = .*", "base.*about")])
 def test_what_is_forgotten_is_named(tmp_path, generator, table, forgotten, named):

@@ -2,8 +2,7 @@
 /* Looks up and checks what a request needs; see needs.h. */
 #include "broker/access/needs.h"
 
-const struct esk_need esk_need_default = {
-    .topic = ESK_ACL_READ, .group = ESK_ACL_READ, .transactional_id = ESK_ACL_WRITE};
+#include "base/assert.h"
 
 const struct esk_need *esk_need_find(enum esk_need_protocol protocol, const char *name) {
     for (const struct esk_named_need *row = esk_named_needs; row->name != NULL; row++) {
@@ -11,7 +10,7 @@ const struct esk_need *esk_need_find(enum esk_need_protocol protocol, const char
             return &row->need;
         }
     }
-    return &esk_need_default;
+    esk_abort("the request %s has no row in definitions/needs.toml", name);
 }
 
 static bool hides_offsets_view(const struct esk_need *need, struct esk_slice topic) {

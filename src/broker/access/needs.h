@@ -20,9 +20,8 @@ struct esk_named_need {
     struct esk_need need;
 };
 extern const struct esk_named_need esk_named_needs[]; /* Ends with a row whose name is NULL. */
-extern const struct esk_need esk_need_default;        /* The need of a request without a row. */
 
-/* Returns the request's row, or else &esk_need_default. It scans the table, so a server looks up
+/* Returns the request's row, which must exist. It scans the table, so a server looks up
  * its frequent requests once, when it starts. */
 const struct esk_need *esk_need_find(enum esk_need_protocol protocol, const char *name);
 

@@ -2,7 +2,6 @@
 /* Authorizes ES01 requests; see authorize_private.h. */
 #include "server/es01/es01_private.h"
 
-#include "base/assert.h"
 #include "model/limits.h"
 #include "runtime/loop.h"
 
@@ -33,7 +32,6 @@ static const struct esk_need *need_of(struct eski_es01_client *client, uint8_t o
     const struct esk_need **need = &access_of(client)->needs[eski_es01_call_number(opcode)];
     if (*need == NULL) {
         *need = esk_need_find(ESK_NEED_ES01, eski_es01_call(opcode)->name);
-        ESK_ASSERT(*need != &esk_need_default); /* The default would let a reader write. */
     }
     return *need;
 }

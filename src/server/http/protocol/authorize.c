@@ -40,7 +40,7 @@ static enum esk_err check_admin_route(const struct esk_request *request, struct 
                    ? ESK_OK
                    : esk_need_check_subject(need, caller, request->topic, error);
     }
-    if (need == &esk_need_default || need->topic == ESK_ACL_NONE) {
+    if (need->topic == ESK_ACL_NONE) {
         return esk_need_check_cluster(need, caller, error);
     }
     if (names_one_of(request->route, "topics") || request->topic.data != NULL) {
@@ -67,9 +67,7 @@ static enum esk_err check_route(const struct esk_request *request, struct esk_er
                    : esk_fail(error, ESK_ERR_FORBIDDEN,
                               "the key has no grant to read this subject");
     }
-    return need == &esk_need_default && route->access == ESK_ACCESS_WRITE
-               ? esk_authorize_topic(&request->caller, ESK_ACL_WRITE, request->topic, error)
-               : esk_need_check_topic(need, &request->caller, request->topic, error);
+    return esk_need_check_topic(need, &request->caller, request->topic, error);
 }
 
 static enum esk_err check_group(struct esk_request *request, struct esk_error *error) {

@@ -299,7 +299,9 @@ struct esk_http *esk_http_create_with_routes(const struct esk_http_options *opti
     http->options = *options;
     http->routes = routes;
     for (size_t operation = 0; operation < ESK_OPERATION_COUNT; operation++) {
-        http->needs[operation] = esk_need_find(ESK_NEED_HTTP, esk_operation_names[operation]);
+        if (operation != ESK_OPERATION_NONE) {
+            http->needs[operation] = esk_need_find(ESK_NEED_HTTP, esk_operation_names[operation]);
+        }
     }
     http->protocol.ops = &ops;
     http->protocol.context = http;
