@@ -216,7 +216,8 @@ static void requests_of_a_producer_keep_their_order_in_every_partition(void **st
     owner = eski_owner(scene->broker, topic->topic_id);
     struct esk_sequences holder = {
         .producer_id = esk_producer_find(&owner->catalogue.producers, esk_slice_text("svc"))->id};
-    assert_true(esk_sequences_lock(esk_log_shard_find(owner->log, topic->topic_id), &holder));
+    assert_true(
+        esk_sequences_lock(esk_log_shard_find(owner->owned->log, topic->topic_id), &holder));
     prepare(&first, "svc", 0);
     add(&first, 0, 1);
     add(&first, 2, 1);

@@ -13,6 +13,18 @@ struct esk_block;
 struct esk_partition;
 struct esk_log_shard;
 
+/* Limits how much one event loop copies from files in an iteration. A log shard has a queue, and a
+ * loop without a log needs its own to read for its connections. */
+struct esk_read_queue {
+    struct esk_loop *loop;
+    struct esk_link later; /* The reads that continue in the next loop iteration. */
+    struct esk_mail mail;
+    bool posted;
+    uint64_t bytes; /* The bytes that the loop has copied from files since `mail` last ran. */
+};
+void esk_read_queue_init(struct esk_read_queue *queue, struct esk_loop *loop);
+struct esk_read_queue *esk_log_shard_read_queue(struct esk_log_shard *shard);
+
 /* One or more whole batches, at a position within a block. */
 struct esk_read_part {
     struct esk_block *block; /* A reference that the reader must release. */
@@ -44,9 +56,9 @@ struct esk_read {
      * time. */
     int64_t since_ms;
     uint32_t wait_ms; /* How long to wait at the log end for a record. */
-    /* The shard whose loop does large copies from the page cache, so that the data is in the cache
-     * of the CPU that sends it. NULL means the partition's shard. */
-    struct esk_log_shard *reader;
+    /* The queue of the loop that does large copies from the page cache, so that the data is in the
+     * cache of the CPU that sends it. NULL means the partition's shard. */
+    struct esk_read_queue *reader;
     /* Called once in the reader's loop. If that is the partition's loop, the call may happen inside
      * esk_partition_read. */
     void (*done)(struct esk_read *read, enum esk_err err);

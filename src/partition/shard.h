@@ -64,9 +64,6 @@ struct esk_log_shard_options {
     bool has_journal; /* An earlier start created a journal, so a missing journal is damage. */
 };
 
-/* Creates a shard without a journal. It never has partitions, and only reads files for the
- * connections of its loop. It is started and stopped like other shards, but not opened. */
-struct esk_log_shard *esk_log_shard_create(const struct esk_log_shard_options *options);
 enum esk_err esk_log_shard_recover(const struct esk_log_shard_options *options,
                                    struct esk_log_shard **shard, struct esk_error *error);
 /* Returns whether the journal has a state for the group. Used to detect leftover groups. */

@@ -22,10 +22,10 @@ struct leaderships {
 
 static struct leaderships leaderships_of(const struct cluster_node *node) {
     struct leaderships found = {0};
-    for (uint32_t i = 0; i < node->broker->shard_count; i++) {
+    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(node->broker, owned)) != NULL;) {
         size_t position = 0;
         for (const struct esk_partition *partition;
-             (partition = esk_log_shard_next_partition(node->broker->shards[i].log, &position));) {
+             (partition = esk_log_shard_next_partition(owned->log, &position));) {
             found.count += esk_partition_leader(partition) == node->id;
             found.epochs += esk_partition_leader_epoch(partition);
         }

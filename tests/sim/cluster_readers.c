@@ -85,7 +85,8 @@ static void take_read(struct esk_read *read, enum esk_err err) {
 
 static void read_replica(struct cluster_actor *actor) {
     struct reader *reader = (struct reader *)actor;
-    struct esk_partition *partition = esk_log_shard_find(actor->shard->log, reader->group_id);
+    struct esk_partition *partition =
+        esk_log_shard_find(actor->shard->owned->log, reader->group_id);
     if (partition == NULL) {
         cluster_actor_done(actor, actor->is_client ? ESK_OK : ESK_ERR_NOT_FOUND);
         return;

@@ -105,9 +105,9 @@ enum esk_err esk_broker_backup_create(struct esk_broker_shard *shard, bool is_pa
 }
 
 void esk_broker_backup_init(struct esk_broker_shard *shard) {
-    shard->backup = esk_alloc_zeroed(1, sizeof(*shard->backup));
-    shard->backup->shard = shard;
-    esk_u64_map_init(&shard->backup->snapshots);
+    shard->owned->backup = esk_alloc_zeroed(1, sizeof(*shard->owned->backup));
+    shard->owned->backup->shard = shard;
+    esk_u64_map_init(&shard->owned->backup->snapshots);
 }
 
 void esk_broker_backup_stop(struct esk_broker_shard *shard) {
@@ -116,6 +116,6 @@ void esk_broker_backup_stop(struct esk_broker_shard *shard) {
 }
 
 void esk_broker_backup_fini(struct esk_broker_shard *shard) {
-    esk_u64_map_fini(&shard->backup->snapshots);
-    free(shard->backup);
+    esk_u64_map_fini(&shard->owned->backup->snapshots);
+    free(shard->owned->backup);
 }

@@ -27,11 +27,11 @@ static void on_shard_checked(struct esk_file_check *check) {
 static enum eski_visited check_shard(struct eski_visits *visits, struct esk_broker_shard *shard) {
     struct shard_check *part =
         &ESK_CONTAINER(visits, struct node_check, visits)->shards[shard->index];
-    if (part->shard != NULL || shard->index >= shard->broker->journal_count) {
+    if (part->shard != NULL) {
         return ESKI_VISIT_DONE;
     }
     *part = (struct shard_check){.check.done = on_shard_checked, .visits = visits, .shard = shard};
-    esk_log_shard_check_files(shard->log, &part->check);
+    esk_log_shard_check_files(shard->owned->log, &part->check);
     return ESKI_VISIT_WAITS;
 }
 
@@ -65,7 +65,7 @@ static void on_node_checked(struct eski_visits *visits) {
 
 void eski_part_check(struct eski_part_rpc *call) {
     struct esk_broker_shard *shard0 = call->rpc.server;
-    struct node_check *node = esk_alloc_zeroed(1, sizeof(*node) + shard0->broker->shard_count *
+    struct node_check *node = esk_alloc_zeroed(1, sizeof(*node) + shard0->broker->journal_count *
                                                                       sizeof(struct shard_check));
     node->call = call;
     node->visits =

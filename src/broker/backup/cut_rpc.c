@@ -44,14 +44,14 @@ static void destroy_snapshot(struct kept_snapshot *snapshot) {
 }
 
 void eski_snapshots_drop(struct esk_broker_shard *shard) {
-    struct esk_u64_map *snapshots = &shard->backup->snapshots;
+    struct esk_u64_map *snapshots = &shard->owned->backup->snapshots;
     size_t position = 0;
     for (void *snapshot; esk_u64_map_next(snapshots, &position, NULL, &snapshot);) {
         destroy_snapshot(snapshot);
     }
     esk_u64_map_fini(snapshots);
     esk_u64_map_init(snapshots);
-    esk_timer_stop(shard->loop, &shard->backup->snapshots_timer);
+    esk_timer_stop(shard->loop, &shard->owned->backup->snapshots_timer);
 }
 
 static void on_snapshots_idle(struct esk_timer *timer) {
@@ -59,8 +59,8 @@ static void on_snapshots_idle(struct esk_timer *timer) {
 }
 
 static void keep_snapshots(struct esk_broker_shard *shard) {
-    shard->backup->snapshots_timer.run = on_snapshots_idle;
-    esk_timer_start(shard->loop, &shard->backup->snapshots_timer,
+    shard->owned->backup->snapshots_timer.run = on_snapshots_idle;
+    esk_timer_start(shard->loop, &shard->owned->backup->snapshots_timer,
                     esk_loop_now_ns(shard->loop) + ESKI_BACKUP_IDLE_MS * ESK_NS_PER_MS);
 }
 
@@ -72,12 +72,13 @@ static void append_payload(void *bytes, struct esk_slice payload) {
 
 static enum esk_err take_snapshot(struct eski_cut_rpc *call, uint32_t offset_partition) {
     struct esk_broker_shard *shard = call->rpc.server;
-    struct esk_state_machine *machine = &shard->offsets[offset_partition]->machine;
+    struct esk_state_machine *machine = &shard->owned->offsets[offset_partition]->machine;
     struct kept_snapshot *snapshot = esk_alloc_zeroed(1, sizeof(*snapshot));
     snapshot->token = call->token;
     machine->ops->snapshot(machine, append_payload, &snapshot->bytes);
     call->size = snapshot->bytes.size;
-    destroy_snapshot(esk_u64_map_put(&shard->backup->snapshots, call->rpc.group_id, snapshot));
+    destroy_snapshot(
+        esk_u64_map_put(&shard->owned->backup->snapshots, call->rpc.group_id, snapshot));
     keep_snapshots(shard);
     return ESK_OK;
 }
@@ -85,7 +86,7 @@ static enum esk_err take_snapshot(struct eski_cut_rpc *call, uint32_t offset_par
 static enum esk_err fetch_piece(struct eski_cut_rpc *call) {
     struct esk_broker_shard *shard = call->rpc.server;
     const struct kept_snapshot *snapshot =
-        esk_u64_map_get(&shard->backup->snapshots, call->rpc.group_id);
+        esk_u64_map_get(&shard->owned->backup->snapshots, call->rpc.group_id);
     if (snapshot == NULL || snapshot->token != call->token ||
         call->position >= snapshot->bytes.size) {
         return esk_fail(&call->rpc.error, ESK_ERR_UNAVAILABLE,
@@ -96,7 +97,7 @@ static enum esk_err fetch_piece(struct eski_cut_rpc *call) {
                                                             ESK_MIN(left, PIECE_BYTES)));
     keep_snapshots(shard);
     if (left <= PIECE_BYTES) {
-        destroy_snapshot(esk_u64_map_remove(&shard->backup->snapshots, call->rpc.group_id));
+        destroy_snapshot(esk_u64_map_remove(&shard->owned->backup->snapshots, call->rpc.group_id));
     }
     return ESK_OK;
 }
@@ -134,7 +135,8 @@ static enum esk_err do_step(struct eski_cut_rpc *call) {
 
 static void serve_cut(struct esk_rpc *rpc, struct esk_partition *partition) {
     struct eski_cut_rpc *call = (struct eski_cut_rpc *)rpc;
-    partition = partition != NULL ? partition : esk_log_shard_find(rpc->server->log, rpc->group_id);
+    partition =
+        partition != NULL ? partition : esk_log_shard_find(rpc->server->owned->log, rpc->group_id);
     call->is_current = false;
     if (partition == NULL || rpc->server->stopping) {
         esk_rpc_respond(rpc, esk_fail(&rpc->error, ESK_ERR_UNAVAILABLE,

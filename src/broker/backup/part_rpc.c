@@ -39,7 +39,7 @@ static void serde_part_answer(struct esk_serde *serde, struct esk_rpc *rpc) {
 }
 
 void eski_part_close(struct esk_broker_shard *shard) {
-    struct eski_backup_shard *state = shard->backup;
+    struct eski_backup_shard *state = shard->owned->backup;
     esk_timer_stop(shard->loop, &state->part_timer);
     state->is_part_closing = state->part_request != NULL;
     if (state->part != NULL && !state->is_part_closing) {
@@ -53,8 +53,8 @@ static void on_part_idle(struct esk_timer *timer) {
 }
 
 static void keep_part(struct esk_broker_shard *shard) {
-    shard->backup->part_timer.run = on_part_idle;
-    esk_timer_start(shard->loop, &shard->backup->part_timer,
+    shard->owned->backup->part_timer.run = on_part_idle;
+    esk_timer_start(shard->loop, &shard->owned->backup->part_timer,
                     esk_loop_now_ns(shard->loop) + ESKI_BACKUP_IDLE_MS * ESK_NS_PER_MS);
 }
 
@@ -79,7 +79,7 @@ static enum esk_err check_replicas_stayed(const struct esk_broker_shard *shard0,
 
 static void on_part_read(void *context) {
     struct esk_broker_shard *shard0 = context;
-    struct eski_backup_shard *state = shard0->backup;
+    struct eski_backup_shard *state = shard0->owned->backup;
     struct eski_part_rpc *call = state->part_request;
     const struct esk_backup *part = state->part;
     enum esk_err err = part->err;
@@ -108,14 +108,14 @@ static void create_part(struct esk_broker_shard *shard0, const struct eski_part_
     }
     const struct esk_backup_scope scope = {
         .node = shard0->broker->node, .group_ids = group_ids, .group_count = call->replica_count};
-    shard0->backup->part = esk_backup_create(shard0->broker->options.backups, &scope, shard0->loop,
-                                             on_part_read, shard0);
-    shard0->backup->part_token = call->token;
+    shard0->owned->backup->part = esk_backup_create(shard0->broker->options.backups, &scope,
+                                                    shard0->loop, on_part_read, shard0);
+    shard0->owned->backup->part_token = call->token;
     free(group_ids);
 }
 
 static enum esk_err check_step(const struct esk_broker_shard *shard0, struct eski_part_rpc *call) {
-    const struct eski_backup_shard *state = shard0->backup;
+    const struct eski_backup_shard *state = shard0->owned->backup;
     uint32_t node = shard0->broker->node;
     if (shard0->index != 0 || shard0->broker->options.backups == NULL) {
         return ESK_ERR_INVALID;
@@ -162,9 +162,9 @@ static void serve_part(struct esk_rpc *rpc, struct esk_partition *partition) {
     if (call->step == ESKI_PART_OPEN) {
         create_part(shard0, call);
     }
-    shard0->backup->part_request = call;
-    shard0->backup->part->checksum = call->checksum;
-    esk_backup_read(shard0->backup->part);
+    shard0->owned->backup->part_request = call;
+    shard0->owned->backup->part->checksum = call->checksum;
+    esk_backup_read(shard0->owned->backup->part);
 }
 
 /* Not idempotent: a repeated read would lose the bytes of the first. */

@@ -350,8 +350,8 @@ static void first_tick(struct esk_mail *mail) {
 void eski_registration_start(struct esk_broker_shard *shard0) {
     struct eski_registration *registration = shard0->broker->registration;
     registration->shard0 = shard0;
-    registration->stall_detector.waits =
-        esk_alloc_zeroed(shard0->broker->shard_count, sizeof(*registration->stall_detector.waits));
+    registration->stall_detector.waits = esk_alloc_zeroed(
+        shard0->broker->journal_count, sizeof(*registration->stall_detector.waits));
     registration->leader_seen_ns = esk_loop_now_ns(shard0->loop);
     registration->timer.run = registration_tick;
     registration->readiness = eski_readiness_create(shard0);

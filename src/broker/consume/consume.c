@@ -123,7 +123,8 @@ static void read_or_move(struct job *job, struct esk_partition *partition) {
 
 static void on_read_barrier(struct esk_read_barrier *read_barrier, enum esk_err err) {
     struct job *job = ESK_CONTAINER(read_barrier, struct job, read_barrier);
-    struct esk_partition *partition = esk_log_shard_find(job->rpc.server->log, job->rpc.group_id);
+    struct esk_partition *partition =
+        esk_log_shard_find(job->rpc.server->owned->log, job->rpc.group_id);
     if (err != ESK_OK || partition == NULL) {
         esk_rpc_respond(&job->rpc, ESK_ERR_NOT_LEADER);
     } else {
@@ -209,7 +210,8 @@ static void send_read(struct job *job, uint64_t group_id) {
     job->read.bytes_max = consume->bytes_max;
     job->read.records_max = consume->records_max;
     job->read.committed_only = !consume->shows_uncommitted;
-    job->read.reader = job->home->log;
+    job->read.reader = job->home->owned != NULL ? esk_log_shard_read_queue(job->home->owned->log)
+                                                : &job->home->reads;
     if (consume->wait_ms > 0) {
         job->until_ns = esk_loop_now_ns(job->home->loop) + consume->wait_ms * ESK_NS_PER_MS;
         job->rpc.deadline_ns = job->until_ns + ESK_RPC_TIMEOUT_MS * ESK_NS_PER_MS;

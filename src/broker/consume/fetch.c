@@ -174,7 +174,7 @@ static void start(struct esk_fetch *fetch, bool may_wait) {
     /* A response cannot grow to a minimum above its limit. */
     fetch->bytes_min =
         fetch->is_shrunk ? at_most(allowance / 2, fetch->bytes_min) : fetch->bytes_min;
-    if (atomic_load(&shard->memory_used) > broker->memory_share / 2) {
+    if (atomic_load(&shard->memory_used) > broker->budgets.request_bytes / 2) {
         fetch->wait_ms = at_most(SCARCE_WAIT_MS_MAX, fetch->wait_ms);
     }
     fetch->is_ending = !may_wait || fetch->wait_ms == 0 || fetch->bytes_min == 0;

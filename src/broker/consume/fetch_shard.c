@@ -67,7 +67,8 @@ static void watch_or_end(struct esk_fetch_item *item, struct esk_partition *part
 static void on_read(struct esk_read *read, enum esk_err err) {
     struct eski_shard_fetch *shard_fetch = ESK_CONTAINER(read, struct eski_shard_fetch, read);
     struct esk_fetch_item *item = shard_fetch->current;
-    struct esk_partition *partition = esk_log_shard_find(shard_fetch->owner->log, item->group_id);
+    struct esk_partition *partition =
+        esk_log_shard_find(shard_fetch->owner->owned->log, item->group_id);
     item->start_offset = read->start_offset;
     item->high_watermark = read->high_watermark;
     /* A read silently skips records that retention deleted meanwhile, but a Kafka client must get
@@ -206,7 +207,8 @@ static void read_item(struct esk_fetch_item *item) {
         item->next = shard_fetch->items;
         shard_fetch->items = item;
     }
-    struct esk_partition *partition = esk_log_shard_find(shard_fetch->owner->log, item->group_id);
+    struct esk_partition *partition =
+        esk_log_shard_find(shard_fetch->owner->owned->log, item->group_id);
     bool is_view = esk_offsets_view_has_group(shard_fetch->owner, item->group_id);
     item->err = is_view ? read_offsets_view(item, partition) : check_position(item, partition);
     if (item->err == ESK_ERR_AGAIN) {
@@ -236,7 +238,7 @@ static void prefetch_due(const struct eski_shard_fetch *shard_fetch) {
         group_ids[count++] = ESK_CONTAINER(link, struct esk_fetch_item, watch.link)->group_id;
     }
     if (count > 1) {
-        esk_log_shard_prefetch(shard_fetch->owner->log, group_ids, count);
+        esk_log_shard_prefetch(shard_fetch->owner->owned->log, group_ids, count);
     }
 }
 

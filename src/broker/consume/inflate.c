@@ -118,7 +118,7 @@ void esk_broker_inflate(struct esk_broker_shard *shard, struct esk_consume *cons
     job->home = shard;
     job->consume = consume;
     eski_operation_begin(shard);
-    if (atomic_load(&shard->memory_used) > shard->broker->memory_share) {
+    if (atomic_load(&shard->memory_used) > shard->broker->budgets.request_bytes) {
         esk_limit_refuse(ESK_LIMIT_REQUEST_MEMORY);
         consume->retry_after_s = 1;
         job->err = esk_fail(&consume->error, ESK_ERR_UNAVAILABLE,

@@ -6,6 +6,7 @@
 #define ESK_BROKER_CORE_BROKER_PRIVATE_H
 
 #include "base/assert.h"
+#include "broker/core/budgets_private.h"
 #include "broker/core/memory.h"
 #include "broker/core/shards.h"
 #include "catalogue/catalogue.h"
@@ -15,23 +16,13 @@
 #include "storage/space/ballast.h"
 #include "storage/space/pool.h"
 
-struct esk_broker_shard {
-    struct esk_broker *broker;
-    uint32_t index;
-    struct esk_loop *loop;
+/* The state of a shard that has a journal. Such a shard is the owner of its Raft groups. */
+struct eski_owned {
+    struct esk_broker_shard *shard;
     struct esk_log_shard *log;
-    struct esk_pacer pacer;          /* Paces the appends to this shard's partitions. */
-    struct esk_transport *transport; /* NULL in a standalone broker. */
-    struct eski_leaders *leaders;
+    struct esk_pacer pacer; /* Paces the appends to this shard's partitions. */
     struct eski_replica_reconciler *replica_reconciler;
     struct eski_leader_reconciler *leader_reconciler;
-    uint64_t revision; /* The last catalogue revision whose effects are complete on this node. */
-    struct esk_link revision_waits;
-
-    /* Raft group 0's state machine in shard 0, and a copy in the other shards. */
-    struct esk_catalogue catalogue;
-    /* The last entry of each subject's retry queue; see registry/retries.c. */
-    struct esk_map schema_retries;
     /* Indexed by offset partition; NULL where another shard owns the partition. */
     struct esk_offsets **offsets;
     /* Coordinates the consumer groups in this shard's offset partitions. */
@@ -40,6 +31,31 @@ struct esk_broker_shard {
     struct eski_transaction_coordinator *transaction_coordinator;
     struct eski_backup_shard *backup; /* This shard's part in a cluster backup. */
     struct eski_orphans *orphans;     /* Open transactions that are unknown to every coordinator. */
+    struct esk_timer retention_timer;
+    struct esk_retention_pass retention_pass;
+    struct esk_timer compaction_timer;
+    struct esk_compaction_pass compaction_pass;
+    char *journal_folder;
+    struct eski_mirror_records *mirror_records; /* NULL until the shard sees a mirror. */
+    struct esk_counter mirror_copied_bytes;
+    struct eski_coordinator_terms *coordinator_terms; /* A single allocation. */
+};
+
+struct esk_broker_shard {
+    struct esk_broker *broker;
+    uint32_t index;
+    struct esk_loop *loop;
+    struct eski_owned *owned; /* NULL if the shard has no journal, and only serves connections. */
+    struct esk_read_queue reads;     /* Used if `owned` is NULL; otherwise the log has a queue. */
+    struct esk_transport *transport; /* NULL in a standalone broker. */
+    struct eski_leaders *leaders;
+    uint64_t revision; /* The last catalogue revision whose effects are complete on this node. */
+    struct esk_link revision_waits;
+
+    /* Raft group 0's state machine in shard 0, and a copy in the other shards. */
+    struct esk_catalogue catalogue;
+    /* The last entry of each subject's retry queue; see registry/retries.c. */
+    struct esk_map schema_retries;
     /* The bytes of request memory in use. memory.c owns all memory_* fields. */
     atomic_uint_fast64_t memory_used;
     struct esk_link memory_queues[ESK_MEMORY_KINDS];
@@ -47,19 +63,14 @@ struct esk_broker_shard {
     atomic_bool memory_awaited;                /* At least one reservation is waiting. */
     atomic_bool memory_posted;                 /* memory_mail is posted and has not run yet. */
     struct esk_mail memory_mail;
-    struct esk_timer retention_timer;
     struct esk_timer producers_timer; /* Shard 0 only; runs while producers_armed is set. */
     bool producers_armed;
     struct esk_mail producers_expedite; /* Posted to shard 0 while is_expediting is set. */
     bool is_expediting;
-    struct esk_retention_pass retention_pass;
-    struct esk_timer compaction_timer;
-    struct esk_compaction_pass compaction_pass;
     /* The number of unfinished operations that began in this shard, including topic changes and
      * cleaning passes. A stop waits until it is 0. */
     unsigned operations;
     bool stopping;
-    char *journal_folder;
     struct eski_token_cache *token_cache; /* See authenticate.c; NULL until first used. */
     struct eski_key_monitor *key_monitor; /* See key_monitor.c; NULL until first used. */
     struct esk_metrics *metrics;
@@ -67,10 +78,7 @@ struct esk_broker_shard {
     struct esk_counter step_entries_max;
     struct esk_connection_source *connection_source; /* Borrowed; see report/connections.h. */
     struct eski_rpc_state *rpcs;
-    struct eski_mirror_records *mirror_records; /* NULL until the shard sees a mirror. */
-    struct esk_counter mirror_copied_bytes;
-    uint64_t source_bytes, source_record_bytes;       /* See source/budget.h. */
-    struct eski_coordinator_terms *coordinator_terms; /* A single allocation. */
+    uint64_t source_bytes, source_record_bytes; /* See source/budget.h. */
     struct esk_mail mail; /* Runs the steps of a start or stop in this shard. */
 };
 
@@ -117,16 +125,15 @@ struct esk_broker {
     atomic_uint_fast64_t throttle_granted_ns[2]; /* Leader and follower; see throttle.c. */
     struct esk_broker_shard *shards;
     uint32_t shard_count;
-    /* This many shards, from shard 0 on, have a journal and own the Raft groups. The other shards
-     * only serve connections, and their `log` has no partitions. */
+    /* This many shards, from shard 0 on, have a journal and own the Raft groups. */
     uint32_t journal_count;
     int64_t started_ms;  /* Milliseconds since 1970. */
     uint64_t started_ns; /* By the monotonic clock. */
     /* Records the metrics history. Owned by shard 0; may be NULL. */
     struct eski_history_recorder *recorder;
-    uint64_t layout;                /* The number of the current journal layout; see layout.h. */
-    uint64_t memory_share;          /* Each shard's budget of request memory, in bytes. */
-    atomic_uint_fast64_t active_ns; /* When any shard last persisted an entry. */
+    uint64_t layout; /* The number of the current journal layout; see layout.h. */
+    struct eski_budgets budgets;
+    atomic_uint_fast64_t active_ns;           /* When any shard last persisted an entry. */
     atomic_uint_fast64_t spare_key_map_bytes; /* See struct esk_log_shard_options. */
     atomic_uint_fast64_t fetch_bytes;         /* The memory of unread fetch responses. */
     atomic_uint feature_level; /* The highest feature level that may be used. It never decreases. */
@@ -154,6 +161,13 @@ static inline struct esk_broker_shard *eski_owner(struct esk_broker *broker, uin
     return &broker->shards[group_id % broker->journal_count];
 }
 
+/* Returns the state of the owner after `owned`, of the first if it is NULL, and NULL at the end. */
+static inline struct eski_owned *eski_next_owned(const struct esk_broker *broker,
+                                                 const struct eski_owned *owned) {
+    uint32_t index = owned == NULL ? 0 : owned->shard->index + 1;
+    return index < broker->journal_count ? broker->shards[index].owned : NULL;
+}
+
 /* Lets the other shards read the catalogue's clock. Shard 0 calls it at the start, and repeatedly
  * in a cluster, where that clock can jump. */
 void eski_publish_catalogue_clock(struct esk_broker_shard *shard0);
@@ -163,7 +177,7 @@ int64_t eski_catalogue_time_ms(const struct esk_broker *broker);
 /* Returns this shard's first offset partition at or after `from`, or options.offset_partitions if
  * there is none. */
 static inline uint32_t eski_next_offsets(const struct esk_broker_shard *shard, uint32_t from) {
-    while (from < shard->broker->options.offset_partitions && shard->offsets[from] == NULL) {
+    while (from < shard->broker->options.offset_partitions && shard->owned->offsets[from] == NULL) {
         from++;
     }
     return from;
@@ -183,12 +197,6 @@ void eski_broker_update_level(struct esk_broker *broker);
 /* Logs a fatal error and requests the end of the process. Only the first call has an effect. Any
  * loop may call it. */
 void eski_broker_fail(struct esk_broker *broker, const char *event, const struct esk_error *error);
-
-/* Returns each shard's budget in bytes for the sequences of idempotent producers. All shards
- * together get an eighth of --memory. */
-static inline uint64_t eski_producer_memory_max(const struct esk_broker *broker) {
-    return broker->options.memory_bytes / 8 / broker->journal_count;
-}
 
 /* Initializes the shard's request memory (memory.c). */
 void eski_memory_start(struct esk_broker_shard *shard);

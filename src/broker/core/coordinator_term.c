@@ -27,11 +27,11 @@ void esk_coordinator_register(struct esk_broker *broker,
                               const struct esk_coordinator_ops *coordinator_ops) {
     size_t bytes = sizeof(struct eski_coordinator_terms) +
                    broker->options.offset_partitions * sizeof(struct term);
-    for (uint32_t i = 0; i < broker->shard_count; i++) {
-        if (broker->shards[i].coordinator_terms == NULL) {
-            broker->shards[i].coordinator_terms = esk_alloc_zeroed(1, bytes);
+    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(broker, owned)) != NULL;) {
+        if (owned->coordinator_terms == NULL) {
+            owned->coordinator_terms = esk_alloc_zeroed(1, bytes);
         }
-        struct eski_coordinator_terms *coordinator_terms = broker->shards[i].coordinator_terms;
+        struct eski_coordinator_terms *coordinator_terms = owned->coordinator_terms;
         size_t at = 0;
         while (at < coordinator_terms->coordinator_count &&
                coordinator_terms->coordinators[at] != coordinator_ops) {
@@ -44,7 +44,7 @@ void esk_coordinator_register(struct esk_broker *broker,
 }
 
 static struct esk_partition *log_of(const struct esk_broker_shard *shard, uint32_t partition) {
-    return esk_log_shard_find(shard->log, ESK_FIRST_OFFSET_GROUP + partition);
+    return esk_log_shard_find(shard->owned->log, ESK_FIRST_OFFSET_GROUP + partition);
 }
 
 /* Returns the leader epoch, or -1 if this shard does not lead the partition. */
@@ -54,7 +54,7 @@ static int32_t led_epoch(const struct esk_broker_shard *shard, uint32_t partitio
 }
 
 bool esk_coordinator_term_is_active(const struct esk_broker_shard *shard, uint32_t partition) {
-    const struct term *term = &shard->coordinator_terms->of[partition];
+    const struct term *term = &shard->owned->coordinator_terms->of[partition];
     return term->state == TERM_ACTIVE && term->epoch == led_epoch(shard, partition);
 }
 
@@ -114,18 +114,18 @@ static void review_all(struct esk_timer *timer) {
 }
 
 void esk_coordinator_terms_start(struct esk_broker_shard *shard) {
-    shard->coordinator_terms->shard = shard;
-    shard->coordinator_terms->timer.run = review_all;
-    review_all(&shard->coordinator_terms->timer);
+    shard->owned->coordinator_terms->shard = shard;
+    shard->owned->coordinator_terms->timer.run = review_all;
+    review_all(&shard->owned->coordinator_terms->timer);
 }
 
 void esk_coordinator_terms_update(struct esk_broker_shard *shard) {
-    if (shard->coordinator_terms->shard != NULL && !shard->stopping) {
-        esk_timer_start(shard->loop, &shard->coordinator_terms->timer,
+    if (shard->owned->coordinator_terms->shard != NULL && !shard->stopping) {
+        esk_timer_start(shard->loop, &shard->owned->coordinator_terms->timer,
                         esk_loop_now_ns(shard->loop));
     }
 }
 
 void esk_coordinator_terms_stop(struct esk_broker_shard *shard) {
-    esk_timer_stop(shard->loop, &shard->coordinator_terms->timer);
+    esk_timer_stop(shard->loop, &shard->owned->coordinator_terms->timer);
 }

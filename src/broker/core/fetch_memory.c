@@ -6,15 +6,13 @@
 #include "broker/core/broker_private.h"
 #include "model/limits.h"
 
-#define MEMORY_PART 8 /* The budget is an eighth of --memory. */
 /* Once half of the budget is used, a response may take this part of the rest. Responses so shrink
  * gradually, and a fast reader gets about as much as each slow one. */
 #define FREE_PART 4
 #define BYTES_MIN (32 * ESK_KIB)
 
 struct esk_limit_usage esk_fetch_memory(const struct esk_broker *broker) {
-    return (struct esk_limit_usage){atomic_load(&broker->fetch_bytes),
-                                    broker->options.memory_bytes / MEMORY_PART};
+    return (struct esk_limit_usage){atomic_load(&broker->fetch_bytes), broker->budgets.fetch_bytes};
 }
 
 uint64_t esk_fetch_memory_allowance(const struct esk_broker_shard *shard) {
@@ -28,7 +26,7 @@ uint64_t esk_fetch_memory_allowance(const struct esk_broker_shard *shard) {
 
 bool esk_fetch_memory_count(struct esk_broker_shard *shard, uint64_t bytes) {
     return bytes == 0 || atomic_fetch_add(&shard->broker->fetch_bytes, bytes) + bytes <=
-                             shard->broker->options.memory_bytes / MEMORY_PART;
+                             shard->broker->budgets.fetch_bytes;
 }
 
 void esk_fetch_memory_release(struct esk_broker_shard *shard, uint64_t bytes) {

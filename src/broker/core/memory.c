@@ -12,7 +12,8 @@
 bool esk_broker_memory_acquire(struct esk_broker_shard *shard, uint64_t bytes) {
     uint64_t used =
         atomic_fetch_add_explicit(&shard->memory_used, bytes, memory_order_relaxed) + bytes;
-    if (used > shard->broker->memory_share && used != bytes) { /* A sole request always fits. */
+    if (used > shard->broker->budgets.request_bytes &&
+        used != bytes) { /* A sole request always fits. */
         esk_broker_memory_release(shard, bytes);
         esk_limit_refuse(ESK_LIMIT_REQUEST_MEMORY);
         return false;
@@ -22,7 +23,7 @@ bool esk_broker_memory_acquire(struct esk_broker_shard *shard, uint64_t bytes) {
 
 bool esk_broker_memory_charge(struct esk_broker_shard *shard, uint64_t *charged_bytes,
                               uint64_t bytes) {
-    uint64_t most = shard->broker->memory_share / 4 * 3;
+    uint64_t most = shard->broker->budgets.request_bytes / 4 * 3;
     uint64_t total = ESK_MIN(*charged_bytes + bytes, most);
     esk_broker_memory_release(shard, *charged_bytes);
     bool is_given = esk_broker_memory_acquire(shard, total);
@@ -40,7 +41,8 @@ void esk_broker_memory_release(struct esk_broker_shard *shard, uint64_t bytes) {
 }
 
 bool esk_broker_memory_acquire_spare(struct esk_broker_shard *shard, uint64_t bytes) {
-    if (atomic_fetch_add(&shard->memory_used, bytes) + bytes > shard->broker->memory_share / 4) {
+    if (atomic_fetch_add(&shard->memory_used, bytes) + bytes >
+        shard->broker->budgets.request_bytes / 4) {
         esk_broker_memory_release(shard, bytes);
         return false;
     }
@@ -52,7 +54,7 @@ void esk_broker_memory_count(struct esk_broker_shard *shard, uint64_t bytes) {
 }
 
 static bool grant(struct esk_broker_shard *shard, struct esk_memory_reservation *reservation) {
-    uint64_t share = shard->broker->memory_share;
+    uint64_t share = shard->broker->budgets.request_bytes;
     bool is_body = reservation->kind == ESK_MEMORY_BODY;
     uint64_t limit = is_body ? share / 2 : share / 4 * 3;
     uint64_t most = is_body ? share / 2 : share / 4;
@@ -123,7 +125,7 @@ bool esk_broker_memory_acquire_more(struct esk_broker_shard *shard,
                                     const struct esk_memory_reservation *reservation,
                                     uint64_t bytes) {
     uint64_t used = atomic_fetch_add(&shard->memory_used, bytes) + bytes;
-    if (used > shard->broker->memory_share &&
+    if (used > shard->broker->budgets.request_bytes &&
         atomic_load(&shard->memory_held[reservation->kind]) > 1) {
         esk_broker_memory_release(shard, bytes);
         esk_limit_refuse(ESK_LIMIT_REQUEST_MEMORY);

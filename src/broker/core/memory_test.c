@@ -44,7 +44,7 @@ static int begin(void **state) {
     memset(reservations, 0, sizeof reservations);
     memset(order, 0, sizeof order);
     posted = NULL;
-    broker.memory_share = SHARE;
+    broker.budgets.request_bytes = SHARE;
     shard.broker = &broker;
     shard.loop = &loop;
     eski_memory_start(&shard);

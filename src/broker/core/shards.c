@@ -92,7 +92,7 @@ static int64_t monotonic_ms(const struct esk_broker *broker) {
 }
 
 void eski_publish_catalogue_clock(struct esk_broker_shard *shard0) {
-    const struct esk_partition *log = esk_log_shard_find(shard0->log, ESK_CATALOGUE_GROUP);
+    const struct esk_partition *log = esk_log_shard_find(shard0->owned->log, ESK_CATALOGUE_GROUP);
     if (log != NULL) {
         atomic_store(&shard0->broker->catalogue_clock_ms,
                      esk_partition_time_ms(log) - monotonic_ms(shard0->broker));
@@ -115,8 +115,8 @@ void eski_broker_fail(struct esk_broker *broker, const char *event, const struct
 }
 
 bool esk_broker_has_room(const struct esk_broker *broker) {
-    for (uint32_t i = 0; i < broker->shard_count; i++) {
-        if (esk_counter_get(&esk_log_shard_metrics(broker->shards[i].log)->is_full)) {
+    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(broker, owned)) != NULL;) {
+        if (esk_counter_get(&esk_log_shard_metrics(owned->log)->is_full)) {
             return false;
         }
     }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Visits to all shards, with one mail for each shard; see visits_private.h. */
+/* Visits to the shards, with one mail for each shard; see visits_private.h. */
 #include "broker/core/visits_private.h"
 
 #include "base/assert.h"
@@ -11,6 +11,11 @@ struct eski_visit {
     struct eski_visits *visits;
     struct esk_broker_shard *shard;
 };
+
+static uint32_t visit_count(const struct eski_visits *visits) {
+    const struct esk_broker *broker = visits->home->broker;
+    return visits->reaches_all ? broker->shard_count : broker->journal_count;
+}
 
 static void home_run(struct esk_mail *mail) {
     struct eski_visits *visits = ESK_CONTAINER(mail, struct eski_visit, mail)->visits;
@@ -27,10 +32,9 @@ static void visit_run(struct esk_mail *mail) {
     struct eski_visit *visit = ESK_CONTAINER(mail, struct eski_visit, mail);
     struct eski_visits *visits = visit->visits;
     struct esk_broker_shard *shard = visit->shard;
-    const struct esk_broker *broker = shard->broker;
     switch (visits->visit(visits, shard)) {
     case ESKI_VISIT_DONE:
-        if (visits->one_by_one && shard->index + 1 < broker->shard_count) {
+        if (visits->one_by_one && shard->index + 1 < visit_count(visits)) {
             visit++;
             eski_post(visit->shard, &visit->mail, visit_run);
         } else {
@@ -51,7 +55,7 @@ void eski_visit_resume(struct eski_visits *visits, struct esk_broker_shard *shar
 
 void eski_visits_start(struct eski_visits *visits) {
     struct esk_broker *broker = visits->home->broker;
-    uint32_t count = broker->shard_count;
+    uint32_t count = visit_count(visits);
     struct eski_visit *mails = esk_alloc_zeroed(count, sizeof(*mails));
     visits->mails = mails;
     uint32_t first_ones = visits->one_by_one ? 1 : count;

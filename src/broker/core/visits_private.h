@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Runs a function in every shard's loop, repeatedly until that shard's part is done, and then runs
- * `done` in the home shard. */
+/* Runs a function in the loop of every shard that has a journal, repeatedly until that shard's part
+ * is done, and then runs `done` in the home shard. */
 #ifndef ESK_BROKER_CORE_VISITS_PRIVATE_H
 #define ESK_BROKER_CORE_VISITS_PRIVATE_H
 
@@ -22,6 +22,7 @@ struct eski_visits {
     void (*done)(struct eski_visits *visits);
     /* Visits the shards one after another from shard 0, so `visit` may write shared data. */
     bool one_by_one;
+    bool reaches_all; /* Also visits the shards without a journal. */
     /* Internal state: */
     struct eski_visit *mails; /* Indexed by shard. */
     uint32_t waiting;

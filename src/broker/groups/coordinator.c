@@ -11,7 +11,7 @@
 
 struct eski_consumer_group *eski_consumer_group_find(const struct esk_broker_shard *shard,
                                                      struct esk_slice name) {
-    return esk_map_get(&shard->coordinator->groups, name);
+    return esk_map_get(&shard->owned->coordinator->groups, name);
 }
 
 struct eski_consumer_group *eski_consumer_group_obtain(struct esk_broker_shard *shard,
@@ -19,13 +19,13 @@ struct eski_consumer_group *eski_consumer_group_obtain(struct esk_broker_shard *
     struct eski_consumer_group *group = eski_consumer_group_find(shard, name);
     if (group == NULL) {
         group = esk_alloc_zeroed(1, sizeof(*group) + name.size);
-        group->coordinator = shard->coordinator;
+        group->coordinator = shard->owned->coordinator;
         group->partition = partition;
         group->name_size = name.size;
         memcpy(group->name, name.data, name.size);
         esk_u64_map_init(&group->sessions);
         esk_list_init(&group->queue);
-        esk_map_put(&shard->coordinator->groups, name, group);
+        esk_map_put(&shard->owned->coordinator->groups, name, group);
     }
     return group;
 }
@@ -159,11 +159,11 @@ static void load_group(void *context, const struct esk_consumer_group_state *sta
 }
 
 static void begin_term(struct esk_broker_shard *shard, uint32_t partition) {
-    esk_offsets_each(shard->offsets[partition], load_group, shard);
+    esk_offsets_each(shard->owned->offsets[partition], load_group, shard);
 }
 
 static bool end_term(struct esk_broker_shard *shard, uint32_t partition) {
-    struct esk_map *groups = &shard->coordinator->groups;
+    struct esk_map *groups = &shard->owned->coordinator->groups;
     struct eski_consumer_group **idle =
         esk_alloc(groups->count * sizeof(struct eski_consumer_group *));
     size_t count = 0;
@@ -192,13 +192,13 @@ static bool end_term(struct esk_broker_shard *shard, uint32_t partition) {
 }
 
 void eski_group_coordinator_start(struct esk_broker_shard *shard) {
-    eski_expiry_arm(shard->coordinator);
+    eski_expiry_arm(shard->owned->coordinator);
 }
 
 void eski_group_coordinator_on_topic_deleted(struct esk_broker_shard *shard, uint32_t partition) {
     size_t position = 0;
     void *value;
-    while (esk_map_next(&shard->coordinator->groups, &position, NULL, &value)) {
+    while (esk_map_next(&shard->owned->coordinator->groups, &position, NULL, &value)) {
         struct eski_consumer_group *group = value;
         const struct esk_consumer_group_state *state = eski_consumer_group_get_state(group);
         if (group->partition == partition && state != NULL && !group->deleting &&
@@ -215,7 +215,7 @@ void eski_group_coordinator_on_topic_deleted(struct esk_broker_shard *shard, uin
 void eski_group_coordinator_on_topic_grown(struct esk_broker_shard *shard) {
     size_t position = 0;
     void *group;
-    while (esk_map_next(&shard->coordinator->groups, &position, NULL, &group)) {
+    while (esk_map_next(&shard->owned->coordinator->groups, &position, NULL, &group)) {
         eski_consumer_group_check_topic_growth(group);
     }
 }
@@ -228,22 +228,22 @@ void eski_group_coordinator_init(struct esk_broker_shard *shard) {
         .answer = eski_classic_answer,
         .initial_delay_ms = shard->broker->options.group_initial_delay_ms,
         /* The stored classic metadata takes the other half of the budget. */
-        .bytes_max = eski_consumer_group_memory_max(shard->broker) / 2,
+        .bytes_max = shard->broker->budgets.group_bytes / 2,
     };
     esk_map_init(&coordinator->groups);
     esk_deadlines_init(&coordinator->deadlines);
-    shard->coordinator = coordinator;
+    shard->owned->coordinator = coordinator;
     static const struct esk_coordinator_ops coordinator_ops = {begin_term, end_term};
     esk_coordinator_register(shard->broker, &coordinator_ops);
 }
 
 void eski_group_coordinator_stop(struct esk_broker_shard *shard) {
-    esk_timer_stop(shard->loop, &shard->coordinator->timer);
-    shard->coordinator->timer_due_ns = 0;
-    esk_timer_stop(shard->loop, &shard->coordinator->expiry_timer);
+    esk_timer_stop(shard->loop, &shard->owned->coordinator->timer);
+    shard->owned->coordinator->timer_due_ns = 0;
+    esk_timer_stop(shard->loop, &shard->owned->coordinator->expiry_timer);
     size_t position = 0;
     void *value;
-    while (esk_map_next(&shard->coordinator->groups, &position, NULL, &value)) {
+    while (esk_map_next(&shard->owned->coordinator->groups, &position, NULL, &value)) {
         struct eski_consumer_group *group = value;
         if (group->classic != NULL) {
             eski_classic_stop(group);
@@ -252,7 +252,7 @@ void eski_group_coordinator_stop(struct esk_broker_shard *shard) {
 }
 
 void eski_group_coordinator_fini(struct esk_broker_shard *shard) {
-    struct eski_group_coordinator *coordinator = shard->coordinator;
+    struct eski_group_coordinator *coordinator = shard->owned->coordinator;
     if (coordinator == NULL) {
         return;
     }
@@ -265,5 +265,5 @@ void eski_group_coordinator_fini(struct esk_broker_shard *shard) {
     esk_deadlines_fini(&coordinator->deadlines);
     esk_topic_directory_release(coordinator->directory);
     free(coordinator);
-    shard->coordinator = NULL;
+    shard->owned->coordinator = NULL;
 }

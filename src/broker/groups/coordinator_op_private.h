@@ -59,7 +59,7 @@ void eski_coordinator_op_assign_owner(struct eski_coordinator_op *op);
 /* Returns the group's replicated state, or NULL if it has none. */
 static inline const struct esk_consumer_group_state *
 eski_coordinator_op_group_state(const struct eski_coordinator_op *op) {
-    return esk_offsets_group(op->coordinator->offsets[op->partition], op->request->group);
+    return esk_offsets_group(op->coordinator->owned->offsets[op->partition], op->request->group);
 }
 
 #endif

@@ -12,7 +12,6 @@ struct eski_consumer_group;
 struct eski_group_coordinator;
 
 /* --- Memory budgets (memory.c); each failed check counts as a refusal at that limit --- */
-size_t eski_consumer_group_memory_max(const struct esk_broker *broker); /* In bytes, per shard. */
 struct esk_limit_usage eski_consumer_group_memory(const struct esk_broker_shard *shard);
 struct esk_limit_usage eski_assignment_memory(const struct esk_broker_shard *shard);
 struct esk_limit_usage eski_member_state_memory(const struct esk_broker_shard *shard);

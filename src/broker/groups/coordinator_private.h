@@ -134,7 +134,7 @@ static inline struct esk_slice eski_consumer_group_name(const struct eski_consum
 /* Returns the group's replicated state, or NULL if it has none. */
 static inline const struct esk_consumer_group_state *
 eski_consumer_group_get_state(const struct eski_consumer_group *group) {
-    return esk_offsets_group(group->coordinator->shard->offsets[group->partition],
+    return esk_offsets_group(group->coordinator->shard->owned->offsets[group->partition],
                              eski_consumer_group_name(group));
 }
 
@@ -159,7 +159,7 @@ static inline bool eski_is_queue(const struct esk_consumer_group_state *state,
 }
 static inline struct esk_partition *eski_offsets_log(const struct esk_broker_shard *shard,
                                                      uint32_t partition) {
-    return esk_log_shard_find(shard->log, ESK_FIRST_OFFSET_GROUP + partition);
+    return esk_log_shard_find(shard->owned->log, ESK_FIRST_OFFSET_GROUP + partition);
 }
 static inline uint64_t eski_now_ms(const struct esk_broker_shard *shard) {
     return esk_loop_now_ns(shard->loop) / ESK_NS_PER_MS;

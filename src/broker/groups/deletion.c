@@ -65,7 +65,7 @@ static void deleted(struct esk_submit *submit, enum esk_err err) {
 bool eski_can_purge_staged(const struct esk_broker_shard *shard, struct esk_slice group) {
     uint32_t partition = esk_offsets_partition(group, shard->broker->options.offset_partitions);
     return esk_broker_has_level(shard->broker, ESK_LEVEL_REPAIR) &&
-           esk_staged_has_group(&shard->offsets[partition]->staged, group);
+           esk_staged_has_group(&shard->owned->offsets[partition]->staged, group);
 }
 
 static enum esk_err check_deletion(const struct eski_consumer_group *group,

@@ -128,7 +128,7 @@ static void add_named_topics(const struct esk_broker_shard *shard,
 
 static void sweep_running_group(struct sweep *sweep, const struct esk_consumer_group_state *state,
                                 const struct eski_consumer_group *group) {
-    int64_t started_ms = sweep->shard->offsets[sweep->partition]->expiry_started_ms;
+    int64_t started_ms = sweep->shard->owned->offsets[sweep->partition]->expiry_started_ms;
     struct esk_u64_map subscribed;
     struct esk_buffer expired = {0};
     size_t count = 0;
@@ -215,7 +215,7 @@ static void sweep_next(struct esk_timer *timer) {
     if (esk_coordinator_term_is_active(shard, partition)) {
         struct sweep sweep = {shard, partition,
                               esk_partition_time_ms(eski_offsets_log(shard, partition)), 0};
-        esk_offsets_each(shard->offsets[partition], sweep_group, &sweep);
+        esk_offsets_each(shard->owned->offsets[partition], sweep_group, &sweep);
     }
     eski_expiry_arm(coordinator);
 }

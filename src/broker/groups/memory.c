@@ -3,12 +3,6 @@
  * it is applied, so a data directory opens under any --memory. */
 #include "broker/groups/coordinator_private.h"
 
-#include "base/min_max.h"
-
-/* Groups and commits may use 1/8 of --memory, and classic members another 1/8. */
-#define MEMORY_PART 8
-#define MEMORY_BYTES_MIN (1u << 20) /* The smallest budget per shard. */
-
 struct group_bytes {
     size_t stored, staged, member_states, assignments;
 };
@@ -16,7 +10,7 @@ struct group_bytes {
 static struct group_bytes count_bytes(const struct esk_broker_shard *shard) {
     struct group_bytes bytes = {0};
     for (uint32_t i = 0; i < shard->broker->options.offset_partitions; i++) {
-        const struct esk_offsets *offsets = shard->offsets[i];
+        const struct esk_offsets *offsets = shard->owned->offsets[i];
         if (offsets != NULL) {
             bytes.stored += offsets->bytes;
             bytes.staged += offsets->staged.bytes;
@@ -34,22 +28,17 @@ static bool check_fits(enum esk_limit limit, uint64_t bytes, uint64_t bytes_max)
     return bytes <= bytes_max;
 }
 
-size_t eski_consumer_group_memory_max(const struct esk_broker *broker) {
-    size_t bytes = broker->options.memory_bytes / MEMORY_PART / broker->journal_count;
-    return ESK_MAX(bytes, MEMORY_BYTES_MIN);
-}
-
 struct esk_limit_usage eski_consumer_group_memory(const struct esk_broker_shard *shard) {
     const struct group_bytes bytes = count_bytes(shard);
     return (struct esk_limit_usage){bytes.stored + bytes.staged,
-                                    eski_consumer_group_memory_max(shard->broker)};
+                                    shard->broker->budgets.group_bytes};
 }
 
 /* Member states and assignments each have a budget of this size. The larger usage is reported. */
 struct esk_limit_usage eski_assignment_memory(const struct esk_broker_shard *shard) {
     const struct group_bytes bytes = count_bytes(shard);
     return (struct esk_limit_usage){ESK_MAX(bytes.member_states, bytes.assignments),
-                                    eski_consumer_group_memory_max(shard->broker) / 2};
+                                    shard->broker->budgets.group_bytes / 2};
 }
 
 bool eski_groups_have_room(const struct esk_broker_shard *shard, size_t bytes) {
@@ -74,17 +63,17 @@ bool eski_group_has_room(const struct esk_broker_shard *shard,
 
 bool eski_staged_commits_have_room(const struct esk_broker_shard *shard, size_t bytes) {
     const struct esk_limit_usage usage = {count_bytes(shard).staged,
-                                          eski_consumer_group_memory_max(shard->broker)};
+                                          shard->broker->budgets.group_bytes};
     return usage.used == 0 ||
            check_fits(ESK_LIMIT_GROUP_MEMORY, bytes, esk_limit_holder_max(usage, 0));
 }
 
 struct esk_limit_usage eski_member_state_memory(const struct esk_broker_shard *shard) {
     return (struct esk_limit_usage){count_bytes(shard).member_states,
-                                    eski_consumer_group_memory_max(shard->broker) / 2};
+                                    shard->broker->budgets.group_bytes / 2};
 }
 
 bool eski_assignments_have_room(const struct esk_broker_shard *shard) {
     return check_fits(ESK_LIMIT_ASSIGNMENT_MEMORY, count_bytes(shard).assignments,
-                      eski_consumer_group_memory_max(shard->broker) / 2);
+                      shard->broker->budgets.group_bytes / 2);
 }

@@ -81,7 +81,7 @@ static bool owner_reads_all(const struct esk_catalogue *catalogue, uint64_t owne
 
 static const struct esk_offsets *offsets_of(const struct esk_broker_shard *coordinator,
                                             struct esk_slice group) {
-    return coordinator
+    return coordinator->owned
         ->offsets[esk_offsets_partition(group, coordinator->broker->options.offset_partitions)];
 }
 

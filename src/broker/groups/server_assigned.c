@@ -67,8 +67,8 @@ static void copy_outcome(const struct eski_coordinator_op *op,
                          struct esk_server_assigned_operation *operation, bool is_whole) {
     const struct esk_consumer_group_state *state = eski_coordinator_op_group_state(op);
     operation->generation = state->generation;
-    operation->directory =
-        esk_topic_directory_retain(eski_topic_directory_cached(op->coordinator->coordinator));
+    operation->directory = esk_topic_directory_retain(
+        eski_topic_directory_cached(op->coordinator->owned->coordinator));
     if (is_whole) {
         operation->membership = esk_membership_copy(&state->membership);
     } else {

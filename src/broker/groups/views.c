@@ -92,7 +92,7 @@ static void view_server_assigned_members(const struct viewing *viewing,
                                          const struct esk_group_metadata *group_metadata) {
     const struct esk_membership *membership = &viewing->state->membership;
     const struct esk_topic_directory *directory =
-        eski_topic_directory_cached(viewing->shard->coordinator);
+        eski_topic_directory_cached(viewing->shard->owned->coordinator);
     struct esk_group_view *view = viewing->view;
     struct esk_arena scratch = {0};
     const struct esk_slice *shares =
@@ -270,7 +270,7 @@ static const struct esk_staged *staged_in_scope(const struct viewing *viewing,
                                                 struct esk_slice name) {
     uint32_t partition =
         esk_offsets_partition(name, viewing->shard->broker->options.offset_partitions);
-    const struct esk_staged *staged = &viewing->shard->offsets[partition]->staged;
+    const struct esk_staged *staged = &viewing->shard->owned->offsets[partition]->staged;
     return viewing->scope->marks_unstable && esk_staged_has_group(staged, name) ? staged : NULL;
 }
 
@@ -367,15 +367,15 @@ static void list_if_in_first_rebalance(void *context, void *value) {
 
 /* Stored groups come last, so that a group that is stored between two steps is not missed. */
 bool eski_consumer_group_scan_step(struct eski_consumer_group_scan *scan) {
-    const struct esk_map *stored = &scan->shard->offsets[scan->partition]->groups;
+    const struct esk_map *stored = &scan->shard->owned->offsets[scan->partition]->groups;
     bool has_more = true;
     for (size_t buckets = 0;
          has_more && scan->step_count < ESK_STEP_ENTRIES && buckets < ESK_STEP_BUCKETS; buckets++) {
         if (scan->is_at_stored) {
             has_more = scan->is_at_stored = esk_map_scan(stored, &scan->cursor, list_stored, scan);
         } else {
-            scan->is_at_stored = !esk_map_scan(&scan->shard->coordinator->groups, &scan->cursor,
-                                               list_if_in_first_rebalance, scan);
+            scan->is_at_stored = !esk_map_scan(&scan->shard->owned->coordinator->groups,
+                                               &scan->cursor, list_if_in_first_rebalance, scan);
         }
     }
     esk_step_record(scan->shard, scan->step_count);

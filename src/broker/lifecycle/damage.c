@@ -165,8 +165,8 @@ bool eski_is_marked_lost(const struct esk_broker *broker, uint64_t group_id) {
 }
 
 bool eski_catalogue_check_trust(struct esk_broker *broker) {
-    if (broker->integrity == NULL ||
-        !esk_partition_is_lost(esk_log_shard_find(broker->shards[0].log, ESK_CATALOGUE_GROUP))) {
+    if (broker->integrity == NULL || !esk_partition_is_lost(esk_log_shard_find(
+                                         broker->shards[0].owned->log, ESK_CATALOGUE_GROUP))) {
         return true;
     }
     broker->integrity->state.flags |= ESKI_CATALOGUE_LOST;
@@ -181,7 +181,7 @@ static enum esk_err recover_unplaced(struct esk_broker *broker, uint64_t group_i
                                      struct esk_error *error) {
     struct esk_broker_shard *owner = eski_owner(broker, group_id);
     uint64_t offset_partition = group_id - ESK_FIRST_OFFSET_GROUP;
-    if (esk_log_shard_find(owner->log, group_id) != NULL) {
+    if (esk_log_shard_find(owner->owned->log, group_id) != NULL) {
         return ESK_OK;
     }
     struct esk_partition_spec spec = {
@@ -189,9 +189,9 @@ static enum esk_err recover_unplaced(struct esk_broker *broker, uint64_t group_i
     esk_topic_config_init(&spec.settings);
     spec.settings.retention_ms = spec.settings.retention_bytes = -1;
     if (offset_partition < broker->options.offset_partitions) {
-        spec.machine = &owner->offsets[offset_partition]->machine;
+        spec.machine = &owner->owned->offsets[offset_partition]->machine;
     }
-    return esk_log_shard_recover_partition(owner->log, &spec, carried, NULL, error);
+    return esk_log_shard_recover_partition(owner->owned->log, &spec, carried, NULL, error);
 }
 
 enum esk_err eski_recover_without_catalogue(struct esk_broker *broker,
@@ -202,7 +202,7 @@ enum esk_err eski_recover_without_catalogue(struct esk_broker *broker,
         err = recover_unplaced(broker, carried[i].group_id, carried[i].replica, &carried[i], error);
     }
     for (uint32_t s = 0; s < broker->journal_count; s++) {
-        const struct esk_log_shard *log = broker->shards[s].log;
+        const struct esk_log_shard *log = broker->shards[s].owned->log;
         uint64_t id;
         for (size_t i = 0; err == ESK_OK && esk_log_shard_stored_group(log, i, &id); i++) {
             err = recover_unplaced(broker, id, esk_log_shard_stored_replica(log, id), NULL, error);
@@ -214,7 +214,7 @@ enum esk_err eski_recover_without_catalogue(struct esk_broker *broker,
         err = esk_raft_group_files_list(&broker->storage, &ids, &count, NULL, NULL, error);
     }
     for (size_t i = 0; i < count && err == ESK_OK; i++) {
-        if (esk_log_shard_is_salvaged(eski_owner(broker, ids[i])->log)) {
+        if (esk_log_shard_is_salvaged(eski_owner(broker, ids[i])->owned->log)) {
             err = recover_unplaced(broker, ids[i], esk_replica_id(broker->node, UNKNOWN_SERIAL),
                                    NULL, error);
         }
@@ -228,7 +228,7 @@ enum esk_err eski_journals_preserve(struct esk_broker *broker, struct esk_error 
     struct esk_platform *platform = broker->options.platform;
     enum esk_err err = ESK_OK;
     for (uint32_t i = 0; i < broker->journal_count && err == ESK_OK; i++) {
-        if (!esk_log_shard_drops_entries(broker->shards[i].log)) {
+        if (!esk_log_shard_drops_entries(broker->shards[i].owned->log)) {
             continue;
         }
         char *lost = esk_text_format("%s/lost", broker->data_folder);
@@ -236,8 +236,9 @@ enum esk_err eski_journals_preserve(struct esk_broker *broker, struct esk_error 
             esk_text_format("%s/journal-%u-%lld", lost, i, (long long)esk_wall_ms(platform));
         err = esk_folder_make(platform, lost, error);
         err = err == ESK_OK ? esk_folder_sync(platform, broker->data_folder, error) : err;
-        err = err == ESK_OK ? esk_log_shard_preserve_journal(broker->shards[i].log, target, error)
-                            : err;
+        err = err == ESK_OK
+                  ? esk_log_shard_preserve_journal(broker->shards[i].owned->log, target, error)
+                  : err;
         if (err == ESK_ERR_NO_SPACE) {
             ESK_LOG(broker->options.log, ESK_LOG_WARN, "journal-not-preserved",
                     "the disk has no room for a copy of the damaged journal",

@@ -19,8 +19,9 @@ static void begin_effect(struct eski_effect *effect) {
     bool is_about_nodes = effect->entry.kind == ESK_CATALOGUE_NODE_DESCRIBED ||
                           effect->entry.kind == ESK_CATALOGUE_NODE_REMOVED ||
                           effect->entry.kind == ESK_CATALOGUE_LEVEL_RAISED;
-    if (is_about_groups || effect->entry.kind == ESK_CATALOGUE_BROKER_SETTINGS ||
-        effect->entry.kind == ESK_CATALOGUE_MIRROR_SWITCHED) {
+    if (shard->owned != NULL &&
+        (is_about_groups || effect->entry.kind == ESK_CATALOGUE_BROKER_SETTINGS ||
+         effect->entry.kind == ESK_CATALOGUE_MIRROR_SWITCHED)) {
         eski_replica_reconciler_apply(effect);
     }
     esk_broker_tier_warn_if_off(shard);
@@ -50,13 +51,19 @@ static void serve_partitions(const struct eski_effect *effect) {
     }
 }
 
-static void finish_effect(const struct eski_effect *effect) {
+static void finish_in_owner(const struct eski_effect *effect) {
     struct esk_broker_shard *shard = effect->shard;
-    if (effect->is_snapshot_install) {
+    if (effect->is_snapshot_install || effect->entry.kind == ESK_CATALOGUE_PARTITIONS_ADDED) {
         eski_group_coordinator_on_topic_grown(shard);
+    }
+    if (effect->is_snapshot_install) {
         esk_mirror_records_start(shard);
     }
     esk_mirror_records_notify(shard);
+}
+
+static void finish_effect(const struct eski_effect *effect) {
+    struct esk_broker_shard *shard = effect->shard;
     switch (effect->entry.kind) {
     case ESK_CATALOGUE_TOPIC_DEFINED:
         serve_partitions(effect);
@@ -64,7 +71,6 @@ static void finish_effect(const struct eski_effect *effect) {
     case ESK_CATALOGUE_PARTITIONS_ADDED:
         ESK_REACHED(PARTITIONS_ADDED);
         serve_partitions(effect);
-        eski_group_coordinator_on_topic_grown(shard);
         break;
     case ESK_CATALOGUE_TOPIC_DELETED:
         for (uint32_t p = 0; p < effect->groups.count; p++) {
@@ -78,6 +84,9 @@ static void finish_effect(const struct eski_effect *effect) {
         break;
     default:
         break;
+    }
+    if (shard->owned != NULL) {
+        finish_in_owner(effect);
     }
 }
 

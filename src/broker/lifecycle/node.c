@@ -15,18 +15,14 @@
 
 #define POLL_MS 2
 #define REMINDER_MS 10000
-/* The limit for a shard's send queue to another node is the request memory per journal divided by
- * this. The shards with a journal carry all replication, however many other shards there are. */
-#define QUEUE_SHARE 4
-/* The lowest limit for that send queue: enough for the unacknowledged entries of several Raft
- * groups. */
-#define QUEUE_BYTES_MIN (8u << 20)
-
 static void message_received(void *context, const struct esk_delivery *delivery) {
     struct esk_broker_shard *shard = context;
     switch (delivery->kind) {
     case ESK_DELIVERY_REPLICA:
-        esk_log_shard_receive(shard->log, delivery->node, delivery->group_id, delivery->body);
+        if (shard->owned != NULL) { /* Only a faulty node addresses another shard. */
+            esk_log_shard_receive(shard->owned->log, delivery->node, delivery->group_id,
+                                  delivery->body);
+        }
         break;
     case ESK_DELIVERY_LEADERS:
         eski_leaders_receive(shard, delivery);
@@ -57,14 +53,16 @@ static void node_disconnected(void *shard, uint32_t node) {
 static void node_changed(void *context, uint32_t node) {
     struct esk_broker_shard *shard = context;
     const struct esk_node_status status = esk_transport_status(shard->transport, node);
-    esk_log_shard_set_node_health(
-        shard->log, node,
-        (struct esk_node_health){.is_alive = status.liveness == ESK_NODE_ALIVE,
-                                 .can_lead = status.can_lead,
-                                 .is_on_probation = status.is_on_probation,
-                                 .is_full = status.is_full,
-                                 .start = status.start});
-    eski_leader_reconciler_mark_all(shard);
+    if (shard->owned != NULL) {
+        esk_log_shard_set_node_health(
+            shard->owned->log, node,
+            (struct esk_node_health){.is_alive = status.liveness == ESK_NODE_ALIVE,
+                                     .can_lead = status.can_lead,
+                                     .is_on_probation = status.is_on_probation,
+                                     .is_full = status.is_full,
+                                     .start = status.start});
+        eski_leader_reconciler_mark_all(shard);
+    }
     eski_leader_watches_call(shard);
     if (shard->index == 0) {
         shard->broker->registration->plan_ns = 0;
@@ -111,8 +109,6 @@ void eski_node_create(struct esk_broker *broker) {
         message_received,          node_connected, node_disconnected, node_changed,
         get_heartbeat_stats,       node_expelled,  may_relay,         has_majority,
         eski_other_cluster_called, node_duplicated};
-    uint64_t queue_bytes =
-        broker->memory_share * broker->shard_count / broker->journal_count / QUEUE_SHARE;
     broker->registration = esk_alloc_zeroed(1, sizeof(*broker->registration));
     broker->cluster = esk_cluster_create(&(struct esk_cluster_options){
         .network = broker->options.network,
@@ -123,16 +119,17 @@ void eski_node_create(struct esk_broker *broker) {
         .node = broker->node,
         .start = broker->start,
         .address = broker->options.cluster_address,
-        .queue_bytes_max = ESK_MAX(queue_bytes, QUEUE_BYTES_MIN),
+        .queue_bytes_max = broker->budgets.send_queue_bytes,
         .events = &events,
         .feature_level = &broker->feature_level,
         .log = broker->options.log,
     });
     for (uint32_t i = 0; i < broker->shard_count; i++) {
         broker->shards[i].transport = esk_cluster_transport(broker->cluster, i);
-        esk_log_shard_set_muted(broker->shards[i].log,
-                                broker->integrity->is_muted &&
-                                    !ESK_MUTATED(VOTES_BEFORE_COUNTER_CHECK));
+    }
+    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(broker, owned)) != NULL;) {
+        esk_log_shard_set_muted(owned->log, broker->integrity->is_muted &&
+                                                !ESK_MUTATED(VOTES_BEFORE_COUNTER_CHECK));
     }
     char uuid[ESK_UUID_TEXT_BYTES];
     esk_uuid_text(broker->uuid.bytes, uuid);
@@ -198,12 +195,12 @@ void esk_broker_advertise(struct esk_broker *broker, const char *http, const cha
 
 static void transfer_leaderships_run(struct esk_mail *mail) {
     struct esk_broker_shard *shard = ESK_CONTAINER(mail, struct esk_broker_shard, mail);
-    esk_log_shard_transfer_leaderships(shard->log, eski_shard_step_done, shard);
+    esk_log_shard_transfer_leaderships(shard->owned->log, eski_shard_step_done, shard);
 }
 
 void esk_broker_transfer_leaderships(struct esk_broker *broker) {
     if (broker->cluster != NULL && !atomic_exchange(&broker->registration->is_leaving, true)) {
-        eski_run_in_shards(broker, transfer_leaderships_run);
+        eski_run_in_owners(broker, transfer_leaderships_run);
     }
 }
 
@@ -231,7 +228,7 @@ static void disconnect_run(struct esk_mail *mail) {
  * sent before its caller learned of the resignation would otherwise meet a closed channel and have
  * an unknown outcome. */
 bool eski_node_disconnect(struct esk_broker *broker) {
-    if (!eski_run_in_shards(broker, resign_run)) {
+    if (!eski_run_in_owners(broker, resign_run)) {
         return false;
     }
     esk_pause(broker->options.platform, ESK_HEARTBEAT_MS * ESK_NS_PER_MS);

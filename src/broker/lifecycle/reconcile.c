@@ -36,7 +36,7 @@ static void list_logs(struct eski_reconciliation *work) {
         struct eski_reconciled_log row = {.topic = value};
         for (; row.number < row.topic->groups.count; row.number++) {
             uint64_t id = esk_partition_group(&row.topic->groups, row.number);
-            row.partition = esk_log_shard_find(eski_owner(work->broker, id)->log, id);
+            row.partition = esk_log_shard_find(eski_owner(work->broker, id)->owned->log, id);
             ESK_ASSERT(row.partition != NULL);
             row.rebuilt = esk_partition_rebuilt_transactions(row.partition);
             row.log.start_offset = esk_partition_start_offset(row.partition);

@@ -42,7 +42,8 @@ struct eski_reconciliation {
 
 static inline struct esk_offsets *eski_reconciled_offsets(const struct eski_reconciliation *work,
                                                           uint32_t number) {
-    return eski_owner(work->broker, ESK_FIRST_OFFSET_GROUP + (uint64_t)number)->offsets[number];
+    return eski_owner(work->broker, ESK_FIRST_OFFSET_GROUP + (uint64_t)number)
+        ->owned->offsets[number];
 }
 
 /* --- The folder `reconcile`, which requests a reconciliation (reconcile_request.c) --- */

@@ -36,7 +36,7 @@ static struct step *add_step(struct eski_reconciliation *work, uint64_t group_id
     struct step *step = esk_alloc_zeroed(1, sizeof(*step));
     step->mail.run = run;
     step->shard = eski_owner(work->broker, group_id);
-    step->partition = esk_log_shard_find(step->shard->log, group_id);
+    step->partition = esk_log_shard_find(step->shard->owned->log, group_id);
     ESK_ASSERT(step->partition != NULL);
     esk_buffer_append(&work->steps, &step, sizeof(struct step *));
     return step;

@@ -19,13 +19,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define TAIL_SHARE 2 /* Memory tails get half of the memory budget. */
-/* The indexes of sealed segments get this part, and those of active segments up to twice that. */
-#define INDEX_SHARE 32
-/* Compaction's key maps get two parts of the memory budget. The first is divided among the shards,
- * and the second is lent to the shards that need more. Together they are a sixth. */
-#define KEY_MAP_SHARE 24
-#define SPARE_KEY_MAP_SHARE 8
 /* A memory tail of this size is written to its segment. A small memory budget lowers the
  * threshold. */
 #define MOVE_BYTES (512u << 10)
@@ -47,18 +40,13 @@ static uint32_t journals_wanted(const struct esk_broker_options *options) {
     return ESK_MIN(options->journals_max, options->shard_count);
 }
 
-static uint64_t key_map_bytes(const struct esk_broker_options *options) {
-    return options->key_map_bytes > 0 ? options->key_map_bytes
-                                      : options->memory_bytes / KEY_MAP_SHARE;
-}
-
 static uint64_t count_flushes(void *context, uint64_t *total_ns) {
     const struct esk_broker *broker = context;
     uint64_t count = 0;
     *total_ns = 0;
     for (uint32_t i = 0; i < broker->journal_count; i++) {
         const struct esk_histogram *durations =
-            &esk_log_shard_metrics(broker->shards[i].log)->journal.flush_duration_ns;
+            &esk_log_shard_metrics(broker->shards[i].owned->log)->journal.flush_duration_ns;
         count += esk_histogram_count(durations);
         *total_ns += esk_counter_get(&durations->sum);
     }
@@ -89,8 +77,7 @@ static const char *topic_of(void *context, uint64_t group_id, uint32_t *partitio
 void eski_shard_options(struct esk_broker *broker, uint32_t index, const char *journal,
                         struct esk_log_shard_options *options) {
     const struct esk_broker_options *given = &broker->options;
-    uint64_t tails = given->tail_bytes > 0 ? given->tail_bytes : given->memory_bytes / TAIL_SHARE;
-    uint64_t share = tails / broker->journal_count;
+    const struct eski_budgets *budgets = &broker->budgets;
     *options = (struct esk_log_shard_options){
         .platform = given->platform,
         .loop = given->loops[index % given->shard_count],
@@ -112,9 +99,9 @@ void eski_shard_options(struct esk_broker *broker, uint32_t index, const char *j
                 .make_room = make_room,
                 .room_context = broker,
             },
-        .tail_bytes_max = share,
-        .producer_bytes_max = eski_producer_memory_max(broker),
-        .tail_flush_bytes = ESK_MIN(MOVE_BYTES, share / 8),
+        .tail_bytes_max = budgets->tail_bytes,
+        .producer_bytes_max = budgets->producer_bytes,
+        .tail_flush_bytes = ESK_MIN(MOVE_BYTES, budgets->tail_bytes / 8),
         /* A direct write waits for its sync, which relaxed flushing must avoid. */
         .range_bytes_min = given->flush_every_records == 1 ? given->write_once_bytes : 0,
         .open_files_max = OPEN_FILES_MAX * broker->shard_count / broker->journal_count,
@@ -123,8 +110,8 @@ void eski_shard_options(struct esk_broker *broker, uint32_t index, const char *j
         .scrub_interval_ms = given->scrub_interval_ms,
         .active_ns = &broker->active_ns,
         .feature_level = &broker->feature_level,
-        .index_bytes_max = given->memory_bytes / INDEX_SHARE / broker->journal_count,
-        .key_map_bytes = key_map_bytes(given) / broker->journal_count,
+        .index_bytes_max = budgets->index_bytes,
+        .key_map_bytes = budgets->key_map_bytes,
         .spare_key_map_bytes = &broker->spare_key_map_bytes,
         .log = given->log,
         .failed = shard_failed,
@@ -159,7 +146,7 @@ static enum esk_err recover_replica(struct esk_broker *broker, struct esk_partit
         spec->replica = 0;
     }
     spec->is_lost = eski_is_marked_lost(broker, spec->group_id);
-    return esk_log_shard_recover_partition(eski_owner(broker, spec->group_id)->log, spec,
+    return esk_log_shard_recover_partition(eski_owner(broker, spec->group_id)->owned->log, spec,
                                            find_carried(carried, spec->group_id), NULL, error);
 }
 
@@ -176,7 +163,7 @@ static bool is_kept(const struct esk_broker_shard *owner, const struct esk_catal
                     uint64_t group_id, const struct esk_raft_group_state *carried) {
     const struct esk_placement placement = esk_catalogue_placement(catalogue, group_id);
     bool is_kept = carried != NULL ? carried->voted_for == ESK_VOTE_LOST
-                                   : esk_log_shard_stores_lost(owner->log, group_id);
+                                   : esk_log_shard_stores_lost(owner->owned->log, group_id);
     for (uint32_t i = 0; i < placement.count; i++) {
         is_kept |= placement.replicas[i].keeps_log;
     }
@@ -190,14 +177,14 @@ static enum esk_err recover_group(struct esk_broker *broker, uint64_t group_id,
     struct esk_broker_shard *owner = eski_owner(broker, group_id);
     const struct esk_raft_group_state *state = find_carried(carried, group_id);
     uint64_t stored =
-        state != NULL ? state->replica : esk_log_shard_stored_replica(owner->log, group_id);
+        state != NULL ? state->replica : esk_log_shard_stored_replica(owner->owned->log, group_id);
     struct esk_partition_spec spec;
     const struct esk_catalogue *catalogue = &broker->shards[0].catalogue;
     bool is_placed = eski_local_replica_spec(owner, catalogue, group_id, &spec);
     bool is_here = is_placed && (stored != 0 ? stored == spec.replica
                                              : !is_being_added(catalogue, group_id, spec.replica));
     /* A salvaged journal may have lost its beginning, so only the catalogue decides. */
-    if (esk_log_shard_is_salvaged(owner->log)) {
+    if (esk_log_shard_is_salvaged(owner->owned->log)) {
         is_here = is_placed;
     } else if (stored != 0 && is_kept(owner, catalogue, group_id, state)) {
         is_here = true;
@@ -212,9 +199,9 @@ static enum esk_err recover_offsets(struct esk_broker *broker, const struct carr
     enum esk_err err = ESK_OK;
     for (uint32_t i = 0; i < broker->options.offset_partitions && err == ESK_OK; i++) {
         struct esk_broker_shard *owner = eski_owner(broker, ESK_FIRST_OFFSET_GROUP + i);
-        owner->offsets[i] = esk_alloc_zeroed(1, sizeof(struct esk_offsets));
-        esk_offsets_init(owner->offsets[i]);
-        owner->offsets[i]->feature_level = &broker->feature_level;
+        owner->owned->offsets[i] = esk_alloc_zeroed(1, sizeof(struct esk_offsets));
+        esk_offsets_init(owner->owned->offsets[i]);
+        owner->owned->offsets[i]->feature_level = &broker->feature_level;
         if (eski_trusts_catalogue(broker)) {
             err = recover_group(broker, ESK_FIRST_OFFSET_GROUP + i, carried, error);
         }
@@ -256,7 +243,7 @@ static enum esk_err replay_all(struct esk_broker *broker, uint64_t only_group,
     enum esk_err err = ESK_OK;
     for (uint32_t i = 0; i < broker->journal_count && err == ESK_OK; i++) {
         if (only_group == UINT64_MAX || &broker->shards[i] == eski_owner(broker, only_group)) {
-            err = esk_log_shard_replay(broker->shards[i].log, only_group, error);
+            err = esk_log_shard_replay(broker->shards[i].owned->log, only_group, error);
         }
     }
     return err;
@@ -264,13 +251,13 @@ static enum esk_err replay_all(struct esk_broker *broker, uint64_t only_group,
 
 static enum esk_err check_known(struct esk_broker *broker, uint64_t id, struct esk_error *error) {
     const struct esk_broker_shard *owner = eski_owner(broker, id);
-    return esk_log_shard_knows(owner->log, id) || esk_log_shard_is_salvaged(owner->log) ||
-                   eski_is_marked_lost(broker, id)
+    return esk_log_shard_knows(owner->owned->log, id) ||
+                   esk_log_shard_is_salvaged(owner->owned->log) || eski_is_marked_lost(broker, id)
                ? ESK_OK
                : esk_fail(error, ESK_ERR_CORRUPT,
                           "%s: there is no state for Raft group %llu: the journal, or its "
                           "beginning, is missing",
-                          owner->journal_folder, (unsigned long long)id);
+                          owner->owned->journal_folder, (unsigned long long)id);
 }
 
 /* Checks that the journals contain every offset partition in which this node votes. Such a replica
@@ -307,7 +294,7 @@ static enum esk_err report_missing_replicas(struct esk_broker *broker, struct es
     enum esk_err err = ESK_OK;
     for (uint64_t id = 0; id != ESK_NO_GROUP && !err;
          id = esk_catalogue_next_group(catalogue, id)) {
-        uint64_t stored = esk_log_shard_stored_replica(eski_owner(broker, id)->log, id);
+        uint64_t stored = esk_log_shard_stored_replica(eski_owner(broker, id)->owned->log, id);
         if (id != ESK_CATALOGUE_GROUP && (stored == 0 || is_being_added(catalogue, id, stored))) {
             const char *text =
                 stored == 0 ? "this node had no replica of a partition: it begins empty"
@@ -351,11 +338,11 @@ static enum esk_err recover_once(struct esk_broker *broker, bool founded,
     for (uint32_t i = 0; i < broker->journal_count && err == ESK_OK; i++) {
         struct esk_log_shard_options options;
         struct esk_broker_shard *shard = &broker->shards[i];
-        shard->journal_folder = eski_layout_journal(broker->data_folder, broker->layout, i);
-        eski_shard_options(broker, i, shard->journal_folder, &options);
+        shard->owned->journal_folder = eski_layout_journal(broker->data_folder, broker->layout, i);
+        eski_shard_options(broker, i, shard->owned->journal_folder, &options);
         options.salvage = salvage;
         options.has_journal = founded;
-        err = esk_log_shard_recover(&options, &shard->log, error);
+        err = esk_log_shard_recover(&options, &shard->owned->log, error);
     }
     if (err == ESK_OK && founded) {
         err = check_known(broker, ESK_CATALOGUE_GROUP, error);
@@ -386,7 +373,7 @@ static enum esk_err recover_once(struct esk_broker *broker, bool founded,
         err = replay_all(broker, UINT64_MAX, error);
     }
     for (uint32_t i = 0; i < broker->journal_count && err == ESK_OK; i++) {
-        err = esk_log_shard_verify(broker->shards[i].log, error);
+        err = esk_log_shard_verify(broker->shards[i].owned->log, error);
     }
     return err;
 }
@@ -396,7 +383,7 @@ static enum esk_err recover_once(struct esk_broker *broker, bool founded,
 static bool has_accepted_loss(const struct esk_broker *broker, const struct esk_salvage *salvage) {
     bool has_lost = salvage->failures.count > 0;
     for (uint32_t i = 0; i < broker->journal_count; i++) {
-        has_lost |= esk_log_shard_is_salvaged(broker->shards[i].log);
+        has_lost |= esk_log_shard_is_salvaged(broker->shards[i].owned->log);
     }
     return salvage->accepts_loss && has_lost;
 }
@@ -433,13 +420,13 @@ static enum esk_err checkpoint_all(struct esk_broker *broker, struct carried *ca
     for (uint32_t i = 0; i < broker->journal_count && err == ESK_OK; i++) {
         struct esk_raft_group_state *states = NULL;
         size_t count = 0;
-        err = esk_log_shard_checkpoint_all(broker->shards[i].log, &states, &count, error);
+        err = esk_log_shard_checkpoint_all(broker->shards[i].owned->log, &states, &count, error);
         if (err == ESK_OK) {
             carried->states =
                 esk_realloc(carried->states, (carried->count + count + 1) * sizeof(*states));
             memcpy(carried->states + carried->count, states, count * sizeof(*states));
             carried->count += count;
-            esk_log_shard_pack_open_entries(broker->shards[i].log, &carried->entries);
+            esk_log_shard_pack_open_entries(broker->shards[i].owned->log, &carried->entries);
         }
         free(states);
     }
@@ -491,7 +478,7 @@ static enum esk_err set_leftovers_aside(struct esk_broker *broker, struct esk_er
         size_t position = 0;
         uint64_t id;
         void *value;
-        if (esk_log_shard_find(eski_owner(broker, ids[i])->log, ids[i]) != NULL) {
+        if (esk_log_shard_find(eski_owner(broker, ids[i])->owned->log, ids[i]) != NULL) {
             continue;
         }
         while (!deleted && esk_u64_map_next(&catalogue->by_id, &position, &id, &value)) {
@@ -536,8 +523,6 @@ static enum esk_err open_storage(struct esk_broker *broker, struct esk_error *er
     broker->storage.log = options->log;
     broker->storage.feature_level = &broker->feature_level;
     create_ballast(broker);
-    broker->spare_key_map_bytes =
-        broker->options.key_map_bytes > 0 ? 0 : broker->options.memory_bytes / SPARE_KEY_MAP_SHARE;
     enum esk_err err = esk_folder_make(options->platform, broker->groups_folder, error);
     if (err == ESK_OK) {
         err = esk_folder_sync(options->platform, broker->data_folder, error);
@@ -570,16 +555,10 @@ static enum esk_err open_journals(struct esk_broker *broker, uint64_t layout, ui
     }
     for (uint32_t i = 0; i < broker->journal_count && err == ESK_OK; i++) {
         if (carried != NULL) {
-            err = esk_log_shard_unpack_open_entries(broker->shards[i].log,
+            err = esk_log_shard_unpack_open_entries(broker->shards[i].owned->log,
                                                     esk_buffer_slice(&carried->entries), error);
         }
-        err = err == ESK_OK ? esk_log_shard_open(broker->shards[i].log, error) : err;
-    }
-    for (uint32_t i = broker->journal_count; i < broker->shard_count; i++) {
-        struct esk_log_shard_options options;
-        eski_shard_options(broker, i, NULL, &options);
-        options.scrub_bytes_per_second = 0;
-        broker->shards[i].log = esk_log_shard_create(&options);
+        err = err == ESK_OK ? esk_log_shard_open(broker->shards[i].owned->log, error) : err;
     }
     return err;
 }

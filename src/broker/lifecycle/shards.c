@@ -24,6 +24,39 @@
 /* A shorter delay costs much more CPU, and saves little time. */
 #define FLUSH_DELAY_MS_MIN 2
 
+static void create_owned(struct esk_broker_shard *shard) {
+    const struct esk_broker_options *options = &shard->broker->options;
+    struct eski_owned *owned = shard->owned = esk_alloc_zeroed(1, sizeof(*owned));
+    owned->shard = shard;
+    esk_pacer_init(&owned->pacer, shard->loop, &shard->broker->pace);
+    owned->offsets = esk_alloc_zeroed(options->offset_partitions, sizeof(struct esk_offsets *));
+}
+
+static void destroy_owned(struct esk_broker_shard *shard) {
+    struct eski_owned *owned = shard->owned;
+    eski_replica_reconciler_fini(shard);
+    eski_leader_reconciler_fini(shard);
+    if (owned->log != NULL) { /* A start may fail before it has recovered the log. */
+        esk_log_shard_destroy(owned->log);
+    }
+    for (uint32_t p = 0; p < shard->broker->options.offset_partitions; p++) {
+        if (owned->offsets[p] != NULL) {
+            esk_offsets_fini(owned->offsets[p]);
+            free(owned->offsets[p]);
+        }
+    }
+    free(owned->offsets);
+    esk_mirror_control_fini(shard);
+    eski_group_coordinator_fini(shard);
+    eski_transaction_coordinator_fini(shard);
+    eski_orphans_fini(shard);
+    esk_broker_backup_fini(shard);
+    esk_mirror_records_fini(shard);
+    free(owned->coordinator_terms);
+    free(owned->journal_folder);
+    free(owned);
+}
+
 void eski_shards_create(struct esk_broker *broker, uint32_t journal_count) {
     const struct esk_broker_options *options = &broker->options;
     /* An old layout may have more journals than this run has loops. */
@@ -35,6 +68,8 @@ void eski_shards_create(struct esk_broker *broker, uint32_t journal_count) {
                                        : FLUSH_DELAY_MS_MIN;
     broker->journal_count = journal_count;
     broker->shard_count = count;
+    broker->budgets = eski_budgets_divide(options, journal_count);
+    broker->spare_key_map_bytes = broker->budgets.spare_key_map_bytes;
     broker->shards = esk_alloc_zeroed(count, sizeof(struct esk_broker_shard));
     for (uint32_t i = 0; i < count; i++) {
         struct esk_broker_shard *shard = &broker->shards[i];
@@ -43,20 +78,25 @@ void eski_shards_create(struct esk_broker *broker, uint32_t journal_count) {
         esk_list_init(&shard->revision_waits);
         eski_leaders_init(shard);
         shard->loop = options->loops[i % options->shard_count];
-        esk_pacer_init(&shard->pacer, shard->loop, &broker->pace);
-        shard->offsets = esk_alloc_zeroed(options->offset_partitions, sizeof(struct esk_offsets *));
-        eski_replica_reconciler_init(shard);
+        esk_read_queue_init(&shard->reads, shard->loop);
         eski_memory_start(shard);
         esk_rpc_shard_init(shard, eski_rpc_kinds);
-        eski_group_coordinator_init(shard);
-        eski_transaction_coordinator_init(shard);
-        eski_orphans_init(shard);
-        esk_broker_backup_init(shard);
         esk_catalogue_init(&shard->catalogue, ESK_FIRST_OFFSET_GROUP + options->offset_partitions);
         esk_keys_share(&shard->catalogue.keys, broker->usages);
         if (options->has_user_groups) {
             esk_acl_table_enable_groups(shard->catalogue.acls.table);
         }
+        if (i < journal_count) {
+            create_owned(shard);
+        }
+    }
+    /* A coordinator registers with all owners, so they must exist by now. */
+    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(broker, owned)) != NULL;) {
+        eski_replica_reconciler_init(owned->shard);
+        eski_group_coordinator_init(owned->shard);
+        eski_transaction_coordinator_init(owned->shard);
+        eski_orphans_init(owned->shard);
+        esk_broker_backup_init(owned->shard);
     }
     esk_queues_register(broker);
 }
@@ -65,28 +105,11 @@ void eski_shards_destroy(struct esk_broker *broker) {
     for (uint32_t i = 0; i < broker->shard_count; i++) {
         struct esk_broker_shard *shard = &broker->shards[i];
         eski_leaders_fini(shard);
-        eski_replica_reconciler_fini(shard);
-        eski_leader_reconciler_fini(shard);
-        if (shard->log != NULL) {
-            esk_log_shard_destroy(shard->log);
+        if (shard->owned != NULL) {
+            destroy_owned(shard);
         }
-        for (uint32_t p = 0; p < broker->options.offset_partitions; p++) {
-            if (shard->offsets[p] != NULL) {
-                esk_offsets_fini(shard->offsets[p]);
-                free(shard->offsets[p]);
-            }
-        }
-        free(shard->offsets);
-        esk_mirror_control_fini(shard);
-        eski_group_coordinator_fini(shard);
-        eski_transaction_coordinator_fini(shard);
-        eski_orphans_fini(shard);
-        esk_broker_backup_fini(shard);
         esk_rpc_shard_fini(shard);
-        esk_mirror_records_fini(shard);
-        free(shard->coordinator_terms);
         esk_metrics_destroy(shard->metrics);
-        free(shard->journal_folder);
         eski_token_cache_destroy(shard->token_cache);
         free(shard->key_monitor);
         esk_catalogue_fini(&shard->catalogue);

@@ -41,7 +41,6 @@
 
 #include <stdlib.h>
 
-#define REQUEST_SHARE 4          /* Requests in flight get a quarter of the memory budget. */
 #define POLL_NS UINT64_C(100000) /* A start or stop polls the shards every 0.1 ms. */
 /* While a disk is full, a stop waits this long for the unfinished operations, and then fails. */
 #define FULL_TIMEOUT_NS ESK_NS_PER_S
@@ -60,15 +59,24 @@ static bool wait_for_shards(struct esk_broker *broker) {
     return atomic_load(&broker->waiting) == 0;
 }
 
-bool eski_run_in_shards(struct esk_broker *broker, void (*run)(struct esk_mail *mail)) {
+static bool run_in_first(struct esk_broker *broker, uint32_t count,
+                         void (*run)(struct esk_mail *mail)) {
     if (atomic_load(&broker->failed)) {
         return false; /* The shards' mails may still be in flight. */
     }
-    atomic_store(&broker->waiting, broker->shard_count);
-    for (uint32_t i = 0; i < broker->shard_count; i++) {
+    atomic_store(&broker->waiting, count);
+    for (uint32_t i = 0; i < count; i++) {
         eski_post(&broker->shards[i], &broker->shards[i].mail, run);
     }
     return wait_for_shards(broker);
+}
+
+bool eski_run_in_shards(struct esk_broker *broker, void (*run)(struct esk_mail *mail)) {
+    return run_in_first(broker, broker->shard_count, run);
+}
+
+bool eski_run_in_owners(struct esk_broker *broker, void (*run)(struct esk_mail *mail)) {
+    return run_in_first(broker, broker->journal_count, run);
 }
 
 static void serve_run(struct esk_mail *mail) {
@@ -116,17 +124,19 @@ static enum esk_err start_loops(struct esk_broker *broker, struct esk_error *err
     if (broker->options.network != NULL) {
         eski_node_create(broker);
     }
-    atomic_store(&broker->waiting, broker->shard_count);
     for (uint32_t i = 0; i < broker->shard_count; i++) {
         eski_metrics_start(&broker->shards[i]);
-        esk_broker_tier_prepare(&broker->shards[i]);
-        esk_log_shard_start(broker->shards[i].log, eski_shard_step_done, &broker->shards[i]);
+    }
+    atomic_store(&broker->waiting, broker->journal_count);
+    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(broker, owned)) != NULL;) {
+        esk_broker_tier_prepare(owned->shard);
+        esk_log_shard_start(owned->log, eski_shard_step_done, owned->shard);
     }
     enum esk_err err = wait_for_shards(broker) ? eski_reconcile_state(broker, error) : ESK_OK;
     if (err != ESK_OK) {
         return err;
     }
-    if (!eski_run_in_shards(broker, serve_run) ||
+    if (!eski_run_in_owners(broker, serve_run) ||
         !eski_run_in_shards(broker, follow_catalogue_run) ||
         (broker->cluster != NULL && !eski_node_start(broker))) {
         return esk_fail(error, ESK_ERR_IO, "%s", broker->failure.text);
@@ -183,7 +193,7 @@ static void destroy(struct esk_broker *broker) {
 
 static void stop_run(struct esk_mail *mail) {
     struct esk_broker_shard *shard = ESK_CONTAINER(mail, struct esk_broker_shard, mail);
-    esk_log_shard_stop(shard->log, eski_shard_step_done, shard);
+    esk_log_shard_stop(shard->owned->log, eski_shard_step_done, shard);
 }
 
 static enum esk_err failed_stop(struct esk_error *error) {
@@ -192,10 +202,10 @@ static enum esk_err failed_stop(struct esk_error *error) {
 
 /* Closes the journals that were opened. */
 static enum esk_err close_journals(struct esk_broker *broker, struct esk_error *error) {
-    atomic_store(&broker->waiting, broker->shard_count);
-    for (uint32_t i = 0; i < broker->shard_count; i++) {
+    atomic_store(&broker->waiting, broker->journal_count);
+    for (uint32_t i = 0; i < broker->journal_count; i++) {
         struct esk_broker_shard *shard = &broker->shards[i];
-        if (shard->log != NULL && esk_log_shard_is_open(shard->log)) {
+        if (shard->owned->log != NULL && esk_log_shard_is_open(shard->owned->log)) {
             eski_post(shard, &shard->mail, stop_run);
         } else {
             eski_shard_step_done(shard);
@@ -235,7 +245,6 @@ enum esk_err esk_broker_start(const struct esk_broker_options *options, struct e
     broker->guard = esk_descriptors_guard_create(broker->options.platform, relieve, broker);
     broker->options.platform = broker->guard;
     broker->data_folder = esk_text_copy(options->data_folder);
-    broker->memory_share = options->memory_bytes / REQUEST_SHARE / options->shard_count;
     broker->started_ms = esk_wall_ms(options->platform);
     broker->started_ns = esk_monotonic_ns(options->platform);
     broker->usages = esk_usage_registry_create();
@@ -254,7 +263,7 @@ enum esk_err esk_broker_start(const struct esk_broker_options *options, struct e
     }
     if (err == ESK_OK) {
         eski_catalogue_copy(broker);
-        for (uint32_t i = 0; i < broker->shard_count && eski_trusts_catalogue(broker); i++) {
+        for (uint32_t i = 0; i < broker->journal_count && eski_trusts_catalogue(broker); i++) {
             eski_producers_purge(&broker->shards[i]);
         }
         err = start_loops(broker, error);
@@ -281,15 +290,12 @@ enum esk_err esk_broker_start(const struct esk_broker_options *options, struct e
 
 /* --- Stopping the broker --- */
 
-static void drain_run(struct esk_mail *mail) {
-    struct esk_broker_shard *shard = ESK_CONTAINER(mail, struct esk_broker_shard, mail);
-    shard->stopping = true;
+static void drain_owned(struct esk_broker_shard *shard) {
     eski_cleaning_stop(shard);
     esk_mirror_records_stop(shard);
     esk_broker_tier_stop(shard);
     eski_history_stop(shard);
     esk_mirror_control_notify(shard);
-    eski_key_monitor_stop(shard);
     esk_timer_stop(shard->loop, &shard->producers_timer);
     eski_group_coordinator_stop(shard);
     eski_transaction_coordinator_stop(shard);
@@ -297,10 +303,21 @@ static void drain_run(struct esk_mail *mail) {
     esk_broker_backup_stop(shard);
     esk_coordinator_terms_stop(shard);
     esk_queues_stop(shard);
+}
+
+static void drain_run(struct esk_mail *mail) {
+    struct esk_broker_shard *shard = ESK_CONTAINER(mail, struct esk_broker_shard, mail);
+    shard->stopping = true;
+    eski_key_monitor_stop(shard);
+    if (shard->owned != NULL) {
+        drain_owned(shard);
+    }
     esk_rpc_shard_stop(shard);
-    esk_log_shard_end_waits(shard->log);
+    if (shard->owned != NULL) {
+        esk_log_shard_end_waits(shard->owned->log);
+        atomic_fetch_add(&shard->broker->full, !esk_log_shard_has_space(shard->owned->log));
+    }
     atomic_fetch_add(&shard->broker->operations, shard->operations);
-    atomic_fetch_add(&shard->broker->full, !esk_log_shard_has_space(shard->log));
     eski_shard_step_done(shard);
 }
 

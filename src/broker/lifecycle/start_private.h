@@ -10,6 +10,8 @@
 /* Posts `run` to every shard, and waits until each has called eski_shard_step_done (start.c).
  * Returns false if the broker has failed. */
 bool eski_run_in_shards(struct esk_broker *broker, void (*run)(struct esk_mail *mail));
+/* Does the same only in the shards that have a journal. */
+bool eski_run_in_owners(struct esk_broker *broker, void (*run)(struct esk_mail *mail));
 void eski_shard_step_done(void *shard);
 
 extern const struct eski_effects eski_catalogue_effects; /* Defined in effects.c. */

@@ -141,11 +141,13 @@ static void recorded_everywhere(struct eski_visits *visits) {
 
 void eski_leaders_receive(struct esk_broker_shard *shard, const struct esk_delivery *delivery) {
     struct announcement *announcement = esk_alloc(sizeof(*announcement) + delivery->body.size);
-    *announcement = (struct announcement){
-        .visits = {.home = shard, .visit = record_all, .done = recorded_everywhere},
-        .node = delivery->node,
-        .start = delivery->start,
-        .size = delivery->body.size};
+    *announcement = (struct announcement){.visits = {.home = shard,
+                                                     .visit = record_all,
+                                                     .done = recorded_everywhere,
+                                                     .reaches_all = true},
+                                          .node = delivery->node,
+                                          .start = delivery->start,
+                                          .size = delivery->body.size};
     memcpy(announcement->bytes, delivery->body.data, delivery->body.size);
     eski_visits_start(&announcement->visits);
 }

@@ -73,7 +73,7 @@ static void give_slot(struct eski_changes *changes) {
             .late = entry_late,
         };
         eski_operation_begin(shard0);
-        esk_partition_submit(esk_log_shard_find(shard0->log, ESK_CATALOGUE_GROUP),
+        esk_partition_submit(esk_log_shard_find(shard0->owned->log, ESK_CATALOGUE_GROUP),
                              &changes->submit);
     } else if (changes->slot_timer.run == NULL) {
         changes->slot_timer.run = slot_missed;

@@ -185,8 +185,8 @@ void eski_revision_arrived(struct esk_catalogue *catalogue, struct esk_slice pay
     for (uint32_t i = 0; i < broker->shard_count; i++) {
         revision->effects[i] = effect;
     }
-    revision->visits =
-        (struct eski_visits){.home = shard0, .visit = begin_in_shard, .done = begun_everywhere};
+    revision->visits = (struct eski_visits){
+        .home = shard0, .visit = begin_in_shard, .done = begun_everywhere, .reaches_all = true};
     esk_list_append(&broker->changes->revisions, &revision->link);
     if (broker->changes->effects != NULL) {
         eski_visits_start(&revision->visits);

@@ -49,7 +49,7 @@ static uint64_t first_offset_of(int64_t epoch) {
 
 static int32_t current_epoch(const struct esk_broker_shard *shard, uint32_t partition) {
     const struct esk_partition *log =
-        esk_log_shard_find(shard->log, ESK_FIRST_OFFSET_GROUP + (uint64_t)partition);
+        esk_log_shard_find(shard->owned->log, ESK_FIRST_OFFSET_GROUP + (uint64_t)partition);
     return log != NULL ? esk_partition_leader_epoch(log) : -1;
 }
 
@@ -69,7 +69,7 @@ static struct view_partition *keep_if_current(struct esk_offsets_observer *obser
     if (view->log.leader_epoch == current_epoch(view->shard, view->partition)) {
         return view;
     }
-    view->shard->offsets[view->partition]->observer = NULL;
+    view->shard->owned->offsets[view->partition]->observer = NULL;
     destroy(observer);
     return NULL;
 }
@@ -128,7 +128,7 @@ static void copy_tombstone(void *context, const struct esk_offsets_tombstone_kep
     struct esk_offsets_tombstone_kept named = *kept;
     if (kept->topic == 0) {
         const struct esk_consumer_group_state *group =
-            esk_offsets_group(view->shard->offsets[view->partition], kept->group);
+            esk_offsets_group(view->shard->owned->offsets[view->partition], kept->group);
         if (group != NULL && !group->is_queue) {
             return; /* The group was created again. */
         }
@@ -146,8 +146,9 @@ static void copy_tombstone(void *context, const struct esk_offsets_tombstone_kep
 static void copy_all(struct view_partition *view) {
     view->is_incomplete = false;
     view->revision = view->shard->catalogue.revision;
-    esk_offsets_each(view->shard->offsets[view->partition], copy_group, view);
-    esk_tombstones_each(&view->shard->offsets[view->partition]->tombstones, copy_tombstone, view);
+    esk_offsets_each(view->shard->owned->offsets[view->partition], copy_group, view);
+    esk_tombstones_each(&view->shard->owned->offsets[view->partition]->tombstones, copy_tombstone,
+                        view);
 }
 
 const struct esk_commit_log *esk_offsets_view_open(struct esk_broker_shard *shard,
@@ -156,7 +157,7 @@ const struct esk_commit_log *esk_offsets_view_open(struct esk_broker_shard *shar
     if (!esk_coordinator_term_is_active(shard, partition)) {
         return NULL;
     }
-    struct esk_offsets *offsets = shard->offsets[partition];
+    struct esk_offsets *offsets = shard->owned->offsets[partition];
     struct view_partition *view =
         offsets->observer != NULL ? keep_if_current(offsets->observer) : NULL;
     if (view == NULL) {

@@ -165,7 +165,7 @@ static bool needs_read_barrier(const struct esk_broker_shard *shard,
 
 static void on_read_barrier(struct esk_read_barrier *read_barrier, enum esk_err err) {
     struct slow_query *slow = ESK_CONTAINER(read_barrier, struct slow_query, read_barrier);
-    struct esk_partition *partition = esk_log_shard_find(slow->shard->log, slow->group_id);
+    struct esk_partition *partition = esk_log_shard_find(slow->shard->owned->log, slow->group_id);
     if (err != ESK_OK || partition == NULL) {
         end_slow_query(slow, ESK_ERR_NOT_LEADER);
         return;
@@ -198,7 +198,7 @@ static bool begins_slow_query(struct slow_query begun, struct esk_partition *par
 
 static void begin_query(struct round *round, struct esk_broker_shard *shard,
                         struct esk_offset_query *query) {
-    struct esk_partition *partition = esk_log_shard_find(shard->log, query->group_id);
+    struct esk_partition *partition = esk_log_shard_find(shard->owned->log, query->group_id);
     struct share *share = &round->shares[shard->index];
     /* Any replica describes the producers that it has applied, as in Kafka. */
     query->err =
@@ -351,7 +351,7 @@ static enum esk_err find_group(const struct esk_broker_shard *shard, bool finds_
 
 void esk_broker_query_offsets(struct esk_broker_shard *shard, struct esk_offset_queries *queries) {
     struct round *round =
-        esk_alloc_zeroed(1, sizeof(*round) + shard->broker->shard_count * sizeof(struct share));
+        esk_alloc_zeroed(1, sizeof(*round) + shard->broker->journal_count * sizeof(struct share));
     for (size_t i = 0; i < queries->count; i++) {
         struct esk_offset_query *query = &queries->items[i];
         query->group_id = NO_GROUP;

@@ -37,13 +37,13 @@ static void on_written(struct esk_submit *submit, enum esk_err err) {
     struct esk_broker_shard *owner = eski_owner(append->home->broker, append->group_id);
     append->base_offset = submit->base_offset;
     if (err == ESK_OK) {
-        esk_pacer_report(&owner->pacer, esk_loop_now_ns(owner->loop) - append->submitted_ns);
+        esk_pacer_report(&owner->owned->pacer, esk_loop_now_ns(owner->loop) - append->submitted_ns);
     }
     if (err != ESK_OK || !append->awaits_replicas) {
         return_result(append, err);
         return;
     }
-    struct esk_partition *partition = esk_log_shard_find(owner->log, append->group_id);
+    struct esk_partition *partition = esk_log_shard_find(owner->owned->log, append->group_id);
     if (partition == NULL) {
         return_result(append, ESK_ERR_OUTCOME_UNKNOWN);
         return;
@@ -55,7 +55,7 @@ static void on_written(struct esk_submit *submit, enum esk_err err) {
 static void append_run(struct esk_mail *mail) {
     struct esk_append *append = ESK_CONTAINER(mail, struct esk_append, mail);
     struct esk_broker_shard *owner = eski_owner(append->home->broker, append->group_id);
-    struct esk_partition *partition = esk_log_shard_find(owner->log, append->group_id);
+    struct esk_partition *partition = esk_log_shard_find(owner->owned->log, append->group_id);
     if (partition == NULL) {
         append->err = eski_missing_partition(append->home);
         eski_post(append->home, mail, append_back);
@@ -94,5 +94,5 @@ void esk_broker_append(struct esk_broker_shard *shard, struct esk_append *append
     append->in_sync_failure = ESK_IN_SYNC_ENOUGH;
     eski_operation_begin(shard);
     append->mail.run = append_run;
-    esk_pacer_run(&owner->pacer, &append->mail, append->batch->size, append->may_wait);
+    esk_pacer_run(&owner->owned->pacer, &append->mail, append->batch->size, append->may_wait);
 }

@@ -81,7 +81,7 @@ static void decide(struct esk_mail *mail) {
     struct retry *retry = ESK_CONTAINER(mail, struct retry, mail);
     struct eski_sequenced_write *write = retry->write;
     struct esk_submit *submit = write->submit;
-    struct esk_partition *partition = esk_log_shard_find(write->owner->log, retry->group_id);
+    struct esk_partition *partition = esk_log_shard_find(write->owner->owned->log, retry->group_id);
     enum esk_err err = retry->err;
     bool differs = err == ESK_OK && !matches_log(submit, &retry->read);
     esk_read_release(&retry->read);
@@ -106,7 +106,7 @@ static void on_read(struct esk_read *read, enum esk_err err) {
 static void read_originals(struct esk_mail *mail) {
     struct retry *retry = ESK_CONTAINER(mail, struct retry, mail);
     const struct eski_sequenced_write *write = retry->write;
-    struct esk_partition *partition = esk_log_shard_find(write->owner->log, retry->group_id);
+    struct esk_partition *partition = esk_log_shard_find(write->owner->owned->log, retry->group_id);
     if (partition == NULL || retry->err != ESK_OK) {
         decide(mail);
         return;

@@ -214,7 +214,7 @@ void eski_produce_part_fail(struct esk_mail *mail) {
 static void part_run(struct esk_mail *mail) {
     struct eski_produce_part *part = ESK_CONTAINER(mail, struct eski_produce_part, mail);
     struct esk_partition *partition = esk_log_shard_find(
-        part->owner->log, esk_partition_group(&part->job->groups, part->partition));
+        part->owner->owned->log, esk_partition_group(&part->job->groups, part->partition));
     part->submit.done = eski_produce_part_written;
     part->submit.strict = part->job->produce->is_strict;
     if (partition == NULL) { /* The topic was deleted after routing. */

@@ -18,7 +18,8 @@ static enum esk_err fail_not_owner(struct esk_slice name, struct esk_error *erro
 }
 
 int64_t eski_producers_time_ms(const struct esk_broker *broker) {
-    return esk_partition_time_ms(esk_log_shard_find(broker->shards[0].log, ESK_CATALOGUE_GROUP));
+    return esk_partition_time_ms(
+        esk_log_shard_find(broker->shards[0].owned->log, ESK_CATALOGUE_GROUP));
 }
 
 int64_t eski_producer_report_interval_ms(const struct esk_broker *broker) {

@@ -19,7 +19,7 @@ static enum eski_visited forget_some(struct eski_visits *visits, struct esk_brok
     /* Limit the ids per iteration too, because an id without windows also takes time. */
     size_t end = *next + WINDOWS_PER_ITERATION;
     while (*next < expiry->count && *next < end &&
-           esk_log_shard_forget_producer(shard->log, expiry->ids[*next], &budget)) {
+           esk_log_shard_forget_producer(shard->owned->log, expiry->ids[*next], &budget)) {
         (*next)++;
     }
     return *next == expiry->count ? ESKI_VISIT_DONE : ESKI_VISIT_AGAIN;
@@ -33,7 +33,7 @@ static void all_forgotten(struct eski_visits *visits) {
 }
 
 void eski_producer_expiry_start(struct eski_producer_expiry *expiry) {
-    expiry->next = esk_alloc_zeroed(expiry->home->broker->shard_count, sizeof(size_t));
+    expiry->next = esk_alloc_zeroed(expiry->home->broker->journal_count, sizeof(size_t));
     expiry->visits.home = expiry->home;
     expiry->visits.visit = forget_some;
     expiry->visits.done = all_forgotten;
@@ -69,7 +69,7 @@ static bool keeps(void *context, uint64_t producer_id) {
 }
 
 void eski_producers_purge(struct esk_broker_shard *shard) {
-    esk_log_shard_forget_unknown_producers(shard->log, keeps, shard);
+    esk_log_shard_forget_unknown_producers(shard->owned->log, keeps, shard);
 }
 
 /* --- Removing a producer by name --- */

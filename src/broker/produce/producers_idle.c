@@ -196,6 +196,7 @@ static void timer_run(struct esk_timer *timer) {
     round->visits.home = shard0;
     round->visits.visit = take_touched;
     round->visits.done = report_used;
+    round->visits.reaches_all = true;
     eski_visits_start(&round->visits);
 }
 

@@ -248,7 +248,10 @@ static enum eski_visited collect_some(struct eski_visits *visits, struct esk_bro
     while (share->at < collection->name_count && looked < WINDOWS_PER_ITERATION) {
         struct esk_producer_view views[VIEWS];
         uint64_t id = collection->names[share->at].id;
-        size_t count = esk_log_shard_producer_views(shard->log, id, share->from, views, VIEWS);
+        size_t count =
+            shard->owned == NULL
+                ? 0
+                : esk_log_shard_producer_views(shard->owned->log, id, share->from, views, VIEWS);
         add_views(share, views, count);
         looked += count + 1;
         share->from += count;
@@ -263,7 +266,9 @@ static enum eski_visited collect_some(struct eski_visits *visits, struct esk_bro
         return ESKI_VISIT_AGAIN;
     }
     esk_buffer_init(&share->idempotent);
-    esk_log_shard_producer_states(shard->log, PRODUCER_MAX, &share->idempotent);
+    if (shard->owned != NULL) {
+        esk_log_shard_producer_states(shard->owned->log, PRODUCER_MAX, &share->idempotent);
+    }
     return ESKI_VISIT_DONE;
 }
 
@@ -318,6 +323,7 @@ void eski_producers_list_here(struct esk_broker_shard *shard, struct esk_produce
     collection->visits.home = shard;
     collection->visits.visit = collect_some;
     collection->visits.done = all_collected;
+    collection->visits.reaches_all = true; /* Each shard knows when it last saw a producer. */
     eski_visits_start(&collection->visits);
 }
 

@@ -226,8 +226,9 @@ static void taken(struct esk_sequences *sequences, enum esk_err err) {
  * request gets ahead in some of the lock queues. */
 static void acquire_shard_locks(struct eski_sequenced_produce *sequenced, uint32_t i) {
     struct eski_sequenced_part *part = &sequenced->parts[i];
-    struct esk_partition *partition = esk_log_shard_find(
-        sequenced->here->log, esk_partition_group(&sequenced->job->groups, part->part->partition));
+    struct esk_partition *partition =
+        esk_log_shard_find(sequenced->here->owned->log,
+                           esk_partition_group(&sequenced->job->groups, part->part->partition));
     if (partition == NULL) { /* The topic was deleted after routing. */
         sequenced->err = ESK_ERR_NOT_FOUND;
         return;

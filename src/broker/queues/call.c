@@ -213,11 +213,11 @@ static void resume_dead_letters(void *context, const struct esk_consumer_group_s
 
 /* Members rejoin, and locks are in the replicated state, so only dead letters need a start. */
 static void begin_term(struct esk_broker_shard *shard, uint32_t partition) {
-    esk_offsets_each(shard->offsets[partition], resume_dead_letters, shard);
+    esk_offsets_each(shard->owned->offsets[partition], resume_dead_letters, shard);
 }
 
 static bool end_term(struct esk_broker_shard *shard, uint32_t partition) {
-    const struct esk_map *groups = &shard->coordinator->groups;
+    const struct esk_map *groups = &shard->owned->coordinator->groups;
     struct eski_queue **queues = esk_alloc(groups->count * sizeof(struct eski_queue *));
     size_t count = 0;
     void *value;

@@ -21,7 +21,7 @@ static uint32_t setting_of(const struct esk_broker_shard *shard, struct esk_slic
 struct esk_queue_limits eski_queue_rules(const struct esk_broker_shard *shard,
                                          struct esk_slice group) {
     const struct esk_partition *log =
-        esk_log_shard_find(shard->log, eski_coordinator_raft_group(shard, group));
+        esk_log_shard_find(shard->owned->log, eski_coordinator_raft_group(shard, group));
     return (struct esk_queue_limits){
         .now_ms = (uint64_t)esk_partition_time_ms(log),
         .epoch = (uint32_t)esk_partition_leader_epoch(log),

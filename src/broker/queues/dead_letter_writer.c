@@ -32,7 +32,7 @@ struct writer {
 };
 
 static struct esk_map *writers_of(const struct esk_broker_shard *shard) {
-    return &shard->coordinator->dead_letter_writers;
+    return &shard->owned->coordinator->dead_letter_writers;
 }
 
 static void destroy_writer(struct writer *writer) {
@@ -173,7 +173,7 @@ static void begin_round(struct esk_timer *timer) {
     const struct esk_slice group = esk_slice_text(writer->group);
     const struct esk_consumer_group_state *state =
         esk_coordinator_term_is_active(shard, writer->partition)
-            ? esk_offsets_group(shard->offsets[writer->partition], group)
+            ? esk_offsets_group(shard->owned->offsets[writer->partition], group)
             : NULL;
     bool has_work =
         state != NULL &&

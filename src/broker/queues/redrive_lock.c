@@ -18,7 +18,7 @@ struct lock {
 };
 
 static enum esk_err change_lock(struct eski_lock_call *call, int32_t leader_epoch) {
-    struct esk_map *locks = &call->rpc.server->coordinator->redrive_locks;
+    struct esk_map *locks = &call->rpc.server->owned->coordinator->redrive_locks;
     struct lock *lock = esk_map_get(locks, call->group);
     uint64_t now_ns = esk_loop_now_ns(call->rpc.server->loop);
     bool is_valid = lock != NULL && lock->leader_epoch == leader_epoch;
@@ -81,7 +81,7 @@ void eski_redrive_lock(struct esk_broker_shard *shard, struct eski_lock_call *ca
 }
 
 void eski_redrive_locks_stop(struct esk_broker_shard *shard) {
-    struct esk_map *locks = &shard->coordinator->redrive_locks;
+    struct esk_map *locks = &shard->owned->coordinator->redrive_locks;
     void *lock;
     for (size_t position = 0; esk_map_next(locks, &position, NULL, &lock);) {
         free(lock);

@@ -71,7 +71,7 @@ static void count_memory(struct take_job *job, uint64_t record_bytes) {
 }
 
 static bool is_memory_short(const struct esk_broker_shard *shard) {
-    return atomic_load(&shard->memory_used) > shard->broker->memory_share / 2;
+    return atomic_load(&shard->memory_used) > shard->broker->budgets.request_bytes / 2;
 }
 
 static void end_take(struct take_job *job, enum esk_err err) {

@@ -9,7 +9,6 @@
 
 #define COMPILED_FACTOR 40 /* The memory of a compiled schema for each byte of its texts. */
 #define SCHEMA_BYTES_MIN 8192
-#define MEMORY_PARTS 16 /* The caches of all shards may use --memory divided by this. */
 
 struct compiled {
     struct esk_schema_codec *codec; /* NULL if compiling failed. */
@@ -129,7 +128,7 @@ struct eski_codec_cache *eski_codec_cache_of(struct esk_broker_shard *shard, boo
     struct esk_schemas *schemas = &shard->catalogue.schemas;
     if (makes_room && schemas->cache != NULL &&
         ESK_CONTAINER(schemas->cache, struct eski_codec_cache, base)->bytes >
-            shard->broker->options.memory_bytes / MEMORY_PARTS / shard->broker->shard_count) {
+            shard->broker->budgets.codec_bytes) {
         esk_schemas_drop_cache(schemas);
     }
     if (schemas->cache == NULL) {

@@ -74,8 +74,8 @@ static void write_health(const struct esk_broker_shard *shard,
 
 static void write_losses(const struct esk_broker *broker, struct esk_buffer *out) {
     uint64_t lost = 0, contradicted = 0;
-    for (uint32_t i = 0; i < broker->shard_count; i++) {
-        const struct esk_log_shard_metrics *metrics = esk_log_shard_metrics(broker->shards[i].log);
+    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(broker, owned)) != NULL;) {
+        const struct esk_log_shard_metrics *metrics = esk_log_shard_metrics(owned->log);
         lost += esk_counter_get(&metrics->lost_replicas);
         contradicted += esk_counter_get(&metrics->contradicted_replicas);
     }

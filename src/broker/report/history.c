@@ -35,9 +35,8 @@ static void record_flushes(struct eski_history_recorder *recorder,
                            struct esk_history_point *point) {
     const struct esk_broker *broker = recorder->shard0->broker;
     struct esk_histogram recent = {0};
-    for (uint32_t i = 0; i < broker->shard_count; i++) {
-        esk_histogram_add(&recent,
-                          &esk_log_shard_metrics(broker->shards[i].log)->journal.flush_duration_ns);
+    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(broker, owned)) != NULL;) {
+        esk_histogram_add(&recent, &esk_log_shard_metrics(owned->log)->journal.flush_duration_ns);
     }
     esk_histogram_subtract(&recent, &recorder->flushes);
     esk_histogram_add(&recorder->flushes, &recent);

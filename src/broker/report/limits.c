@@ -63,18 +63,21 @@ static void measure_catalogue(const struct esk_broker_shard *shard, struct esk_l
 }
 
 void eski_limits_measure(const struct esk_broker_shard *shard, struct esk_limit_usage *usage) {
-    const struct esk_classic_host *members = &shard->coordinator->classic_host;
-    const struct esk_log_shard_metrics *log = esk_log_shard_metrics(shard->log);
+    const struct esk_classic_host *members = &shard->owned->coordinator->classic_host;
+    const struct esk_log_shard_metrics *log = esk_log_shard_metrics(shard->owned->log);
     if (shard->index == 0) {
         measure_catalogue(shard, usage);
         usage[ESK_LIMIT_FETCH_MEMORY] = esk_fetch_memory(shard->broker);
+        for (uint32_t i = 0; i < shard->broker->shard_count; i++) {
+            esk_limit_keep_fullest(&usage[ESK_LIMIT_REQUEST_MEMORY],
+                                   atomic_load(&shard->broker->shards[i].memory_used),
+                                   shard->broker->budgets.request_bytes);
+        }
     }
-    esk_limit_keep_fullest(&usage[ESK_LIMIT_REQUEST_MEMORY], atomic_load(&shard->memory_used),
-                           shard->broker->memory_share);
     esk_limit_keep_fullest(&usage[ESK_LIMIT_PRODUCER_MEMORY], esk_counter_get(&log->producer_bytes),
-                           eski_producer_memory_max(shard->broker));
+                           shard->broker->budgets.producer_bytes);
     keep_fullest(&usage[ESK_LIMIT_KAFKA_PRODUCER_MEMORY],
-                 esk_log_shard_producer_state_usage(shard->log));
+                 esk_log_shard_producer_state_usage(shard->owned->log));
     esk_limit_keep_fullest(&usage[ESK_LIMIT_MEMBER_MEMORY], members->bytes, members->bytes_max);
     esk_limit_keep_fullest(&usage[ESK_LIMIT_GROUP_MEMBERS], 0, ESK_GROUP_MEMBERS_MAX);
     keep_fullest(&usage[ESK_LIMIT_TRANSACTIONAL_ID_MEMORY], eski_transactional_id_memory(shard));

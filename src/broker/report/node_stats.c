@@ -11,8 +11,10 @@
 static uint64_t memory_used(const struct esk_broker *broker) {
     uint64_t used = atomic_load_explicit(&broker->fetch_bytes, memory_order_relaxed);
     for (uint32_t i = 0; i < broker->shard_count; i++) {
-        const struct esk_log_shard_metrics *log = esk_log_shard_metrics(broker->shards[i].log);
         used += atomic_load_explicit(&broker->shards[i].memory_used, memory_order_relaxed);
+    }
+    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(broker, owned)) != NULL;) {
+        const struct esk_log_shard_metrics *log = esk_log_shard_metrics(owned->log);
         used += esk_counter_get(&log->tail_bytes) + esk_counter_get(&log->cached_bytes) +
                 esk_counter_get(&log->producer_bytes);
         used += esk_counter_get(&log->key_map_bytes) + esk_counter_get(&log->index_bytes);

@@ -19,7 +19,7 @@ struct job {
 };
 
 static void fill(struct esk_broker_shard *shard, struct esk_raft_status *group) {
-    struct esk_partition *partition = esk_log_shard_find(shard->log, group->group_id);
+    struct esk_partition *partition = esk_log_shard_find(shard->owned->log, group->group_id);
     if (partition == NULL) {
         return;
     }

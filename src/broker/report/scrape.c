@@ -508,7 +508,7 @@ static void add_group(void *context, void *value) {
 
 /* Scans one step of the current offset partition's groups. Returns false after the last step. */
 static bool scan_groups(struct job *job) {
-    const struct esk_map *groups = &job->shard->offsets[job->offset_partition]->groups;
+    const struct esk_map *groups = &job->shard->owned->offsets[job->offset_partition]->groups;
     bool has_more = true;
     job->step_count = 0;
     for (size_t buckets = 0;
@@ -657,23 +657,20 @@ static void register_read_paths(struct esk_broker_shard *shard) {
     };
     for (size_t path = 0; path < ESK_READ_PATHS; path++) {
         esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_READS_TOTAL, &names[path],
-                        &esk_log_shard_metrics(shard->log)->reads[path]);
+                        &esk_log_shard_metrics(shard->owned->log)->reads[path]);
     }
 }
 
-void eski_metrics_start(struct esk_broker_shard *shard) {
-    const struct esk_log_shard_metrics *metrics = esk_log_shard_metrics(shard->log);
+static void register_owned(struct esk_broker_shard *shard) {
+    const struct esk_log_shard_metrics *metrics = esk_log_shard_metrics(shard->owned->log);
     static const char *const policy[] = {"delete"};
     static const char *const compact[] = {"compact"};
     static const char *const journal[] = {"journal"};
     static const char *const segments[] = {"segments"};
-    shard->metrics = esk_metrics_create(shard->index);
     eski_transaction_coordinator_register_metrics(shard);
     register_read_paths(shard);
-    esk_metrics_add(shard->metrics, ESK_METRIC_LISTING_STEP_MAX_ENTRIES, NULL,
-                    &shard->step_entries_max);
     esk_metrics_add(shard->metrics, ESK_METRIC_MIRROR_COPIED_BYTES_TOTAL, NULL,
-                    &shard->mirror_copied_bytes);
+                    &shard->owned->mirror_copied_bytes);
     esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_RECEIVED_BYTES_TOTAL, NULL,
                     &metrics->received_bytes);
     esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_WRITTEN_ONCE_BYTES_TOTAL, NULL,
@@ -713,4 +710,13 @@ void eski_metrics_start(struct esk_broker_shard *shard) {
                     &metrics->repaired_files);
     esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_REMOTE_READS_TOTAL, NULL,
                     &metrics->remote_reads);
+}
+
+void eski_metrics_start(struct esk_broker_shard *shard) {
+    shard->metrics = esk_metrics_create(shard->index);
+    esk_metrics_add(shard->metrics, ESK_METRIC_LISTING_STEP_MAX_ENTRIES, NULL,
+                    &shard->step_entries_max);
+    if (shard->owned != NULL) {
+        register_owned(shard);
+    }
 }

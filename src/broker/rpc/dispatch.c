@@ -46,7 +46,7 @@ static bool may_serve(const struct eski_rpc_dispatch *dispatch,
     if (server->revision < dispatch->revision) {
         return false;
     }
-    if (dispatch->target != ESKI_RPC_TO_LEADER) {
+    if (dispatch->target != ESKI_RPC_TO_LEADER || server->owned == NULL) {
         return dispatch->target == ESKI_RPC_TO_NODE ||
                (partition != NULL && !esk_partition_is_lost(partition));
     }
@@ -64,9 +64,10 @@ static bool may_serve(const struct eski_rpc_dispatch *dispatch,
 static void dispatch_run(struct esk_mail *mail) {
     struct eski_rpc_dispatch *dispatch = ESK_CONTAINER(mail, struct eski_rpc_dispatch, mail);
     struct esk_rpc *rpc = dispatch->rpc;
-    struct esk_partition *partition = dispatch->target == ESKI_RPC_TO_NODE
-                                          ? NULL
-                                          : esk_log_shard_find(rpc->server->log, rpc->group_id);
+    struct esk_partition *partition =
+        dispatch->target == ESKI_RPC_TO_NODE || rpc->server->owned == NULL
+            ? NULL
+            : esk_log_shard_find(rpc->server->owned->log, rpc->group_id);
     dispatch->is_serving = true;
     dispatch->was_served = may_serve(dispatch, partition);
     if (dispatch->was_served) {
@@ -212,7 +213,7 @@ void eski_rpc_inbound_receive(struct esk_broker_shard *shard, uint64_t channel, 
               "the other broker does not know this request; it may run an older release", NULL);
     } else if (shard->stopping) {
         reply(shard, key, ESK_ERR_NOT_LEADER, "", NULL);
-    } else if (rpcs->inbound_bytes > shard->broker->memory_share &&
+    } else if (rpcs->inbound_bytes > shard->broker->budgets.request_bytes &&
                rpcs->inbound_bytes > INBOUND_BYTES_MIN) {
         esk_limit_refuse(ESK_LIMIT_REQUEST_MEMORY);
         reply(shard, key, ESK_ERR_UNAVAILABLE, "the leader is short of memory for requests", NULL);

@@ -5,11 +5,8 @@
 #include "broker/core/broker_private.h"
 #include "broker/core/memory.h"
 
-#define REQUEST_MEMORY_PART 3
-
 uint64_t esk_source_budget_bytes(const struct esk_broker_shard *shard) {
-    const struct esk_broker *broker = shard->broker;
-    return broker->memory_share * broker->shard_count / broker->journal_count / REQUEST_MEMORY_PART;
+    return shard->broker->budgets.source_bytes;
 }
 
 bool esk_source_budget_has_room(const struct esk_broker_shard *shard) {

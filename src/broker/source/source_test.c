@@ -175,7 +175,8 @@ static void a_large_response_waits_for_memory(void **state) {
     fetch();
     pass(30000);
     assert_int_equal(ends, 1);
-    assert_int_equal(atomic_load(&source.shard.memory_used), source.broker.memory_share / 3);
+    assert_int_equal(atomic_load(&source.shard.memory_used),
+                     source.broker.budgets.request_bytes / 3);
     esk_source_release(&first);
     pass(3);
     assert_non_null(call.response);

@@ -9,7 +9,6 @@
 
 #include <stdlib.h>
 
-#define CACHE_SHARE 8 /* The cache of tiered storage gets the memory budget divided by this. */
 #define STOP_TIMEOUT_NS UINT64_C(15000000000)
 #define QUERY_WORKERS 2
 #define STEPS_PER_ITERATION 256
@@ -115,8 +114,9 @@ static bool poll_topic(struct eski_tier_shard *tier_shard, const struct esk_topi
     uint32_t count = config.is_listed || topic->config.tiered ? topic->partition_count : 0;
     for (; ++*steps < STEPS_PER_ITERATION && tier_shard->partition < count;
          tier_shard->partition++) {
-        struct esk_partition *partition = esk_log_shard_find(
-            tier_shard->shard->log, esk_partition_group(&topic->groups, tier_shard->partition));
+        struct esk_partition *partition =
+            esk_log_shard_find(tier_shard->shard->owned->log,
+                               esk_partition_group(&topic->groups, tier_shard->partition));
         if (partition != NULL) {
             config.owner.partition = tier_shard->partition;
             esk_tier_scheduler_poll(tier_shard->tier_scheduler, partition, topic->name, &config);
@@ -174,7 +174,7 @@ static struct eski_tier_manager *create_tier_manager(struct esk_broker_shard *sh
     tier_manager->query_workers = esk_worker_create(options->platform, "tier query", QUERY_WORKERS);
     tier_manager->reporter = esk_worker_create(options->platform, "tier reporter", 1);
     tier_manager->tier_shards =
-        esk_alloc_zeroed(shard0->broker->shard_count, sizeof(struct eski_tier_shard));
+        esk_alloc_zeroed(shard0->broker->journal_count, sizeof(struct eski_tier_shard));
     const struct esk_tier_metrics *tier = &tier_manager->tier->metrics;
     esk_metrics_add(shard0->metrics, ESK_METRIC_TIER_UPLOADS_TOTAL, NULL, &tier->uploads);
     esk_metrics_add(shard0->metrics, ESK_METRIC_TIER_UPLOADED_BYTES_TOTAL, NULL,
@@ -198,14 +198,14 @@ void esk_broker_tier_prepare(struct esk_broker_shard *shard) {
     }
     const struct esk_tier_scheduler_options options = {
         .tier = broker->tier_manager->tier,
-        .cache_bytes = broker->options.memory_bytes / CACHE_SHARE / broker->journal_count,
+        .cache_bytes = broker->budgets.tier_cache_bytes,
         .operations = &shard->operations,
         .metrics = shard->metrics,
     };
-    broker->tier_manager->tier_shards[shard->index] =
-        (struct eski_tier_shard){.shard = shard,
-                                 .tier_scheduler = esk_tier_scheduler_create(shard->log, &options),
-                                 .timer.run = begin_tick};
+    broker->tier_manager->tier_shards[shard->index] = (struct eski_tier_shard){
+        .shard = shard,
+        .tier_scheduler = esk_tier_scheduler_create(shard->owned->log, &options),
+        .timer.run = begin_tick};
 }
 
 void esk_broker_tier_start(struct esk_broker_shard *shard) {
@@ -259,7 +259,7 @@ void esk_broker_tier_destroy(struct esk_broker *broker) {
     esk_worker_destroy(broker->options.platform, tier_manager->query_workers);
     esk_worker_destroy(broker->options.platform, tier_manager->reporter);
     esk_tier_destroy(tier_manager->tier);
-    for (uint32_t i = 0; i < broker->shard_count; i++) {
+    for (uint32_t i = 0; i < broker->journal_count; i++) {
         esk_tier_scheduler_destroy(tier_manager->tier_shards[i].tier_scheduler);
     }
     free(tier_manager->tier_shards);

@@ -59,7 +59,7 @@ static void answer_query(struct eski_tier_rpc *asked, const struct esk_partition
     struct esk_rpc *rpc = &asked->rpc;
     struct esk_buffer answer = {0};
     if (asked->request == ESKI_TIER_RPC_COMMITS) {
-        esk_offsets_each(rpc->server->offsets[rpc->group_id - ESK_FIRST_OFFSET_GROUP],
+        esk_offsets_each(rpc->server->owned->offsets[rpc->group_id - ESK_FIRST_OFFSET_GROUP],
                          append_commits, &answer);
     } else if (asked->request == ESKI_TIER_RPC_MANIFEST) {
         esk_partition_encode_manifest(partition, false, &answer);

@@ -52,7 +52,7 @@ static enum eski_visited retain(struct eski_visits *visits, struct esk_broker_sh
     }
     share->retention.done = retained;
     share->retention.everything = true;
-    esk_log_shard_run_retention(shard->log, &share->retention);
+    esk_log_shard_run_retention(shard->owned->log, &share->retention);
     return ESKI_VISIT_WAITS;
 }
 
@@ -63,7 +63,7 @@ static enum eski_visited compact(struct eski_visits *visits, struct esk_broker_s
     }
     share->compaction.done = compacted;
     share->compaction.everything = true;
-    esk_log_shard_run_compaction(shard->log, &share->compaction);
+    esk_log_shard_run_compaction(shard->owned->log, &share->compaction);
     return ESKI_VISIT_WAITS;
 }
 
@@ -71,7 +71,7 @@ static void add_up(struct eski_visits *visits) {
     struct round *round = ESK_CONTAINER(visits, struct round, visits);
     struct esk_cleaning *cleaning = round->cleaning;
     cleaning->segments = cleaning->records_removed = cleaning->bytes_freed = 0;
-    for (uint32_t i = 0; i < visits->home->broker->shard_count; i++) {
+    for (uint32_t i = 0; i < visits->home->broker->journal_count; i++) {
         const struct esk_retention_pass *retention = &round->shares[i].retention;
         const struct esk_compaction_pass *compaction = &round->shares[i].compaction;
         cleaning->segments += retention->segments_deleted + compaction->segments_compacted;
@@ -87,7 +87,7 @@ static void start_round(struct esk_broker_shard *shard, struct esk_cleaning *cle
                         enum eski_visited (*pass)(struct eski_visits *visits,
                                                   struct esk_broker_shard *shard)) {
     struct round *round =
-        esk_alloc_zeroed(1, sizeof(*round) + shard->broker->shard_count * sizeof(struct share));
+        esk_alloc_zeroed(1, sizeof(*round) + shard->broker->journal_count * sizeof(struct share));
     round->cleaning = cleaning;
     round->visits.home = shard;
     round->visits.visit = pass;

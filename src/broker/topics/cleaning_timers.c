@@ -9,15 +9,15 @@ static void arm(struct esk_broker_shard *shard, struct esk_timer *timer, uint64_
 }
 
 static void arm_retention(struct esk_broker_shard *shard) {
-    arm(shard, &shard->retention_timer, shard->broker->options.retention_interval_ms);
+    arm(shard, &shard->owned->retention_timer, shard->broker->options.retention_interval_ms);
 }
 
 static void arm_compaction(struct esk_broker_shard *shard) {
-    arm(shard, &shard->compaction_timer, shard->broker->options.compaction_interval_ms);
+    arm(shard, &shard->owned->compaction_timer, shard->broker->options.compaction_interval_ms);
 }
 
 static void retained(struct esk_retention_pass *pass) {
-    struct esk_broker_shard *shard = ESK_CONTAINER(pass, struct esk_broker_shard, retention_pass);
+    struct esk_broker_shard *shard = ESK_CONTAINER(pass, struct eski_owned, retention_pass)->shard;
     eski_operation_end(shard);
     if (!shard->stopping) {
         arm_retention(shard);
@@ -25,14 +25,15 @@ static void retained(struct esk_retention_pass *pass) {
 }
 
 static void retention_due(struct esk_timer *timer) {
-    struct esk_broker_shard *shard = ESK_CONTAINER(timer, struct esk_broker_shard, retention_timer);
-    shard->retention_pass.done = retained;
+    struct esk_broker_shard *shard =
+        ESK_CONTAINER(timer, struct eski_owned, retention_timer)->shard;
+    shard->owned->retention_pass.done = retained;
     eski_operation_begin(shard);
-    esk_log_shard_run_retention(shard->log, &shard->retention_pass);
+    esk_log_shard_run_retention(shard->owned->log, &shard->owned->retention_pass);
 }
 
 static void compacted(struct esk_compaction_pass *pass) {
-    struct esk_broker_shard *shard = ESK_CONTAINER(pass, struct esk_broker_shard, compaction_pass);
+    struct esk_broker_shard *shard = ESK_CONTAINER(pass, struct eski_owned, compaction_pass)->shard;
     eski_operation_end(shard);
     if (!shard->stopping) {
         arm_compaction(shard);
@@ -41,20 +42,20 @@ static void compacted(struct esk_compaction_pass *pass) {
 
 static void compaction_due(struct esk_timer *timer) {
     struct esk_broker_shard *shard =
-        ESK_CONTAINER(timer, struct esk_broker_shard, compaction_timer);
-    shard->compaction_pass.done = compacted;
+        ESK_CONTAINER(timer, struct eski_owned, compaction_timer)->shard;
+    shard->owned->compaction_pass.done = compacted;
     eski_operation_begin(shard);
-    esk_log_shard_run_compaction(shard->log, &shard->compaction_pass);
+    esk_log_shard_run_compaction(shard->owned->log, &shard->owned->compaction_pass);
 }
 
 void eski_cleaning_start(struct esk_broker_shard *shard) {
-    shard->retention_timer.run = retention_due;
-    shard->compaction_timer.run = compaction_due;
+    shard->owned->retention_timer.run = retention_due;
+    shard->owned->compaction_timer.run = compaction_due;
     arm_retention(shard);
     arm_compaction(shard);
 }
 
 void eski_cleaning_stop(struct esk_broker_shard *shard) {
-    esk_timer_stop(shard->loop, &shard->retention_timer);
-    esk_timer_stop(shard->loop, &shard->compaction_timer);
+    esk_timer_stop(shard->loop, &shard->owned->retention_timer);
+    esk_timer_stop(shard->loop, &shard->owned->compaction_timer);
 }

@@ -26,7 +26,8 @@ static enum eski_visited collect_local_rows(struct eski_visits *visits,
         if (eski_owner(shard->broker, row->group_id) != shard) {
             continue;
         }
-        const struct esk_partition *partition = esk_log_shard_find(shard->log, row->group_id);
+        const struct esk_partition *partition =
+            esk_log_shard_find(shard->owned->log, row->group_id);
         row->is_found = partition != NULL;
         if (partition != NULL) {
             esk_partition_stats(partition, &row->stats);
@@ -45,7 +46,7 @@ static void end_collect(struct eski_visits *visits) {
 
 void esk_broker_collect_stats(struct esk_broker_shard *shard, struct esk_stats_query *query) {
     struct collect_job *job =
-        esk_alloc_zeroed(1, sizeof(*job) + shard->broker->shard_count * sizeof(job->next[0]));
+        esk_alloc_zeroed(1, sizeof(*job) + shard->broker->journal_count * sizeof(job->next[0]));
     job->query = query;
     job->visits =
         (struct eski_visits){.home = shard, .visit = collect_local_rows, .done = end_collect};

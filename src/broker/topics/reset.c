@@ -63,8 +63,8 @@ static void reset_part(struct esk_rpc *rpc, struct esk_partition *partition) {
         return;
     }
     part->groups = 0;
-    esk_offsets_each(rpc->server->offsets[rpc->group_id - ESK_FIRST_OFFSET_GROUP], count_group,
-                     part);
+    esk_offsets_each(rpc->server->owned->offsets[rpc->group_id - ESK_FIRST_OFFSET_GROUP],
+                     count_group, part);
     if (part->groups == 0) {
         esk_rpc_respond(rpc, ESK_OK);
         return;

@@ -47,7 +47,7 @@ static enum eski_visited scrub_shard(struct eski_visits *visits, struct esk_brok
         return ESKI_VISIT_DONE;
     }
     *part = (struct shard_scrub){.pass.done = shard_scrubbed, .visits = visits, .shard = shard};
-    esk_log_shard_run_scrub(shard->log, &part->pass);
+    esk_log_shard_run_scrub(shard->owned->log, &part->pass);
     return ESKI_VISIT_WAITS;
 }
 
@@ -55,7 +55,7 @@ static void node_scrubbed(struct eski_visits *visits) {
     struct node_scrub *node = ESK_CONTAINER(visits, struct node_scrub, visits);
     struct scrub_rpc *rpc = node->rpc;
     bool is_complete = true;
-    for (uint32_t i = 0; i < visits->home->broker->shard_count; i++) {
+    for (uint32_t i = 0; i < visits->home->broker->journal_count; i++) {
         add_totals(&rpc->totals, &node->shards[i].pass.totals);
         is_complete &= node->shards[i].pass.is_complete;
     }
@@ -65,8 +65,8 @@ static void node_scrubbed(struct eski_visits *visits) {
 
 static void serve_scrub(struct esk_rpc *rpc, struct esk_partition *none) {
     (void)none;
-    struct node_scrub *node = esk_alloc_zeroed(1, sizeof(*node) + rpc->server->broker->shard_count *
-                                                                      sizeof(struct shard_scrub));
+    struct node_scrub *node = esk_alloc_zeroed(
+        1, sizeof(*node) + rpc->server->broker->journal_count * sizeof(struct shard_scrub));
     node->rpc = ESK_CONTAINER(rpc, struct scrub_rpc, rpc);
     node->visits.home = rpc->server;
     node->visits.visit = scrub_shard;

@@ -28,8 +28,9 @@
 
 static bool find_stored_state(const struct eski_transaction_driver *driver,
                               struct esk_transaction *state) {
-    return esk_transaction_table_find(&driver->shard->offsets[driver->partition]->transactions,
-                                      eski_transaction_driver_id(driver), state);
+    return esk_transaction_table_find(
+        &driver->shard->owned->offsets[driver->partition]->transactions,
+        eski_transaction_driver_id(driver), state);
 }
 
 bool eski_transaction_driver_state(const struct eski_transaction_driver *driver,
@@ -104,7 +105,7 @@ static void answer_from_state(struct eski_transaction_driver *driver,
     esk_list_remove(&request->link);
     request->err = err;
     request->read_barrier = (struct esk_read_barrier){.done = on_barrier_done};
-    esk_partition_read_barrier(esk_log_shard_find(driver->shard->log, request->rpc.group_id),
+    esk_partition_read_barrier(esk_log_shard_find(driver->shard->owned->log, request->rpc.group_id),
                                &request->read_barrier);
 }
 
@@ -142,7 +143,8 @@ static void on_stored(struct esk_submit *submit, enum esk_err err) {
         first_queued(driver)->is_granted = true;
     }
     if (err == ESK_OK && driver->outcome != ESKI_OUTCOMES) {
-        esk_counter_add(&driver->shard->transaction_coordinator->outcomes[driver->outcome], 1);
+        esk_counter_add(&driver->shard->owned->transaction_coordinator->outcomes[driver->outcome],
+                        1);
     }
     if (err == ESK_OK && driver->outcome == ESKI_TIMED_OUT) {
         ESK_LOG(driver->shard->broker->options.log, ESK_LOG_WARN, "transaction-timed-out",
@@ -308,7 +310,7 @@ static void watch_deadline(struct eski_transaction_driver *driver,
 static void destroy_driver(struct eski_transaction_driver *driver) {
     answer_queued(driver, ESK_ERR_NOT_LEADER);
     esk_timer_stop(driver->shard->loop, &driver->timer);
-    esk_map_remove(&driver->shard->transaction_coordinator->by_id,
+    esk_map_remove(&driver->shard->owned->transaction_coordinator->by_id,
                    eski_transaction_driver_id(driver));
     free(driver);
 }
@@ -378,7 +380,7 @@ struct eski_transaction_driver *eski_transaction_driver_obtain(struct esk_broker
                                                                uint32_t partition,
                                                                struct esk_slice id) {
     struct eski_transaction_driver *driver =
-        esk_map_get(&shard->transaction_coordinator->by_id, id);
+        esk_map_get(&shard->owned->transaction_coordinator->by_id, id);
     if (driver == NULL) {
         /* The extra byte terminates the id for logging. */
         driver = esk_alloc_zeroed(1, sizeof(*driver) + id.size + 1);
@@ -389,7 +391,7 @@ struct eski_transaction_driver *eski_transaction_driver_obtain(struct esk_broker
         driver->id_size = id.size;
         memcpy(driver->id, id.data, id.size);
         esk_list_init(&driver->queue);
-        esk_map_put(&shard->transaction_coordinator->by_id, id, driver);
+        esk_map_put(&shard->owned->transaction_coordinator->by_id, id, driver);
     }
     return driver;
 }

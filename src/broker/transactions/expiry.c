@@ -10,11 +10,7 @@
 #include "base/time_units.h"
 #include "broker/core/coordinator_term.h"
 
-#define MEMORY_PART 4               /* The budget is a quarter of --memory. */
 #define MEMORY_BYTES_MIN (1u << 20) /* The smallest budget per shard. */
-/* The largest budget for all shards together, because an offset partition's snapshot is a single
- * file. */
-#define MEMORY_BYTES_MAX (256u << 20)
 /* An idle id expires after this long; Kafka's transactional.id.expiration.ms, a week. */
 #define EXPIRY_MS 604800000
 /* Some frameworks take a new id for each transaction. Once CROWDED_PERCENT of the memory budget is
@@ -27,12 +23,11 @@
 
 struct esk_limit_usage eski_transactional_id_memory(const struct esk_broker_shard *shard) {
     const struct esk_broker_options *options = &shard->broker->options;
-    uint64_t total = options->memory_bytes / MEMORY_PART;
-    total = ESK_MIN(total, MEMORY_BYTES_MAX);
+    uint64_t total = shard->broker->budgets.transactional_id_bytes;
     struct esk_limit_usage usage = {0};
     for (uint32_t i = 0; i < options->offset_partitions; i++) {
-        if (shard->offsets[i] != NULL) {
-            usage.used += esk_transaction_table_bytes(&shard->offsets[i]->transactions);
+        if (shard->owned->offsets[i] != NULL) {
+            usage.used += esk_transaction_table_bytes(&shard->owned->offsets[i]->transactions);
             usage.max += total / options->offset_partitions;
         }
     }
@@ -81,9 +76,10 @@ static void run_expiry_step(struct esk_timer *timer) {
     uint32_t partition = transaction_coordinator->expiry_partition;
     size_t count = 0;
     if (esk_coordinator_term_is_active(shard, partition)) {
-        count = esk_transaction_table_scan_idle(
-            &shard->offsets[partition]->transactions, &transaction_coordinator->expiry_cursor,
-            IDS_PER_STEP, expire_if_due, transaction_coordinator);
+        count =
+            esk_transaction_table_scan_idle(&shard->owned->offsets[partition]->transactions,
+                                            &transaction_coordinator->expiry_cursor, IDS_PER_STEP,
+                                            expire_if_due, transaction_coordinator);
     }
     bool is_scan_over = false;
     if (count < IDS_PER_STEP) {
@@ -98,8 +94,8 @@ static void run_expiry_step(struct esk_timer *timer) {
 }
 
 void eski_id_expiry_start(struct esk_broker_shard *shard) {
-    if (shard->transaction_coordinator->expiry_timer.run == NULL && !shard->stopping) {
-        shard->transaction_coordinator->expiry_timer.run = run_expiry_step;
-        wait_for_step(shard->transaction_coordinator, STEP_INTERVAL_MS);
+    if (shard->owned->transaction_coordinator->expiry_timer.run == NULL && !shard->stopping) {
+        shard->owned->transaction_coordinator->expiry_timer.run = run_expiry_step;
+        wait_for_step(shard->owned->transaction_coordinator, STEP_INTERVAL_MS);
     }
 }

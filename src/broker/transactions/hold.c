@@ -19,12 +19,12 @@ struct eski_decision_hold {
 
 static struct eski_decision_hold *find_hold(const struct esk_broker_shard *shard,
                                             uint32_t partition) {
-    return esk_u64_map_get(&shard->transaction_coordinator->holds, partition);
+    return esk_u64_map_get(&shard->owned->transaction_coordinator->holds, partition);
 }
 
 void eski_hold_end(struct esk_broker_shard *shard, uint32_t partition) {
     struct eski_decision_hold *hold =
-        esk_u64_map_remove(&shard->transaction_coordinator->holds, partition);
+        esk_u64_map_remove(&shard->owned->transaction_coordinator->holds, partition);
     if (hold == NULL) {
         return;
     }
@@ -54,7 +54,7 @@ enum esk_err esk_decisions_hold(struct esk_broker_shard *shard, uint32_t partiti
     hold = esk_alloc(sizeof(*hold));
     *hold = (struct eski_decision_hold){
         .shard = shard, .partition = partition, .token = token, .timer.run = on_hold_expired};
-    esk_u64_map_put(&shard->transaction_coordinator->holds, partition, hold);
+    esk_u64_map_put(&shard->owned->transaction_coordinator->holds, partition, hold);
     esk_timer_start(shard->loop, &hold->timer,
                     esk_loop_now_ns(shard->loop) + ESK_HOLD_MS * ESK_NS_PER_MS);
     return ESK_OK;

@@ -58,7 +58,7 @@ static uint64_t age_now_ms(const struct eski_orphans *orphans, const struct eski
 static const struct esk_link *stages_of(const struct esk_broker_shard *shard, uint64_t group_id) {
     uint64_t number = group_id - ESK_FIRST_OFFSET_GROUP;
     return number < shard->broker->options.offset_partitions
-               ? &shard->offsets[number]->staged.stages
+               ? &shard->owned->offsets[number]->staged.stages
                : NULL;
 }
 
@@ -105,7 +105,8 @@ static void find_suspects(struct eski_orphans *orphans) {
     struct esk_buffer found = {0};
     size_t position = 0;
     for (const struct esk_partition *partition;
-         (partition = esk_log_shard_next_partition(orphans->shard->log, &position)) != NULL;) {
+         (partition = esk_log_shard_next_partition(orphans->shard->owned->log, &position)) !=
+         NULL;) {
         if (esk_partition_group_id(partition) != ESK_CATALOGUE_GROUP &&
             esk_partition_leads(partition)) {
             add_suspects_of(orphans, partition, &found);
@@ -127,7 +128,7 @@ static void find_suspects(struct eski_orphans *orphans) {
 }
 
 static bool is_still_open(const struct esk_broker_shard *shard, const struct esk_orphan *orphan) {
-    const struct esk_partition *partition = esk_log_shard_find(shard->log, orphan->group_id);
+    const struct esk_partition *partition = esk_log_shard_find(shard->owned->log, orphan->group_id);
     if (partition == NULL || !esk_partition_leads(partition)) {
         return false;
     }
@@ -148,7 +149,7 @@ static bool is_still_open(const struct esk_broker_shard *shard, const struct esk
 }
 
 void eski_orphans_collect(const struct esk_broker_shard *shard, struct esk_buffer *found) {
-    const struct eski_orphans *orphans = shard->orphans;
+    const struct eski_orphans *orphans = shard->owned->orphans;
     for (size_t i = 0; i < orphans->count; i++) {
         struct esk_orphan orphan = orphans->suspects[i].orphan;
         if (orphans->suspects[i].is_orphan && is_still_open(shard, &orphan)) {
@@ -307,21 +308,21 @@ static void begin_check(struct esk_timer *timer) {
 /* --- Starting and stopping the periodic check for orphans --- */
 
 void eski_orphans_init(struct esk_broker_shard *shard) {
-    shard->orphans = esk_alloc(sizeof(*shard->orphans));
-    *shard->orphans = (struct eski_orphans){.shard = shard, .timer.run = begin_check};
-    esk_arena_init(&shard->orphans->arena, 0);
+    shard->owned->orphans = esk_alloc(sizeof(*shard->owned->orphans));
+    *shard->owned->orphans = (struct eski_orphans){.shard = shard, .timer.run = begin_check};
+    esk_arena_init(&shard->owned->orphans->arena, 0);
 }
 
 void eski_orphans_start(struct esk_broker_shard *shard) {
-    wait_for_check(shard->orphans);
+    wait_for_check(shard->owned->orphans);
 }
 
 void eski_orphans_stop(struct esk_broker_shard *shard) {
-    esk_timer_stop(shard->loop, &shard->orphans->timer);
+    esk_timer_stop(shard->loop, &shard->owned->orphans->timer);
 }
 
 void eski_orphans_fini(struct esk_broker_shard *shard) {
-    esk_arena_fini(&shard->orphans->arena);
-    free(shard->orphans->suspects);
-    free(shard->orphans);
+    esk_arena_fini(&shard->owned->orphans->arena);
+    free(shard->owned->orphans->suspects);
+    free(shard->owned->orphans);
 }

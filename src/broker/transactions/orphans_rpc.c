@@ -35,7 +35,7 @@ static void answer_known(struct esk_read_barrier *barrier, enum esk_err err) {
         esk_rpc_respond(&call->rpc, ESK_ERR_NOT_LEADER);
         return;
     }
-    const struct esk_map *open = &shard->offsets[partition]->transactions.open;
+    const struct esk_map *open = &shard->owned->offsets[partition]->transactions.open;
     struct esk_buffer known = {0};
     size_t position = 0;
     for (void *value; esk_map_next(open, &position, NULL, &value);) {

@@ -104,7 +104,8 @@ static void start_drivers(struct esk_broker_shard *shard, uint32_t partition) {
         return;
     }
     eski_id_expiry_start(shard);
-    while (esk_map_next(&shard->offsets[partition]->transactions.open, &position, &id, &value)) {
+    while (esk_map_next(&shard->owned->offsets[partition]->transactions.open, &position, &id,
+                        &value)) {
         const struct esk_transaction *state = value;
         struct eski_transaction_driver *driver =
             eski_transaction_driver_obtain(shard, partition, id);
@@ -116,14 +117,15 @@ static void start_drivers(struct esk_broker_shard *shard, uint32_t partition) {
 }
 
 static bool stop_drivers(struct esk_broker_shard *shard, uint32_t partition) {
-    struct eski_transaction_driver **transaction_coordinator = esk_alloc(
-        shard->transaction_coordinator->by_id.count * sizeof(struct eski_transaction_driver *));
+    struct eski_transaction_driver **transaction_coordinator =
+        esk_alloc(shard->owned->transaction_coordinator->by_id.count *
+                  sizeof(struct eski_transaction_driver *));
     size_t count = 0;
     size_t position = 0;
     void *driver;
     bool is_busy = false;
     eski_hold_end(shard, partition);
-    while (esk_map_next(&shard->transaction_coordinator->by_id, &position, NULL, &driver)) {
+    while (esk_map_next(&shard->owned->transaction_coordinator->by_id, &position, NULL, &driver)) {
         transaction_coordinator[count] = driver;
         count += transaction_coordinator[count]->partition == partition;
     }
@@ -137,35 +139,36 @@ static bool stop_drivers(struct esk_broker_shard *shard, uint32_t partition) {
 
 void eski_transaction_coordinator_init(struct esk_broker_shard *shard) {
     static const struct esk_coordinator_ops coordinator_ops = {start_drivers, stop_drivers};
-    shard->transaction_coordinator = esk_alloc_zeroed(1, sizeof(*shard->transaction_coordinator));
-    shard->transaction_coordinator->shard = shard;
-    esk_map_init(&shard->transaction_coordinator->by_id);
-    esk_u64_map_init(&shard->transaction_coordinator->holds);
+    shard->owned->transaction_coordinator =
+        esk_alloc_zeroed(1, sizeof(*shard->owned->transaction_coordinator));
+    shard->owned->transaction_coordinator->shard = shard;
+    esk_map_init(&shard->owned->transaction_coordinator->by_id);
+    esk_u64_map_init(&shard->owned->transaction_coordinator->holds);
     esk_coordinator_register(shard->broker, &coordinator_ops);
 }
 
 void eski_transaction_coordinator_stop(struct esk_broker_shard *shard) {
     size_t position = 0;
     void *driver;
-    while (!shard->transaction_coordinator->is_stopped &&
-           esk_map_next(&shard->transaction_coordinator->by_id, &position, NULL, &driver)) {
+    while (!shard->owned->transaction_coordinator->is_stopped &&
+           esk_map_next(&shard->owned->transaction_coordinator->by_id, &position, NULL, &driver)) {
         esk_timer_stop(shard->loop, &((struct eski_transaction_driver *)driver)->timer);
     }
-    esk_timer_stop(shard->loop, &shard->transaction_coordinator->expiry_timer);
+    esk_timer_stop(shard->loop, &shard->owned->transaction_coordinator->expiry_timer);
     for (uint32_t i = 0; i < shard->broker->options.offset_partitions; i++) {
         eski_hold_end(shard, i);
     }
-    shard->transaction_coordinator->is_stopped = true;
+    shard->owned->transaction_coordinator->is_stopped = true;
 }
 
 void eski_transaction_coordinator_fini(struct esk_broker_shard *shard) {
     size_t position = 0;
     void *driver;
-    while (esk_map_next(&shard->transaction_coordinator->by_id, &position, NULL, &driver)) {
+    while (esk_map_next(&shard->owned->transaction_coordinator->by_id, &position, NULL, &driver)) {
         free(driver);
     }
-    esk_map_fini(&shard->transaction_coordinator->by_id);
-    esk_u64_map_fini(&shard->transaction_coordinator->holds);
-    esk_buffer_fini(&shard->transaction_coordinator->expiry_cursor);
-    free(shard->transaction_coordinator);
+    esk_map_fini(&shard->owned->transaction_coordinator->by_id);
+    esk_u64_map_fini(&shard->owned->transaction_coordinator->holds);
+    esk_buffer_fini(&shard->owned->transaction_coordinator->expiry_cursor);
+    free(shard->owned->transaction_coordinator);
 }

@@ -47,7 +47,7 @@ static void add_view(struct partition_scan *scan, struct esk_slice id,
     struct esk_arena *arena = listing->rpc.arena;
     struct esk_transaction_view view = {.state = *stored};
     const struct eski_transaction_driver *driver =
-        esk_map_get(&scan->shard->transaction_coordinator->by_id, id);
+        esk_map_get(&scan->shard->owned->transaction_coordinator->by_id, id);
     if (driver != NULL) { /* The driver has the newer state if all markers are written. */
         (void)eski_transaction_driver_state(driver, &view.state);
     }
@@ -94,7 +94,8 @@ static void set_views(struct esk_transaction_listing *listing, struct esk_arena 
 static void run_scan_step(struct esk_mail *mail) {
     struct partition_scan *scan = ESK_CONTAINER(mail, struct partition_scan, mail);
     struct esk_transaction_listing *listing = scan->listing;
-    const struct esk_transaction_table *ids = &scan->shard->offsets[scan->partition]->transactions;
+    const struct esk_transaction_table *ids =
+        &scan->shard->owned->offsets[scan->partition]->transactions;
     bool leads = esk_coordinator_term_is_active(scan->shard, scan->partition);
     struct esk_transaction state;
     size_t count = 0;
@@ -273,13 +274,14 @@ struct esk_transaction_topics esk_broker_transaction_topics(const struct esk_bro
 
 void eski_transaction_coordinator_register_metrics(struct esk_broker_shard *shard) {
     static const char *const outcomes[ESKI_OUTCOMES] = {"committed", "aborted", "timed_out"};
-    struct eski_transaction_coordinator *transaction_coordinator = shard->transaction_coordinator;
+    struct eski_transaction_coordinator *transaction_coordinator =
+        shard->owned->transaction_coordinator;
     esk_metrics_add(shard->metrics, ESK_METRIC_TRANSACTIONS_OPEN, NULL,
                     &transaction_coordinator->open_count);
     esk_metrics_add(shard->metrics, ESK_METRIC_TRANSACTION_OLDEST_OPEN_SECONDS, NULL,
                     &transaction_coordinator->oldest_ns);
     esk_metrics_add(shard->metrics, ESK_METRIC_TRANSACTIONS_ORPHANED, NULL,
-                    &shard->orphans->orphan_count);
+                    &shard->owned->orphans->orphan_count);
     for (size_t i = 0; i < ESKI_OUTCOMES; i++) {
         esk_metrics_add(shard->metrics, ESK_METRIC_TRANSACTIONS_TOTAL, &outcomes[i],
                         &transaction_coordinator->outcomes[i]);
@@ -291,7 +293,7 @@ void eski_transaction_coordinator_refresh_metrics(struct esk_broker_shard *shard
     uint64_t oldest_ms = 0;
     size_t position = 0;
     void *value;
-    while (esk_map_next(&shard->transaction_coordinator->by_id, &position, NULL, &value)) {
+    while (esk_map_next(&shard->owned->transaction_coordinator->by_id, &position, NULL, &value)) {
         const struct eski_transaction_driver *driver = value;
         struct esk_transaction state;
         if (eski_transaction_driver_state(driver, &state) && esk_transaction_is_open(state.phase)) {
@@ -306,8 +308,8 @@ void eski_transaction_coordinator_refresh_metrics(struct esk_broker_shard *shard
     for (size_t i = 0; i < found.size / sizeof(*orphans); i++) {
         oldest_ms = ESK_MAX(orphans[i].age_ms, oldest_ms);
     }
-    esk_counter_set(&shard->orphans->orphan_count, found.size / sizeof(*orphans));
+    esk_counter_set(&shard->owned->orphans->orphan_count, found.size / sizeof(*orphans));
     esk_buffer_fini(&found);
-    esk_counter_set(&shard->transaction_coordinator->open_count, count);
-    esk_counter_set(&shard->transaction_coordinator->oldest_ns, oldest_ms * ESK_NS_PER_MS);
+    esk_counter_set(&shard->owned->transaction_coordinator->open_count, count);
+    esk_counter_set(&shard->owned->transaction_coordinator->oldest_ns, oldest_ms * ESK_NS_PER_MS);
 }

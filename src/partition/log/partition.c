@@ -396,7 +396,7 @@ bool esk_log_shard_has_level(const struct esk_log_shard *shard, enum esk_feature
 }
 
 bool esk_log_shard_is_open(const struct esk_log_shard *shard) {
-    return shard->journal != NULL || (shard->started && !shard->closing);
+    return shard->journal != NULL;
 }
 
 uint64_t esk_log_shard_unfinished_since_ns(const struct esk_log_shard *shard) {

@@ -23,7 +23,7 @@ static void remote_done(struct eski_repair_read *remote, enum esk_err err) {
             read->next_offset = remote->next_offset;
         }
         read->error = (struct esk_error){0};
-        eski_read_later(shard, read);
+        eski_read_later(&shard->reads.queue, read);
     } else if (eski_is_removed(remote->partition)) {
         eski_read_finish(read, ESK_ERR_NOT_FOUND);
     } else {

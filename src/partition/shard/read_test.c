@@ -24,8 +24,8 @@ static int setup(void **state) {
     return setup_records(*state, 400);
 }
 
-/* A stand-in for another shard, with only the members that reading needs. */
-static struct esk_log_shard reader;
+/* The queue of another loop. */
+static struct esk_read_queue reader;
 
 /* Sets up reads from `reader`, with segments large enough that the reader's loop reads the
  * files. */
@@ -35,8 +35,7 @@ static int setup_away(void **state) {
     world->segment_bytes = 128u << 10;
     setup_records(world, 2000);
     struct executor *executor = fake_add_worker(&world->fake);
-    reader = (struct esk_log_shard){.loop = &executor->loop};
-    eski_reads_init(&reader.reads);
+    esk_read_queue_init(&reader, &executor->loop);
     world->reader = &reader;
     return 0;
 }
@@ -85,7 +84,7 @@ static void cached_reads_complete_in_the_readers_loop(void **state) {
     struct world *world = *state;
     struct reading reading;
     expect_read(world, 3, 1, 1); /* Opens the file. */
-    world->shard->reads.bytes = 0;
+    world->shard->reads.queue.bytes = 0;
     read_begin(world, 0, &reading, 3, 80000, 0);
     assert_int_equal(reading.done, 0);
     assert_false(run_one(&world->fake.loop));
@@ -94,8 +93,8 @@ static void cached_reads_complete_in_the_readers_loop(void **state) {
     assert_int_equal(reading.done, 1);
     assert_true(reading.read.away);
     assert_int_equal(reading.read.high_watermark, RECORDS);
-    assert_int_equal(world->shard->reads.bytes, 0);
-    assert_true(reader.reads.bytes > 0);
+    assert_int_equal(world->shard->reads.queue.bytes, 0);
+    assert_true(reader.bytes > 0);
     uint64_t before = world->partitions[0]->records_out;
     run_all(world); /* The partition's shard records the read. */
     assert_int_equal(world->partitions[0]->records_out, before + reading.read.records);
@@ -167,7 +166,7 @@ static void reads_over_an_iterations_budget_continue_in_the_next(void **state) {
     uint64_t numbers[RECORDS];
     for (int uncached = 0; uncached < 2; uncached++) {
         world->fake.disk.uncached = uncached;
-        world->shard->reads.bytes = reader.reads.bytes = 1u << 20;
+        world->shard->reads.queue.bytes = reader.bytes = 1u << 20;
         for (uint64_t i = 0; i < 3; i++) {
             read_begin(world, 0, &readings[i], 10 * i, UINT64_MAX, 0);
             assert_int_equal(readings[i].done, 0);

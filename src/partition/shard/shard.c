@@ -26,7 +26,7 @@ static int64_t producers_time_ms(const struct eski_producers *producers) {
     return esk_partition_time_ms(ESK_CONTAINER(producers, struct esk_partition, producers));
 }
 
-struct esk_log_shard *esk_log_shard_create(const struct esk_log_shard_options *options) {
+static struct esk_log_shard *create(const struct esk_log_shard_options *options) {
     struct esk_log_shard *made = esk_alloc_zeroed(1, sizeof(*made));
     made->options = *options;
     made->loop = options->loop;
@@ -50,7 +50,7 @@ struct esk_log_shard *esk_log_shard_create(const struct esk_log_shard_options *o
                              &made->metrics.producer_bytes);
     made->producers.time_ms = producers_time_ms;
     esk_list_init(&made->admission.waiting);
-    eski_reads_init(&made->reads);
+    esk_read_queue_init(&made->reads.queue, options->loop);
     eski_batch_cache_init(&made->batch_cache);
     eski_direct_writer_init(&made->direct_writer, options->journal.frame_bytes_max);
     esk_list_init(&made->files.recent);
@@ -62,7 +62,7 @@ struct esk_log_shard *esk_log_shard_create(const struct esk_log_shard_options *o
 
 enum esk_err esk_log_shard_recover(const struct esk_log_shard_options *options,
                                    struct esk_log_shard **shard, struct esk_error *error) {
-    struct esk_log_shard *made = esk_log_shard_create(options);
+    struct esk_log_shard *made = create(options);
     enum esk_err err = eski_journal_load(made, error);
     if (err != ESK_OK) {
         esk_log_shard_destroy(made);

@@ -33,10 +33,6 @@ static void stopped(void *context) {
     shard->done(shard->done_context);
 }
 
-static void stopped_without_journal(struct esk_mail *mail) {
-    stopped(ESK_CONTAINER(mail, struct esk_log_shard, mail));
-}
-
 static void step_stop(struct esk_log_shard *shard) {
     if (!shard->stopping || !esk_log_shard_is_open(shard) || shard->closing) {
         return;
@@ -58,12 +54,7 @@ static void step_stop(struct esk_log_shard *shard) {
     esk_timer_stop(shard->loop, &shard->segment_writer.timer);
     esk_timer_stop(shard->loop, &shard->batch_cache.timer);
     esk_timer_stop(shard->loop, &shard->stop_timer);
-    if (shard->journal != NULL) {
-        esk_journal_close(shard->journal, stopped, shard);
-    } else {
-        shard->mail.run = stopped_without_journal; /* The callers still use the shard. */
-        esk_post(&shard->loop->executor, &shard->mail);
-    }
+    esk_journal_close(shard->journal, stopped, shard);
 }
 
 static void advance_shard(struct esk_log_shard *shard) {

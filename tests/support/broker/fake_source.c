@@ -89,7 +89,8 @@ void fake_source_init(struct fake_source *source, struct esk_slice credentials) 
     source->broker.options.platform = &source->fake.disk.platform;
     source->broker.options.dialer = &source->dialer;
     source->broker.options.mirror_credentials = "/data";
-    source->broker.memory_share = 1u << 20;
+    source->broker.budgets.request_bytes = 1u << 20;
+    source->broker.budgets.source_bytes = (1u << 20) / 3;
     source->broker.shards = &source->shard;
     source->broker.shard_count = source->broker.journal_count = 1;
     source->broker.helpers = &fake_add_worker(&source->fake)->loop.executor;

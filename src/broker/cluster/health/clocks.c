@@ -86,7 +86,7 @@ static void check_own_clock(struct esk_broker_shard *shard0, const int64_t *wall
 }
 
 static enum eski_visited notify_shard(struct eski_visits *visits, struct esk_broker_shard *shard) {
-    esk_log_shard_set_cluster_time(shard->log,
+    esk_log_shard_set_cluster_time(shard->owned->log,
                                    ESK_CONTAINER(visits, struct announcement, visits)->offsets);
     return ESKI_VISIT_DONE;
 }

@@ -16,8 +16,8 @@ uint32_t esk_broker_conditions(const struct esk_broker *broker) {
     }
     bool may_copy =
         broker->registration != NULL && !atomic_load(&broker->registration->knows_its_copies);
-    for (uint32_t i = 0; i < broker->shard_count; i++) {
-        const struct esk_log_shard_metrics *metrics = esk_log_shard_metrics(broker->shards[i].log);
+    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(broker, owned)) != NULL;) {
+        const struct esk_log_shard_metrics *metrics = esk_log_shard_metrics(owned->log);
         if (esk_counter_get(&metrics->lost_replicas) > 0) {
             conditions |= ESK_CONDITION_REPLICAS_LOST;
         }

@@ -21,7 +21,7 @@ struct check {
 
 static void answer_check(struct esk_read_barrier *read_barrier, enum esk_err err) {
     struct esk_rpc *rpc = &ESK_CONTAINER(read_barrier, struct check, read_barrier)->rpc;
-    struct esk_partition *partition = esk_log_shard_find(rpc->server->log, rpc->group_id);
+    struct esk_partition *partition = esk_log_shard_find(rpc->server->owned->log, rpc->group_id);
     if (err == ESK_ERR_NO_QUORUM && partition != NULL && !rpc->server->stopping) {
         esk_partition_step_down(partition);
     }

@@ -43,9 +43,9 @@ static void ping_arrived(struct esk_mail *mail) {
 /* Pings the shards whose journal write has been unfinished for a while. */
 static void ping_shards(struct esk_broker_shard *shard0, struct eski_disk_wait *waits) {
     uint64_t now_ns = esk_loop_now_ns(shard0->loop);
-    for (uint32_t i = 0; i < shard0->broker->shard_count && !shard0->stopping; i++) {
+    for (uint32_t i = 0; i < shard0->broker->journal_count && !shard0->stopping; i++) {
         struct eski_disk_wait *wait = &waits[i];
-        uint64_t write_ns = esk_log_shard_unfinished_since_ns(shard0->broker->shards[i].log);
+        uint64_t write_ns = esk_log_shard_unfinished_since_ns(shard0->broker->shards[i].owned->log);
         if (wait->is_pinging || write_ns == 0 || now_ns < write_ns + PING_NS ||
             now_ns < wait->pinged_ns + PING_NS) {
             continue;
@@ -63,9 +63,9 @@ static void ping_shards(struct esk_broker_shard *shard0, struct eski_disk_wait *
 static uint32_t journal_wait_ms(const struct esk_broker_shard *shard0,
                                 const struct eski_disk_wait *waits) {
     uint64_t longest_ns = 0;
-    for (uint32_t i = 0; i < shard0->broker->shard_count; i++) {
+    for (uint32_t i = 0; i < shard0->broker->journal_count; i++) {
         uint64_t wait_ns = eski_disk_wait_ns(
-            &waits[i], esk_log_shard_unfinished_since_ns(shard0->broker->shards[i].log),
+            &waits[i], esk_log_shard_unfinished_since_ns(shard0->broker->shards[i].owned->log),
             esk_loop_now_ns(shard0->loop));
         longest_ns = ESK_MAX(wait_ns, longest_ns);
     }
@@ -74,9 +74,8 @@ static uint32_t journal_wait_ms(const struct esk_broker_shard *shard0,
 
 static bool entries_await_disk(const struct esk_broker *broker) {
     uint64_t count = 0;
-    for (uint32_t i = 0; i < broker->shard_count; i++) {
-        count +=
-            esk_counter_get(&esk_log_shard_metrics(broker->shards[i].log)->replicas_awaiting_disk);
+    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(broker, owned)) != NULL;) {
+        count += esk_counter_get(&esk_log_shard_metrics(owned->log)->replicas_awaiting_disk);
     }
     return count > 0;
 }

@@ -27,7 +27,8 @@ static void serde_inspection(struct esk_serde *serde, struct esk_rpc *rpc) {
 
 static void serve_inspection(struct esk_rpc *rpc, struct esk_partition *unused) {
     struct inspection *inspection = ESK_CONTAINER(rpc, struct inspection, rpc);
-    const struct esk_partition *partition = esk_log_shard_find(rpc->server->log, rpc->group_id);
+    const struct esk_partition *partition =
+        esk_log_shard_find(rpc->server->owned->log, rpc->group_id);
     (void)unused;
     if (partition != NULL) {
         const struct esk_configuration members =

@@ -184,12 +184,12 @@ static enum eski_visited apply_verdict(struct eski_visits *visits, struct esk_br
     size_t position = 0;
     for (struct esk_partition *partition;
          (verdict->is_all_lost || verdict->copies.count > 0) &&
-         (partition = esk_log_shard_next_partition(shard->log, &position)) != NULL;) {
+         (partition = esk_log_shard_next_partition(shard->owned->log, &position)) != NULL;) {
         esk_buffer_u64(&ids, esk_partition_group_id(partition));
     }
     for (size_t at = 0; at < ids.size; at += sizeof(uint64_t)) {
         uint64_t group_id = esk_load_u64(ids.data + at);
-        struct esk_partition *partition = esk_log_shard_find(shard->log, group_id);
+        struct esk_partition *partition = esk_log_shard_find(shard->owned->log, group_id);
         if (partition != NULL && verdict->is_all_lost) {
             esk_partition_mark_lost(partition);
         } else if (partition != NULL && could_go_on(shard, group_id, &verdict->copies) &&
@@ -200,7 +200,7 @@ static enum eski_visited apply_verdict(struct eski_visits *visits, struct esk_br
         }
     }
     esk_buffer_fini(&ids);
-    esk_log_shard_set_muted(shard->log, false);
+    esk_log_shard_set_muted(shard->owned->log, false);
     return ESKI_VISIT_DONE;
 }
 

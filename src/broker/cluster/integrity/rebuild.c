@@ -115,7 +115,7 @@ static void renewal_answered(struct esk_rpc *rpc, enum esk_err err) {
     integrity->creation = (struct esk_partition_creation){
         .specs = &integrity->spec, .count = 1, .done = replica_created};
     eski_operation_begin(shard0);
-    esk_log_shard_replace_partition(shard0->log, &integrity->creation);
+    esk_log_shard_replace_partition(shard0->owned->log, &integrity->creation);
 }
 
 static void request_renewal(struct eski_integrity *integrity) {
@@ -156,7 +156,7 @@ static bool rename_lost_replicas(struct esk_broker_shard *shard) {
     bool is_done = true;
     size_t position = 0;
     for (struct esk_partition *partition;
-         (partition = esk_log_shard_next_partition(shard->log, &position)) != NULL;) {
+         (partition = esk_log_shard_next_partition(shard->owned->log, &position)) != NULL;) {
         struct esk_partition_spec spec;
         if (!esk_partition_is_lost(partition) ||
             !eski_local_replica_spec(shard, &shard->catalogue, esk_partition_group_id(partition),
@@ -175,7 +175,7 @@ static bool rename_lost_replicas(struct esk_broker_shard *shard) {
 static enum eski_visited check_shard(struct eski_visits *visits, struct esk_broker_shard *shard) {
     struct eski_integrity *integrity = ESK_CONTAINER(visits, struct eski_integrity, review);
     if (shard->stopping || !rename_lost_replicas(shard) || !eski_replica_removals_done(shard) ||
-        !esk_log_shard_has_stored_losses(shard->log)) {
+        !esk_log_shard_has_stored_losses(shard->owned->log)) {
         atomic_store(&integrity->review_is_open, true);
     }
     return ESKI_VISIT_DONE;
@@ -212,7 +212,7 @@ void eski_rebuild_tick(struct eski_integrity *integrity) {
     if (trust == ESKI_CATALOGUE_TRUSTED || integrity->is_busy || shard0->stopping) {
         return;
     }
-    struct esk_partition *partition = esk_log_shard_find(shard0->log, ESK_CATALOGUE_GROUP);
+    struct esk_partition *partition = esk_log_shard_find(shard0->owned->log, ESK_CATALOGUE_GROUP);
     if (!integrity->has_new_replica) {
         request_renewal(integrity);
     } else if (trust == ESKI_CATALOGUE_UNTRUSTED) {

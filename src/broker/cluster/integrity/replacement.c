@@ -32,7 +32,7 @@ static bool has_room_for_both(const struct esk_broker_shard *shard,
                               const struct esk_partition *partition) {
     struct esk_partition_stats stats;
     esk_partition_stats(partition, &stats);
-    uint64_t lost = esk_counter_get(&esk_log_shard_metrics(shard->log)->lost_replicas) + 1;
+    uint64_t lost = esk_counter_get(&esk_log_shard_metrics(shard->owned->log)->lost_replicas) + 1;
     uint64_t free_bytes = atomic_load(&shard->broker->registration->free_bytes);
     return free_bytes / lost / shard->broker->journal_count > stats.size_bytes;
 }

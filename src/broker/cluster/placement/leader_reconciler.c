@@ -58,8 +58,8 @@ struct eski_leader_reconciler {
 };
 
 static struct eski_leader_reconciler *running_reconciler(const struct esk_broker_shard *shard) {
-    return shard->leader_reconciler != NULL && !shard->leader_reconciler->is_stopped
-               ? shard->leader_reconciler
+    return shard->owned->leader_reconciler != NULL && !shard->owned->leader_reconciler->is_stopped
+               ? shard->owned->leader_reconciler
                : NULL;
 }
 
@@ -79,7 +79,7 @@ void eski_leader_reconciler_mark(struct esk_broker_shard *shard, uint64_t group_
 void eski_leader_reconciler_mark_all(struct esk_broker_shard *shard) {
     size_t position = 0;
     for (struct esk_partition *partition;
-         (partition = esk_log_shard_next_partition(shard->log, &position)) != NULL;) {
+         (partition = esk_log_shard_next_partition(shard->owned->log, &position)) != NULL;) {
         if (esk_partition_leader(partition) == shard->broker->node) {
             eski_leader_reconciler_mark(shard, esk_partition_group_id(partition));
         }
@@ -271,7 +271,7 @@ static bool has_successor(const struct esk_broker_shard *shard,
 static bool reconcile_role(struct eski_leader_reconciler *leader_reconciler, uint64_t group_id) {
     struct esk_broker_shard *shard = leader_reconciler->shard;
     const struct esk_placement placement = esk_catalogue_placement(&shard->catalogue, group_id);
-    struct esk_partition *partition = esk_log_shard_find(shard->log, group_id);
+    struct esk_partition *partition = esk_log_shard_find(shard->owned->log, group_id);
     if (partition != NULL && placement.count > 0 &&
         esk_partition_leader(partition) == shard->broker->node) {
         bool is_impaired = leader_reconciler->impairments != 0;
@@ -293,7 +293,7 @@ static bool reconcile_role(struct eski_leader_reconciler *leader_reconciler, uin
 static bool reconcile_group(struct eski_leader_reconciler *leader_reconciler, uint64_t group_id) {
     struct esk_broker_shard *shard = leader_reconciler->shard;
     const struct esk_placement placement = esk_catalogue_placement(&shard->catalogue, group_id);
-    struct esk_partition *partition = esk_log_shard_find(shard->log, group_id);
+    struct esk_partition *partition = esk_log_shard_find(shard->owned->log, group_id);
     if (partition != NULL && eski_catalogue_trust(shard->broker) == ESKI_CATALOGUE_UNTRUSTED &&
         esk_partition_leader(partition) == shard->broker->node) {
         (void)esk_partition_transfer_leadership(partition, 0);
@@ -319,13 +319,13 @@ static void begin_tick(struct eski_leader_reconciler *leader_reconciler, uint64_
     uint32_t impairments = esk_broker_conditions(shard->broker) & ESK_CONDITIONS_IMPAIRED;
     if (impairments != leader_reconciler->impairments) {
         leader_reconciler->impairments = impairments;
-        esk_log_shard_set_impaired(shard->log, impairments != 0);
-        esk_log_shard_set_slow(shard->log, (impairments & ESK_CONDITIONS_SLOW) != 0);
+        esk_log_shard_set_impaired(shard->owned->log, impairments != 0);
+        esk_log_shard_set_slow(shard->owned->log, (impairments & ESK_CONDITIONS_SLOW) != 0);
         eski_leader_reconciler_mark_all(shard);
     }
     for (unsigned i = 0; i < ROUTINE_CHECKS; i++) {
         struct esk_partition *partition =
-            esk_log_shard_next_partition(shard->log, &leader_reconciler->routine_position);
+            esk_log_shard_next_partition(shard->owned->log, &leader_reconciler->routine_position);
         if (partition == NULL) {
             leader_reconciler->routine_position = 0;
             break;
@@ -377,7 +377,7 @@ void eski_leader_reconciler_start(struct esk_broker_shard *shard) {
         esk_alloc_zeroed(1, sizeof(*leader_reconciler));
     leader_reconciler->shard = leader_reconciler->checks.shard = shard;
     leader_reconciler->timer.run = reconcile_some;
-    shard->leader_reconciler = leader_reconciler;
+    shard->owned->leader_reconciler = leader_reconciler;
     mark_dirty(leader_reconciler);
 }
 
@@ -385,22 +385,22 @@ void eski_leader_reconciler_stop(struct esk_broker_shard *shard) {
     if (running_reconciler(shard) == NULL) {
         return;
     }
-    shard->leader_reconciler->is_stopped = true;
-    esk_timer_stop(shard->loop, &shard->leader_reconciler->timer);
+    shard->owned->leader_reconciler->is_stopped = true;
+    esk_timer_stop(shard->loop, &shard->owned->leader_reconciler->timer);
     size_t position = 0;
     for (struct esk_partition *partition;
          !ESK_MUTATED(STOPS_AS_LEADER) &&
-         (partition = esk_log_shard_next_partition(shard->log, &position)) != NULL;) {
+         (partition = esk_log_shard_next_partition(shard->owned->log, &position)) != NULL;) {
         announce_end(shard, esk_partition_group_id(partition));
     }
 }
 
 void eski_leader_reconciler_fini(struct esk_broker_shard *shard) {
-    if (shard->leader_reconciler != NULL) {
-        esk_u64_map_fini(&shard->leader_reconciler->open);
-        esk_u64_map_fini(&shard->leader_reconciler->current);
-        eski_majority_checks_fini(&shard->leader_reconciler->checks);
-        free(shard->leader_reconciler);
+    if (shard->owned->leader_reconciler != NULL) {
+        esk_u64_map_fini(&shard->owned->leader_reconciler->open);
+        esk_u64_map_fini(&shard->owned->leader_reconciler->current);
+        eski_majority_checks_fini(&shard->owned->leader_reconciler->checks);
+        free(shard->owned->leader_reconciler);
     }
 }
 

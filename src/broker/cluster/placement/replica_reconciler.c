@@ -38,17 +38,18 @@ struct eviction {
 };
 
 void eski_replica_reconciler_init(struct esk_broker_shard *shard) {
-    shard->replica_reconciler = esk_alloc_zeroed(1, sizeof(*shard->replica_reconciler));
-    esk_u64_map_init(&shard->replica_reconciler->removing);
+    shard->owned->replica_reconciler =
+        esk_alloc_zeroed(1, sizeof(*shard->owned->replica_reconciler));
+    esk_u64_map_init(&shard->owned->replica_reconciler->removing);
 }
 
 void eski_replica_reconciler_fini(struct esk_broker_shard *shard) {
-    esk_u64_map_fini(&shard->replica_reconciler->removing);
-    free(shard->replica_reconciler);
+    esk_u64_map_fini(&shard->owned->replica_reconciler->removing);
+    free(shard->owned->replica_reconciler);
 }
 
 bool eski_replica_removals_done(const struct esk_broker_shard *shard) {
-    const struct eski_replica_reconciler *replica_reconciler = shard->replica_reconciler;
+    const struct eski_replica_reconciler *replica_reconciler = shard->owned->replica_reconciler;
     return replica_reconciler->passes == 0 && replica_reconciler->removing.count == 0 &&
            !replica_reconciler->has_leftovers;
 }
@@ -80,7 +81,7 @@ static struct esk_state_machine *offsets_machine(struct esk_broker_shard *owner,
                                                  uint64_t group_id) {
     uint64_t partition = group_id - ESK_FIRST_OFFSET_GROUP;
     return partition < owner->broker->options.offset_partitions
-               ? &owner->offsets[partition]->machine
+               ? &owner->owned->offsets[partition]->machine
                : NULL;
 }
 
@@ -116,7 +117,7 @@ static struct reconciliation_pass *pass_create(struct esk_broker_shard *shard,
     if (effect != NULL) {
         effect->holds++;
     }
-    shard->replica_reconciler->passes++;
+    shard->owned->replica_reconciler->passes++;
     eski_operation_begin(shard);
     return reconciliation_pass;
 }
@@ -125,7 +126,7 @@ static void pass_end(struct reconciliation_pass *reconciliation_pass) {
     if (reconciliation_pass->effect != NULL) {
         eski_effect_release(reconciliation_pass->effect);
     }
-    reconciliation_pass->shard->replica_reconciler->passes--;
+    reconciliation_pass->shard->owned->replica_reconciler->passes--;
     eski_operation_end(reconciliation_pass->shard);
     esk_buffer_fini(&reconciliation_pass->groups);
     free(reconciliation_pass->specs);
@@ -153,11 +154,11 @@ static void files_gone(struct esk_partition_removal *removal) {
     struct eviction *eviction = ESK_CONTAINER(removal, struct eviction, removal);
     struct esk_broker_shard *shard = eviction->shard;
     struct reconciliation_pass *reconciliation_pass = pass_create(shard, NULL);
-    shard->replica_reconciler->has_leftovers |= removal->incomplete;
+    shard->owned->replica_reconciler->has_leftovers |= removal->incomplete;
     for (size_t i = 0; i < removal->count && !removal->incomplete; i++) {
         uint64_t group_id = eviction->group_ids[i];
         struct esk_state_machine *machine = offsets_machine(shard, group_id);
-        esk_u64_map_remove(&shard->replica_reconciler->removing, group_id);
+        esk_u64_map_remove(&shard->owned->replica_reconciler->removing, group_id);
         if (machine != NULL) {
             machine->ops->clear(machine);
         }
@@ -186,11 +187,11 @@ static void reconcile_group(struct reconciliation_pass *reconciliation_pass, uin
     struct esk_broker_shard *shard = reconciliation_pass->shard;
     struct esk_partition_spec *spec =
         &reconciliation_pass->specs[reconciliation_pass->creation.count];
-    struct esk_partition *partition = esk_log_shard_find(shard->log, group_id);
+    struct esk_partition *partition = esk_log_shard_find(shard->owned->log, group_id);
     eski_leader_reconciler_mark(shard, group_id);
     enum eski_catalogue_trust trust = eski_catalogue_trust(shard->broker);
     if (group_id == ESK_CATALOGUE_GROUP ||
-        esk_u64_map_get(&shard->replica_reconciler->removing, group_id) ||
+        esk_u64_map_get(&shard->owned->replica_reconciler->removing, group_id) ||
         trust == ESKI_CATALOGUE_UNTRUSTED) {
         return;
     }
@@ -208,7 +209,7 @@ static void reconcile_group(struct reconciliation_pass *reconciliation_pass, uin
         if (how != ESKI_EVICT_LATER) {
             eviction->sets_aside[eviction->removal.count] = how == ESKI_EVICT_SET_ASIDE;
             eviction->group_ids[eviction->removal.count++] = group_id;
-            esk_u64_map_put(&shard->replica_reconciler->removing, group_id, eviction);
+            esk_u64_map_put(&shard->owned->replica_reconciler->removing, group_id, eviction);
         }
     }
 }
@@ -246,13 +247,13 @@ static void reconcile_some(struct esk_mail *mail) {
     }
     if (eviction->removal.count > 0) {
         eski_operation_begin(shard);
-        esk_log_shard_remove_partitions(shard->log, &eviction->removal);
+        esk_log_shard_remove_partitions(shard->owned->log, &eviction->removal);
         esk_coordinator_terms_update(shard);
     } else {
         free(eviction);
     }
     if (reconciliation_pass->creation.count > 0) {
-        esk_log_shard_create_partitions(shard->log, &reconciliation_pass->creation);
+        esk_log_shard_create_partitions(shard->owned->log, &reconciliation_pass->creation);
     } else {
         replicas_made(&reconciliation_pass->creation);
     }
@@ -272,8 +273,8 @@ static void add_everything(struct reconciliation_pass *reconciliation_pass) {
     }
     position = 0;
     for (struct esk_partition *partition;
-         (partition = esk_log_shard_next_partition(reconciliation_pass->shard->log, &position)) !=
-         NULL;) {
+         (partition = esk_log_shard_next_partition(reconciliation_pass->shard->owned->log,
+                                                   &position)) != NULL;) {
         if (!esk_catalogue_has_raft_group(catalogue, esk_partition_group_id(partition))) {
             add_group(reconciliation_pass, esk_partition_group_id(partition));
         }

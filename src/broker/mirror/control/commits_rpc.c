@@ -117,7 +117,7 @@ static void compare_commit(struct comparison *comparison, struct esk_mirrored_gr
 static enum esk_err copy_group(struct comparison *comparison, struct esk_mirrored_group *group) {
     struct esk_rpc *rpc = &comparison->call->rpc;
     const struct esk_consumer_group_state *state = esk_offsets_group(
-        rpc->server->offsets[rpc->group_id - ESK_FIRST_OFFSET_GROUP], group->name);
+        rpc->server->owned->offsets[rpc->group_id - ESK_FIRST_OFFSET_GROUP], group->name);
     const struct esk_commits local = state != NULL ? state->commits : (struct esk_commits){0};
     struct esk_committed *source;
     size_t count, bytes_before = comparison->added_bytes;

@@ -224,7 +224,7 @@ static void tick(struct esk_timer *timer) {
     struct eski_mirror_control *control = ESK_CONTAINER(timer, struct eski_mirror_control, timer);
     struct esk_broker_shard *shard = control->shard;
     const struct esk_mirrors *mirrors = &shard->catalogue.mirrors;
-    const struct esk_partition *log = esk_log_shard_find(shard->log, ESK_CATALOGUE_GROUP);
+    const struct esk_partition *log = esk_log_shard_find(shard->owned->log, ESK_CATALOGUE_GROUP);
     bool leads = !shard->stopping && esk_broker_ready(shard->broker) && log != NULL &&
                  esk_partition_leads(log);
     for (struct esk_link *link = control->workers.next; link != &control->workers;) {

@@ -16,7 +16,6 @@
 #define QUEUES_MAX 16
 #define QUEUE_GROUPS_MIN 16
 #define GROUP_BYTES_MAX (4u << 20) /* One group's encoded commits must fit a peer message. */
-#define MEMORY_PART 8              /* A round may hold this part of --memory. */
 
 struct coordinator {
     struct eski_round_call listing, fetch;
@@ -109,7 +108,7 @@ static void keep_group(struct reading *reading) {
     if (encoded.size > GROUP_BYTES_MAX) {
         fail_group(reading, ESK_ERR_CONFLICT,
                    "they take more than 4 MiB; exclude the group from the mirror's patterns");
-    } else if (round->arena.bytes > options->memory_bytes / MEMORY_PART) {
+    } else if (round->arena.bytes > round->step.shard->broker->budgets.mirror_round_bytes) {
         fail_group(reading, ESK_ERR_CONFLICT,
                    "the source has too many groups for --memory; raise it, or narrow the mirror's "
                    "group patterns");

@@ -39,7 +39,7 @@ bool eski_feed_find(struct eski_mirror_records *records, uint64_t group_id,
                     struct eski_feed_view *view) {
     const struct esk_broker_shard *shard = records->shard;
     *view = (struct eski_feed_view){.feed = esk_u64_map_get(&records->feeds, group_id),
-                                    .partition = esk_log_shard_find(shard->log, group_id),
+                                    .partition = esk_log_shard_find(shard->owned->log, group_id),
                                     .topic = esk_catalogue_topic_of(&shard->catalogue, group_id)};
     if (view->feed == NULL || view->partition == NULL || view->topic == NULL || shard->stopping) {
         return false;
@@ -119,7 +119,7 @@ static uint64_t memory_of(const struct esk_mirror_batches *batches) {
 static void on_written(struct esk_mirrored_write *write, enum esk_err err) {
     struct eski_feed *feed = ESK_CONTAINER(write, struct eski_feed, write);
     struct esk_broker_shard *shard = feed->records->shard;
-    const struct esk_partition *partition = esk_log_shard_find(shard->log, feed->group_id);
+    const struct esk_partition *partition = esk_log_shard_find(shard->owned->log, feed->group_id);
     const struct esk_mirrored_state *state =
         partition ? esk_partition_mirrored_state(partition) : NULL;
     esk_source_budget_add(shard, -(int64_t)memory_of(&feed->written), true);
@@ -132,7 +132,7 @@ static void on_written(struct esk_mirrored_write *write, enum esk_err err) {
     } else if (state != NULL && state->stage == ESK_MIRRORED_FAILED) {
         report(feed, "mirror-partition-failed", state->failure);
     } else if (write->is_from_source) {
-        esk_counter_add(&shard->mirror_copied_bytes, feed->written.bytes);
+        esk_counter_add(&shard->owned->mirror_copied_bytes, feed->written.bytes);
         if (feed->step == ESKI_FEED_RECORDS) {
             eski_feed_recover(feed);
         }

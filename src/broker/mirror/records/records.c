@@ -83,8 +83,8 @@ static void scan(struct esk_timer *timer) {
     bool has_mirrored = false;
     records->due_ns = UINT64_MAX;
     drop_old_feeds(records);
-    for (size_t position = 0;
-         (partition = esk_log_shard_next_partition(records->shard->log, &position)) != NULL;) {
+    for (size_t position = 0; (partition = esk_log_shard_next_partition(records->shard->owned->log,
+                                                                        &position)) != NULL;) {
         if (esk_partition_is_mirrored(partition)) {
             has_mirrored = true;
             if (esk_partition_leads(partition)) {
@@ -98,8 +98,9 @@ static void scan(struct esk_timer *timer) {
 }
 
 struct eski_mirror_records *eski_records_of(struct esk_broker_shard *shard) {
-    if (shard->mirror_records == NULL) {
-        struct eski_mirror_records *records = shard->mirror_records = esk_alloc(sizeof(*records));
+    if (shard->owned->mirror_records == NULL) {
+        struct eski_mirror_records *records = shard->owned->mirror_records =
+            esk_alloc(sizeof(*records));
         *records =
             (struct eski_mirror_records){.shard = shard, .timer.run = scan, .due_ns = UINT64_MAX};
         esk_u64_map_init(&records->feeds);
@@ -107,7 +108,7 @@ struct eski_mirror_records *eski_records_of(struct esk_broker_shard *shard) {
         esk_list_init(&records->scans);
         schedule(records, 0);
     }
-    return shard->mirror_records;
+    return shard->owned->mirror_records;
 }
 
 void esk_mirror_records_start(struct esk_broker_shard *shard) {
@@ -129,7 +130,7 @@ void esk_mirror_records_notify(struct esk_broker_shard *shard) {
 }
 
 void esk_mirror_records_stop(struct esk_broker_shard *shard) {
-    struct eski_mirror_records *records = shard->mirror_records;
+    struct eski_mirror_records *records = shard->owned->mirror_records;
     if (records != NULL) {
         esk_timer_stop(shard->loop, &records->timer);
         tend_upstreams(records); /* Their feed counts are 0 between scans. */
@@ -139,7 +140,7 @@ void esk_mirror_records_stop(struct esk_broker_shard *shard) {
 }
 
 void esk_mirror_records_fini(struct esk_broker_shard *shard) {
-    struct eski_mirror_records *records = shard->mirror_records;
+    struct eski_mirror_records *records = shard->owned->mirror_records;
     if (records != NULL) {
         esk_u64_map_fini(&records->feeds);
         esk_u64_map_fini(&records->upstreams);

@@ -108,7 +108,7 @@ static bool find(struct eski_verifier *verifier, const struct esk_source_call *r
     const struct esk_broker_shard *shard = verifier->records->shard;
     uint64_t group_id = current(verifier)->rpc.group_id;
     verifier->is_calling = false;
-    *view = (struct eski_feed_view){.partition = esk_log_shard_find(shard->log, group_id),
+    *view = (struct eski_feed_view){.partition = esk_log_shard_find(shard->owned->log, group_id),
                                     .topic = esk_catalogue_topic_of(&shard->catalogue, group_id)};
     if (shard->stopping || view->partition == NULL || view->topic == NULL ||
         !esk_group_partition(&view->topic->groups, group_id, &view->number)) {

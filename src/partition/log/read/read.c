@@ -93,22 +93,22 @@ static bool step(struct esk_read *read) {
 
 /* Continues the read as far as the budget of this loop iteration allows. */
 static void read_on(struct esk_read *read) {
-    struct esk_log_shard *shard = read->partition->shard;
-    for (int i = 0;
-         i < STEPS_PER_ITERATION && shard->reads.bytes < eski_read_bytes_per_iteration(read); i++) {
+    struct esk_read_queue *queue = &read->partition->shard->reads.queue;
+    for (int i = 0; i < STEPS_PER_ITERATION && queue->bytes < eski_read_bytes_per_iteration(read);
+         i++) {
         if (!step(read)) {
             return;
         }
     }
-    eski_read_later(shard, read);
+    eski_read_later(queue, read);
 }
 
 static void reads_go_on(struct esk_mail *mail) {
-    struct esk_log_shard *shard = ESK_CONTAINER(mail, struct esk_log_shard, reads.mail);
+    struct esk_read_queue *queue = ESK_CONTAINER(mail, struct esk_read_queue, mail);
     struct esk_link *link;
-    shard->reads.posted = false;
-    shard->reads.bytes = 0;
-    while (!shard->reads.posted && (link = esk_list_first(&shard->reads.later))) {
+    queue->posted = false;
+    queue->bytes = 0;
+    while (!queue->posted && (link = esk_list_first(&queue->later))) {
         struct esk_read *read = ESK_CONTAINER(link, struct esk_read, link);
         esk_list_remove(link);
         if (read->io == NULL && eski_is_removed(read->partition)) {
@@ -119,9 +119,13 @@ static void reads_go_on(struct esk_mail *mail) {
     }
 }
 
-void eski_reads_init(struct eski_reads *reads) {
-    esk_list_init(&reads->later);
-    reads->mail.run = reads_go_on;
+void esk_read_queue_init(struct esk_read_queue *queue, struct esk_loop *loop) {
+    *queue = (struct esk_read_queue){.loop = loop, .mail.run = reads_go_on};
+    esk_list_init(&queue->later);
+}
+
+struct esk_read_queue *esk_log_shard_read_queue(struct esk_log_shard *shard) {
+    return &shard->reads.queue;
 }
 
 void esk_partition_read(struct esk_partition *partition, struct esk_read *read) {

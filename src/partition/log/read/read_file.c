@@ -146,7 +146,7 @@ static void io_done(struct esk_mail *mail) {
     if (read == NULL) {
         release_orphan(io);
     } else if (take_result(io)) {
-        eski_read_later(read->partition->shard, read);
+        eski_read_later(&read->partition->shard->reads.queue, read);
     }
 }
 
@@ -196,8 +196,13 @@ static struct eski_segment_read *io_create(struct esk_read *read, struct eski_se
 
 /* --- Copying from the page cache in an event loop --- */
 
+static void count_away(const struct eski_segment_read *io) {
+    esk_counter_add(&io->shard->metrics.reads[ESK_READ_PATH_OTHER_SHARD], io->err != ESK_ERR_AGAIN);
+}
+
 static void reader_done(struct esk_mail *mail) {
     struct eski_segment_read *io = ESK_CONTAINER(mail, struct eski_segment_read, mail);
+    count_away(io);
     io->partition->records_out += io->records;
     io->partition->bytes_out += io->to;
     release_orphan(io);
@@ -208,10 +213,11 @@ static void reader_returned(struct esk_mail *mail) {
     struct esk_read *read = io->read;
     struct esk_log_shard *shard = io->shard;
     read->away = false;
+    count_away(io);
     if (io->err == ESK_ERR_AGAIN) {
         to_helper(io);
     } else if (take_result(io)) {
-        eski_read_later(read->partition->shard, read);
+        eski_read_later(&read->partition->shard->reads.queue, read);
     }
     shard->reads.away--;
     eski_shard_step_stop(shard);
@@ -221,13 +227,9 @@ static void reader_returned(struct esk_mail *mail) {
  * continues now. */
 static bool copied(struct esk_read *read, struct eski_segment_read *io) {
     read->io = NULL;
-    if (io->err != ESK_ERR_AGAIN) {
-        struct esk_log_shard *shard = read->away ? read->reader : io->shard;
-        enum esk_read_path path = read->away ? ESK_READ_PATH_OTHER_SHARD : ESK_READ_PATH_PAGE_CACHE;
-        esk_counter_add(&shard->metrics.reads[path], 1);
-    }
     if (!read->away) {
         if (io->err != ESK_ERR_AGAIN) {
+            esk_counter_add(&io->shard->metrics.reads[ESK_READ_PATH_PAGE_CACHE], 1);
             return take_result(io);
         }
         to_helper(io);
@@ -247,16 +249,15 @@ static bool copied(struct esk_read *read, struct eski_segment_read *io) {
 }
 
 bool eski_read_copy(struct esk_read *read) {
-    struct esk_log_shard *shard = read->away ? read->reader : read->partition->shard;
+    struct esk_read_queue *queue = read->away ? read->reader : &read->partition->shard->reads.queue;
     struct eski_segment_read *io = read->io;
-    while (shard->reads.bytes == 0 ||
-           shard->reads.bytes + io->size <= eski_read_bytes_per_iteration(read)) {
+    while (queue->bytes == 0 || queue->bytes + io->size <= eski_read_bytes_per_iteration(read)) {
         uint64_t asked = io->size;
         io->err = eski_segment_read_bytes(io, ESK_READ_NOWAIT);
         if (io->err != ESK_OK || io->to == io->from) {
             return copied(read, io);
         }
-        shard->reads.bytes += io->to - io->from;
+        queue->bytes += io->to - io->from;
         add_to_read(io);
         if (!eski_segment_read_advance(io) || eski_read_is_complete(read)) {
             return copied(read, io);
@@ -264,7 +265,7 @@ bool eski_read_copy(struct esk_read *read) {
         /* If io->size changed, it is the size of a batch that was only partly read. */
         set_size(io, io->size == asked ? ESKI_SEGMENT_READ_BYTES_MIN : io->size);
     }
-    eski_read_later(shard, read);
+    eski_read_later(queue, read);
     return false;
 }
 
@@ -294,7 +295,8 @@ bool eski_read_from_segment(struct esk_read *read) {
     esk_list_append(&shard->files.recent, &segment->recent);
     eski_segment_touch_index(shard, segment);
     read->io = io;
-    if (read->reader == NULL || read->reader == shard || io->size <= ESKI_SEGMENT_READ_BYTES_MIN) {
+    if (read->reader == NULL || read->reader == &shard->reads.queue ||
+        io->size <= ESKI_SEGMENT_READ_BYTES_MIN) {
         return eski_read_copy(read);
     }
     send_to_reader(read);

@@ -54,7 +54,7 @@ void eski_remote_wake(struct esk_tier_cache_waiters *waiters) {
     while ((link = esk_list_first(&waiters->reads)) != NULL) {
         struct esk_read *read = ESK_CONTAINER(link, struct esk_read, link);
         end_wait(read);
-        eski_read_later(read->partition->shard, read);
+        eski_read_later(&read->partition->shard->reads.queue, read);
     }
     while ((link = esk_list_first(&waiters->watches)) != NULL) {
         struct esk_watch *watch = ESK_CONTAINER(link, struct esk_watch, link);
@@ -67,7 +67,7 @@ static void on_timeout(struct esk_timer *timer) {
     struct esk_read *read = ESK_CONTAINER(timer, struct esk_read, timer);
     end_wait(read);
     if (read->next_offset < read->partition->log_start) {
-        eski_read_later(read->partition->shard, read);
+        eski_read_later(&read->partition->shard->reads.queue, read);
         return;
     }
     eski_read_finish(read, esk_fail(&read->error, ESK_ERR_COLD_STORAGE,

@@ -55,7 +55,7 @@ void eski_read_finish(struct esk_read *read, enum esk_err err) {
     esk_aborted_fini(&read->aborted);
     partition->records_out += read->records;
     partition->bytes_out += read->bytes;
-    if (read->reader == NULL || read->reader == partition->shard) {
+    if (read->reader == NULL || read->reader == &partition->shard->reads.queue) {
         read->done(read, err);
     } else {
         read->result = err;
@@ -167,11 +167,11 @@ bool eski_read_is_complete(const struct esk_read *read) {
 
 /* Deferring lets one read's data be encoded and sent before the next read evicts it from the CPU
  * cache. */
-void eski_read_later(struct esk_log_shard *shard, struct esk_read *read) {
-    esk_list_append(&shard->reads.later, &read->link);
-    if (!shard->reads.posted) {
-        shard->reads.posted = true;
-        esk_post(&shard->loop->executor, &shard->reads.mail);
+void eski_read_later(struct esk_read_queue *queue, struct esk_read *read) {
+    esk_list_append(&queue->later, &read->link);
+    if (!queue->posted) {
+        queue->posted = true;
+        esk_post(&queue->loop->executor, &queue->mail);
     }
 }
 

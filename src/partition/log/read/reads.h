@@ -4,20 +4,15 @@
 #define ESK_PARTITION_LOG_READ_READS_H
 
 #include "base/list.h"
-#include "platform/executor.h"
+#include "partition/read.h"
 
 struct eski_reads {
-    struct esk_link later; /* The reads that continue in the next loop iteration. */
-    struct esk_mail mail;
-    bool posted;
+    struct esk_read_queue queue;
     bool is_impaired; /* See esk_log_shard_set_impaired. */
-    uint64_t bytes;   /* The bytes that the loop has copied from files since `mail` last ran. */
     size_t away; /* The reads that run in other shards' loops, or were abandoned in a helper. */
     struct esk_tier *tier; /* This member and the next are NULL without tiered storage. */
     struct esk_tier_cache *tier_cache;
 };
-
-void eski_reads_init(struct eski_reads *reads);
 
 struct eski_kept_files {
     struct esk_link recent; /* The segments with an open file, the least recently used first. */

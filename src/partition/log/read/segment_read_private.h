@@ -96,7 +96,7 @@ void eski_read_finish(struct esk_read *read, enum esk_err err);
  * is higher for a read that already has data. */
 uint64_t eski_read_bytes_per_iteration(const struct esk_read *read);
 /* Queues the read to continue in a mail to `shard`, after the other queued reads. */
-void eski_read_later(struct esk_log_shard *shard, struct esk_read *read);
+void eski_read_later(struct esk_read_queue *queue, struct esk_read *read);
 
 /* --- read_file.c: scheduling reads of segment files --- */
 
