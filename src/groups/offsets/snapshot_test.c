@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Applies an entry of every kind to an offset partition, and checks that a snapshot keeps its
+ * effect. */
+#include "groups/offsets/offsets.h"
+
+#include "model/feature_level.h"
+#include "support/model/entry_script.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+static struct entry_script script;
+
+static void run_golden(const char *kind) {
+    entry_script_run(&script, golden_entry("offsets", kind));
+}
+
+static void run(const struct esk_offsets_change *change) {
+    struct esk_buffer payload = {0};
+    esk_offsets_encode(&payload, change);
+    entry_script_run(&script, esk_buffer_slice(&payload));
+    esk_buffer_fini(&payload);
+}
+
+/* Runs an entry of a kind that has the fields of offsets_committed. */
+static void run_commit(enum esk_offsets_kind kind, uint64_t topic) {
+    struct esk_buffer commits = {0};
+    esk_commits_encode(&(struct esk_committed){.topic = topic, .offset = 5}, 1, &commits);
+    run(&(struct esk_offsets_change){
+        .kind = kind, .offsets_committed = {esk_slice_text("h"), esk_buffer_slice(&commits)}});
+    esk_buffer_fini(&commits);
+}
+
+static void run_commits(void) {
+    run_golden("offset_committed");
+    run_golden("offsets_committed");
+    run_commit(ESK_OFFSETS_OFFSETS_OVERRIDDEN, 20);
+    run_commit(ESK_OFFSETS_OFFSETS_EXPIRED, 20);
+    run_commit(ESK_OFFSETS_OFFSETS_COPIED, 17);
+    run_golden("commits_reset");
+    run_golden("expiry_started");
+    run_golden("named_topic_dropped");
+    run_golden("tombstone_kept");
+}
+
+static void run_groups(void) {
+    run_golden("group_assigned");
+    run_golden("group_deleted");
+    run_golden("classic_stored");
+    run_golden("group_purged");
+    run_golden("served_changed");
+    run(&(struct esk_offsets_change){.kind = ESK_OFFSETS_GROUP_DELETED,
+                                     .group_deleted = {esk_slice_text("g")}});
+    run_golden("queue_stored");
+    run_golden("queue_patched");
+    run_golden("queue_counted");
+    run_golden("share_topic_started");
+    run_golden("topic_dropped");
+}
+
+static void run_transactions(void) {
+    run_golden("transaction_changed");
+    run_golden("offsets_staged");
+    run_golden("offsets_staged_in_order");
+    run_golden("offsets_marked");
+    run_golden("transaction_forgotten");
+}
+
+static void every_kind_survives_a_snapshot(void **state) {
+    (void)state;
+    static const _Atomic uint32_t level = ESK_FEATURE_LEVEL;
+    static struct esk_offsets offsets, replica;
+    esk_offsets_init(&offsets);
+    esk_offsets_init(&replica);
+    offsets.feature_level = replica.feature_level = &level;
+    script = (struct entry_script){
+        .kinds = esk_offsets_kinds, .machine = &offsets.machine, .replica = &replica.machine};
+    run_commits();
+    run_groups();
+    run_transactions();
+    entry_script_end(&script);
+    esk_offsets_fini(&offsets);
+    esk_offsets_fini(&replica);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {cmocka_unit_test(every_kind_survives_a_snapshot)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
