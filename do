@@ -85,16 +85,6 @@ at_most_a_folder() {
     esac
 }
 
-# The major version of clang-format or clang-tidy.
-version() {
-    "$1" --version 2>/dev/null | sed -n 's/.*version \([0-9]*\).*/\1/p'
-}
-
-c_sources() {
-    find "$root/src" "$root/tests" "$root/bench" "$root/include" "$root/examples" \
-        \( -name '*.c' -o -name '*.h' -o -name '*.cc' -o -name '*.inc' \) 2>/dev/null
-}
-
 fuzz_targets() {
     for source in "$root"/tests/fuzz/*_fuzz.c; do
         [ -e "$source" ] && basename "$source" _fuzz.c
@@ -210,11 +200,7 @@ soak)
     ;;
 format)
     packages check
-    if [ "$(version clang-format)" != 14 ]; then
-        echo "the sources follow clang-format 14, Debian 12's; this is another" >&2
-        exit 1
-    fi
-    c_sources | xargs clang-format -i
+    python3 -B "$root/tools/lint.py" --format
     ;;
 generate)
     packages build

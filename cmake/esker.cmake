@@ -46,10 +46,10 @@ if(ESK_FUZZ)
     target_link_options(esk_flags INTERFACE -fsanitize=fuzzer-no-link)
 endif()
 
-# Runs tools/generate.py, which writes below ESK_GENERATED, a folder on the include path. A .c output
-# of a folder of src/ becomes a source of that folder's library. Every library and program waits for
-# the target esk_generated. The generators themselves say which files they write, so CMake runs again
-# when one of them changes.
+# Runs tools/generate.py, which writes below ESK_GENERATED, a folder on the include path. A .c
+# output of a folder of src/ becomes a source of that folder's library. Every library and program
+# waits for the target esk_generated. The generators themselves say which files they write, so CMake
+# runs again when one of them changes.
 function(esk_generated_sources)
     set(driver ${Python3_EXECUTABLE} -B ${CMAKE_SOURCE_DIR}/tools/generate.py)
     file(GLOB scripts CONFIGURE_DEPENDS tools/generate*.py tools/kafka_*.py)

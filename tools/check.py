@@ -21,14 +21,11 @@ SHARES = [["slow-1", "asan-1"], ["slow-2", "tsan-1"], ["slow-3", "asan-2"],
 # Each of these parts needs another build, so only --full or its name runs it.
 RARE = ["arm64", "dockerfile"]
 PARTS = ALWAYS + sorted(part for share in SHARES for part in share) + RARE
-# The tests of compatibility with earlier releases that `./do test` does not run.
-PROMISES = re.compile(r"further\.(\w+_release|rust)$")
-# The tests of the tool and of pages are left to the address sanitizer.
-THREADED = re.compile(r"runtime|server|broker|"
-                      r"scenario\.(?!faults|esk_|atlas_routes|readme|programs|processor)")
-# The tests that run under qemu-user, besides the unit tests.
-EMULATED = re.compile(r"scenario\.(stored_\w+|kafka_records|es01_records|transactions|oidc)$|"
-                      r"further\.portability$")
+# The thread sanitizer runs the tests whose names begin like this. The tests of the tool and of
+# pages are left to the address sanitizer.
+THREADED = ("runtime", "server", "broker", "scenario")
+UNTHREADED = tuple(f"scenario.{name}" for name in (
+    "faults", "esk_", "atlas_routes", "readme", "programs", "processor"))
 
 Tests = dict[str, set[str]]  # Each test's labels, with the longest tests first.
 
@@ -51,12 +48,12 @@ def belongs_to(kind: str, name: str, labels: set[str]) -> bool:
     if kind == "asan":
         return bool(labels & {"unit", "scenario"})
     if kind == "arm64":
-        return "unit" in labels or bool(EMULATED.match(name))
+        return bool(labels & {"unit", "emulated"})
     if kind == "tsan":
-        return bool(THREADED.match(name))
+        return name.startswith(THREADED) and not name.startswith(UNTHREADED)
     if not labels & {"slow", "further"}:
         return kind == "test"
-    return kind == ("promises" if PROMISES.match(name) else "slow")
+    return kind == ("promises" if "promise" in labels else "slow")
 
 
 def select(part: str, tests: Tests) -> list[str]:

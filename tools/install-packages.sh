@@ -73,7 +73,7 @@ for group in "$@"; do
         wanted="$wanted dpkg-dev patchelf mmdebstrap umoci iproute2 iptables git openssl"
         wanted="$wanted libfaketime"
         wanted="$wanted libuv1-dev" # the upgrade tests build fc3bc13, which needs it
-        wanted="$wanted clang clang-format clang-tidy llvm ccache python3-venv $fuzzer"
+        wanted="$wanted clang llvm ccache python3-venv $fuzzer"
         wanted="$wanted shellcheck"
         command -v npx >/dev/null || wanted="$wanted npm" # It runs Biome.
         case $system in debian-*) wanted="$wanted chromium" ;; esac # Ubuntu's is a snap

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the linters of all languages and mypy, after the release build.
+"""Runs the linters of all languages and mypy, after the release build. With the argument
+--format, it only formats the C sources.
 
 clang-tidy takes minutes, so a pass is remembered in the user's cache directory. The key covers the
 contents of the source and of all its headers, the flags, the checks and the version of clang-tidy.
@@ -20,6 +21,9 @@ ROOT = pathlib.Path(__file__).resolve().parents[1]
 BUILD = ROOT / "build" / "release"
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "esker"
 C_FOLDERS = ["src", "tests", "bench", "include", "examples"]
+TOOLS = ROOT / "build" / "python" / "bin"
+# Other versions format or judge differently, and distributions package different ones.
+PINNED = ["ruff==0.17.8", "mypy==2.5.0", "clang-format==14.0.6", "clang-tidy==14.0.6"]
 MYPY = ["--strict", "--explicit-package-bases", "--ignore-missing-imports", "--implicit-reexport",
         "--follow-imports=silent", "--untyped-calls-exclude=lib", "--untyped-calls-exclude=peers",
         "--untyped-calls-exclude=harness"]
@@ -33,31 +37,29 @@ def output(*command: str | pathlib.Path) -> str:
     return subprocess.check_output(command, cwd=ROOT, text=True)
 
 
+def install_tools() -> None:
+    """Raises CalledProcessError if they cannot be had, so that no check passes without its tool."""
+    installed = TOOLS.parent / "pinned.txt"
+    if not installed.exists() or installed.read_text().split() != PINNED:
+        output(sys.executable, "-m", "venv", TOOLS.parent)
+        output(TOOLS / "pip", "-q", "install", *PINNED)
+        installed.write_text("\n".join(PINNED))
+
+
 def check_python() -> bool:
     """ruff.toml lists the older files, which are left out. Tests need no types."""
-    tools = ROOT / "build" / "python" / "bin"
-    if not (tools / "mypy").exists():
-        output(sys.executable, "-m", "venv", tools.parent)
-        output(tools / "pip", "-q", "install", "ruff==0.17.8", "mypy==2.5.0")
     files = [pathlib.Path(line).relative_to(ROOT)
-             for line in output(tools / "ruff", "check", "--show-files").splitlines()]
+             for line in output(TOOLS / "ruff", "check", "--show-files").splitlines()]
     sources = [file for file in files if file.suffix == ".py" and "tests" not in file.parts]
-    return (passes(tools / "ruff", "check", ".") &
-            passes("env", "MYPYPATH=bench:packaging:tools:tests", tools / "mypy", *MYPY,
+    return (passes(TOOLS / "ruff", "check", ".") &
+            passes("env", "MYPYPATH=bench:packaging:tools:tests", TOOLS / "mypy", *MYPY,
                    *sources))
 
 
-def is_version_14(program: str) -> bool:
-    if "version 14." in output(program, "--version"):
-        return True
-    print(f"{program} is skipped, because the sources follow its version 14")
-    return False
-
-
-def check_format() -> bool:
+def run_clang_format(*options: str) -> bool:
     files = [file for folder in C_FOLDERS for file in (ROOT / folder).rglob("*")
              if file.suffix in (".c", ".h", ".cc", ".inc")]
-    return not is_version_14("clang-format") or passes("clang-format", "-n", "-Werror", *files)
+    return passes(TOOLS / "clang-format", *options, *files)
 
 
 @functools.cache
@@ -78,7 +80,7 @@ def tidy(entry: dict[str, str], inputs: dict[str, list[str]], settings: list[str
     files = [entry["file"], *inputs[words[words.index("-o") + 1]]]
     mark = CACHE / "clang-tidy" / key_of([*settings, entry["file"], *flags], files)
     if not mark.exists():
-        result = subprocess.run(["clang-tidy", "--quiet", entry["file"], "--", *flags],
+        result = subprocess.run([TOOLS / "clang-tidy", "--quiet", entry["file"], "--", *flags],
                                 capture_output=True, text=True, check=False)
         if result.returncode != 0:
             print(result.stdout or result.stderr, flush=True)
@@ -89,8 +91,6 @@ def tidy(entry: dict[str, str], inputs: dict[str, list[str]], settings: list[str
 
 
 def check_tidy() -> bool:
-    if not is_version_14("clang-tidy"):
-        return True
     inputs = {}  # The files that the compiler read for each object file.
     for block in output("ninja", "-C", BUILD, "-t", "deps").strip().split("\n\n"):
         head, *files = block.splitlines()
@@ -100,12 +100,19 @@ def check_tidy() -> bool:
         file = pathlib.Path(entry["file"]).resolve()
         if file.suffix == ".c" and any(file.is_relative_to(ROOT / each) for each in C_FOLDERS):
             entries.setdefault(file, entry)
-    settings = [output("clang-tidy", "--version"), digest_of(str(ROOT / ".clang-tidy"))]
+    settings = [output(TOOLS / "clang-tidy", "--version"), digest_of(str(ROOT / ".clang-tidy"))]
     with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
         results = list(pool.map(lambda entry: tidy(entry, inputs, settings), entries.values()))
     print(f"clang-tidy accepts {sum(results)} of {len(results)} files")
     return bool(results) and all(results)
 
 
+def main() -> bool:
+    install_tools()
+    if sys.argv[1:] == ["--format"]:
+        return run_clang_format("-i")
+    return check_python() & check_languages() & run_clang_format("-n", "-Werror") & check_tidy()
+
+
 if __name__ == "__main__":
-    sys.exit(0 if check_python() & check_languages() & check_format() & check_tidy() else 1)
+    sys.exit(0 if main() else 1)

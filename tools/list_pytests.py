@@ -4,8 +4,8 @@
 usage: list_pytests.py FOLDER OUTPUT HAS_HOOKS
 
 FOLDER/x_test.py becomes the test KIND.x, its slow cases become KIND.x.slow, and in a build with
-test hooks the cases that need them become KIND.x.hooks. Each entry is a call of esk_pytest, which
-cmake/pytests.cmake.in defines.
+test hooks the cases that need them become KIND.x.hooks. The markers in LABELS become labels of
+KIND.x. Each entry is a call of esk_pytest, which cmake/pytests.cmake.in defines.
 """
 import collections
 import contextlib
@@ -16,6 +16,7 @@ import sys
 import pytest
 
 FEW_ROUNDS = "ESKER_CRASH_ROUNDS=8;ESKER_JOURNAL_FILE_BYTES=4MiB"
+LABELS = {"emulated", "promise"}
 
 
 class Collector:
@@ -46,6 +47,10 @@ def entries_of(cases: list[set[str]], has_hooks: bool) -> list[tuple[str, str, s
     return entries
 
 
+def labels_of(kind: str, suffix: str, cases: list[set[str]]) -> str:
+    return ";".join([kind, *sorted(LABELS & set().union(*cases) if suffix == "" else [])])
+
+
 def main() -> int:
     folder, output = pathlib.Path(sys.argv[1]), pathlib.Path(sys.argv[2])
     kind = folder.parent.name if folder.name == "tests" else folder.name
@@ -57,8 +62,8 @@ def main() -> int:
         print(report.getvalue(), file=sys.stderr)
         return 1
     output.write_text("".join(
-        f'esk_pytest({kind}.{file.stem.removesuffix("_test")}{suffix} {kind} "{file}" '
-        f'"{expression}" "{environment}")\n'
+        f'esk_pytest({kind}.{file.stem.removesuffix("_test")}{suffix} '
+        f'"{labels_of(kind, suffix, cases)}" "{file}" "{expression}" "{environment}")\n'
         for file, cases in collector.cases.items()
         for suffix, expression, environment in entries_of(cases, sys.argv[3] == "1")))
     return 0

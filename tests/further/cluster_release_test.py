@@ -8,6 +8,8 @@ from harness.releases import released_broker
 from harness.traffic import Traffic
 from harness.transactions import Producer
 
+pytestmark = pytest.mark.promise
+
 
 def levels(cluster):
     return {cluster.get(broker, "/cluster")["feature_level"] for broker in cluster.running}

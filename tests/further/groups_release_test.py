@@ -1,10 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Groups beside the release fc3bc13: in the data that it stored, and in a cluster with it."""
+import pytest
+
 from harness.cluster import Cluster
 from harness.kafka_errors import Errors
 from harness.members import commit, committed
 from harness.queues import take
 from harness.releases import released_broker
+
+pytestmark = pytest.mark.promise
 
 RELEASE = "fc3bc13"
 

@@ -7,6 +7,8 @@ from harness.releases import released_broker
 from harness.traffic import Traffic
 from harness.transactions import Producer
 
+pytestmark = pytest.mark.promise
+
 SMALL = "--journal-file-bytes", "4MiB"
 
 

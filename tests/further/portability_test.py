@@ -16,6 +16,8 @@ from harness.broker import ROOT
 from harness.bucket import COLD, QUICK, Bucket, freeze, value
 from harness.certificates import Authority
 
+pytestmark = pytest.mark.emulated
+
 VERSION = (ROOT / "VERSION").read_text().strip()
 TRIPLET, SYSROOT = (BUILD / "target.txt").read_text().splitlines()
 MACHINE = TRIPLET.partition("-")[0]

@@ -14,6 +14,8 @@ from as_a_user import attempt, need, repository_url, run, run_or_skip
 from harness.broker import ROOT
 from harness.certificates import Authority, Pair
 
+pytestmark = pytest.mark.promise
+
 CRATE = ROOT / "clients" / "rust"
 TARGET = ROOT / "build" / "rust"
 # Pure Rust: a dependency that calls a C compiler fails.

@@ -2,17 +2,15 @@
 """One authorizer decides for Kafka's protocol, HTTP and ES01, from ACLs, grants and ownership."""
 import json
 import struct
-import tomllib
 
 import es01_additions_test as additions
 import kafka_access_test as access
 import pytest
 
 from harness.access import DENY, Admin, User, acl, log_in
-from harness.broker import ROOT
 from harness.bucket import COLD, QUICK, freeze
 from harness.es01 import CONSUME, ERROR, PRODUCE, Es01Client, consume_payload, produce_payload
-from harness.kafka import KafkaClient, batch, definitions
+from harness.kafka import KafkaClient, batch
 from harness.kafka_errors import Errors
 from harness.recovery import recover
 from harness.served import Consumer

@@ -11,6 +11,8 @@ import pytest
 from harness.es01 import (CONSUME, GZIP, PRODUCE, Es01Client, Es01Error, consume_payload,
                           produce_payload, record)
 
+pytestmark = pytest.mark.emulated
+
 BOTH = pytest.mark.parametrize("features", [0, GZIP], ids=["plain", "gzip"])
 
 

@@ -14,6 +14,8 @@ import pytest
 from harness.kafka import batch, batches, crc32c, frame, records_of, unpack, versions
 from harness.kafka_errors import Errors
 
+pytestmark = pytest.mark.emulated
+
 NOW = 1700000000000
 
 

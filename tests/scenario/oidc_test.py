@@ -22,6 +22,8 @@ from harness.logins import allow, is_admin, logged_in, sasl, start_sasl
 from harness.oidc import claims, encode, public_jwk, token
 from harness.waiting import until
 
+pytestmark = pytest.mark.emulated
+
 AUTH_OK, AUTH_FAILED = 0, 2  # Statuses of ES01's handshake.
 
 

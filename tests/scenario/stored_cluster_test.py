@@ -14,7 +14,8 @@ from harness.kafka import batch
 from harness.queues import seen, take
 
 VERSIONS = sorted(path.parent for path in (ROOT / "tests" / "data").glob("*/cluster.json"))
-pytestmark = pytest.mark.parametrize("version", VERSIONS, ids=lambda path: path.name)
+pytestmark = [pytest.mark.emulated,
+              pytest.mark.parametrize("version", VERSIONS, ids=lambda path: path.name)]
 
 
 @pytest.fixture

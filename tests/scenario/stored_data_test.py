@@ -11,6 +11,8 @@ import pytest
 from data.stored import Stored, ask, differences, send, shortened
 from harness.broker import ROOT
 
+pytestmark = pytest.mark.emulated
+
 VERSIONS = sorted(path.parent for path in (ROOT / "tests" / "data").glob("*/answers.json"))
 
 

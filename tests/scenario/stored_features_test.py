@@ -18,7 +18,8 @@ from harness.logins import logged_in
 from harness.queues import seen, take
 
 VERSIONS = sorted(path.parent for path in (ROOT / "tests" / "data").glob("*/features.json"))
-pytestmark = pytest.mark.parametrize("version", VERSIONS, ids=lambda path: path.name)
+pytestmark = [pytest.mark.emulated,
+              pytest.mark.parametrize("version", VERSIONS, ids=lambda path: path.name)]
 addresses = stored_cluster_test.addresses
 
 

@@ -11,7 +11,8 @@ from harness.mirrors import PATH
 from harness.waiting import until
 
 VERSIONS = sorted(path.parent for path in (ROOT / "tests" / "data").glob("*/mirror.json"))
-pytestmark = pytest.mark.parametrize("version", VERSIONS, ids=lambda path: path.name)
+pytestmark = [pytest.mark.emulated,
+              pytest.mark.parametrize("version", VERSIONS, ids=lambda path: path.name)]
 addresses = stored_cluster_test.addresses
 
 

@@ -11,6 +11,8 @@ from harness import es01
 from harness.kafka_errors import Errors
 from harness.transactions import Producer, committed_values, stable_offset_of
 
+pytestmark = pytest.mark.emulated
+
 both_protocols = pytest.mark.parametrize("protocol", [1, 2])
 
 

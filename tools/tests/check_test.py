@@ -35,7 +35,9 @@ def test_the_shares_run_every_test_once(tests):
     assert len(tests) > 400 and rotated("release", tests) == sorted(tests)
     assert rotated("asan", tests) == sorted(
         name for name, labels in tests.items() if "unit" in labels or name.startswith("scenario."))
-    assert rotated("tsan", tests) == sorted(filter(check.THREADED.match, tests))
+    assert rotated("tsan", tests) == sorted(
+        name for name in tests if name.startswith(check.THREADED)
+        and not name.startswith(check.UNTHREADED))
     assert "fuzz" in check.PARTS
 
 
@@ -66,6 +68,13 @@ def test_markers_divide_a_file_into_tests(cases, has_hooks, suffixes):
     assert [entry[0] for entry in list_pytests.entries_of(cases, has_hooks)] == suffixes
 
 
+def test_lint_fails_without_its_pinned_tools(tmp_path, monkeypatch):
+    monkeypatch.setattr(lint, "TOOLS", tmp_path / "bin")
+    monkeypatch.setattr(sys, "executable", "false")
+    with pytest.raises(subprocess.CalledProcessError):
+        lint.main()
+
+
 def test_a_case_is_reported_as_skipped_unless_another_run_executes_it(tmp_path):
     (tmp_path / "a_test.py").write_text(
         "import os, pytest\n"
@@ -85,8 +94,9 @@ def test_a_case_is_reported_as_skipped_unless_another_run_executes_it(tmp_path):
     assert skipped_cases(log) == {"no disk": ["a_test.py::test_never"]}
 
 
-@pytest.mark.skipif(not shutil.which("clang-tidy"), reason="needs clang-tidy")
+@pytest.mark.slow  # The first run installs clang-tidy.
 def test_a_changed_header_is_linted_again_and_a_failure_is_not_remembered(tmp_path, monkeypatch):
+    lint.install_tools()
     monkeypatch.setattr(lint, "CACHE", tmp_path)
     shutil.copy(check.ROOT / ".clang-tidy", tmp_path)
     source, header = tmp_path / "a.c", tmp_path / "a.h"

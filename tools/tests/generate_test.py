@@ -40,6 +40,6 @@ def test_what_is_forgotten_is_named(tmp_path, generator, table, forgotten, named
                     ignore=shutil.ignore_patterns("kafka", "openapi"))
     (tmp_path / "src").symlink_to(generate.ROOT / "src")
     path = tmp_path / "definitions" / f"{table}.toml"
-    path.write_text(re.sub(forgotten, "", path.read_text(), count=1, flags=re.M))
+    path.write_text(re.sub(forgotten, "", path.read_text(), count=1, flags=re.MULTILINE))
     with pytest.raises(SystemExit, match=named):
         generate.outputs_of([f"generate_{generator}"], tmp_path)
