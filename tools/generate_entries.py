@@ -102,7 +102,7 @@ def source(families):
     for family in families:
         prefix = f"esk_{family['name']}"
         out += [f"const struct esk_kind_rules {prefix}_kinds[256] = {{"]
-        out += [f'    [{k["kind"]}] = {{"{k["name"]}", {k["level"]}, {str(k["restored"]).lower()}}},'
+        out += [f'    [{k["kind"]}] = {{"{k["name"]}", {k["level"]}, {int(k["restored"])}}},'
                 for k in family["entry_kind"]]
         out += ["};", "", f"void {prefix}_encode(struct esk_buffer *out,",
                 f"                     const struct {prefix}_change *change) {{",
@@ -141,16 +141,18 @@ def document(families):
            "The payload of an entry is a `u8` kind, a `u8` version, and then the fields in order,",
            "big-endian. A snapshot is a sequence of such payloads, each preceded by its `u32`",
            "length. Applying these payloads in order rebuilds the state.", "",
-           "The fields `topic_id` and `topic` identify a topic by the Raft group id of its partition 0.",
-           "A `text` is a `u16` length and the bytes, and `bytes` is a `u32` length and the bytes. An",
-           "`i64` is in two's complement. *Level* is the feature level from which a kind is written.",
-           "A kind has version 1 unless a field names a later version.", ""]
+           "The fields `topic_id` and `topic` identify a topic by the Raft group id of its",
+           "partition 0. A `text` is a `u16` length and the bytes, and `bytes` is a `u32` length",
+           "and the bytes. An `i64` is in two's complement. *Level* is the feature level from",
+           "which a kind is written. A kind has version 1 unless a field names a later version.",
+           ""]
     for family in families:
         out += [f"## {family['name']} (`{family['entry']}`)", "",
                 "| kind | name | level | fields | meaning |", "|---|---|---|---|---|"]
         for kind in family["entry_kind"]:
-            fields = ", ".join(f"`{type_} {field}`" + (f" (since version {later[0]})" if later else "")
-                               for field, type_, *later in kind["fields"])
+            fields = ", ".join(
+                f"`{type_} {field}`" + (f" (since version {later[0]})" if later else "")
+                for field, type_, *later in kind["fields"])
             out += [f"| {kind['kind']} | `{kind['name']}` | {kind['level']} | {fields} | "
                     f"{kind['about']} |"]
         out += [""]

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Copied ACLs and schemas are stored like local ones, and are also marked with their mirror.
+/* Mirrored ACLs and schemas are stored like local ones, and are also marked with their mirror.
  * Several mirrors can hold one ACL, which stays until the last of them removes it. */
 #include "catalogue/mirrored_metadata.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Which ACLs and schema versions a mirror has copied. A mirror removes only those, and they become
+/* Which ACLs and schema versions a mirror has written. A mirror removes only those, and they become
  * local when the mirror is deleted. */
 #ifndef ESK_CATALOGUE_MIRRORED_METADATA_H
 #define ESK_CATALOGUE_MIRRORED_METADATA_H
@@ -9,7 +9,7 @@
 /* The `state` of a mirror_schema entry. */
 enum esk_mirrored_schema { ESK_MIRRORED_LIVE, ESK_MIRRORED_DELETED, ESK_MIRRORED_REMOVED };
 
-/* A copied id stays readable. If its version cannot keep its place, it becomes a soft-deleted
+/* A mirrored id stays readable. If its version cannot keep its place, it becomes a soft-deleted
  * version of the subject with this suffix, and the id is also its number. */
 #define ESK_RETAINED_SUFFIX "~retained"
 
@@ -23,12 +23,12 @@ static inline struct esk_slice esk_subject_unretained(struct esk_slice subject) 
     return subject;
 }
 
-/* Local schemas get ids from here on while a mirror copies its source's. */
+/* Local schemas get ids from here on while a mirror takes its source's. */
 #define ESK_LOCAL_SCHEMA_ID_MIN (UINT32_C(1) << 30)
 
-/* Returns whether some mirror has copied the ACL, which is given in its stored form. */
+/* Returns whether some mirror holds the ACL, which is given in its stored form. */
 bool esk_mirrors_hold_acl(const struct esk_mirrors *mirrors, struct esk_slice stored);
-/* Returns a mirror that copies schemas and forbids local ones, or NULL. With `allows_stages`, a
+/* Returns a mirror that takes schemas and forbids local ones, or NULL. With `allows_stages`, a
  * mirror that has promoted some topics does not count. */
 const struct esk_mirror *esk_mirrors_copying_schemas(const struct esk_mirrors *mirrors,
                                                      bool allows_stages);
@@ -40,7 +40,8 @@ uint32_t esk_catalogue_next_schema_id(const struct esk_catalogue *catalogue);
 enum esk_err esk_mirrored_metadata_apply(struct esk_catalogue *catalogue,
                                          const struct esk_catalogue_change *change,
                                          struct esk_error *error);
-/* Emits the entries that mark the copies. They must follow those of the ACLs and the schemas. */
+/* Emits the entries that mark what is mirrored. They must follow those of the ACLs and the schemas.
+ */
 void esk_mirrored_metadata_snapshot(const struct esk_catalogue *catalogue,
                                     void (*emit)(void *context, struct esk_slice payload),
                                     void *context);

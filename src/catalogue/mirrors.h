@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The catalogue's mirrors, and which topics they have copied. A topic's own part is in struct
+/* The catalogue's mirrors, and which topics they have taken. A topic's own part is in struct
  * esk_topic, and its phase is in its configuration, where its partitions see it. Pointers and
  * slices are borrowed until the next entry is applied. */
 #ifndef ESK_CATALOGUE_MIRRORS_H
@@ -19,7 +19,7 @@ struct esk_mirror {
     struct esk_catalogue_mirror_defined settings;
     struct esk_block *payload;
     size_t following_count, promoted_count; /* The mirror's live topics. */
-    struct esk_map acls;                    /* Its keys are the copied ACLs in their stored form. */
+    struct esk_map acls;    /* Its keys are the mirrored ACLs in their stored form. */
     struct esk_map retired; /* Its keys name the topics that were deleted after their promotion. */
 };
 
@@ -38,7 +38,7 @@ static inline bool esk_mirror_has_promoted(const struct esk_mirror *mirror) {
     return mirror->promoted_count > 0 || mirror->retired.count > 0;
 }
 
-/* Returns whether all topics are promoted. Such a mirror copies no ACLs and no schemas. */
+/* Returns whether all topics are promoted. Such a mirror takes no ACLs and no schemas. */
 static inline bool esk_mirror_is_switched(const struct esk_mirror *mirror) {
     return mirror->following_count == 0 &&
            (esk_mirror_has_promoted(mirror) || mirror->settings.phase != ESK_MIRROR_FOLLOWING);

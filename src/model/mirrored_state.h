@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a mirrored partition knows about its copy of the source's log. */
+/* What a mirrored partition knows about the source's log and its own progress. */
 #ifndef ESK_MODEL_MIRRORED_STATE_H
 #define ESK_MODEL_MIRRORED_STATE_H
 
 #include "base/memory.h"
 #include "model/limits.h"
 
-/* The spare capacity that the block of a copied batch needs. */
+/* The spare capacity that the block of a mirrored batch needs. */
 #define ESK_MIRRORED_TRAILER_BYTES 14
 #define ESK_MIRRORED_BATCH_BYTES_MAX (ESK_ENTRY_BYTES_MAX - ESK_MIRRORED_TRAILER_BYTES)
-/* The highest offset that is copied, which leaves room for a fail-over and for later records. */
+/* The highest offset that is mirrored, which leaves room for a fail-over and for later records. */
 #define ESK_MIRRORED_OFFSET_MAX (INT64_C(1) << 62)
 #define ESK_MIRRORED_FAILURE_BYTES 256
 
@@ -34,7 +34,7 @@ struct esk_mirrored_batch {
     enum esk_mirrored_role role;
 };
 
-/* The last copied batch that has records. All members are 0 if there is none. */
+/* The last mirrored batch that has records. All members are 0 if there is none. */
 struct esk_mirrored_last_batch {
     uint64_t base_offset, end_offset;
     uint32_t crc, record_count;
@@ -44,12 +44,13 @@ struct esk_mirrored_last_batch {
 struct esk_mirrored_state {
     enum esk_mirrored_stage stage;
     bool has_started;       /* The source's log start has been seen. */
-    uint64_t end_offset;    /* The end of the copy. It changes only in ESK_MIRRORED_FOLLOWING. */
+    uint64_t end_offset;    /* The end of the mirrored records. It changes only in
+                               ESK_MIRRORED_FOLLOWING. */
     uint64_t resume_offset; /* From ESK_MIRRORED_ENDING on, the offset of the first local record. */
-    /* The copy has all that the source had at this time of esk_partition_mirrored_time_ms. */
+    /* The partition has all that the source had at this time of esk_partition_mirrored_time_ms. */
     int64_t complete_ms;
     struct esk_mirrored_last_batch last;
-    /* The offsets that the source last deleted before they were copied; 0 if it never did. */
+    /* The offsets that the source last deleted before they were mirrored; 0 if it never did. */
     uint64_t skipped_offset, skipped_end_offset;
     char failure[ESK_MIRRORED_FAILURE_BYTES];
 };

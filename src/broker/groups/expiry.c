@@ -54,7 +54,7 @@ static bool is_expired(const struct sweep *sweep, const struct esk_committed *co
     return can_expire(commit) && sweep->now_ms - since_ms >= retention_ms;
 }
 
-/* The retention of a mirror's copy begins with the first scan after its topic's promotion. */
+/* The retention of a mirrored commit begins with the first scan after its topic's promotion. */
 static bool begins_retention(const struct sweep *sweep, const struct esk_committed *commit) {
     if (esk_committed_origin(commit) != ESK_COMMIT_MIRRORED) {
         return false;

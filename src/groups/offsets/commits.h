@@ -70,7 +70,7 @@ void esk_commits_change(struct esk_commits *commits, const struct esk_committed 
 void esk_commits_remove(struct esk_commits *commits, const struct esk_committed *named,
                         size_t count);
 void esk_commits_drop_topic(struct esk_commits *commits, uint64_t topic);
-/* Removes the changes that would replace a commit that no mirror copied. Returns the new count. */
+/* Removes the changes that would replace a commit that is not mirrored. Returns the new count. */
 size_t esk_commits_omit_local(const struct esk_commits *commits, struct esk_committed *changes,
                               size_t count);
 

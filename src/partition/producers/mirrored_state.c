@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Applies and encodes the state of a copy. docs/internals/mirrored-records.md describes the bytes,
- * and tests/golden has examples. */
+/* Applies and encodes the state of a mirrored partition. docs/internals/mirrored-records.md
+ * describes the bytes, and tests/golden has examples. */
 #include "partition/producers/mirrored_state.h"
 
 #include "base/assert.h"
@@ -41,7 +41,7 @@ static enum esk_err check_read(const struct esk_reader *reader, uint8_t version,
                : ESK_OK;
 }
 
-/* --- Copied batches --- */
+/* --- Mirrored batches --- */
 
 void eski_mirrored_trailer_write(struct esk_mirrored_batch batch, int64_t complete_ms) {
     ESK_ASSERT(batch.block->capacity - batch.block->size >= ESK_MIRRORED_TRAILER_BYTES);

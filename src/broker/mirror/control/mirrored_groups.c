@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Finds the groups whose commits a mirror has copied, so that a round notices their deletion on
+/* Finds the groups whose commits a mirror has written, so that a round notices their deletion on
  * the source, also after a change of the catalogue's leader. */
 #include "broker/mirror/control/commits_rpc.h"
 #include "broker/mirror/control/round_private.h"

@@ -50,7 +50,7 @@ static struct esk_acl_names list_promoted(const struct esk_mirror_step *step,
             esk_acl_names_add(&names, name);
         }
     }
-    /* An application may create such a topic again. If this mirror copies it again, it follows. */
+    /* An application may create such a topic again. If this mirror takes it again, it follows. */
     for (size_t i = 0; i < catalogue->mirrors.count; i++) {
         for (size_t at = 0; esk_map_next(&catalogue->mirrors.all[i].retired, &at, &name, &value);) {
             const struct esk_topic *topic = esk_catalogue_find(catalogue, name);

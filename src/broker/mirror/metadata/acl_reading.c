@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Chooses the source's ACLs that keep their meaning here. If a DENY cannot be copied, neither is
+/* Chooses the source's ACLs that keep their meaning here. If a DENY cannot be mirrored, neither is
  * any ALLOW that it might restrict. An Esker source also lists the grants of its API keys. As ACLs,
  * they would cover more topics, outlive their keys and apply to tokens and certificates with the
- * same name, so they are never copied. */
+ * same name, so they are never mirrored. */
 #include "broker/mirror/metadata/acls_private.h"
 
 #include "broker/access/mirrored_acls.h"
 
-#define LOST_DENIALS_MAX 64 /* Beyond this number, no ALLOW is copied. */
+#define LOST_DENIALS_MAX 64 /* Beyond this number, no ALLOW is mirrored. */
 
 struct reading {
     struct eski_wanted_acls *acls;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Copies the source's ACLs. The step reads them all, and then writes the differences, one catalogue
- * entry after another. Changes that take rights away come first, so that no user has a right in
- * between that neither the old nor the new ACLs give. A failed read changes nothing. */
+/* Mirrors the source's ACLs. The step reads them all, and then writes the differences, one
+ * catalogue entry after another. Changes that take rights away come first, so that no user has a
+ * right in between that neither the old nor the new ACLs give. A failed read changes nothing. */
 #include "broker/mirror/metadata/steps.h"
 
 #include "broker/access/mirrored_acls.h"
@@ -33,10 +33,10 @@ struct copy {
     struct esk_change change;
     struct esk_buffer list;
     bool is_cancelled;
-    bool has_denials; /* Nothing that the source denies is allowed by a copied ACL. */
+    bool has_denials; /* Nothing that the source denies is allowed by a mirrored ACL. */
 };
 
-/* Returns NULL if the mirror no longer copies ACLs. */
+/* Returns NULL if the mirror no longer takes ACLs. */
 static const struct esk_mirror *mirror_of(const struct esk_mirror_step *step) {
     const struct esk_mirror *mirror =
         esk_mirrors_find_id(&step->shard->catalogue.mirrors, step->mirror_id);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The step that copies ACLs: acl_reading.c chooses those that keep their meaning here,
+/* The step that mirrors ACLs: acl_reading.c chooses those that keep their meaning here,
  * acl_freezing.c keeps them away from promoted topics, and acls.c writes the differences. */
 #ifndef ESK_BROKER_MIRROR_METADATA_ACLS_PRIVATE_H
 #define ESK_BROKER_MIRROR_METADATA_ACLS_PRIVATE_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A reading is a queue of requests, whose responses queue further requests. The API has no list of
  * changes, and a subject costs four requests: all its versions, its live versions, its settings and
- * its newest copied version, which reveals a re-created subject. A usual reading therefore covers
+ * its newest mirrored version, which reveals a re-created subject. A usual reading therefore covers
  * only new and vanished subjects, those that use the next ids, and TURN_SUBJECTS others.
  *
  * Confluent's registry and Apicurio cut their lists without notice, so a list is read until a page
@@ -177,7 +177,7 @@ static bool on_version(struct reader *reader, const struct request *request,
     return version->id > 0 && take_links(reader, field(body, "references"), version);
 }
 
-/* Asks for the versions that are not copied, and for the newest one that is. */
+/* Asks for the versions that are not mirrored, and for the newest one that is. */
 static void read_versions(struct reader *reader, struct esk_registry_subject *subject,
                           bool distrusts_copies) {
     uint32_t newest = 0;
@@ -323,7 +323,7 @@ static void choose_subjects(struct reader *reader) {
             read_subject(reader, subject->name);
         }
     }
-    /* During the first copy, the next ids would only lead to the subjects that are put off. */
+    /* During the first reading, the next ids would only lead to the subjects that are put off. */
     if (turns > 1 && new_count <= TURN_SUBJECTS) {
         read_ids_after(reader, reader->asked_id);
     }

@@ -34,7 +34,7 @@ void esk_registry_client_destroy(struct esk_registry_client *client); /* Accepts
 struct esk_registry_version {
     struct esk_registry_subject *subject;
     uint32_t number;
-    uint32_t copied_id; /* Input: the id of the mirror's copy of this version, or 0. */
+    uint32_t copied_id; /* Input: the id of this version if it is mirrored, or 0. */
     bool is_listed;     /* The source has the version. */
     bool is_live;       /* It is not soft-deleted there. */
     bool is_requested;
@@ -54,12 +54,12 @@ struct esk_registry_subject {
     struct esk_schema_settings settings;
 };
 
-/* One reading of a registry. The caller zeroes it, and adds the versions that are already copied.
+/* One reading of a registry. The caller zeroes it, and adds the versions that are already mirrored.
  */
 struct esk_registry_reading {
     bool reads_all; /* Otherwise the reading covers what is new, and the subjects in turn. */
     uint64_t turn;
-    uint32_t next_id; /* The id after the highest copied one. */
+    uint32_t next_id; /* The id after the highest mirrored one. */
 
     struct esk_arena arena;
     struct esk_map subjects;

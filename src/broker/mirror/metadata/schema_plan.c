@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A copied text is stored as it is, even if Esker cannot parse it, because records carry its id.
+/* A mirrored text is stored as it is, even if Esker cannot parse it, because records carry its id.
  * For the same reason, no plan makes an id unreadable. A version that the source has removed is
  * only soft-deleted, and moves to a retained subject (see ESK_RETAINED_SUFFIX) if the source uses
- * its number again. A local version that equals the source's becomes the mirror's copy. */
+ * its number again. A local version that equals the source's becomes a mirrored version. */
 #include "broker/mirror/metadata/schema_plan_private.h"
 
 #include "base/min_max.h"
@@ -31,7 +31,7 @@ static bool is_same(const struct eski_schema_plan *plan, const struct esk_schema
     if (local->type != version->type) {
         return false;
     }
-    /* The references of a copy may lead to retained subjects. */
+    /* The references of a mirrored version may lead to retained subjects. */
     if (esk_slice_equal(text, version->text) &&
         (local->mirror_id == plan->mirror_id || esk_slice_equal(local->links, version->links))) {
         return true;
@@ -372,8 +372,8 @@ void eski_schema_plan_settings(const struct eski_schema_plan *plan,
 
 /* --- A source that has lost its data --- */
 
-/* A registry that starts again has lost most of the live copies, without their being soft-deleted
- * first, and its ids are lower than before. */
+/* A registry that starts again has lost most of the live mirrored versions, without their being
+ * soft-deleted first, and its ids are lower than before. */
 struct counts {
     size_t subjects, versions, lost_subjects, lost_versions;
     uint32_t highest_id, highest_lost_id;

@@ -11,7 +11,7 @@ struct eski_schema_plan {
     const struct esk_catalogue *catalogue;
     uint64_t mirror_id;
     const struct esk_registry_reading *reading;
-    bool keeps_all; /* The source has lost its data, so no copy is changed. */
+    bool keeps_all; /* The source has lost its data, so no mirrored version is changed. */
     /* The last planned version is readable by its id, but has no place in its subject. */
     bool is_left_out;
     struct esk_buffer subject, links; /* The last entry borrows them. */
@@ -22,7 +22,7 @@ void eski_schema_plan_fini(struct eski_schema_plan *plan);
 /* Returns ESK_ERR_CONFLICT if the source has evidently lost its data. */
 enum esk_err eski_schema_plan_check_source(const struct eski_schema_plan *plan,
                                            struct esk_error *error);
-/* Returns ESK_ERR_CONFLICT if the version cannot be copied now. */
+/* Returns ESK_ERR_CONFLICT if the version cannot be mirrored now. */
 enum esk_err eski_schema_plan_version(struct eski_schema_plan *plan,
                                       const struct esk_registry_version *version,
                                       struct esk_catalogue_change *entry, struct esk_error *error);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Copies schemas. A thread of the step's own reads the source's registry, and a failed reading
+/* Mirrors schemas. A thread of the step's own reads the source's registry, and a failed reading
  * changes nothing. The step then writes each difference as one catalogue entry. References make
  * versions wait for each other, so it repeats its pass until nothing changes, and a last pass
  * reports what is left. */
@@ -38,7 +38,7 @@ struct copy {
     struct esk_change change;
 };
 
-/* Returns NULL if the mirror no longer copies schemas. */
+/* Returns NULL if the mirror no longer takes schemas. */
 static const struct esk_mirror *mirror_of(const struct esk_mirror_step *step) {
     const struct esk_mirror *mirror =
         esk_mirrors_find_id(&step->shard->catalogue.mirrors, step->mirror_id);

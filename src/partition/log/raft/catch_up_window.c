@@ -8,12 +8,13 @@
 #define FIRST_CHUNKS 2
 /* A request may wait in queues for half of base_ns, or for this long if that is more. */
 #define PACED_QUEUE_NS (2 * ESK_NS_PER_MS)
-/* The same without pacing. Longer queues copy no faster, and delay the nodes' other messages. */
+/* The same without pacing. Longer queues catch up no faster, and delay the nodes' other messages.
+ */
 #define UNPACED_QUEUE_NS (200 * ESK_NS_PER_MS)
 #define PAUSE_NS_MAX (200 * ESK_NS_PER_MS)
 #define VALID_NS (10000 * ESK_NS_PER_MS)
-/* A delay that remains at the smallest window is not the copy's doing. Each round then adds this
- * fraction of it to base_ns, so that clients or a changed route cannot starve the copy. */
+/* A delay that remains at the smallest window is not the catch-up's doing. Each round then adds
+ * this fraction of it to base_ns, so that clients or a changed route cannot starve the catch-up. */
 #define DRIFT_SHARE 8
 
 void eski_catch_up_window_join(struct eski_catch_up_window *window, uint64_t now_ns) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Turns the result of a mirror's fetch into entries, and ends a copy after the promotion.
+/* Turns the result of a mirror's fetch into entries, and ends the mirroring after the promotion.
  *
  * A write runs in steps. Each step derives its entries from the applied state, and waits until they
  * are applied. A new leader can therefore continue after any entry. Each batch is a conditional
@@ -139,7 +139,7 @@ static void submit_fillers(struct job *job, uint64_t end_offset) {
     }
 }
 
-/* --- Ending the copy --- */
+/* --- Ending the mirroring --- */
 
 static void step_end(struct job *job) {
     struct esk_partition *partition = job->partition;
@@ -189,7 +189,7 @@ static bool is_gap_too_wide(const struct job *job) {
     return next_offset(job) > job->offset + GAP_OFFSETS_MAX;
 }
 
-/* Begins at the source's log start, or continues there after it has overtaken the copy. */
+/* Begins at the source's log start, or continues there after it has overtaken this log. */
 static void submit_start(struct job *job) {
     struct esk_mirrored_state state = job->partition->producers.copy->state;
     if (state.has_started) {
@@ -299,7 +299,7 @@ static void continue_job(struct esk_mail *mail) {
     struct job *job = ESK_CONTAINER(mail, struct job, mail);
     struct esk_partition *partition = job->partition;
     struct esk_mirrored_write *write = job->write;
-    /* A client's batch is in flight only if the promotion came before the copy's first entry. */
+    /* A client's batch is in flight only if the promotion came before the first mirrored entry. */
     bool may_write = eski_partition_takes_entries(partition) && !partition->shard->stopping &&
                      !partition->shard->failed &&
                      partition->producers.resignations == job->resignations &&
