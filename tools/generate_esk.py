@@ -325,18 +325,40 @@ def page_options(options):
     return f"| option | allowed | default | meaning |\n|---|---|---|---|\n{rows}"
 
 
+def page_command_options(command, homes):
+    """Describes a shared option once, at the command in `homes`, and links there elsewhere."""
+    own, shared = [], {}
+    for entry in command.get("option", []):
+        home = homes[page_row(entry)]
+        if home == command["name"]:
+            own.append(entry)
+        else:
+            shared.setdefault(home, []).append(f"`--{entry['name']}`")
+    text = "\n" + page_options(own) if own else ""
+    links = [f"{', '.join(names)} as in [esk {home}](#esk-{home.replace(' ', '-')})"
+             for home, names in shared.items()]
+    if links:
+        text += f"\nThe command {'also ' * bool(own)}takes {', and '.join(links)}.\n"
+    return text
+
+
 def page(global_options, commands):
     text = DOCUMENT + "\n## Options of every command\n\n" + page_options(global_options)
     text += PROFILES
+    homes = {}  # An option is described at the shortest name among the commands that have it.
+    for command in sorted(commands, key=lambda command: len(command["name"].split())):
+        for entry in command.get("option", []):
+            homes.setdefault(page_row(entry), command["name"])
     for command in commands:
-        usage = f"esk {command['name']} {command['arguments']}".strip()
-        text += f"\n## esk {command['name']}\n\n    {usage}\n\n{command['summary']}\n"
+        name = f"esk {command['name']}"
+        usage = f"    {name} {command['arguments']}\n\n" if command["arguments"] else ""
+        text += f"\n## {name}\n\n{usage}{command['summary']}\n"
         for paragraph in command["detail"].split("\n"):
             linked = re.sub(r"docs/([\w/-]+\.md)", r"[docs/\1](../\1)", paragraph)
             text += f"\n{linked}\n" if paragraph else ""
-        if command.get("option"):
-            text += "\n" + page_options(command["option"])
-        text += "\n" + "".join(f"    {example}\n" for example in command["examples"])
+        text += page_command_options(command, homes)
+        if command["examples"] != [name]:
+            text += "\n" + "".join(f"    {example}\n" for example in command["examples"])
     return text
 
 

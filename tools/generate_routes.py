@@ -106,7 +106,8 @@ DOCUMENT = """\
 <!-- Made from definitions/routes.toml by tools/generate_routes.py; do not edit. -->
 # Routes of the HTTP API
 
-This page lists every route. The [HTTP API](http-api.md) describes requests and responses. Every
+This page lists every route with its rights. The pages on [records](http-records.md),
+[schemas](http-schemas.md) and [operations](http-operations.md) say what each route does. Every
 GET route also accepts HEAD. The column *operation* gives the route's label in the
 [metrics](metrics.md).
 
@@ -120,8 +121,8 @@ The column *needs* applies when the broker runs with `--auth required`:
 
 ACLs can allow or deny a route as well. [Another table](acl-operations.md) has their operations.
 
-| method | path | operation | needs | purpose |
-|---|---|---|---|---|
+| method | path | operation | needs |
+|---|---|---|---|
 {rows}
 ## Routes in the audit trail
 
@@ -240,8 +241,7 @@ def render(routes):
         "server/http/calls/route_table.c": TABLE.format(rows=rows),
         "docs/reference/http-routes.md": DOCUMENT.format(
             rows="".join(
-                f"| {r['method']} | `{r['path']}` | `{r['operation']}` | {r['access']} "
-                f"| {r['summary']} |\n"
+                f"| {r['method']} | `{r['path']}` | `{r['operation']}` | {r['access']} |\n"
                 for r in routes
             ),
             unaudited=", ".join(

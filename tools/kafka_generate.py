@@ -337,20 +337,19 @@ class Generator:
 
     def render_docs(self):
         out = ['# Kafka APIs\n\nThis page is generated from `definitions/kafka`. It lists every '
-               'API of Kafka\'s protocol with the\ntop-level fields of its request, including APIs '
-               'that Esker does not serve.\n[Kafka compatibility](kafka-compatibility.md) says '
-               'which APIs Esker serves. `esk kafka export DIR`\nwrites the full reference, with '
-               'nested fields and responses.\n\n*Flexible* gives the versions that use compact '
-               'encodings and tagged fields (KIP-482). *Listeners*\nsays whether Apache Kafka '
-               'accepts the API on brokers, on controllers, or on both.\n']
+               'API of Kafka\'s protocol.\n[Kafka compatibility](kafka-compatibility.md) says '
+               'which APIs Esker serves. [The built-in\nreference](../guides/kafka.md) describes '
+               'every field of each request and response: a broker serves\nit at `/kafka/`, and '
+               '`esk kafka export DIR` writes it.\n\n*Flexible* gives the versions that use '
+               'compact encodings and tagged fields (KIP-482). *Listeners*\nsays whether '
+               'Apache Kafka accepts the API on brokers, on controllers, or on both.\n\n'
+               '| API | key | versions | flexible | listeners |\n|---|---|---|---|---|\n']
         for d, _, removed, first, last, _, _ in self.messages:
-            if d['type'] != 'request' or removed:
-                continue
-            out.append(f'\n## {d["name"][:-7]}\n\nKey {d["apiKey"]}, versions {first} to {last}, '
-                       f'flexible: {d["flexibleVersions"]}; listeners: '
-                       f'{", ".join(d.get("listeners", [])) or "none"}.\n\n')
-            for field in d['fields']:
-                out.append(f'- `{field["name"]}` ({field["type"]}): {field["about"]}\n')
+            if d['type'] == 'request' and not removed:
+                versions = first if first == last else f'{first} to {last}'
+                out.append(f'| {d["name"][:-7]} | {d["apiKey"]} | {versions} | '
+                           f'{d["flexibleVersions"]} | '
+                           f'{", ".join(sorted(d.get("listeners", []))) or "none"} |\n')
         return ''.join(out)
 
 

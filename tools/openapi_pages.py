@@ -27,6 +27,8 @@ PAGE_OF_FILE = {"records": "records", "topics": "records", "groups": "records",
 PARTS = {"query": "query parameter", "header": "request header", "request": "request field",
          "response": "response field"}
 
+Row = tuple[str, str, str]  # A field's name, type and meaning.
+
 
 def route_title(route: Table) -> str:
     return f"{route['method']} {route['path']}"
@@ -44,7 +46,7 @@ class Page:
         self.definitions = definitions
         self.objects = definitions["object"] | definitions["strict"]
         self.mentioned: list[str] = []
-        self.first_route: dict[str, Table] = {}  # by the text of a table
+        self.tables: dict[str, dict[tuple[Row, ...], str]] = {}  # A link, by heading and rows.
 
     def token(self, token: str) -> str:
         alias = self.definitions["type"].get(token)
@@ -63,29 +65,36 @@ class Page:
     def kind(self, text: str) -> str:
         return "".join(map(self.token, TOKEN.findall(text)))
 
-    def rows(self, fields: Table) -> dict[str, str]:
-        rows: dict[str, str] = {}
+    def rows(self, fields: Table) -> dict[str, Row]:
+        rows: dict[str, Row] = {}
         for name, text in fields.items():
             if name == "include":
                 for included in text:
                     rows |= self.rows((self.objects | self.definitions["fields"])[included])
             elif field := FIELD.fullmatch(text):
                 meaning = (field[4] or "").replace("|", r"\|")
-                rows[name] = f"| `{name}` | {field[1] or ''}{self.kind(field[2])} | {meaning} |"
+                rows[name] = (f"`{name}`", f"{field[1] or ''}{self.kind(field[2])}", meaning)
         return rows
 
-    def table(self, heading: str, fields: Table) -> str:
-        return "\n".join([f"| {heading} | type | meaning |", "|---|---|---|",
-                          *self.rows(fields).values()])
+    def table(self, heading: str, fields: Table, owner: str) -> str:
+        """Refers to the largest earlier table whose rows are all here, instead of repeating it."""
+        rows = list(self.rows(fields).values())
+        earlier = self.tables.setdefault(heading, {})
+        bases = [base for base in earlier if len(base) > 2 and set(base) <= set(rows)]
+        base = max(bases, key=len, default=())
+        earlier.setdefault(tuple(rows), owner)
+        own = [row for row in rows if row not in base]
+        if base and not own:
+            return f"The {heading}s are those of {earlier[base]}."
+        lead = f"Besides the {heading}s of {earlier[base]}, there are these:\n\n" if base else ""
+        columns = [heading, "type", "meaning"][:3 if any(meaning for *_, meaning in own) else 2]
+        lines = [f"| {' | '.join(row[:len(columns)])} |" for row in [tuple(columns), *own]]
+        return lead + "\n".join([lines[0], "|---" * len(columns) + "|", *lines[1:]])
 
     def part(self, route: Table, key: str, value: str | Table) -> str:
         if isinstance(value, str):
             return f"The {key} body is {self.kind(value)}."
-        table = self.table(PARTS[key], value)
-        first = self.first_route.setdefault(table, route)
-        if first is route or table.count("\n") < 6:
-            return table
-        return f"The {PARTS[key]}s are those of {route_link(first)}."
+        return self.table(PARTS[key], value, route_link(route))
 
     def section(self, route: Table) -> list[str]:
         entry = self.definitions["operation"].get(route["operation"], {})
@@ -106,7 +115,7 @@ class Page:
                 + " |" for status, cause in entry["errors"].items()))
         while shown < len(self.mentioned):  # an object's fields can mention further objects
             name = self.mentioned[shown]
-            blocks += [f"### {name}", self.table("field", self.objects[name])]
+            blocks += [f"### {name}", self.table("field", self.objects[name], self.token(name))]
             shown += 1
         return blocks
 

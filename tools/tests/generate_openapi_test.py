@@ -102,5 +102,5 @@ def test_the_manual_and_the_description_come_from_one_definition():
     lines = pages["docs/reference/http-operations.md"].splitlines()
     for line in ["- [`POST /a/:b`](#post-ab)", "See [the guide](guide.md).", "### Row", "### Cell",
                  "| `order` | optional `up` or `down` | The direction. |",
-                 "| `row` | [Row](#row) or null |  |", "| 409 | [Cell](#cell): It is taken. |"]:
+                 "| `row` | [Row](#row) or null |", "| 409 | [Cell](#cell): It is taken. |"]:
         assert lines.count(line) == 1, line

@@ -23,7 +23,7 @@ def test_a_good_table_is_rendered():
     table_source = files["server/http/calls/route_table.c"]
     assert "void eski_look_run(struct esk_request *request);" in handlers
     assert 'false, ESK_ACCESS_ADMIN,\n     2, {"a", NULL}' in table_source
-    row = "| GET | `/a/:b` | `look` | admin | Look at it. |"
+    row = "| GET | `/a/:b` | `look` | admin |"
     assert row in files["docs/reference/http-routes.md"]
 
 
