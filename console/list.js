@@ -10,7 +10,7 @@ import { curlBox, input, soft } from './widgets.js';
 export function listPanel(page, { request, expand, polls, rowsOf, empty, textOf, ...options }) {
   const table = new Table(page, options);
   const tally = soft();
-  const label = `Filter ${options.label.toLowerCase()}`;
+  const label = `Filter ${options.label.replace(/^.(?=[a-z])/, first => first.toLowerCase())}`;
   const filter = input('filter', {
     type: 'search',
     value: page.query.filter,

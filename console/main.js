@@ -101,8 +101,18 @@ function showPage() {
   fill(main, page.make(page));
   const title = main.querySelector('h1');
   document.title = `${title.textContent} · Esker`;
-  if (!isFirst) title.focus();
+  const tab = part('sections').querySelector('[aria-current]');
+  part('sections').scrollLeft = (tab?.offsetLeft ?? 0) - innerWidth / 2;
+  if (!isFirst) {
+    // The focus moves past the document's first button, so the title gets such a button too.
+    title.after(button(part('skip').textContent, skipToRows, 'skip'));
+    title.focus();
+  }
   restoreScroll(life.signal);
+}
+
+function skipToRows() {
+  (main.querySelector('tbody a, tbody button') ?? main.querySelector('h1'))?.focus();
 }
 
 /** After Back, the page returns to its old position as soon as it has grown long enough. */
@@ -195,8 +205,7 @@ watchHealth(part('health'));
 addEventListener('hashchange', followAddress);
 history.scrollRestoration = 'manual';
 addEventListener('click', () => history.replaceState({ top: scrollY }, ''), { capture: true });
-part('skip').onclick = () =>
-  (main.querySelector('tbody a, tbody button') ?? main.querySelector('h1'))?.focus();
+part('skip').onclick = skipToRows;
 addEventListener('keydown', event => {
   if (event.key === '/' && !event.target.closest('input, textarea, select, dialog')) {
     event.preventDefault();

@@ -56,7 +56,8 @@ export function nodesPanel(page) {
       text('State', 'state', 7), text('Name', 'name'), text('Rack', 'rack'),
       text('Address', 'address'), text('HTTP', 'http'),
       figure('Replicas', 'replicas'), figure('Leaders', 'leaders'),
-      { title: 'Version', cell: row => row.version ? `${row.version} (${row.commit})` : '–' },
+      { title: 'Version',
+        cell: row => row.version ? [row.version, h('span.minor', ` (${row.commit})`)] : '–' },
       { title: 'Disk', kind: 'number', width: 6, cell: ({ disk_used_percent }) =>
         disk_used_percent === undefined ? '–' : `${disk_used_percent} %` },
     ],

@@ -48,7 +48,7 @@ function fieldColumn(name) {
     return found !== undefined &&
       h('code', visible((typeof found === 'string' ? found : stringify(found)).slice(0, 300)));
   }
-  return { title: name, width: 9, cell };
+  return { title: name, cell };
 }
 
 const columnsOf = query =>
@@ -68,6 +68,7 @@ function recordTable(page) {
   return new Table(page, {
     label: 'Records',
     keyOf: placeOf,
+    isDense: true,
     columns: [
       { title: `Time (${zone})`, kind: 'bare', width: 13.5,
         cell: record => link(address(record), time(record.timestamp_ms)) },

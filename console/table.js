@@ -1,17 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-// A real table of any length. Rows are equally high, and of a long one only those near the window
-// are in the page.
+// A real table of any length. In a short table, long names wrap. In a long table, only the rows
+// near the window are in the page, so all rows are equally high and a name has at most two lines.
 import { h, update } from './dom.js';
 import { button } from './widgets.js';
 
 const WHOLE_ROWS_MAX = 100;
 const MARGIN_ROWS = 20;
+const UNBROKEN_LENGTH_MAX = 24; // Addresses, times and ids stay on one line.
 const TARGET = 'a, button';
 
 /**
  * A column is {title, cell(row), kind, width (rem), sort (a field of the rows)}. Kinds are classes:
  * number; and for a phone main (a line of its own), bare (needs no label), minor (left out).
  * A row with a `note` is one line of text. With `onslice` the owner sorts and gives slices.
+ * With `isDense`, no cell wraps.
  */
 export class Table {
   #rows = [];
@@ -25,8 +27,8 @@ export class Table {
   #frame;
   total = 0;
 
-  constructor(page, { label, columns, keyOf, sort, onslice }) {
-    Object.assign(this, { page, columns, keyOf, onslice });
+  constructor(page, { label, columns, keyOf, sort, onslice, isDense }) {
+    Object.assign(this, { page, columns, keyOf, onslice, isDense });
     this.sort = sort && (page.query.sort ?? sort);
     const widths = columns.map(({ width }) => {
       const column = h('col');
@@ -37,6 +39,11 @@ export class Table {
       h('colgroup', widths), this.#head, this.#body);
     this.#frame = h('div', this.#table);
     this.node = h('div.table', this.#frame, this.#empty);
+    // A table that scrolls sideways cannot keep its head in view, so it scrolls only if it must.
+    const sizes = new ResizeObserver(() =>
+      this.node.classList.toggle('scrolls', this.#table.offsetWidth > this.#frame.offsetWidth));
+    for (const node of [this.#table, this.#frame]) sizes.observe(node);
+    page.signal.addEventListener('abort', () => sizes.disconnect());
     for (const type of ['scroll', 'resize']) {
       addEventListener(type, () => this.#scrolled(), { signal: page.signal, capture: true });
     }
@@ -48,6 +55,7 @@ export class Table {
     this.#from = from;
     this.total = total;
     this.#table.hidden = total === 0;
+    this.#table.className = this.isDense ? 'dense' : total > WHOLE_ROWS_MAX ? 'sliced' : 'whole';
     this.#table.setAttribute('aria-rowcount', total + 1);
     this.#empty.hidden = total > 0 || !empty;
     update(this.#empty, empty);
@@ -95,8 +103,15 @@ export class Table {
     const key = row.note ? `\0${index}` : this.keyOf(row);
     return h('tr', { 'aria-rowindex': index + 2, 'data-key': key }, row.note
       ? h('td.note.main', { colspan: this.columns.length }, row.note)
-      : this.columns.map(({ title, kind, cell }) =>
-        h('td', { class: kind, 'data-label': title }, [cell(row)])));
+      : this.columns.map(column => this.#cell(column, row)));
+  }
+
+  #cell({ title, kind, cell }, row) {
+    const node = h('td', { class: kind, 'data-label': title }, [cell(row)]);
+    if (!this.isDense && node.textContent.length > UNBROKEN_LENGTH_MAX) {
+      node.append(h('div.wraps', [...node.childNodes]));
+    }
+    return node;
   }
 
   #title({ title, kind, sort }) {
@@ -124,7 +139,10 @@ export class Table {
 /** A cell that is cut shows its whole text as a tooltip. */
 function nameCutCell({ target }) {
   const cell = target.closest('td');
-  if (cell && cell.scrollWidth > cell.clientWidth) cell.title = cell.textContent;
+  const text = cell?.querySelector('.wraps') ?? cell;
+  if (text && (text.scrollWidth > text.clientWidth || text.scrollHeight > text.clientHeight)) {
+    cell.title = cell.textContent;
+  }
 }
 
 /** A click anywhere in a row is one on its link, unless it selects text. */

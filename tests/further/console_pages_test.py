@@ -224,7 +224,7 @@ def test_a_key_sees_its_part_a_403_never_signs_out_and_a_revocation_does(make_br
     for topic, buttons in [("orders", []), ("orders.eu", ["Produce"])]:
         tab.go(f"/topics/{topic}/config")
         tab.see("retention_ms")
-        assert tab.run("all('main button').map(node => node.textContent)") == buttons
+        assert tab.run("all('main button:not(.skip)').map(node => node.textContent)") == buttons
     for address in ("/topics/secret", "/keys", "/cluster"):
         tab.go(address)
         tab.see("(status 403)")
