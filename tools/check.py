@@ -19,7 +19,7 @@ ALWAYS = ["test", "lint", "promises"]
 SHARES = [["slow-1", "asan-1"], ["slow-2", "tsan-1"], ["slow-3", "asan-2"],
           ["slow-4", "fuzz"], ["slow-5", "asan-3"], ["slow-6", "tsan-2"], ["hooks"]]
 # Each of these parts needs another build, so only --full or its name runs it.
-RARE = ["arm64", "dockerfile"]
+RARE = ["arm64", "containers"]
 PARTS = ALWAYS + sorted(part for share in SHARES for part in share) + RARE
 # The thread sanitizer runs the tests whose names begin like this. The tests of the tool and of
 # pages are left to the address sanitizer.
@@ -105,8 +105,10 @@ def run_parts(steps: Steps, preset: str, parts: list[str]) -> None:
         return
     commands = {"test": ["sh", "do", "test"], "lint": [sys.executable, "-B", "tools/lint.py"],
                 "fuzz": ["sh", "tools/fuzz_briefly.sh"],
-                "dockerfile": ["env", "ESKER_TEST_DOCKERFILE=1", "/usr/bin/python3", "-Bm",
-                               "pytest", "-qsrs", "tests/further/dockerfile_test.py"]}
+                "containers": ["env", "ESKER_TEST_CONTAINERS=1", "/usr/bin/python3", "-Bm",
+                               "pytest", "-qsrs", "tests/further/container_engine_test.py"]}
+    if "containers" in parts:
+        steps.run("packages for containers", "sh", "tools/install-packages.sh", "containers")
     for part in parts:
         if part in commands:
             steps.run(part, *commands[part])

@@ -5,6 +5,7 @@
 #   test    what `./do test` needs besides
 #   package what `./do package` needs besides
 #   arm64   the cross compilers and the emulator; only on Debian 12
+#   containers  Podman, for `./do check containers`
 #   check   what `./do check`, `./do format` and `./do fuzz` need besides
 # Quiet, and at once done when all is there. Debian 12, Debian 13 and Ubuntu 24.04, as root or with
 # sudo. On another system, or with ESKER_SKIP_PACKAGES=1, it installs nothing.
@@ -69,6 +70,9 @@ for group in "$@"; do
         fi
         wanted="$wanted g++-aarch64-linux-gnu qemu-user mmdebstrap cargo-web rustc-web"
         ;;
+    containers)
+        wanted="$wanted podman runc netavark aardvark-dns"
+        ;;
     check)
         wanted="$wanted dpkg-dev patchelf mmdebstrap umoci iproute2 iptables git openssl"
         wanted="$wanted libfaketime"
@@ -79,7 +83,7 @@ for group in "$@"; do
         case $system in debian-*) wanted="$wanted chromium" ;; esac # Ubuntu's is a snap
         ;;
     *)
-        echo "usage: $0 build|test|package|arm64|check..." >&2
+        echo "usage: $0 build|test|package|arm64|containers|check..." >&2
         exit 2
         ;;
     esac
