@@ -136,6 +136,13 @@ static const struct esk_tool_option *find_letter(const struct esk_tool_command *
     return NULL;
 }
 
+bool esk_command_has_option(const struct esk_tool_command *command, struct esk_slice given) {
+    const char *text = (const char *)given.data;
+    unsigned index;
+    return (text[1] == '-' ? find_option(command, text, given.size, &index)
+                           : find_letter(command, text[1], &index)) != NULL;
+}
+
 static enum esk_err unknown_option(const struct esk_tool_command *command, const char *given,
                                    size_t size, struct esk_error *error) {
     const struct esk_tool_option *option;
@@ -153,9 +160,6 @@ static enum esk_err unknown_option(const struct esk_tool_command *command, const
             best = unlike;
             nearest = option->name;
         }
-    }
-    if (esk_slice_equal(esk_slice(given, size), esk_slice_text("--format"))) {
-        nearest = "json";
     }
     return esk_fail(
         error, ESK_ERR_INVALID, "%.*s: unknown option%s%s%s%s%s; esk %s%s--help lists the options",

@@ -4,6 +4,7 @@
 #ifndef ESK_ESK_CLI_ARGUMENTS_H
 #define ESK_ESK_CLI_ARGUMENTS_H
 
+#include "base/bytes.h"
 #include "base/error.h"
 #include "esk/command_table.h"
 
@@ -50,6 +51,9 @@ static inline bool esk_arguments_given(const struct esk_arguments *arguments, co
 
 /* Returns whether `word` is the first word of the command's name. */
 bool esk_command_is_of(const struct esk_tool_command *command, const char *word);
+/* Returns whether `given`, such as --name or -l, is a global option or one of `command`, which may
+ * be NULL. */
+bool esk_command_has_option(const struct esk_tool_command *command, struct esk_slice given);
 /* Returns the command with this one- or two-word name, or NULL. */
 const struct esk_tool_command *esk_command_find(const char *first, const char *second);
 

@@ -7,6 +7,7 @@
 #include "base/version.h"
 #include "esk/cli/help.h"
 #include "esk/cli/interrupt.h"
+#include "esk/cli/spellings.h"
 #include "esk/commands/commands.h"
 #include "esk/commands/kafka/kafka.h"
 #include "esk/output/terminal.h"
@@ -192,35 +193,45 @@ static int run_names(struct esk_session *session, int argc, char **argv) {
                                                         : ESK_EXIT_USAGE;
 }
 
+static int run_line(struct esk_session *session, int argc, char **argv) {
+    struct esk_arguments *arguments = session->arguments;
+    struct esk_error error;
+    bool is_parsed = esk_arguments_parse(arguments, argc, argv, &error) == ESK_OK;
+    if (esk_spellings_advise(arguments, is_parsed, argc, argv)) {
+        return ESK_EXIT_USAGE;
+    }
+    if (!is_parsed) {
+        return esk_print_error(ESK_EXIT_USAGE, "%s", error.text);
+    }
+    if (arguments->passed_on) {
+        return pass_on(arguments, argc - arguments->passed_on, argv + arguments->passed_on);
+    }
+    if (esk_arguments_number(arguments, "version")) {
+        esk_buffer_format(&session->out, "esk " ESK_VERSION " (%s)\n", esk_git_commit);
+        return esk_session_flush(session);
+    }
+    if (!arguments->command) {
+        return run_none(session);
+    }
+    if (esk_arguments_number(arguments, "help")) {
+        esk_help_command(arguments->command, &session->out);
+        return esk_session_flush(session);
+    }
+    session->is_json = esk_arguments_number(arguments, "json") != 0;
+    session->shows_progress = isatty(STDERR_FILENO) != 0;
+    session->has_colours = esk_terminal_has_colours(STDOUT_FILENO);
+    return run_command(session, functions[arguments->command - esk_tool_commands]);
+}
+
 int esk_tool_run(int argc, char **argv) {
     struct esk_arguments arguments;
     struct esk_session session = {.arguments = &arguments};
-    struct esk_error error;
-    int code;
     fill_descriptors();
     esk_buffer_init(&session.out);
     esk_buffer_init(&session.shown);
     (void)signal(SIGPIPE, SIG_IGN); /* Survive EPIPE, so that printed records can be committed. */
-    if (argc > 1 && strcmp(argv[1], "__names") == 0) {
-        code = run_names(&session, argc, argv);
-    } else if (esk_arguments_parse(&arguments, argc, argv, &error) != ESK_OK) {
-        code = esk_print_error(ESK_EXIT_USAGE, "%s", error.text);
-    } else if (arguments.passed_on) {
-        code = pass_on(&arguments, argc - arguments.passed_on, argv + arguments.passed_on);
-    } else if (esk_arguments_number(&arguments, "version")) {
-        esk_buffer_format(&session.out, "esk " ESK_VERSION " (%s)\n", esk_git_commit);
-        code = esk_session_flush(&session);
-    } else if (!arguments.command) {
-        code = run_none(&session);
-    } else if (esk_arguments_number(&arguments, "help")) {
-        esk_help_command(arguments.command, &session.out);
-        code = esk_session_flush(&session);
-    } else {
-        session.is_json = esk_arguments_number(&arguments, "json") != 0;
-        session.shows_progress = isatty(STDERR_FILENO) != 0;
-        session.has_colours = esk_terminal_has_colours(STDOUT_FILENO);
-        code = run_command(&session, functions[arguments.command - esk_tool_commands]);
-    }
+    int code = argc > 1 && strcmp(argv[1], "__names") == 0 ? run_names(&session, argc, argv)
+                                                           : run_line(&session, argc, argv);
     esk_buffer_fini(&session.out);
     esk_buffer_fini(&session.shown);
     esk_arguments_fini(&arguments);
