@@ -3,14 +3,17 @@
 
 Each of three nodes is behind a proxy with 50 MB/s and a round trip of 2 or 30 ms. The rate of the
 catch-up is compared with a plain copy through such a proxy into a synced file, and the producers'
-p99 with that just before the node's return. One stall of the machine can decide a p99, so the round
-with the median ratio counts. A quick run copies 60 MB at 10 MB/s, at 30 ms only.
+p99 with that just before the node's return. One stall of the machine can decide a p99, so a round
+whose p99 before the return is over twice the lowest is repeated, up to once for each round.
+A quick run copies 60 MB at 10 MB/s, at 30 ms only.
 """
 import contextlib
+import functools
 import os
 import socket
 import sys
 import time
+from collections.abc import Callable
 from statistics import median
 from typing import Any
 
@@ -23,6 +26,8 @@ from harness.waiting import until
 
 MB = 10**6
 RECORD_BYTES = 100_000
+DISTURBED_FACTOR = 2
+Round = tuple[float, float, float]  # the duration, and the p99 during and before the catch-up
 
 
 def plain_copy_s(run: Any, megabytes: int, round_trip_s: float, bytes_per_s: int) -> float:
@@ -51,8 +56,7 @@ def add_linked_node(cluster: Any) -> Link:
 
 
 def catch_up(run: Any, megabytes: int, bytes_per_s: int, round_trip_ms: int,
-             partitions: int) -> tuple[float, float, float]:
-    """Returns the duration, and the producers' p99 during and before the catch-up."""
+             partitions: int) -> Round:
     least_s = megabytes * MB // bytes_per_s
     shape = {"topic": "t", "partitions": partitions, "size": 1000, "rate": 200,
              "seconds": least_s, "warmup_seconds": 0}
@@ -82,22 +86,37 @@ def catch_up(run: Any, megabytes: int, bytes_per_s: int, round_trip_ms: int,
     return taken_s, during_ms, before_ms
 
 
+def undisturbed_rounds(run: Any, title: str, measure: Callable[[], Round]) -> list[Round]:
+    """Only the p99 before the return decides, so a slow catch-up is never measured again."""
+    rounds = [measure() for _ in range(run.rounds)]
+    for repeats in range(run.rounds + 1):
+        worst = max(rounds, key=lambda found: found[2])
+        if worst[2] <= DISTURBED_FACTOR * min(found[2] for found in rounds):
+            break
+        verdict = "repeated" if repeats < run.rounds else "kept"
+        run.note(f"{title}: a round with a p99 of {worst[2]:.1f} ms before the return is {verdict}")
+        if repeats < run.rounds:
+            rounds[rounds.index(worst)] = measure()
+    return rounds
+
+
 def compare(run: Any, round_trip_ms: int, partitions: int) -> None:
     megabytes, bytes_per_s = (60, 10 * MB) if run.quick else (600, 50 * MB)
     plain_s = plain_copy_s(run, megabytes, round_trip_ms / 1000, bytes_per_s)
-    rounds = sorted((catch_up(run, megabytes, bytes_per_s, round_trip_ms, partitions)
-                     for _ in range(run.rounds)), key=lambda found: found[1] / found[2])
-    taken_s = median(found[0] for found in rounds)
-    _, during_ms, before_ms = rounds[len(rounds) // 2]
     title = f"{round_trip_ms} ms, partitions: {partitions}"
-    run.headline(f"catching up at {title}", megabytes / taken_s, " MB/s",
+    rounds = undisturbed_rounds(run, title, functools.partial(
+        catch_up, run, megabytes, bytes_per_s, round_trip_ms, partitions))
+    taken_s, during_ms, before_ms = map(list, zip(*rounds, strict=True))
+    run.headline(f"catching up at {title}", [megabytes / each for each in taken_s], " MB/s",
                  {"a plain copy": megabytes / plain_s})
     run.headline(f"produce p99 while catching up at {title}", during_ms, " ms",
                  {"before": before_ms})
     run.note(f"{title}: p99 during and before, in ms: "
              + ", ".join(f"{during:.1f} and {before:.1f}" for _, during, before in rounds))
-    run.goal(f"{title}, rate over that of a plain copy", plain_s / taken_s, 0.7, at_least=True)
-    run.goal(f"{title}, p99 over that before", during_ms / before_ms, 2)
+    run.goal(f"{title}, rate over that of a plain copy", plain_s / median(taken_s), 0.7,
+             at_least=True)
+    run.goal(f"{title}, p99 over that before",
+             median(during / before for _, during, before in rounds), 2)
 
 
 def main() -> int:

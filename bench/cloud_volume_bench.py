@@ -18,7 +18,7 @@ import tempfile
 from typing import Any
 
 from lib import Run
-from lib.held_disk import Disk
+from lib.disk import Disk
 from lib.volume import cloud_volume
 from peers import mixed
 from peers.mixed import Load, Target
@@ -37,7 +37,7 @@ def start(run: Any, stack: contextlib.ExitStack, volume: pathlib.Path) -> list[T
                                                          device=device))
                for build in mixed.builds(run)]
     if mixed.has_kafka(run):
-        kafka = Kafka(mixed.TOOLS, volume / "kafka", False)
+        kafka = Kafka(mixed.TOOLS, volume / "kafka")
         mixed.start_kafka(kafka, stack, {})
         targets += mixed.kafka_targets(kafka.name, [kafka.pid], addr=f"127.0.0.1:{kafka.port}",
                                        device=device)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Three brokers on this machine, in turn with three Kafka nodes and three of NATS.
+"""Three brokers on this machine, in turn with three Kafka nodes.
 
-usage: cluster_bench.py [--case NAME]... [--without kafka|nats]...
+usage: cluster_bench.py [--case NAME]... [--without kafka]
 
 The cases single and batches: rate, p99 and CPU of all three nodes per record. kill: the longest
 wait of any partition when a node that leads a third is killed. rolling: latency, retries included,
@@ -22,8 +22,8 @@ from typing import Any, TypeVar
 from lib import Run
 from lib.process import Process
 from lib.run import ROOT
-from peers.clusters import EskerTrio, KafkaTrio, NatsTrio, Report, Trio
-from peers.peers import Kafka, Nats
+from peers.clusters import EskerTrio, KafkaTrio, Report, Trio
+from peers.peers import Kafka
 from peers.warmup import warm_up
 
 TOOLS = pathlib.Path(os.environ.get("ESKER_PEERS", ROOT / "build" / "peers"))
@@ -37,12 +37,10 @@ def started(run: Any, kind: type[SomeTrio]) -> Iterator[SomeTrio]:
         yield trio
 
 
-def contenders(run: Any, with_nats: bool) -> list[type[Trio]]:
+def contenders(run: Any) -> list[type[Trio]]:
     kinds: list[type[Trio]] = [EskerTrio]
-    if Kafka.is_there(TOOLS) and "kafka" not in run.arguments.without:
+    if Kafka.is_there(TOOLS) and not run.arguments.without:
         kinds.append(KafkaTrio)
-    if with_nats and Nats.is_there(TOOLS) and "nats" not in run.arguments.without:
-        kinds.append(NatsTrio)
     return kinds
 
 
@@ -56,7 +54,7 @@ def rates(run: Any, title: str, **shape: int) -> dict[str, Report]:
     """The clusters all run; one at a time has load."""
     with contextlib.ExitStack() as stack:
         loads: dict[str, tuple[Trio, Callable[..., Report]]] = {}
-        for kind in contenders(run, shape["batch"] == 1):
+        for kind in contenders(run):
             trio = stack.enter_context(started(run, kind))
             trio.create("load", shape["parts"])
             loads[trio.name] = trio, trio.produce
@@ -75,9 +73,10 @@ def rates(run: Any, title: str, **shape: int) -> dict[str, Report]:
         run.note(f"{title}, {name}: {one['records_per_second']:,.0f} records/s, "
                  f"p99 {one['p99_ms']:.1f} ms, {one['cpu_us']:.2f} us of CPU a record")
     if KafkaTrio.name in found:
-        run.headline(f"Kafka protocol, three nodes: produce, {title}",
-                     found["Esker"]["records_per_second"], " records/s",
-                     {KafkaTrio.name: found[KafkaTrio.name]["records_per_second"]})
+        ours, theirs = ([each[name]["records_per_second"] for each in rounds]
+                        for name in ("Esker", KafkaTrio.name))
+        run.headline(f"Kafka protocol, three nodes: produce, {title}", ours, " records/s",
+                     {KafkaTrio.name: theirs})
     return found
 
 
@@ -101,7 +100,7 @@ def batches(run: Any) -> None:
 def kill(run: Any) -> None:
     partitions = 30 if run.quick else 3000
     waits: dict[type[Trio], float] = {}
-    for kind in contenders(run, True):
+    for kind in contenders(run):
         with started(run, kind) as trio:
             seconds = checked(run, trio.name, trio.kill_under_load(partitions))["max_ms"] / 1000
         waits[kind] = seconds
@@ -116,7 +115,7 @@ def kill(run: Any) -> None:
 
 
 def rolling(run: Any) -> None:
-    for kind in contenders(run, False):
+    for kind in contenders(run):
         with started(run, kind) as trio:
             trio.create("probe", 48)
             with trio.probing("probe", 48) as report:
@@ -147,11 +146,11 @@ CASES = {case.__name__: case for case in (single, batches, kill, rolling, rest)}
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--case", action="append", choices=CASES)
-    parser.add_argument("--without", action="append", choices=["kafka", "nats"], default=[])
+    parser.add_argument("--without", choices=["kafka"])
 
 
 def main() -> int:
-    with Run("three brokers beside their peers", add_options=add_options) as run:
+    with Run("three brokers compared with Kafka", add_options=add_options) as run:
         subprocess.run([ROOT / "bench" / "peers" / "get.sh", TOOLS], check=True)
         for name in run.arguments.case or CASES:
             CASES[name](run)

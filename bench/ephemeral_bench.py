@@ -63,7 +63,7 @@ def is_open(port: int) -> bool:
 
 
 def time_kafka(run: Run, tools: pathlib.Path, settings: dict[str, int]) -> float:
-    kafka = Kafka(tools, run.folder / "kafka", False)
+    kafka = Kafka(tools, run.folder / "kafka")
     kafka.format("AbcdefghijklmnopqrstuA", settings)
     began = time.monotonic()
     kafka.launch()
@@ -87,14 +87,15 @@ def main() -> int:
             run.note("skipped: it needs Kafka and kcat")
             return 0
         os.sched_setaffinity(0, sorted(os.sched_getaffinity(0))[:2])
-        ours = median([time_eskers(run, 1)[0] for _ in range(3 * run.rounds)])
-        theirs = {name: median([time_kafka(run, tools, settings) for _ in range(run.rounds)])
+        ours = [time_eskers(run, 1)[0] for _ in range(3 * run.rounds)]
+        theirs = {name: [time_kafka(run, tools, settings) for _ in range(run.rounds)]
                   for name, settings in KAFKAS.items()}
         run.headline("from the start with `--ephemeral` to a group's first record", ours, " ms",
                      theirs)
-        for name, milliseconds in theirs.items():
-            run.note(f"to the first record: Esker {ours:.0f} ms, {name} {milliseconds:.0f} ms")
-            run.goal(f"{name}: its time to Esker's", milliseconds / ours, 20, at_least=True)
+        for name, times in theirs.items():
+            own, other = median(ours), median(times)
+            run.note(f"to the first record: Esker {own:.0f} ms, {name} {other:.0f} ms")
+            run.goal(f"{name}: its time to Esker's", other / own, 20, at_least=True)
         milliseconds, resident = time_eskers(run, BROKERS)
         run.headline(f"{BROKERS} such brokers at once on two cores, to the last one's first record",
                      milliseconds, " ms")

@@ -80,7 +80,7 @@ def records(count: int) -> bytes:
 @contextlib.contextmanager
 def kafka_source(run: Any) -> Iterator[Side]:
     (run.folder / "kafka").symlink_to(jars())
-    peer: Any = Kafka(run.folder, run.folder / "source", False)
+    peer: Any = Kafka(run.folder, run.folder / "source")
     peer.format("ABEiM0RVZneImaq7zN3u_w", {"log.retention.bytes": -1, "log.segment.bytes": 1 << 30,
                                            "offsets.topic.num.partitions": 1})
     peer.launch()

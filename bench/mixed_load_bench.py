@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from lib import Run
-from lib.held_disk import Disk
+from lib.disk import Disk
 
 # isort: split
 from harness.certificates import Authority, certtool
@@ -33,7 +33,7 @@ def one_node(run: Any, stack: contextlib.ExitStack) -> Iterator[Target]:
     """Like the other setups, starts Esker first, and Kafka only if the caller asks for more."""
     for build in mixed.builds(run):
         yield mixed.age_journals(run, start_esker(run, stack, build))
-    kafka = Kafka(TOOLS, run.folder / "kafka", False)
+    kafka = Kafka(TOOLS, run.folder / "kafka")
     start_kafka(kafka, stack, {})
     yield from kafka_targets(kafka.name, [kafka.pid], addr=f"127.0.0.1:{kafka.port}")
 
@@ -48,7 +48,7 @@ def one_node_with_tls(run: Any, stack: contextlib.ExitStack) -> Iterator[Target]
     store = authority.folder / "kafka.pem"
     certtool("--to-p8", "--password=", "--load-privkey", server.key, "--outfile", store)
     store.write_bytes(store.read_bytes() + server.certificate.read_bytes())
-    kafka = Kafka(TOOLS, run.folder / "kafka-tls", False)
+    kafka = Kafka(TOOLS, run.folder / "kafka-tls")
     address = f"127.0.0.1:{free_port()}"
     listeners = f"PLAINTEXT://127.0.0.1:{kafka.port},SSL://{address}"
     start_kafka(kafka, stack, {
@@ -131,8 +131,7 @@ def compare_shards(run: Any, case: Case, rounds: Rounds) -> None:
     if run.arguments.other:
         mixed.compare_builds(run, f"16 shards, {load.title}", load, rounds)
         return
-    mixed.headlines(run, f"16 shards, {load.title}", rounds, "cpu_us", "memory_mb",
-                    "device_requests_per_second", "written_per_byte")
+    mixed.headlines(run, f"16 shards, {load.title}", rounds, "cpu_us")
     ratio_goal(run, load, rounds, "cpu_us", case.cpu_goal)
     for (name, found), goal in zip(mixed.medians(rounds).items(), DEVICE_REQUEST_GOALS.values(),
                                    strict=True):

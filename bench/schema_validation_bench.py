@@ -67,11 +67,12 @@ def main() -> int:
     with Run("CPU time of schema_validation", seconds=3, rounds=5) as run:
         cases = [("AVRO", "off"), ("AVRO", "id"), *((kind, "full") for kind in FORMATS)]
         rounds = [[cpu_ns_per_record(run, *case) for case in cases] for _ in range(run.rounds)]
-        off, with_id, *full = (median(column) for column in zip(*rounds, strict=True))
-        run.goal("id", 100 * (with_id / off - 1), ID_LIMIT_PERCENT, " % more CPU")
+        off, with_id, *full = (list(column) for column in zip(*rounds, strict=True))
+        run.goal("id", 100 * (median(with_id) / median(off) - 1), ID_LIMIT_PERCENT, " % more CPU")
         names = ["id", "full, Avro", "full, Protobuf", "full, JSON Schema"]
         for name, cpu_ns in zip(names, [with_id, *full], strict=True):
-            run.note(f"{name}: {cpu_ns:,.0f} ns a record, and {off:,.0f} ns without validation")
+            run.note(f"{name}: {median(cpu_ns):,.0f} ns a record, and {median(off):,.0f} ns "
+                     "without validation")
             run.headline(f"CPU for a produced record of 100 B, schema_validation {name}", cpu_ns,
                          " ns", {"off": off})
     return int(run.code)

@@ -67,7 +67,7 @@ def empty_starts(run):
             resident, anonymous = idle_memory(run, process)
         if end(process) != 0:
             run.fail("a stop was not clean")
-    run.headline("from an empty folder to ready", median(times), " ms")
+    run.headline("from an empty folder to ready", times, " ms")
     run.goal("empty folder to /readyz, median", median(times), 20, " ms")
     run.goal("idle, 2 shards: resident", resident, 20, " MB")
     run.goal("idle, 2 shards: anonymous", anonymous, 6, " MB")

@@ -42,7 +42,7 @@ def limited_broker(run: Any, build: Build | None) -> Iterator[Target]:
             yield mixed.start_esker(run, stack, build, "--retention-interval", f"{interval_ms}ms",
                                     wrapper=wrapper)
             return
-        kafka = Kafka(mixed.TOOLS, run.folder / "kafka", False)
+        kafka = Kafka(mixed.TOOLS, run.folder / "kafka")
         kafka.wrapper = wrapper
         stack.callback(shutil.rmtree, kafka.folder)
         mixed.start_kafka(kafka, stack, {"log.retention.check.interval.ms": interval_ms,

@@ -121,7 +121,7 @@ def measure_read(run: Any, endpoint: str) -> None:
     run.note(f"cold consume: {median(rates):,.0f} MB/s, broker CPU "
              f"{median(report['cpu_us_per_record'] for report in reports):.2f} µs a record; curl "
              f"{median(bare):,.0f} MB/s")
-    run.headline("consume from tiered storage", median(rates), " MB/s", {"`curl`": median(bare)})
+    run.headline("consume from tiered storage", rates, " MB/s", {"`curl`": bare})
     run.goal("share of curl's rate", median(a / b for a, b in zip(rates, bare, strict=True)), 0.8,
              at_least=True)
     run.stop(broker)

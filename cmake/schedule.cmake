@@ -2,7 +2,7 @@
 # Which tests are slow, and which start first. Both CMake and CTest read this file.
 
 # Python tests have the marker `slow` instead.
-set(ESK_SLOW_TESTS bench.produce_single server.connection.tls)
+set(ESK_SLOW_TESTS bench.es01_http server.connection.tls)
 # The longest tests start first, so that none of them runs alone at the end.
 set(ESK_LONG_TESTS interop.clients crash.damage scenario.http_input scenario.recovery
     scenario.stored_cluster scenario.cluster scenario.producers scenario.esk_tls tools.check_style

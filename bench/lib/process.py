@@ -5,10 +5,6 @@ import pathlib
 import re
 
 
-def open_files(pid):
-    return len(os.listdir(f"/proc/{pid}/fd"))
-
-
 class Process:
     """CPU seconds and memory of a process."""
 

@@ -2,13 +2,14 @@
 """One run of a benchmark: its options, its folder, what it starts, its goals and its report.
 
 Every benchmark takes
-  --quick        a short run that proves the script works; missed goals are shown, not counted
+  --quick        a short run that proves the script works; its figures are not judged
   --record       put the results into docs/reference/performance.md, in the place of the last ones
   --seconds N    how long each measurement is
   --rounds N     how often it is repeated; medians are reported
   --warmup-seconds N   the length of one period of Kafka's warm-up; see peers/warmup.py
 The folder for data is made below $BENCH_DIR, else below build/bench of the tree, and is removed.
-The programs come from $ESKER_BUILD, else build/release. Exit codes: 0 all goals are reached, 1 not.
+The programs come from $ESKER_BUILD, else build/release. The exit code is 1 after a wrong result or
+a regression (see lib/regression.py). A missed goal is only reported.
 """
 import argparse
 import contextlib
@@ -29,11 +30,10 @@ os.environ.setdefault("ESK_BINARY", str(BUILD / "esk"))
 sys.path.insert(0, str(ROOT / "tests"))
 from harness.broker import Broker
 
-from lib import report
+from lib import regression, report
 from lib.process import Process
 
-WARMUP_SECONDS = 1  # of esk bench, by default
-DISK_SECONDS = 2
+WARMUP_PERIOD_SECONDS = 10
 
 
 def median(values):
@@ -60,7 +60,7 @@ class Run:
         parser.add_argument("--record", action="store_true")
         parser.add_argument("--seconds", type=int)
         parser.add_argument("--rounds", type=int)
-        parser.add_argument("--warmup-seconds", type=int, default=10)
+        parser.add_argument("--warmup-seconds", type=int, default=WARMUP_PERIOD_SECONDS)
         if add_options:
             add_options(parser)
         arguments = self.arguments = parser.parse_args()
@@ -76,8 +76,7 @@ class Run:
         self.code = 0
         self.results = []  # lines, and
         self.headlines = []  # figures for the record, see lib/report.py
-        self.limits = []  # of the disk, as measured
-        self.open_limits = []  # likewise, at a rate
+        self.goals = []  # lines
         self._stack = contextlib.ExitStack()
         self._folders = 0
 
@@ -92,13 +91,27 @@ class Run:
 
     def __exit__(self, kind, problem, trace):
         self._stack.close()
+        if self.goals:
+            self.say("\nGoals, which do not decide the exit code:\n" + "\n".join(self.goals))
         if kind is not None:
             return
-        if self.limits:
-            self.note("disk, durable 4 KiB: " + self.disk_text())
+        for text in self.regressions():
+            self.fail(f"regression: {text}")
         if self.record:
             report.record(self.name, self.as_recorded(),
                           is_partial=bool(getattr(self.arguments, "case", None)))
+
+    def regressions(self):
+        """A run with other options than the recorded one can only be compared with --other."""
+        options = vars(self.arguments)
+        if self.quick:
+            return []
+        if options.get("other"):
+            return list(regression.against_build(self.as_recorded()))
+        if (options["seconds"] or options.get("esker_option")
+                or self.warmup_seconds != WARMUP_PERIOD_SECONDS):
+            return []
+        return list(regression.against_record(self.as_recorded(), report.load().get(self.name, {})))
 
     # Texts
 
@@ -119,17 +132,15 @@ class Run:
         return f"{os.cpu_count()} cores ({cpu}), load average {load:.1f} before"
 
     def goal(self, what, value, limit, unit="", at_least=False):
-        """A figure that must be at most, or at least, the limit."""
+        """An ambition: a figure that should be at most, or at least, the limit."""
         reached = value >= limit if at_least else value <= limit
         measured = f"{what}: {value:,.4g}{unit}"
         wanted = f"{'at least' if at_least else 'at most'} {limit:,.4g}{unit}"
         self.results.append(f"{measured} (goal: {wanted}; {'reached' if reached else 'missed'})")
-        self.say(f"{'pass' if reached else 'FAIL'}  {measured}, goal {wanted}")
-        if not reached and not self.quick:
-            self.code = 1
+        self.goals.append(f"{'reached' if reached else 'missed '}  {measured}, goal {wanted}")
 
     def fail(self, what):
-        """Trouble that no quick run may have either."""
+        """A wrong result, which fails a quick run too."""
         self.results.append(f"failed: {what.splitlines()[0]}")
         self.say(f"FAIL  {what}")
         self.code = 1
@@ -147,38 +158,6 @@ class Run:
         date = datetime.datetime.now(datetime.timezone.utc).strftime("%Y-%m-%d %H:%M")
         return {"date": date, "commit": commit or "?", "machine": self.found,
                 "headlines": self.headlines, "results": self.results}
-
-    # The machine
-
-    def measure_disk(self, rate=None):
-        """Durable 4 KiB writes with one and two in flight, and with records that fall due at a
-        rate; kept for the report."""
-        seconds = 0.3 if self.quick else DISK_SECONDS
-        output = json.loads(subprocess.run(
-            [BUILD / "bench" / "bench_disk_limits", self.folder, str(seconds), "4096",
-             str(rate or 0)],
-            capture_output=True, text=True, check=True).stdout)
-        one, two = output["in_flight"]
-        self.limits.append((one, two))
-        if rate:
-            self.open_limits.append(output["open_loop"])
-
-    def disk_open(self, figure):
-        """The median of a figure of the disk in an open loop."""
-        return median([limits[figure] for limits in self.open_limits])
-
-    def disk(self, figure, in_flight=1):
-        """The median of a figure over all measurements of this run."""
-        return median([pair[in_flight - 1][figure] for pair in self.limits])
-
-    def disk_text(self):
-        parts = []
-        for in_flight in (1, 2):
-            rate = self.disk("writes_per_second", in_flight)
-            quantiles = "/".join(f"{self.disk(name, in_flight):.2f}"
-                                 for name in ("p50_ms", "p99_ms", "p99_9_ms"))
-            parts.append(f"{in_flight} in flight {rate:,.0f}/s, p50/p99/p99.9 {quantiles} ms")
-        return "; ".join(parts)
 
     # What is started
 
@@ -200,40 +179,6 @@ class Run:
         if code != 0:
             self.fail(f"the broker stopped with {code}\n{broker.log_text()}")
         shutil.rmtree(broker.data_dir, ignore_errors=True)
-
-    def constant(self):
-        """The connection layer that answers everything with the same bytes; its URL."""
-        process = subprocess.Popen([BUILD / "bench" / "bench_http_constant", "127.0.0.1:0",
-                                    str(os.cpu_count())], stdout=subprocess.PIPE, text=True)
-        self._stack.callback(process.wait)
-        self._stack.callback(process.kill)
-        line = process.stdout.readline()
-        return "http://" + line.split()[1]
-
-    def bare(self, mode, threads=2):
-        """The program that answers ES01 frames and is no broker: its process and address."""
-        self._folders += 1
-        folder = self.folder / f"bare-{self._folders}"
-        folder.mkdir()
-        process = subprocess.Popen(
-            [BUILD / "bench" / "bench_es01_bare", mode, "127.0.0.1:0", folder, str(threads)],
-            stdout=subprocess.PIPE, text=True)
-        self._stack.callback(process.wait)
-        self._stack.callback(process.kill)
-        return process, process.stdout.readline().split()[1]
-
-    def end_bare(self, process):
-        """Ends it, and gives its disk space back."""
-        process.kill()
-        process.wait()
-        for folder in self.folder.glob("bare-*"):
-            shutil.rmtree(folder, ignore_errors=True)
-
-    def echo_p50_ms(self):
-        """A round trip over loopback."""
-        output = subprocess.run([BUILD / "bench" / "bench_loopback_echo", "1"],
-                                capture_output=True, text=True, check=True).stdout
-        return json.loads(output)["p50_ms"]
 
     def start_load(self, url, mode, **options):
         """esk bench in the background."""
@@ -261,29 +206,6 @@ class Run:
         if "requests" not in options:
             options.setdefault("seconds", self.seconds)
         return self.end_load(self.start_load(url, mode, **options))
-
-    def bare_load(self, bare, broker, mode, **options):
-        """esk bench against the bare program, with cpu_us_per_record of its process; the records of
-        the warm-up are estimated from the rate. What it asks over HTTP it asks the broker."""
-        process, address = bare
-        used = Process(process.pid)
-        report = self.load(broker.url, mode, binary=address, **options)
-        warmup = options.get("warmup_seconds", WARMUP_SECONDS)
-        records = report["records"] * (1 + warmup / report["seconds"])
-        report["cpu_us_per_record"] = used.used_cpu_seconds() * 1e6 / max(records, 1)
-        return report
-
-    def beside_bare(self, broker, bare_mode, load_mode, **shape):
-        """Reports of the broker over the binary protocol and of the bare program, in turn."""
-        bare = self.bare(bare_mode)
-        ours, theirs = [], []
-        self.measure_disk()
-        for _ in range(self.rounds):
-            theirs.append(self.bare_load(bare, broker, load_mode, **shape))
-            ours.append(self.broker_load(broker, load_mode, binary=broker.door("binary"), **shape))
-        self.measure_disk()
-        self.end_bare(bare[0])
-        return ours, theirs
 
     def broker_load(self, broker, mode, **options):
         """As load, with cpu_us_per_record: what the broker's process used for each record that

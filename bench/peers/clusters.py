@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Three nodes of Esker, Kafka or NATS on this machine, behind one interface."""
+"""Three nodes of Esker or Kafka on this machine, behind one interface."""
 import contextlib
 import json
 import os
@@ -13,7 +13,7 @@ from typing import Any
 from harness.broker import esk_binary
 from harness.kafka import KafkaClient
 from lib.process import Process
-from peers.peers import Kafka, Nats, free_port
+from peers.peers import Kafka, free_port
 
 Report = dict[str, Any]
 PATIENCE_SECONDS = 1800
@@ -146,7 +146,7 @@ class KafkaTrio(Trio):
     name = "Kafka, acks=all without fsync"
 
     def start(self) -> None:
-        self.nodes = [Kafka(self.tools, self.run.folder / f"kafka-{n}", False) for n in range(3)]
+        self.nodes = [Kafka(self.tools, self.run.folder / f"kafka-{n}") for n in range(3)]
         self.addresses = [f"127.0.0.1:{node.port}" for node in self.nodes]
         voters = ",".join(f"{n}@127.0.0.1:{node.controller}" for n, node in enumerate(self.nodes))
         for number, node in enumerate(self.nodes):
@@ -160,35 +160,3 @@ class KafkaTrio(Trio):
         node.stop()
         node.launch()
         node.load_program("ready", secs=180)
-
-
-class NatsTrio(Trio):
-    """One stream, whatever the number of partitions."""
-
-    name = "NATS, syncing always"
-
-    def start(self) -> None:
-        self.nodes = [Nats(self.tools, self.run.folder / f"nats-{n}") for n in range(3)]
-        self.addresses = [f"127.0.0.1:{node.port}" for node in self.nodes]
-        ports = [free_port() for _ in self.nodes]
-        routes = json.dumps([f"nats://127.0.0.1:{port}" for port in ports])
-        for number, node in enumerate(self.nodes):
-            node.start(f'server_name: "{number}"\ncluster {{\n name: bench\n'
-                       f" listen: 127.0.0.1:{ports[number]}\n routes: {routes}\n}}\n")
-
-    def create(self, topic: str, partitions: int) -> None:
-        command = self.command("nats", topic=topic, secs=0.1)
-        wait_until(lambda: subprocess.call(command, stdout=subprocess.DEVNULL,
-                                           stderr=subprocess.DEVNULL) == 0, "a stream")
-
-    def produce(self, **shape: object) -> Report:
-        return self.peerload("nats", **shape)
-
-    def kill_under_load(self, partitions: int) -> Report:
-        self.create("probe", partitions)
-        leader = int(self.produce(topic="probe", secs=0.1)["leader"])
-        command = self.command("nats", addr=self.addresses[leader - 1], topic="probe", secs=3)
-        with subprocess.Popen(command, stdout=subprocess.PIPE) as load:
-            time.sleep(2)
-            self.nodes[leader].process.kill()
-            return dict(json.loads(load.communicate()[0]))

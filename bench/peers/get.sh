@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Fetches the peers into a folder: get.sh FOLDER. Each is independent; one that is not to be had is
-# told on stderr and left out. Needs mvn and a JDK for Kafka, go for NATS and the load program.
+# told on stderr and left out. Needs mvn and a JDK for Kafka, and go for the load program.
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
 mkdir -p "$1"
@@ -22,16 +22,5 @@ fi
 if is_old "$folder/peerload" "$here/peerload"; then
     (cd "$here/peerload" && go build -o "$folder/peerload" .) ||
         missing "the loads: Go's registry does not answer, or go is not installed"
-fi
-if ! [ -x "$folder/nats-server" ]; then
-    GOBIN="$folder" go install github.com/nats-io/nats-server/v2@v2.15.2 ||
-        missing "NATS: Go's registry does not answer, or go is not installed"
-fi
-if ! [ -x "$folder/rdkafka_performance" ]; then
-    grep -v -e '"rdtime.h"' -e '"../src/rd.h"' \
-        /usr/share/doc/librdkafka-dev/examples/rdkafka_performance.c |
-        cc -O2 -w -x c - -I"$here/rdkafka" -I/usr/include/librdkafka -lrdkafka \
-            -o "$folder/rdkafka_performance" ||
-        missing "librdkafka's performance tool: it needs the package librdkafka-dev"
 fi
 exit 0

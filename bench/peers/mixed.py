@@ -17,7 +17,7 @@ from statistics import median
 from typing import Any, TypeVar
 
 from lib import report
-from lib.held_disk import Disk
+from lib.disk import Disk
 from lib.run import ROOT
 from peers.pair import Figures
 from peers.peers import Kafka

@@ -35,9 +35,9 @@ class Pair:
         self.run = run
         self.tools = pathlib.Path(os.environ.get("ESKER_PEERS", HERE.parents[1] / "build/peers"))
         subprocess.run([HERE / "get.sh", self.tools], check=True)
-        self.kafka = Kafka(self.tools, run.folder / "kafka", False)
+        self.kafka = Kafka(self.tools, run.folder / "kafka")
         # The same loads, at another port and process.
-        self.esker: Any = Kafka(self.tools, run.folder / "esker", False)
+        self.esker: Any = Kafka(self.tools, run.folder / "esker")
         self.peers = (self.esker, self.kafka)
         self.topics = 0
 
@@ -63,8 +63,8 @@ class Pair:
             with contextlib.closing(KafkaClient(f"127.0.0.1:{peer.port}")) as client:
                 client.call("DeleteTopics", 5, TopicNames=[name], TimeoutMs=60000)
 
-    def in_turn(self, work: Callable[[Any], Figures]) -> tuple[Figures, Figures]:
-        """Medians of Esker and of Kafka, with cpu_us a record; a first round only warms them."""
+    def in_turn(self, work: Callable[[Any], Figures]) -> tuple[list[Figures], list[Figures]]:
+        """The rounds of Esker and of Kafka, with cpu_us a record; a first round only warms them."""
         reports: tuple[list[Figures], ...] = ([], [])
         warm_up(self.run, [self.kafka.pid], lambda: work(self.kafka))
         for _ in range(1 + self.run.rounds):
@@ -73,18 +73,20 @@ class Pair:
                 report = work(peer)
                 os.sync()
                 found.append(report | {"cpu_us": used.used_cpu_seconds() * 1e6 / report["records"]})
-        ours, theirs = ({name: median(report[name] for report in found[1:]) for name in found[0]}
-                        for found in reports)
-        return ours, theirs
+        return reports[0][1:], reports[1][1:]
 
-    def tell(self, what: str, ours: Figures, theirs: Figures, rate_goal: float,
-             cpu_goal: float | None) -> None:
+    def tell(self, what: str, our_rounds: list[Figures], their_rounds: list[Figures],
+             rate_goal: float, cpu_goal: float | None) -> None:
+        ours, theirs = ({name: median(report[name] for report in found) for name in found[0]}
+                        for found in (our_rounds, their_rounds))
         rate, other = ours["records_per_second"], theirs["records_per_second"]
         self.run.note(f"{what}: " + "; ".join(
             f"{name} {found['records_per_second']:,.0f}/s, CPU {found['cpu_us']:.3g} µs a record"
             + (f", p99 {found['p99_ms']:.2f} ms" if "p99_ms" in found else "")
             for name, found in (("Esker", ours), ("Kafka", theirs))))
-        self.run.headline(f"Kafka protocol: {what}", rate, " records/s", {self.kafka.name: other})
-        self.run.goal("rate to Kafka's", rate / other, rate_goal, at_least=True)
+        self.run.headline(f"Kafka protocol: {what}",
+                          [each["records_per_second"] for each in our_rounds], " records/s",
+                          {self.kafka.name: [each["records_per_second"] for each in their_rounds]})
+        self.run.goal(f"{what}: rate to Kafka's", rate / other, rate_goal, at_least=True)
         if cpu_goal is not None:
-            self.run.goal("CPU to Kafka's", ours["cpu_us"] / theirs["cpu_us"], cpu_goal)
+            self.run.goal(f"{what}: CPU to Kafka's", ours["cpu_us"] / theirs["cpu_us"], cpu_goal)

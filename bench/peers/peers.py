@@ -7,7 +7,6 @@ import pathlib
 import signal
 import socket
 import subprocess
-import time
 import uuid
 
 JVM = ["-Xmx1G", "-Xms1G", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
@@ -67,10 +66,9 @@ class Peer:
 class Kafka(Peer):
     """One node, broker and controller in one."""
 
-    def __init__(self, tools, folder, flushing):
+    def __init__(self, tools, folder):
         super().__init__(tools, folder)
-        self.name = "Kafka, flushing each message" if flushing else "Kafka, without fsync"
-        self.flushing = flushing
+        self.name = "Kafka, without fsync"
         self.controller = free_port()
         self.port = free_port()
 
@@ -108,8 +106,6 @@ class Kafka(Peer):
             "log.segment.delete.delay.ms": 100,
             "log.segment.bytes": 64 << 20,
         } | (settings or {})
-        if self.flushing:
-            properties["log.flush.interval.messages"] = 1
         path = self.folder / "server.properties"
         path.write_text("".join(f"{key}={value}\n" for key, value in properties.items()),
                         encoding="utf-8")
@@ -126,39 +122,3 @@ class Kafka(Peer):
     def produce(self, topic, case, seconds):
         return self.report("kafka", topic=topic, parts=case.partitions, conns=case.connections,
                            depth=case.in_flight, batch=case.records, size=case.size, secs=seconds)
-
-
-class Nats(Peer):
-    """File storage, one replica, every message synced; one record at a time a connection."""
-
-    name = "NATS, syncing always"
-
-    def __init__(self, tools, folder):
-        super().__init__(tools, folder)
-        self.port = free_port()
-
-    @staticmethod
-    def is_there(tools):
-        tools = pathlib.Path(tools)
-        return (tools / "nats-server").exists() and (tools / "peerload").exists()
-
-    def start(self, more=""):
-        path = self.folder / "server.conf"
-        path.write_text(f'listen: 127.0.0.1:{self.port}\njetstream {{\n  store_dir: '
-                        f'"{self.folder / "data"}"\n  sync_interval: always\n}}\n{more}',
-                        encoding="utf-8")
-        self.spawn([self.tools / "nats-server", "-c", path])
-        for _ in range(500):
-            try:
-                socket.create_connection(("127.0.0.1", self.port), 1).close()
-                return
-            except OSError:
-                time.sleep(0.01)
-        raise RuntimeError("nats-server does not listen")
-
-    def prepare(self, topic, partitions):
-        pass  # the load makes its stream
-
-    def produce(self, topic, case, seconds):
-        return self.report("nats", topic=topic, conns=case.connections, size=case.size,
-                           secs=seconds)

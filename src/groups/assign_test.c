@@ -290,7 +290,6 @@ static void with_the_same_topics_counts_differ_by_one_and_moves_are_the_fewest(v
     }
 }
 
-/* bench/groups_bench.py measures how long such a rebalance takes. */
 static void two_hundred_members_and_ten_thousand_partitions_are_assigned(void **state) {
     (void)state;
     static const uint32_t shapes[][3] = {

@@ -4,11 +4,13 @@ import json
 import pathlib
 import re
 import sys
+import types
 
 import pytest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "bench"))
+import catch_up_bench
 from lib import Run, cgroup, chart, report
 
 
@@ -20,15 +22,16 @@ def a_run(rate, text):
 
 @pytest.fixture
 def files(tmp_path, monkeypatch):
-    """Results of `first` and `consume` in a folder of the test's own, and the page's place."""
+    """Results of `first` and `mirror` in a folder of the test's own, and the page's place."""
     results, page = tmp_path / "results.json", tmp_path / "performance.md"
-    results.write_text(json.dumps({"first": a_run(1000, "old"), "consume": a_run(7, "kept")}))
+    results.write_text(json.dumps({"first": a_run(1000, "old"), "mirror": a_run(7, "kept")}))
     monkeypatch.setattr(report, "RESULTS", results)
     monkeypatch.setattr(report, "PAGE", page)
     monkeypatch.setattr(report, "README", tmp_path / "README.md")
     monkeypatch.setattr(report, "CHART", tmp_path / "chart.svg")
     monkeypatch.setattr(report, "INVENTORY", tmp_path / "inventory.md")
     report.README.write_text("before\n\n| workload | old |\n|---|---|\n\nafter\n")
+    report.INVENTORY.write_text("| benchmark | old |\n")
     monkeypatch.setenv("BENCH_DIR", str(tmp_path / "data"))
     return results, page
 
@@ -46,22 +49,80 @@ def test_a_run_takes_the_place_of_the_last_one(files, monkeypatch):
     measure(monkeypatch, "first", "--record")
     measure(monkeypatch, "first", "--record")
     found = json.loads(results.read_text(encoding="utf-8"))
-    assert list(found) == ["first", "consume"]
+    assert list(found) == ["first", "mirror"]
     assert found["first"]["results"] == ["new", "latency: 3 ms (goal: at most 2 ms; missed)"]
-    assert found["consume"] == a_run(7, "kept")
+    assert found["mirror"] == a_run(7, "kept")
     text = page.read_text(encoding="utf-8")
     assert "| produce | 2,000 records/s | a peer | 500 records/s | 4.00 |" in text
     assert text.count("`first`") == 1
     assert "1,000 records/s" not in text and "| produce | 7 records/s |" in text
 
 
+def judged(monkeypatch, ours, theirs, *options, what="produce", unit=" records/s", machine="1 core",
+           recorded=(90, 100, 110)):
+    """Returns the exit code of a run. The recorded ratios are 0.9 to 1.1."""
+    report.record("first", a_run(0, "") | {"headlines": [
+        report.new_headline(what, list(recorded), unit, {"a peer": 100})]})
+    monkeypatch.setattr(sys, "argv", ["first_bench.py", *options])
+    monkeypatch.setattr(Run, "machine", lambda _: f"{machine}, load average 9 before")
+    with Run("a title", add_options=lambda parser: parser.add_argument("--other")) as run:
+        run.headline(what, ours, unit, {"a peer": theirs})
+    return run.code
+
+
+@pytest.mark.parametrize("code, ours, theirs, options, more", [
+    (1, [50, 60, 71], 100, [], {}),
+    (1, [50, 60, 71], 100, ["--record"], {}),
+    (0, [10, 10, 73], 100, [], {}),  # One round is within the margin.
+    (0, [9, 10, 11], [9, 10, 11], [], {}),  # The whole machine is slower.
+    (0, [200, 200, 200], 100, [], {}),
+    (0, [10, 10], 100, [], {}),
+    (0, [10, 10, 10], 100, [], {"recorded": [100]}),
+    (0, [10, 10, 10], 100, [], {"machine": "64 cores"}),
+    (0, [10, 10, 10], 100, ["--quick"], {}),
+    (0, [10, 10, 10], 100, ["--seconds", "1"], {}),
+    (1, [138, 150, 200], 100, [], {"unit": " µs"}),
+    (0, [137, 150, 200], 100, [], {"unit": " µs"}),
+    (0, [10, 10, 10], 100, [], {"unit": " µs"}),
+    (0, [219, 300, 300], 100, [], {"unit": " ms", "what": "p99"}),
+    (1, [221, 300, 300], 100, [], {"unit": " ms", "what": "p99"}),
+    (1, [70, 75, 79], 100, ["--other", "esker"], {"machine": "64 cores"}),
+    (0, [70, 75, 81], 100, ["--other", "esker"], {}),
+])
+def test_only_a_ratio_beyond_range_and_margin_is_a_regression(files, monkeypatch, code, ours,
+                                                              theirs, options, more):
+    assert judged(monkeypatch, ours, theirs, *options, **more) == code
+
+
+def test_a_wrong_result_fails_and_a_missed_goal_does_not(files, monkeypatch, capsys):
+    monkeypatch.setattr(sys, "argv", ["first_bench.py"])
+    with Run("a title") as run:
+        run.goal("latency", 3, 2, " ms")
+        run.note("more")
+    assert run.code == 0
+    assert capsys.readouterr().out.endswith("code:\nmissed   latency: 3 ms, goal at most 2 ms\n")
+    with Run("a title") as run:
+        run.fail("a record is lost")
+    assert run.code == 1
+
+
+def test_catch_up_repeats_only_rounds_with_a_disturbed_baseline():
+    def kept(*rounds):
+        run = types.SimpleNamespace(rounds=3, note=print)
+        return catch_up_bench.undisturbed_rounds(run, "", iter(rounds).__next__)
+
+    calm, slow, disturbed = (1, 14, 10), (1, 65, 11), (1, 18, 380)
+    assert kept(disturbed, calm, slow, calm) == [calm, calm, slow]
+    assert kept(calm, calm, *[disturbed] * 4) == [calm, calm, disturbed]
+
+
 def test_a_benchmark_without_a_run_gets_one(files, monkeypatch):
     results, _ = files
-    measure(monkeypatch, "soak", "--record")
-    assert list(json.loads(results.read_text(encoding="utf-8"))) == ["first", "consume", "soak"]
+    measure(monkeypatch, "start", "--record")
+    assert list(json.loads(results.read_text(encoding="utf-8"))) == ["first", "mirror", "start"]
     text = report.INVENTORY.read_text(encoding="utf-8")
     rows = {line.split("`")[1]: line for line in text.splitlines() if line.startswith("| `")}
-    assert " cores (" in rows["soak"] and "not recorded" in rows["idle_connections"]
+    assert " cores (" in rows["start"] and "not recorded" in rows["deadlines"]
 
 
 def test_the_readme_has_a_row_for_each_broker(files):
@@ -77,9 +138,9 @@ def test_the_readme_has_a_row_for_each_broker(files):
 
 def test_a_run_of_some_cases_keeps_the_others_with_their_commit(files):
     for value in 1, 2:
-        report.record("consume", a_run(0, f"case: {value}") | {"commit": "def5678", "headlines": [
+        report.record("mirror", a_run(0, f"case: {value}") | {"commit": "def5678", "headlines": [
             {"what": "case", "value": value, "unit": "", "beside": {}}]}, is_partial=True)
-    run = json.loads(report.RESULTS.read_text(encoding="utf-8"))["consume"]
+    run = json.loads(report.RESULTS.read_text(encoding="utf-8"))["mirror"]
     assert [each["value"] for each in run["headlines"]] == [7, 2]
     assert run["results"] == ["kept", "case: 2"]
     assert "| def5678, abc1234 |" in report.INVENTORY.read_text(encoding="utf-8")
@@ -146,7 +207,9 @@ def test_the_page_is_made_of_the_results():
     results = json.loads(report.RESULTS.read_text(encoding="utf-8"))
     assert report.PAGE.read_text(encoding="utf-8") == report.page(results), \
         "python3 -B bench/lib/report.py"
-    assert report.INVENTORY.read_text(encoding="utf-8") == report.inventory(results)
+    inventory = report.INVENTORY.read_text(encoding="utf-8")
+    assert report.INVENTORY_TABLE.search(inventory)
+    assert inventory == report.inventory(inventory, results)
     readme = report.README.read_text(encoding="utf-8")
     assert report.README_TABLE.search(readme)
     assert readme == report.readme(readme, results), "python3 -B bench/lib/report.py"

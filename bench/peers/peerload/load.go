@@ -24,7 +24,6 @@ type report struct {
 	P99               float64 `json:"p99_ms"`
 	Errors            int     `json:"errors"`
 	Longest           float64 `json:"max_ms"`
-	Leader            string  `json:"leader,omitempty"` // of a stream
 }
 
 type outcome struct {
@@ -64,5 +63,5 @@ func (l load) run(drive func(connection int, end time.Time) outcome) report {
 	}
 	sort.Slice(all, func(i, j int) bool { return all[i] < all[j] })
 	return report{len(all), float64(len(all)) / seconds, records, float64(records) / seconds,
-		quantile(all, .5), quantile(all, .99), errors, quantile(all, 1), ""}
+		quantile(all, .5), quantile(all, .99), errors, quantile(all, 1)}
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// peerload puts load on Kafka and NATS at little cost of its own.
+// peerload puts load on a broker, over Kafka's protocol, at little cost of its own.
 //
 //	peerload ready   -addr A -secs N              waits until the Kafka broker answers
 //	peerload create  -addr A -topic T -parts N    makes a Kafka topic, with -replicas R
@@ -10,10 +10,8 @@
 //	peerload transactions -addr A -topic T -parts N -conns C -batch B -size S -secs N
 //	peerload mixed   -addr A -topic T -parts N -conns C -size S -secs N -rate R   see mixed.go
 //	peerload drain   -addr A -topic T -parts N -size S -secs N   reads what mixed has written
-//	peerload nats    -addr A -topic T -conns C -size S -secs N
 //
-// kafka sends produce requests that are built once, over plain TCP with many in flight; nats publishes
-// one message at a time on each connection and waits for its acknowledgement. Both print one JSON
+// kafka sends produce requests that are built once, over plain TCP with many in flight. It prints one JSON
 // object: rates, latencies in ms, errors.
 package main
 
@@ -34,18 +32,18 @@ func fail(err error) {
 
 func main() {
 	if len(os.Args) < 2 {
-		fmt.Fprintln(os.Stderr, "usage: peerload ready|create|kafka|fetch|transactions|mixed|drain|probe|nats [options]")
+		fmt.Fprintln(os.Stderr, "usage: peerload ready|create|kafka|fetch|transactions|mixed|drain|probe [options]")
 		os.Exit(2)
 	}
 	flags := flag.NewFlagSet(os.Args[1], flag.ExitOnError)
 	addr := flags.String("addr", "127.0.0.1:9092", "the broker")
-	topic := flags.String("topic", "load", "the topic, or the stream")
+	topic := flags.String("topic", "load", "the topic")
 	parts := flags.Int("parts", 1, "its partitions")
 	conns := flags.Int("conns", 1, "connections")
 	depth := flags.Int("depth", 1, "requests in flight on each")
 	batch := flags.Int("batch", 1, "records in a request")
 	size := flags.Int("size", 100, "bytes of a record's value")
-	replicas := flags.Int("replicas", 1, "copies of a topic or stream; over 1, leaders are looked up")
+	replicas := flags.Int("replicas", 1, "copies of a topic; over 1, leaders are looked up")
 	secs := flags.Float64("secs", 5, "how long")
 	var mixed mixedOptions
 	mixed.declare(flags)
@@ -69,8 +67,6 @@ func main() {
 		tell(load.mixed(mixed))
 	case "drain":
 		tell(load.drain(mixed))
-	case "nats":
-		tell(load.nats())
 	default:
 		fail(fmt.Errorf("unknown command %q", os.Args[1]))
 	}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! For `./do bench rust_client`, the twin of bench/pipeline_load.c: keeps a pipeline full of
-//! produces or consumes of records of 100 bytes, and prints records a second.
+//! Keeps a pipeline full of produces or consumes of records of 100 bytes, and prints records a
+//! second.
 mod settings;
 use es_broker::binary::{Answer, PipelinedClient, Record};
 use std::time::{Duration, Instant};
