@@ -3,8 +3,11 @@
  * spread over the heap. */
 #include "platform/huge_page.h"
 
-#include <stddef.h>
 #include <sys/mman.h>
+
+#ifndef MADV_COLLAPSE
+#define MADV_COLLAPSE 25 /* The C library defines it only from version 2.37 on. */
+#endif
 
 uint8_t *esk_huge_page_create(void) {
     const size_t size = ESK_HUGE_PAGE_BYTES;
@@ -25,4 +28,12 @@ uint8_t *esk_huge_page_create(void) {
 
 void esk_huge_page_destroy(uint8_t *page) {
     munmap(page, ESK_HUGE_PAGE_BYTES);
+}
+
+void esk_huge_page_collapse(void *memory, size_t size) {
+    size_t before = -(uintptr_t)memory % ESK_HUGE_PAGE_BYTES;
+    if (size >= before + ESK_HUGE_PAGE_BYTES) {
+        size_t whole = (size - before) / ESK_HUGE_PAGE_BYTES * ESK_HUGE_PAGE_BYTES;
+        (void)madvise((uint8_t *)memory + before, whole, MADV_COLLAPSE);
+    }
 }

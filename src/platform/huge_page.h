@@ -5,11 +5,16 @@
 #ifndef ESK_PLATFORM_HUGE_PAGE_H
 #define ESK_PLATFORM_HUGE_PAGE_H
 
+#include <stddef.h>
 #include <stdint.h>
 
 #define ESK_HUGE_PAGE_BYTES (2u << 20)
 
 uint8_t *esk_huge_page_create(void); /* Returns NULL if memory runs out. */
 void esk_huge_page_destroy(uint8_t *page);
+
+/* Moves memory that is in use to huge pages, as far as the kernel can (from Linux 6.1 on). That
+ * takes as long as copying it. */
+void esk_huge_page_collapse(void *memory, size_t size);
 
 #endif

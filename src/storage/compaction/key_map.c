@@ -7,10 +7,14 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/min_max.h"
+#include "platform/huge_page.h"
 
 #include <stdlib.h>
 
 #define ENTRIES_MIN 16
+/* Once one slot in this many is used, nearly every page of the map has been touched, so huge pages
+ * cost no more memory. In a map of hundreds of MB, they save most of a lookup's time. */
+#define DENSE_SHARE 64
 
 _Static_assert(sizeof(struct esk_key_map_entry) == ESK_KEY_MAP_ENTRY_BYTES, "no padding");
 
@@ -73,7 +77,9 @@ bool esk_key_map_put(struct esk_key_map *map, struct esk_hash128 hash, uint64_t 
         if (map->count == map->count_max) {
             return false;
         }
-        map->count++;
+        if (++map->count == map->capacity / DENSE_SHARE) {
+            esk_huge_page_collapse(map->entries, map->capacity * sizeof *entry);
+        }
         entry->hash_low = hash.low;
         entry->hash_high = (uint32_t)hash.high;
     }
