@@ -9,6 +9,7 @@ import argparse
 import contextlib
 import os
 import re
+import shutil
 import subprocess
 import sys
 import threading
@@ -212,21 +213,17 @@ def longest_wait_s(run: Run, count: int) -> float:
                             size=1000, rate=max(1, WRITE_RATE // 100_000 // topics), connections=4,
                             seconds=run.seconds, timeout="1h") for topic in range(topics)]
     wait_s = max(float(run.end_load(load)["latency_ms"]["max"]) for load in loads) / 1000
-    run.stop(broker)
+    broker.kill9()  # A stop would first checkpoint every partition.
+    shutil.rmtree(broker.data_dir)
+    run.headline(f"the longest produce in {run.seconds} s at 10 MB/s to {count:,} partitions",
+                 wait_s * 1000, " ms")
     return wait_s
 
 
 def written_partitions(run: Run) -> None:
-    """Between N and 10 N, three bisections look for the most partitions that meet the goal."""
-    held, missed = 0, 0
-    for count in sizes(run, PARTITIONS, 100):
-        wait_s = longest_wait_s(run, count)
-        run.goal(f"{count:,} written partitions: longest produce", wait_s, 5, " s")
-        held, missed = (count, 0) if wait_s <= 5 else (held, missed or count)
-    for _ in range(3 if missed and not run.quick else 0):
-        count = (held + missed) // 2
-        held, missed = (count, missed) if longest_wait_s(run, count) <= 5 else (held, count)
-    run.headline("the most written partitions tried at 10 MB/s without a wait of 5 s", held, "")
+    for count in run.arguments.partitions or sizes(run, PARTITIONS, 100):
+        run.goal(f"{count:,} written partitions: longest produce", longest_wait_s(run, count), 5,
+                 " s")
 
 
 CASES: dict[str, Callable[[Run], None]] = {
@@ -236,6 +233,8 @@ CASES: dict[str, Callable[[Run], None]] = {
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--size", type=float, help="scales N; 1 by default, and 0.01 with --quick")
+    parser.add_argument("--partitions", type=int, action="append",
+                        help="a number of written partitions to try instead of N and 10 N")
     parser.add_argument("--case", action="append", choices=list(CASES))
 
 
