@@ -161,8 +161,9 @@ static enum esk_err machine_apply(struct esk_state_machine *machine, const struc
     return err;
 }
 
-static void machine_snapshot(struct esk_state_machine *machine,
-                             void (*emit)(void *context, struct esk_slice payload), void *context) {
+static void machine_snapshot_sharing(
+    struct esk_state_machine *machine, void (*emit)(void *context, struct esk_slice payload),
+    void (*share)(void *context, struct esk_slice head, struct esk_block *rest), void *context) {
     struct esk_catalogue *catalogue = ESK_CONTAINER(machine, struct esk_catalogue, machine);
     eski_topics_snapshot(catalogue, emit, context);
     eski_cluster_snapshot(catalogue, emit, context);
@@ -179,8 +180,13 @@ static void machine_snapshot(struct esk_state_machine *machine,
     esk_keys_snapshot(&catalogue->keys, emit, context);
     esk_acls_snapshot(&catalogue->acls, emit, context);
     esk_tier_state_snapshot(&catalogue->tier_state, emit, context);
-    esk_schemas_snapshot(&catalogue->schemas, emit, context);
+    esk_schemas_snapshot(&catalogue->schemas, emit, share, context);
     esk_mirrored_metadata_snapshot(catalogue, emit, context);
+}
+
+static void machine_snapshot(struct esk_state_machine *machine,
+                             void (*emit)(void *context, struct esk_slice payload), void *context) {
+    machine_snapshot_sharing(machine, emit, NULL, context);
 }
 
 static void machine_clear(struct esk_state_machine *machine) {
@@ -195,8 +201,8 @@ static void machine_restored(struct esk_state_machine *machine) {
     }
 }
 
-static const struct esk_state_machine_ops machine_ops = {machine_apply, machine_snapshot,
-                                                         machine_clear, machine_restored};
+static const struct esk_state_machine_ops machine_ops = {
+    machine_apply, machine_snapshot, machine_clear, machine_restored, machine_snapshot_sharing};
 
 void esk_catalogue_init(struct esk_catalogue *catalogue, uint64_t first_topic_group) {
     *catalogue = (struct esk_catalogue){

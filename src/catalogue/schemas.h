@@ -211,8 +211,9 @@ enum esk_err esk_schema_subject_check(struct esk_slice name, struct esk_error *e
  * the state. */
 enum esk_err esk_schemas_apply(struct esk_schemas *schemas,
                                const struct esk_catalogue_change *change, struct esk_error *error);
-/* Emits the payloads that recreate the state. */
-void esk_schemas_snapshot(const struct esk_schemas *schemas,
-                          void (*emit)(void *context, struct esk_slice payload), void *context);
+/* Emits the payloads that recreate the state. `share` may be NULL; see esk_state_machine_ops. */
+void esk_schemas_snapshot(
+    const struct esk_schemas *schemas, void (*emit)(void *context, struct esk_slice payload),
+    void (*share)(void *context, struct esk_slice head, struct esk_block *rest), void *context);
 
 #endif

@@ -7,6 +7,7 @@
 
 struct writer {
     void (*emit)(void *context, struct esk_slice payload);
+    void (*share)(void *context, struct esk_slice head, struct esk_block *rest);
     void *context;
     struct esk_buffer payload;
 };
@@ -17,10 +18,21 @@ static void write_change(struct writer *writer, const struct esk_catalogue_chang
     writer->emit(writer->context, esk_buffer_slice(&writer->payload));
 }
 
+/* Writes a change whose last field, which is empty, gets the text. */
+static void share_text(struct writer *writer, const struct esk_catalogue_change *change,
+                       struct esk_block *text) {
+    struct esk_buffer *head = &writer->payload;
+    head->size = 0;
+    esk_catalogue_encode(head, change);
+    esk_store_u32(head->data + head->size - sizeof(uint32_t), text->size);
+    writer->share(writer->context, esk_buffer_slice(head), text);
+}
+
 static void write_version(struct writer *writer, const struct esk_schemas *schemas,
                           const struct esk_schema *schema) {
     const struct esk_schema *first = esk_schemas_find(schemas, schema->id);
-    bool is_shared = first != schema && first->text == schema->text;
+    bool is_repeated = first != schema && first->text == schema->text;
+    bool copies_text = !is_repeated && writer->share == NULL;
     struct esk_slice subject = esk_slice(schema->subject->name, schema->subject->name_size);
     uint64_t fingerprint = schema->fingerprint;
     const struct esk_catalogue_change change = {
@@ -34,10 +46,14 @@ static void write_version(struct writer *writer, const struct esk_schemas *schem
                 .form = fingerprint != 0 ? schemas->form : 0,
                 .subject = subject,
                 .references = schema->links,
-                .text = esk_slice(schema->text->data, is_shared ? 0 : schema->text->size),
+                .text = esk_slice(schema->text->data, copies_text ? schema->text->size : 0),
             },
     };
-    write_change(writer, &change);
+    if (is_repeated || copies_text) {
+        write_change(writer, &change);
+    } else {
+        share_text(writer, &change, schema->text);
+    }
     if (schema->is_deleted) {
         const struct esk_catalogue_change deleted = {
             .kind = ESK_CATALOGUE_SCHEMA_DELETED,
@@ -55,9 +71,10 @@ static void write_settings(struct writer *writer, struct esk_slice subject,
     }
 }
 
-void esk_schemas_snapshot(const struct esk_schemas *schemas,
-                          void (*emit)(void *context, struct esk_slice payload), void *context) {
-    struct writer writer = {.emit = emit, .context = context};
+void esk_schemas_snapshot(
+    const struct esk_schemas *schemas, void (*emit)(void *context, struct esk_slice payload),
+    void (*share)(void *context, struct esk_slice head, struct esk_block *rest), void *context) {
+    struct writer writer = {.emit = emit, .share = share, .context = context};
     esk_buffer_init(&writer.payload);
     for (struct esk_link *at = schemas->versions.next; at != &schemas->versions; at = at->next) {
         write_version(&writer, schemas, ESK_CONTAINER(at, struct esk_schema, link));

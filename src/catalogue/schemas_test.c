@@ -177,7 +177,7 @@ static void imported_ids_and_versions_come_in_any_order(void **state) {
     assert_int_equal(add(&schemas, 500, "c", 1, ESK_SCHEMA_AVRO, ""), ESK_OK);
     assert_int_equal(add(&schemas, 7, "a", 3, ESK_SCHEMA_AVRO, "\"float\""), ESK_ERR_CORRUPT);
     esk_schemas_init(&again);
-    esk_schemas_snapshot(&schemas, copy, &again);
+    esk_schemas_snapshot(&schemas, copy, NULL, &again);
     assert_same(&schemas, &again);
     assert_int_equal(again.next_id, 2000000001);
     assert_int_equal(find(&again, "a", 0)->version, 9);
@@ -218,7 +218,7 @@ static void a_snapshot_makes_the_same_state(void **state) {
         esk_slice_text("n"), (struct esk_schema_settings){.normalize = ESK_SCHEMA_NORMALIZE_TRUE});
     assert_int_equal(esk_schemas_apply(&schemas, &config, NULL), ESK_OK);
     esk_schemas_init(&again);
-    esk_schemas_snapshot(&schemas, copy, &again);
+    esk_schemas_snapshot(&schemas, copy, NULL, &again);
     assert_same(&schemas, &again);
     assert_int_equal(again.next_id, 6); /* Id 5 is not reused. */
     assert_int_equal(esk_schemas_subject(&again, esk_slice_text("n"))->settings.normalize,

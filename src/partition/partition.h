@@ -38,6 +38,11 @@ struct esk_state_machine_ops {
      * NULL. */
     void (*clear)(struct esk_state_machine *machine);
     void (*restored)(struct esk_state_machine *machine);
+    /* May be NULL. Works like `snapshot`, but may pass a payload to `share` as a head and the block
+     * that follows it. Copying large blocks is then left to another thread. */
+    void (*snapshot_sharing)(
+        struct esk_state_machine *machine, void (*emit)(void *context, struct esk_slice payload),
+        void (*share)(void *context, struct esk_slice head, struct esk_block *rest), void *context);
 };
 struct esk_state_machine {
     const struct esk_state_machine_ops *ops;

@@ -38,8 +38,8 @@ static void numbers_clear(struct esk_state_machine *machine) {
     ESK_CONTAINER(machine, struct numbers, machine)->count = 0;
 }
 
-const struct esk_state_machine_ops numbers_ops = {numbers_apply, numbers_snapshot, numbers_clear,
-                                                  NULL};
+const struct esk_state_machine_ops numbers_ops = {
+    .apply = numbers_apply, .snapshot = numbers_snapshot, .clear = numbers_clear};
 
 /* --- life cycle --- */
 

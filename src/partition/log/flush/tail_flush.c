@@ -199,7 +199,7 @@ static void set_snapshot(struct eski_tail_flush *flush) {
     flush->keep_snapshot = kept_snapshot(partition);
     flush->snapshot_index = flush->index;
     flush->checkpoint.snapshot_index = flush->index;
-    eski_applied_encode(partition, &flush->snapshot);
+    eski_tail_flush_snapshot_machine(flush);
 }
 
 /* Begins a snapshot of the producer state, if it changed. The state is encoded in steps while
@@ -353,6 +353,6 @@ void eski_tail_flush_destroy(struct eski_tail_flush *flush) {
     free(flush->runs);
     free(flush->slices);
     free(flush->blocks);
-    esk_buffer_fini(&flush->snapshot);
+    eski_tail_flush_release_snapshot(flush);
     free(flush);
 }

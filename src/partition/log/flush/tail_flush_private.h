@@ -71,6 +71,7 @@ struct eski_tail_flush {
     uint64_t index, term;
     struct esk_checkpoint checkpoint;
     struct esk_buffer snapshot;
+    struct esk_buffer shared_blocks; /* What `snapshot` lacks; see eski_tail_flush_fill_in. */
     bool store_snapshot;
     uint64_t snapshot_index; /* The Raft index that names the new snapshot file. */
     /* The index of the snapshot file to keep, because the newest durable checkpoint refers to
@@ -79,5 +80,11 @@ struct eski_tail_flush {
     enum esk_err err;
     struct esk_error error;
 };
+
+/* Encodes a state machine's snapshot, except for the blocks that the machine shares. */
+void eski_tail_flush_snapshot_machine(struct eski_tail_flush *flush);
+/* Appends the whole snapshot to `whole`. Any thread may call it. */
+void eski_tail_flush_fill_in(const struct eski_tail_flush *flush, struct esk_buffer *whole);
+void eski_tail_flush_release_snapshot(struct eski_tail_flush *flush);
 
 #endif

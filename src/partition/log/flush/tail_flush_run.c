@@ -84,10 +84,18 @@ static enum esk_err execute_snapshot(struct eski_tail_flush *flush) {
     }
     enum esk_err err =
         esk_snapshot_prune(flush->storage, flush->group_id, flush->keep_snapshot, &flush->error);
-    return err != ESK_OK
-               ? err
-               : esk_snapshot_store(flush->storage, flush->group_id, flush->snapshot_index,
-                                    flush->term, esk_buffer_slice(&flush->snapshot), &flush->error);
+    if (err != ESK_OK) {
+        return err;
+    }
+    struct esk_buffer whole = {0};
+    if (flush->shared_blocks.size > 0) {
+        eski_tail_flush_fill_in(flush, &whole);
+    }
+    err = esk_snapshot_store(flush->storage, flush->group_id, flush->snapshot_index, flush->term,
+                             esk_buffer_slice(whole.size > 0 ? &whole : &flush->snapshot),
+                             &flush->error);
+    esk_buffer_fini(&whole);
+    return err;
 }
 
 static bool makes_names_durable(const struct eski_tail_flush *flush) {
