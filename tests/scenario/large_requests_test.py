@@ -25,6 +25,18 @@ def test_kafka_requests_with_many_entries_are_answered_in_order(broker, client):
     assert [(each["Key"], each["ErrorCode"]) for each in found] == [(name, 0) for name in NAMES]
 
 
+def test_offsets_of_many_topics_are_checked_in_steps(make_broker):
+    admin = Admin(make_broker("--auth", "required"))
+    admin.http.create_topic(NAMES[-1])
+    kafka = admin.add_user("ann", f"read:{NAMES[-1]}").kafka
+    asked = [{"Name": name, "Partitions": [{"Timestamp": -1}]} for name in NAMES]
+    asked[-1]["Partitions"] += 2 * [{"PartitionIndex": 1}]
+    topics = kafka.call("ListOffsets", 1, ReplicaId=-1, Topics=asked)["Topics"]
+    assert [row["ErrorCode"] for topic in topics for row in topic["Partitions"]] == [
+        *[Errors.TOPIC_AUTHORIZATION_FAILED] * (len(NAMES) - 1), Errors.NONE,
+        *[Errors.INVALID_REQUEST] * 2]
+
+
 def test_a_long_deletion_of_groups_ends_when_its_client_leaves(broker):
     kafka = broker.kafka()
     kafka.send("DeleteGroups", 2, GroupsNames=NAMES * 10)

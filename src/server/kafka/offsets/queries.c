@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/list.h"
 #include "model/limits.h"
+#include "server/kafka/protocol/steps.h"
 #include "server/kafka/protocol/topic_lookup.h"
 
 #include <stdlib.h>
@@ -12,6 +13,7 @@
 struct queries_call {
     struct esk_offset_queries queries;
     size_t capacity;
+    bool refuses_repeats;
     struct esk_kafka_call *call;
     eski_offset_queries_answer *answer;
 };
@@ -27,14 +29,19 @@ void eski_offset_queries_begin(struct esk_kafka_call *call, size_t count) {
 void eski_offset_queries_add(struct esk_kafka_call *call, struct esk_offset_query query) {
     struct queries_call *queries_call = call->state;
     ESK_ASSERT(queries_call->queries.count < queries_call->capacity);
-    if (esk_kafka_authorize_topic_or_view(call, query.topic, NULL) != ESK_OK) {
-        query.err = ESK_ERR_FORBIDDEN;
+    queries_call->queries.items[queries_call->queries.count++] = query;
+}
+
+static void authorize(void *context, int32_t index) {
+    const struct queries_call *queries_call = context;
+    struct esk_offset_query *query = &queries_call->queries.items[index];
+    if (esk_kafka_authorize_topic_or_view(queries_call->call, query->topic, NULL) != ESK_OK) {
+        query->err = ESK_ERR_FORBIDDEN;
     }
     /* Truncate an overlong name, so that it stays invalid but is cheap to compare. */
-    if (query.topic.size > ESK_TOPIC_NAME_BYTES_MAX) {
-        query.topic.size = ESK_TOPIC_NAME_BYTES_MAX + 1;
+    if (query->topic.size > ESK_TOPIC_NAME_BYTES_MAX) {
+        query->topic.size = ESK_TOPIC_NAME_BYTES_MAX + 1;
     }
-    queries_call->queries.items[queries_call->queries.count++] = query;
 }
 
 static int compare_partitions(const void *a, const void *b) {
@@ -52,10 +59,13 @@ static int compare_partitions(const void *a, const void *b) {
 }
 
 void eski_offset_queries_refuse_repeats(struct esk_kafka_call *call) {
-    struct queries_call *queries_call = call->state;
+    ((struct queries_call *)call->state)->refuses_repeats = true;
+}
+
+static void refuse_repeats(struct queries_call *queries_call) {
     size_t count = queries_call->queries.count;
     struct esk_offset_query **sorted =
-        esk_kafka_alloc(call, count + 1, sizeof(struct esk_offset_query *));
+        esk_kafka_alloc(queries_call->call, count + 1, sizeof(struct esk_offset_query *));
     for (size_t i = 0; i < count; i++) {
         sorted[i] = &queries_call->queries.items[i];
     }
@@ -73,13 +83,22 @@ static void all_answered(struct esk_offset_queries *queries) {
     queries_call->answer(queries_call->call, queries->items);
 }
 
+static void run_queries(void *context) {
+    struct queries_call *queries_call = context;
+    if (queries_call->refuses_repeats) {
+        refuse_repeats(queries_call);
+    }
+    esk_broker_query_offsets(queries_call->call->broker, &queries_call->queries);
+}
+
 void eski_offset_queries_send(struct esk_kafka_call *call, eski_offset_queries_answer *answer) {
     struct queries_call *queries_call = call->state;
     queries_call->answer = answer;
     queries_call->queries.no_forwarding = true;
     queries_call->queries.finds_offsets_view = true;
     queries_call->queries.done = all_answered;
-    esk_broker_query_offsets(call->broker, &queries_call->queries);
+    esk_kafka_each(call, (int32_t)queries_call->queries.count, queries_call, authorize,
+                   run_queries);
 }
 
 int16_t eski_offset_queries_code(struct esk_kafka_call *call,

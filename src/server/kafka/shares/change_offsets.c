@@ -4,6 +4,7 @@
 #include "server/kafka/shares/exchange_private.h"
 
 #include "broker/topics/topics.h"
+#include "server/kafka/protocol/steps.h"
 
 #define FORGOTTEN_PARTITIONS_MAX 200000
 
@@ -126,14 +127,17 @@ static void on_forgotten(struct esk_rpc *rpc, enum esk_err err) {
     esk_kafka_answer(call, &response);
 }
 
-void esk_kafka_delete_share_group_offsets(struct esk_kafka_call *call) {
+static void add_forgotten_topic(void *context, int32_t t) {
+    struct change *change = context;
+    const struct esk_kafka_delete_share_group_offsets_request *request = change->call->request;
+    change->topics[t] = look_up_topic(change->call, request->topics.items[t].topic_name);
+    change->queue.item_count += change->topics[t].partition_count;
+}
+
+static void forget_topics(void *context) {
+    struct change *change = context;
+    struct esk_kafka_call *call = change->call;
     const struct esk_kafka_delete_share_group_offsets_request *request = call->request;
-    struct change *change =
-        begin_change(call, request->group_id, request->topics.count, on_forgotten);
-    for (int32_t t = 0; t < request->topics.count; t++) {
-        change->topics[t] = look_up_topic(call, request->topics.items[t].topic_name);
-        change->queue.item_count += change->topics[t].partition_count;
-    }
     if (change->queue.item_count > FORGOTTEN_PARTITIONS_MAX) {
         on_forgotten(&change->queue.rpc,
                      esk_fail(&change->queue.rpc.error, ESK_ERR_INVALID,
@@ -150,4 +154,11 @@ void esk_kafka_delete_share_group_offsets(struct esk_kafka_call *call) {
     }
     change->queue.action = ESK_QUEUE_FORGET;
     esk_broker_queue_call(call->broker, &change->queue);
+}
+
+void esk_kafka_delete_share_group_offsets(struct esk_kafka_call *call) {
+    const struct esk_kafka_delete_share_group_offsets_request *request = call->request;
+    struct change *change =
+        begin_change(call, request->group_id, request->topics.count, on_forgotten);
+    esk_kafka_each(call, request->topics.count, change, add_forgotten_topic, forget_topics);
 }

@@ -8,6 +8,7 @@
 #include "broker/groups/views.h"
 #include "broker/offsets/queries.h"
 #include "broker/topics/topics.h"
+#include "server/kafka/protocol/steps.h"
 
 typedef struct
     esk_kafka_describe_share_group_offsets_request_describe_share_group_offsets_request_group
@@ -108,24 +109,39 @@ static void describe_windows(struct offsets_call *offsets_call, size_t count) {
     ESK_KAFKA_NEW(call, offsets_call->window_call.items, count);
 }
 
-/* Adds a partition to both queries. All partitions of a topic must pass the same `name` pointer,
- * because on_ends groups them by that pointer. */
-static void add_partition(struct offsets_call *offsets_call, struct esk_slice name,
-                          uint32_t partition) {
-    struct esk_queue_item *item =
-        &offsets_call->window_call.items[offsets_call->window_call.item_count++];
+static void look_up_partition(void *context, int32_t index) {
+    struct offsets_call *offsets_call = context;
+    struct esk_queue_item *item = &offsets_call->window_call.items[index];
+    struct esk_offset_query *end = &offsets_call->ends.items[index];
     struct esk_topic_view view;
-    item->partition = partition;
-    if (esk_kafka_authorize_topic(offsets_call->call, name, NULL) != ESK_OK) {
+    if (esk_kafka_authorize_topic(offsets_call->call, end->topic, NULL) != ESK_OK) {
         item->err = ESK_ERR_FORBIDDEN;
-    } else if (name.size > ESK_TOPIC_NAME_BYTES_MAX ||
-               !esk_broker_topic_find(offsets_call->call->broker, name, &view)) {
+    } else if (end->topic.size > ESK_TOPIC_NAME_BYTES_MAX ||
+               !esk_broker_topic_find(offsets_call->call->broker, end->topic, &view)) {
         item->err = ESK_ERR_NOT_FOUND;
     } else {
         item->topic = esk_partition_group(&view.groups, 0);
     }
+    end->err = item->err;
+}
+
+static void on_looked_up(void *context) {
+    struct offsets_call *offsets_call = context;
+    esk_broker_queue_call(offsets_call->call->broker, &offsets_call->window_call);
+}
+
+static void query_windows(struct offsets_call *offsets_call) {
+    esk_kafka_each(offsets_call->call, (int32_t)offsets_call->ends.count, offsets_call,
+                   look_up_partition, on_looked_up);
+}
+
+/* Adds a partition to both queries. All partitions of a topic must pass the same `name` pointer,
+ * because on_ends groups them by that pointer. */
+static void add_partition(struct offsets_call *offsets_call, struct esk_slice name,
+                          uint32_t partition) {
+    offsets_call->window_call.items[offsets_call->window_call.item_count++].partition = partition;
     offsets_call->ends.items[offsets_call->ends.count++] =
-        (struct esk_offset_query){name, partition, ESK_OFFSET_END, .err = item->err};
+        (struct esk_offset_query){name, partition, .kind = ESK_OFFSET_END};
 }
 
 static void on_described(struct esk_group_request *request, enum esk_err err) {
@@ -143,7 +159,7 @@ static void on_described(struct esk_group_request *request, enum esk_err err) {
     }
     esk_arena_fini(&offsets_call->description.arena);
     if (count > 0) {
-        esk_broker_queue_call(offsets_call->call->broker, &offsets_call->window_call);
+        query_windows(offsets_call);
     } else {
         end_group(offsets_call, err == ESK_ERR_NOT_FOUND ? ESK_OK : err, &request->error);
     }
@@ -169,7 +185,7 @@ static void describe_group(struct offsets_call *offsets_call, const asked_group 
                           (uint32_t)asked->topics.items[t].partitions.items[p]);
         }
     }
-    esk_broker_queue_call(call->broker, &offsets_call->window_call);
+    query_windows(offsets_call);
 }
 
 static void describe_next_group(struct offsets_call *offsets_call) {
