@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Fills a broker to its limits, and makes the largest requests for every route and Kafka API."""
 import json
+import socket
 import struct
 import tomllib
 
@@ -18,7 +19,7 @@ NAME, NUMBER = "@@@@@@", 0x40414243  # Each copy of a repeated entry has its own
 
 def name_of(number):
     """Topics, groups, users, subjects and transactional ids all have these names."""
-    return f"n{number:05}"
+    return f"{'nop'[number // 100000]}{number % 100000:05}"
 
 
 class Repeated:
@@ -36,7 +37,7 @@ class Codec(kafka.Codec):
         name, number = NAME.encode(), struct.pack(">i", NUMBER)
         head = kafka.uvarint(count + 1) if self.flexible else struct.pack(">i", count)
         return head + b"".join(
-            entry.replace(name, b"n%05d" % (i % 100000)).replace(number, struct.pack(">i", i))
+            entry.replace(name, name_of(i).encode()).replace(number, struct.pack(">i", i))
             for i in value.numbers)
 
 
@@ -47,6 +48,8 @@ def send(client, api, version, fields):
     data += codec.write_struct(codec.root, fields)
     try:
         client.raw.send(struct.pack(">i", len(data)) + data)
+        if api == "WriteTxnMarkers":  # It would write every marker, but now refuses the rest.
+            client.raw.socket.shutdown(socket.SHUT_WR)
         return len(client.read_frame())
     except ConnectionError:
         return None
@@ -167,7 +170,9 @@ def value_of(codec, owner, path, count, is_repeated=False):
                               is_target) if kind[2].isupper()
                      else simple(name, kind[2:], is_target)
                      or codec.default({"type": kind[2:]}))
-            values[name] = Repeated(entry, count) if is_target else [entry]
+            # Each deletion takes a round of its own, so only the last hundred topics are named.
+            first = TOPICS - 100 if name == "TopicNames" else 0
+            values[name] = Repeated(entry, count, first) if is_target else [entry]
         elif value := simple(name, kind, is_repeated):
             values[name] = value
     return values
