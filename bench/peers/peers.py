@@ -114,10 +114,13 @@ class Kafka(Peer):
 
     def prepare(self, topic, partitions):
         self.load_program("create", topic=topic, parts=partitions)
-        # Metadata names a leader before that leader takes produces.
-        while '"errors":0' not in self.load_program("kafka", topic=topic, parts=partitions,
-                                                    conns=partitions, secs=0.02):
-            pass
+        # Metadata names a leader before that leader takes produces. On a busy machine, a short
+        # load may also end before it has sent anything.
+        while True:
+            found = json.loads(self.load_program("kafka", topic=topic, parts=partitions,
+                                                 conns=partitions, secs=0.2))
+            if found["requests"] >= partitions and not found["errors"]:
+                return
 
     def produce(self, topic, case, seconds):
         return self.report("kafka", topic=topic, parts=case.partitions, conns=case.connections,
