@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Removes the differences in spelling that a search for text should not notice. Both functions take
- * linear time, accept any bytes, and do no I/O. */
+/* Finds text, and removes the differences in spelling that a search should not notice. All
+ * functions take linear time, accept any bytes, and do no I/O. */
 #ifndef ESK_SCHEMA_SEARCH_TEXT_H
 #define ESK_SCHEMA_SEARCH_TEXT_H
 
 #include "base/memory.h"
 
+/* Returns whether the bytes contain the text, like memmem but faster for short records. */
+bool esk_search_text_is_in(struct esk_slice text, struct esk_slice bytes);
 /* Appends the bytes with JSON's escapes, such as \u00fc and \/, replaced by their characters. A
  * backslash that begins no valid escape stays. */
 void esk_search_text_unescape(struct esk_slice bytes, struct esk_buffer *out);

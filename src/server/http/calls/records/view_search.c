@@ -47,8 +47,7 @@ static bool is_like(const struct eski_record_view *view, enum kind kind,
     struct esk_slice text = wanted->text;
     if (kind == CONTAINS) {
         return view->decodes ? esk_shown_text_is_in(wanted, bytes)
-                             : bytes.size >= text.size &&
-                                   memmem(bytes.data, bytes.size, text.data, text.size) != NULL;
+                             : esk_search_text_is_in(text, bytes);
     }
     return view->decodes ? esk_shown_text_equals(wanted, bytes, is_decoded)
                          : bytes.data != NULL && esk_slice_equal(bytes, text);
