@@ -8,7 +8,7 @@
 enum { INITIAL = 1, MOVING = 2, REVERTING = 4, PINNED = 8, HAS_ORIGIN = 128 };
 enum { FACTOR_SHIFT = 4, FACTOR_MASK = 7 }; /* The replication factor shares the flags' byte. */
 enum { VOTES = 1, ADDING = 2, LEAVING = 4, KEEPS_LOG = 8 };
-enum { HAS_HISTORY = 128 }; /* Among the first replica's flags. */
+enum { HAS_HISTORY = 128, WAS_RESTARTED = 64 }; /* Among the first replica's flags. */
 
 const char *esk_move_reason_name(uint8_t reason) {
     static const char *const names[] = {
@@ -117,6 +117,7 @@ struct esk_placement esk_placement_complete_move(const struct esk_placement *pla
                                  .serial = placement->serial + 1,
                                  .is_pinned = placement->is_pinned,
                                  .replication_factor = placement->replication_factor,
+                                 .restart_epoch = placement->restart_epoch,
                                  .former_count = placement->former_count};
     memcpy(next.former_nodes, placement->former_nodes, sizeof(next.former_nodes));
     for (uint32_t i = 0; i < placement->count; i++) {
@@ -163,7 +164,8 @@ void esk_placement_write(const struct esk_placement *placement, struct esk_buffe
         esk_buffer_u8(out,
                       (uint8_t)(replica->votes * VOTES | replica->is_adding * ADDING |
                                 replica->is_leaving * LEAVING | replica->keeps_log * KEEPS_LOG |
-                                (i == 0 && has_history) * HAS_HISTORY));
+                                (i == 0 && has_history) * HAS_HISTORY |
+                                (i == 0 && placement->restart_epoch > 0) * WAS_RESTARTED));
     }
     if (placement->origin.count > 0) {
         esk_buffer_u8(out, placement->origin.is_pinned);
@@ -178,6 +180,9 @@ void esk_placement_write(const struct esk_placement *placement, struct esk_buffe
         for (uint32_t i = 0; i < placement->former_count; i++) {
             esk_buffer_uvarint(out, placement->former_nodes[i]);
         }
+    }
+    if (placement->restart_epoch > 0) {
+        esk_buffer_uvarint(out, placement->restart_epoch);
     }
 }
 
@@ -212,7 +217,7 @@ bool esk_placement_read(struct esk_reader *reader, struct esk_placement *placeme
     placement->is_reverting = flags & REVERTING;
     placement->is_pinned = flags & PINNED;
     placement->replication_factor = flags >> FACTOR_SHIFT & FACTOR_MASK;
-    bool has_origin = flags & HAS_ORIGIN, has_history = false;
+    bool has_origin = flags & HAS_ORIGIN, has_history = false, was_restarted = false;
     uint32_t count = esk_read_u8(reader);
     reader->failed |= count == 0 || count > ESK_NODES_MAX;
     for (placement->count = 0; placement->count < count && !reader->failed; placement->count++) {
@@ -220,6 +225,7 @@ bool esk_placement_read(struct esk_reader *reader, struct esk_placement *placeme
         uint32_t serial = esk_read_uvarint32(reader);
         flags = esk_read_u8(reader);
         has_history |= placement->count == 0 && (flags & HAS_HISTORY) != 0;
+        was_restarted |= placement->count == 0 && (flags & WAS_RESTARTED) != 0;
         reader->failed |= node == 0 || esk_placement_on(placement, node) != NULL ||
                           (placement->count == 0 && (flags & (VOTES | LEAVING)) != VOTES);
         placement->replicas[placement->count] = (struct esk_placed_replica){
@@ -230,5 +236,6 @@ bool esk_placement_read(struct esk_reader *reader, struct esk_placement *placeme
     if (has_history) {
         read_history(reader, placement);
     }
+    placement->restart_epoch = was_restarted ? esk_read_uvarint32(reader) : 0;
     return !reader->failed;
 }

@@ -61,7 +61,8 @@ struct esk_partition_spec {
     /* Set in recovery if the other replicas are permanently gone. This replica becomes the only
      * member, with the id `replica`, and all of its stored entries count as committed. */
     bool survives_alone;
-    bool is_lost; /* The replica begins as a lost replica (salvage.h). */
+    bool is_lost;           /* The replica begins as a lost replica (salvage.h). */
+    uint32_t restart_epoch; /* As in struct esk_placement. */
     /* The remaining members apply only if the journal has no state for the group. */
     uint64_t replica; /* This replica's id; 0 for the only replica on a standalone broker. */
     /* The first configuration, identical on all initial members. If it is empty, the replica joins
@@ -71,6 +72,9 @@ struct esk_partition_spec {
 };
 
 uint64_t esk_partition_group_id(const struct esk_partition *partition);
+/* Returns whether the partition was restarted empty, and has yet to get its offset gap. Until then
+ * it must serve no client, because it would assign the lost records' offsets again. */
+bool esk_partition_awaits_gap(const struct esk_partition *partition);
 /* Returns the partition's clock in milliseconds since 1970. The clock starts at the wall clock time
  * of the partition's creation and then advances with elapsed time, even if the system clock is
  * changed. */

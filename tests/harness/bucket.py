@@ -5,11 +5,13 @@ import email.utils
 import hashlib
 import hmac
 import http.server
+import io
 import re
 import threading
 import time
 import urllib.parse
 
+from harness.kafka import read_sized, read_varint
 from harness.waiting import until
 
 QUICK = ("--tier-interval", "10ms", "--retention-interval", "20ms")
@@ -27,6 +29,25 @@ def figures(client, topic="t", partition=0):
 
 def objects(client, topic="t", partition=0):
     return client.get(f"/admin/tiered/{topic}/{partition}").json["segments"]
+
+
+def listed_end(store):
+    """The remote offset of the newest stored manifest (docs/internals/format-tiered-storage.md)."""
+    copies = sorted(store.glob("**/list.b"), key=lambda path: path.stat().st_mtime_ns)
+    if not copies:
+        return None
+    fields = io.BytesIO(copies[-1].read_bytes()[24:])
+    for read in read_varint, read_varint, read_sized, read_varint:
+        read(fields)
+    fields.read(16)
+    read_varint(fields)
+    return read_varint(fields)
+
+
+def wait_until_listed(store, client):
+    """Waits until all sealed segments are uploaded, and the stored manifest lists them."""
+    until(lambda: (row := figures(client)).get("objects") and row["pending_bytes"] == 0
+          and row["cold_end_offset"] == listed_end(store))
 
 
 def value(number):

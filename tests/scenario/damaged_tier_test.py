@@ -1,13 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """A recovery rebuilds what the log and the object store still tell, and adds no damage."""
-import io
 import shutil
 
 import pytest
 
 from harness import damage
-from harness.bucket import QUICK, figures, fill, freeze, value
-from harness.kafka import batch, batches, read_sized, read_varint
+from harness.bucket import QUICK, figures, fill, freeze, value, wait_until_listed
+from harness.kafka import batch, batches
 from harness.kafka_errors import Errors
 from harness.recovery import recover
 from harness.releases import released_broker
@@ -44,25 +43,6 @@ def lose_uploaded_segment(folder):
 def lose_snapshot_and_journal(folder):
     flip_snapshot(folder)
     shutil.rmtree(next((folder.parents[1] / "journal").glob("*-1")))
-
-
-def listed_end(store):
-    """The remote offset of the newest stored manifest (docs/internals/format-tiered-storage.md)."""
-    copies = sorted(store.glob("**/list.b"), key=lambda path: path.stat().st_mtime_ns)
-    if not copies:
-        return None
-    fields = io.BytesIO(copies[-1].read_bytes()[24:])
-    for read in read_varint, read_varint, read_sized, read_varint:
-        read(fields)
-    fields.read(16)
-    read_varint(fields)
-    return read_varint(fields)
-
-
-def wait_until_listed(store, client):
-    """Waits until all sealed segments are uploaded, and the stored manifest lists them."""
-    until(lambda: (row := figures(client)).get("objects") and row["pending_bytes"] == 0
-          and row["cold_end_offset"] == listed_end(store))
 
 
 def expect_values(broker, values):

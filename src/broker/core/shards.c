@@ -150,8 +150,9 @@ enum esk_err eski_check_leader(const struct esk_broker_shard *shard,
     if (partition == NULL) {
         return eski_missing_partition(shard);
     }
-    if (shard->transport != NULL && (esk_partition_leader(partition) != esk_broker_node(shard) ||
-                                     is_superseded(shard, partition))) {
+    if (shard->transport != NULL &&
+        (esk_partition_leader(partition) != esk_broker_node(shard) ||
+         is_superseded(shard, partition) || esk_partition_awaits_gap(partition))) {
         return ESK_ERR_NOT_LEADER;
     }
     return esk_partition_check_epoch(partition, epoch);

@@ -46,6 +46,11 @@ static bool may_serve(const struct eski_rpc_dispatch *dispatch,
     if (server->revision < dispatch->revision) {
         return false;
     }
+    /* Only the tier's RPC can give such a partition its gap. */
+    if (partition != NULL && esk_partition_awaits_gap(partition) &&
+        dispatch->rpc->kind->number != ESK_RPC_TIER) {
+        return false;
+    }
     if (dispatch->target != ESKI_RPC_TO_LEADER || server->owned == NULL) {
         return dispatch->target == ESKI_RPC_TO_NODE ||
                (partition != NULL && !esk_partition_is_lost(partition));

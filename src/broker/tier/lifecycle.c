@@ -117,7 +117,7 @@ static bool poll_topic(struct eski_tier_shard *tier_shard, const struct esk_topi
         struct esk_partition *partition =
             esk_log_shard_find(tier_shard->shard->owned->log,
                                esk_partition_group(&topic->groups, tier_shard->partition));
-        if (partition != NULL) {
+        if (partition != NULL && !esk_partition_awaits_gap(partition)) {
             config.owner.partition = tier_shard->partition;
             esk_tier_scheduler_poll(tier_shard->tier_scheduler, partition, topic->name, &config);
         }

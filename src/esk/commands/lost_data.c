@@ -23,6 +23,15 @@ static int print_acceptance(struct esk_session *session, const struct esk_json_v
     if (session->is_json) {
         return esk_session_print_answer(session);
     }
+    if (esk_arguments_given(session->arguments, "empty")) {
+        esk_buffer_format(&session->out,
+                          "The partition starts again on node %" PRIu64 ", at offset %" PRIu64
+                          ". It keeps %" PRIu64 " offsets from tiered storage.\n",
+                          esk_json_field_number(root, "node"),
+                          esk_json_field_number(root, "end_offset"),
+                          esk_json_field_number(root, "kept_offsets"));
+        return esk_session_flush(session);
+    }
     esk_buffer_format(
         &session->out, "The partition continues from node %" PRIu64 ", at offset %" PRIu64 ".\n",
         esk_json_field_number(root, "node"), esk_json_field_number(root, "end_offset"));
@@ -36,9 +45,10 @@ int esk_cluster_accept_loss(struct esk_session *session) {
     if (!esk_number_read(number, ESK_TOOL_INTEGER, &partition)) {
         return esk_print_error(ESK_EXIT_USAGE, "PARTITION '%s': expected a number", number);
     }
-    char *question = esk_text_format("Give up the acknowledged records of partition %" PRIu64
-                                     " that no live node has?",
-                                     partition);
+    bool is_empty = esk_arguments_given(session->arguments, "empty");
+    char *question =
+        esk_text_format("Give up the acknowledged records of partition %" PRIu64 " that %s?",
+                        partition, is_empty ? "are not in tiered storage" : "no live node has");
     int code = esk_confirm(session, question);
     free(question);
     struct esk_buffer body;
@@ -50,6 +60,10 @@ int esk_cluster_accept_loss(struct esk_session *session) {
     esk_json_write_text(&writer, topic);
     esk_json_write_key(&writer, "partition");
     esk_json_write_uint64(&writer, partition);
+    if (is_empty) {
+        esk_json_write_key(&writer, "empty");
+        esk_json_write_bool(&writer, true);
+    }
     esk_json_close_object(&writer);
     if (code == ESK_EXIT_DONE) {
         code = esk_session_call(session, "POST", "/cluster/accept-loss", esk_buffer_slice(&body),

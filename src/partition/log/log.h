@@ -119,6 +119,9 @@ void eski_segment_touch_index(struct esk_log_shard *shard, struct eski_segment *
 /* Returns the initial state of a group that is not in the journal. */
 struct esk_raft_group_state eski_first_state(const struct esk_log_shard *shard,
                                              const struct esk_partition_spec *spec);
+/* Raises the term of the first replica of a partition that was restarted empty. */
+void eski_partition_raise_first_term(struct esk_partition *partition,
+                                     const struct esk_partition_spec *spec);
 /* Resets indexes and offsets so that exactly the entries up to the checkpoint count as applied and
  * flushed. */
 void eski_partition_reset_to(struct esk_partition *partition,

@@ -22,6 +22,7 @@ struct esk_partition *eski_partition_create(struct esk_log_shard *shard,
     partition->settings = spec->settings;
     partition->machine = spec->machine;
     partition->applies_durably = spec->applies_durably;
+    partition->is_restarted = spec->restart_epoch > 0;
     esk_list_init(&partition->leadership.ready);
     esk_list_init(&partition->pending);
     esk_list_init(&partition->flush.full);
@@ -342,6 +343,10 @@ enum esk_err esk_partition_check_epoch(const struct esk_partition *partition, in
 
 uint64_t esk_partition_group_id(const struct esk_partition *partition) {
     return partition->group_id;
+}
+
+bool esk_partition_awaits_gap(const struct esk_partition *partition) {
+    return partition->is_restarted && partition->next_offset == 0;
 }
 
 uint64_t esk_partition_replica(const struct esk_partition *partition) {

@@ -18,6 +18,13 @@ struct esk_raft_group_state eski_first_state(const struct esk_log_shard *shard,
     };
 }
 
+void eski_partition_raise_first_term(struct esk_partition *partition,
+                                     const struct esk_partition_spec *spec) {
+    if (spec->initial_members.count > 0 && partition->recovered.term == 0) {
+        partition->recovered.term = spec->restart_epoch;
+    }
+}
+
 void eski_partition_reset_to(struct esk_partition *partition,
                              const struct esk_checkpoint *checkpoint) {
     partition->checkpoint = *checkpoint;

@@ -90,6 +90,7 @@ struct esk_partition {
     enum eski_partition_state state;
     uint32_t references;  /* Held by pending entries, jobs and reads. */
     bool applies_durably; /* See struct esk_partition_spec. */
+    bool is_restarted;    /* Likewise. */
     struct esk_topic_config settings;
     struct esk_state_machine *machine;
     struct esk_raft_group *group;

@@ -53,6 +53,7 @@ static void bootstrap_replica(struct esk_log_shard *shard, const struct esk_part
                               struct esk_partition_creation *creation) {
     struct esk_partition *partition = eski_partition_create(shard, spec);
     partition->recovered = eski_first_state(shard, spec);
+    eski_partition_raise_first_term(partition, spec);
     partition->creation = creation;
     eski_partition_set_state(partition, ESKI_PARTITION_STARTING);
     eski_clock_begin(partition, &partition->recovered.clock);

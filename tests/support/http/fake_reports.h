@@ -15,6 +15,7 @@
 #include "broker/report/history.h"
 #include "broker/report/node_stats.h"
 #include "broker/report/topic_stats.h"
+#include "broker/tier/restart.h"
 #include "broker/tier/tier.h"
 #include "broker/topics/cleaning.h"
 #include "broker/topics/scrub.h"
@@ -157,6 +158,11 @@ static inline void acceptance_done(void *context, enum esk_err err) {
 }
 void esk_broker_accept_loss(struct esk_broker_shard *shard,
                             struct esk_loss_acceptance *acceptance) {
+    answer_later(shard, acceptance, ESK_OK, acceptance_done);
+}
+
+void esk_broker_restart_empty(struct esk_broker_shard *shard,
+                              struct esk_loss_acceptance *acceptance) {
     answer_later(shard, acceptance, ESK_OK, acceptance_done);
 }
 

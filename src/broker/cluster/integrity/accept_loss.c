@@ -93,6 +93,7 @@ static enum esk_err decide_survivor(struct esk_change *change,
         .serial = old.serial + 1,
         .is_initial = true,
         .replication_factor = old.replication_factor,
+        .restart_epoch = old.restart_epoch,
         .count = 1,
         .replicas = {{job->acceptance->node, old.serial + 1, .votes = true, .keeps_log = true}}};
     esk_placement_write(&next, change->placements);
@@ -134,6 +135,15 @@ static void all_inspected(struct esk_rpc_round *round) {
                esk_fail(error, ESK_ERR_UNAVAILABLE,
                         "node %u is alive but has not reported the state of its replica; try again",
                         job->silent_node));
+    } else if (acceptance->is_empty) {
+        /* An interrupted restart has left a replica without the gap, and is completed. */
+        bool awaits_gap = job->placement.restart_epoch > 0 && job->inventory.best.end == 0;
+        finish(job, acceptance->node == 0 || awaits_gap
+                        ? ESK_OK
+                        : esk_fail(error, ESK_ERR_CONFLICT,
+                                   "node %u has a replica of the partition, so it need not start "
+                                   "empty; leave out --empty",
+                                   acceptance->node));
     } else if (eski_replica_inventory_has_sound_majority(&job->inventory)) {
         finish(job,
                esk_fail(error, ESK_ERR_CONFLICT,
@@ -141,7 +151,7 @@ static void all_inspected(struct esk_rpc_round *round) {
     } else if (acceptance->node == 0) {
         finish(job, esk_fail(error, ESK_ERR_CONFLICT,
                              "no live node has a replica of the partition: start one of its "
-                             "nodes, or delete the topic"));
+                             "nodes, or restart the partition empty with --empty"));
     } else {
         bool has_records = job->placement.group_id >= job->home->catalogue.first_topic_group;
         acceptance->end_offset = has_records ? job->inventory.best.end : 0;
@@ -189,6 +199,7 @@ void esk_broker_accept_loss(struct esk_broker_shard *shard,
         return;
     }
     job->placement = esk_catalogue_placement(&shard->catalogue, group_id);
+    acceptance->placement_serial = job->placement.serial;
     job->round = (struct esk_rpc_round){.kind = &esk_replica_inspection_rpc,
                                         .count = job->placement.count,
                                         .prepare = prepare_inspection,

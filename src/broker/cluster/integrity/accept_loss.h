@@ -10,9 +10,14 @@
 struct esk_loss_acceptance {
     struct esk_slice topic; /* A topic name or ESK_OFFSETS_TOPIC. */
     uint32_t partition;
+    /* The partition is to start empty, so only check that it has no replica to continue from, and
+     * change nothing. See broker/tier/restart.h. */
+    bool is_empty;
     void (*done)(struct esk_loss_acceptance *acceptance, enum esk_err err);
-    uint32_t node;       /* Output: the node whose replica was chosen. */
-    uint64_t end_offset; /* Output: that replica's end offset; 0 for an offset partition. */
+    uint32_t node;             /* Output: the node whose replica was chosen. */
+    uint64_t end_offset;       /* Output: that replica's end offset; 0 for an offset partition. */
+    uint64_t kept_offsets;     /* Output of a restart: the offsets that tiered storage still has. */
+    uint32_t placement_serial; /* Output: the version of the placement that was inspected. */
     struct esk_error error;
 };
 /* Starts the operation. `done` may receive these errors:

@@ -91,6 +91,7 @@ bool eski_local_replica_spec(struct esk_broker_shard *owner, const struct esk_ca
     const struct esk_placed_replica *own = esk_placement_on(&placement, owner->broker->node);
     const struct esk_topic *topic = esk_catalogue_topic_of(catalogue, group_id);
     *spec = (struct esk_partition_spec){.group_id = group_id,
+                                        .restart_epoch = placement.restart_epoch,
                                         .machine = offsets_machine(owner, group_id)};
     if (topic != NULL) {
         spec->settings = topic->config;

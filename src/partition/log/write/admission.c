@@ -321,6 +321,10 @@ void esk_partition_submit(struct esk_partition *partition, struct esk_submit *su
     ESK_ASSERT(esk_entry_has_batch(submit->kind) || partition->machine != NULL);
     ESK_ASSERT((submit->kind == ESK_ENTRY_PRODUCER) == (submit->sequences != NULL));
     struct eski_replica *replica = partition->replica;
+    if (esk_partition_awaits_gap(partition)) {
+        eski_submit_fail(submit, ESK_ERR_NOT_LEADER);
+        return;
+    }
     if (eski_is_leading(partition)) {
         if (partition->settings.mirror_phase != ESK_MIRROR_NONE &&
             submit->kind != ESK_ENTRY_MIRRORED_BATCH && eski_submit_refuse_mirrored(submit)) {

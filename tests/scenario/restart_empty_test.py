@@ -1,0 +1,120 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`esk cluster accept-loss --empty` restarts a partition whose only replica is gone."""
+import json
+
+import pytest
+
+from harness.bucket import COLD, QUICK, figures, fill, value, wait_until_listed
+from harness.kafka import batch
+from harness.kafka_errors import Errors
+from harness.transactions import Producer, committed_values
+from harness.waiting import until
+
+GAP = 2**32
+COMMAND = "cluster", "accept-loss", "t", "0", "--yes"
+
+
+def commit(client, group, offset):
+    body = {"topic": "t", "partition": 0, "offset": offset}
+    assert client.post(f"/groups/{group}/commit", body).status == 200
+
+
+def committed(client, group):
+    return client.get(f"/groups/{group}/offsets").json["offsets"]["t"]["0"]
+
+
+def prepare(cluster, **settings):
+    """Returns the node with the only replica, and another node."""
+    cluster[1].client().create_topic("t", replicas=1, **settings)
+    holder = cluster.settle().leader("t")
+    return holder, next(node for node in cluster if node is not holder)
+
+
+def lose(cluster, holder):
+    holder.stop()
+    for node in cluster.running:
+        until(lambda node=node: any(row["health"] == "dead"
+                                    for row in cluster.get(node, "/cluster")["nodes"]))
+
+
+def restart_empty(node):
+    return json.loads(node.esk(*COMMAND, "--empty", "--json").stdout)
+
+
+def test_a_lost_partition_continues_after_the_gap_and_keeps_its_uploads(make_cluster, data_root):
+    store = data_root / "store"
+    cluster = make_cluster(3, "--tier", f"file://{store}", *QUICK)
+    holder, other = prepare(cluster, **COLD)
+    client = other.client()
+    Producer(holder.kafka()).run(False, "t", "aborted")
+    fill(client, 0, 12)
+    until(lambda: figures(client).get("cold_end_offset") == 10)
+    wait_until_listed(store, client)
+    commit(client, "behind", 5)
+    commit(client, "ahead", 14)
+    epoch = cluster.replicas("t")[holder.node]["term"]
+    assert "leave out --empty" in other.esk(*COMMAND, "--empty", check=False).stderr
+    lose(cluster, holder)
+    assert "with --empty" in other.esk(*COMMAND, check=False).stderr
+
+    assert restart_empty(other) == {"node": other.node, "end_offset": 14 + GAP, "kept_offsets": 10}
+    assert (committed(client, "behind"), committed(client, "ahead")) == (5, 14 + GAP)
+    assert cluster.replicas("t")[other.node]["term"] > epoch + 1000
+    assert other.kafka().produce("t", batch("new"))["BaseOffset"] == 14 + GAP
+    expected = [*map(value, range(8)), "new"]
+    assert client.values("t") == expected
+    assert committed_values(other.kafka(), "t", is_tiered=True) == expected
+    assert client.get("/groups/behind").json["lag"] == 6
+    assert other.esk(*COMMAND, "--empty", check=False).returncode != 0
+
+    holder.start()
+    until(lambda: list(holder.data_dir.glob("lost/*/*.segment")))
+    fill(client, 20, 32)
+    until(lambda: figures(client).get("cold_end_offset", 0) > GAP + 20)
+    assert not other.events("tier-manifest-saved")
+    other.kill9()
+    other.start()
+    assert cluster.settle()[1].client().values("t") == [*expected, *map(value, range(20, 32))]
+
+
+@pytest.mark.hooks
+@pytest.mark.slow
+def test_an_interrupted_restart_serves_nobody_until_it_is_repeated(cluster):
+    holder, other = prepare(cluster)
+    other.client().produce("t", "old")
+    commit(other.client(), "g", 1)
+    other.environment["ESKER_INTERRUPT_RESTART"] = "1"
+    other.restart()
+    cluster.settle()
+    lose(cluster, holder)
+    assert "interrupted" in other.esk(*COMMAND, "--empty", check=False).stderr
+    for restarts in range(2):
+        assert cluster.leader("t") is other
+        assert other.kafka().produce("t", batch("early"))["ErrorCode"] == \
+            Errors.NOT_LEADER_OR_FOLLOWER
+        assert other.kafka().fetch("t", 1)["ErrorCode"] == Errors.NOT_LEADER_OR_FOLLOWER
+        if restarts == 0:
+            assert other.client().get("/topics/t/consume?partition=0&offset=1").status == 503
+        other.restart()
+    until(lambda: other.esk(*COMMAND, "--empty", check=False).returncode == 0)
+    assert committed(other.client(), "g") == 1 + GAP
+    assert other.kafka().produce("t", batch("new"))["BaseOffset"] == 1 + GAP
+    other.esk("cluster", "remove", str(holder.node), "--wait", "--yes")
+
+
+@pytest.mark.hooks
+@pytest.mark.slow
+def test_a_restart_needs_feature_level_4(make_cluster):
+    cluster = make_cluster(0)
+    for _ in range(3):
+        cluster.add(environment={"ESKER_PREVIOUS_RELEASE": "3"})
+    holder, other = prepare(cluster)
+    lose(cluster, holder)
+    assert "needs feature level 4" in other.esk(*COMMAND, "--empty", check=False).stderr
+
+
+def test_a_single_broker_has_no_partition_to_restart(broker, client):
+    client.create_topic("t")
+    for empty, status in (True, 409), ("yes", 400):
+        body = {"topic": "t", "partition": 0, "empty": empty}
+        assert client.post("/cluster/accept-loss", body).status == status
