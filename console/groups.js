@@ -2,7 +2,7 @@
 // #/groups and #/groups/G: consumer groups and their lag.
 import { isReachable, path } from './api.js';
 import { h, update } from './dom.js';
-import { count, ranges } from './format.js';
+import { count, duration, ranges, rate } from './format.js';
 import { removalDialog } from './forms.js';
 import { listPanel } from './list.js';
 import { Trends, panel } from './panel.js';
@@ -16,6 +16,7 @@ export const GROUPS = { path: '/groups', query: { totals: 1 } };
 export const NO_GROUPS =
   'There are no groups yet. A group appears when a consumer joins it or commits an offset.';
 
+const RETENTION_WARNING_PERCENT = 80; // as in the alert EskerGroupNearRetention
 const lags = new Trends(13); // a minute of polls
 
 export const withTrends = groups => groups.map(group =>
@@ -36,6 +37,25 @@ function trendOf({ lag, trend, unavailable_partitions }) {
     : trend.perSecond < 0 ? badge('good', 'shrinking') : badge('plain', 'steady')];
 }
 
+/** The age of the oldest unread record, marked if retention is about to delete that record. */
+function ageOf({ lag, lag_ms, retention_percent }) {
+  if (lag_ms == null || lag <= 0) return soft('–');
+  const age = duration(Math.max(1000, Math.round(lag_ms / 1000) * 1000));
+  return retention_percent >= RETENTION_WARNING_PERCENT ? badge('bad', age) : age;
+}
+
+function catchUpOf({ lag, catch_up_ms, consumed_per_s }) {
+  if (consumed_per_s == null || lag <= 0) return null;
+  return catch_up_ms === null ? 'not at these rates'
+    : `in ${duration(Math.ceil(catch_up_ms / 1000) * 1000)}`;
+}
+
+const retentionOf = ({ retention_percent }) => retention_percent >= RETENTION_WARNING_PERCENT
+  ? badge('bad', `${retention_percent}% used: unread records may be deleted`) : null;
+
+const removedOf = ({ removed_records }) =>
+  removed_records ? badge('bad', count(removed_records)) : null;
+
 const stateOf = ({ state }) => badge({ stable: 'good', empty: 'plain' }[state] ?? 'warn', state);
 
 export const groupColumns = {
@@ -43,6 +63,7 @@ export const groupColumns = {
     cell: ({ group }) => link(path`/groups/${group}`, group) },
   lag: { title: 'Lag', kind: 'number', sort: 'lag', width: 9, cell: lagOf },
   trend: { title: 'Trend', kind: 'bare', width: 11, cell: trendOf },
+  age: { title: 'Age', kind: 'number', sort: 'lag_ms', width: 7, cell: ageOf },
   members: { title: 'Members', kind: 'number', sort: 'members', width: 7,
     cell: group => count(group.members) },
   state: { title: 'State', kind: 'minor', width: 7, cell: stateOf },
@@ -73,6 +94,7 @@ const PARTITION_COLUMNS = [
   { title: 'Committed', kind: 'number', width: 12, cell: row => row.committed ?? soft('none') },
   { title: 'End', kind: 'number', width: 9, cell: row => row.high_watermark },
   { ...groupColumns.lag, width: 10 },
+  groupColumns.age,
   { title: 'Member', kind: 'minor', cell: row => row.member_id ?? soft('unassigned') },
 ];
 
@@ -118,7 +140,10 @@ export function groupPage(page) {
     const [group] = withTrends([answer]);
     update(actions, writeButton('Delete…', remove, 'danger'),
       writeButton('Move offsets…', () => seekDialog(page, group, body.refresh), 'primary'));
-    update(summary, facts({ Lag: lagOf(group), Trend: trendOf(group), State: stateOf(group),
+    update(summary, facts({ Lag: lagOf(group), 'Oldest unread record': ageOf(group),
+      Trend: trendOf(group), Produced: rate(group.produced_per_s),
+      Consumed: rate(group.consumed_per_s), 'Caught up': catchUpOf(group),
+      Retention: retentionOf(group), 'Deleted unread': removedOf(group), State: stateOf(group),
       Kind: group.kind, Members: group.members.length, Generation: group.generation,
       Assignor: group.protocol }));
     if (group.kind === 'share' && !jobs.firstChild) update(jobs, jobsPanel(page));

@@ -28,7 +28,7 @@ def unit_of(metric: Row) -> str:
     return rate if metric["kind"] == "counter" else plain
 
 
-def queries(metric: Row, by: list[str]) -> list[tuple[str, str]]:
+def queries(metric: Row, by: list[str], combine: str) -> list[tuple[str, str]]:
     """(expression, legend) of each of a metric's lines."""
     if unknown := set(by) - set(metric["labels"]):
         raise Invalid(f"{metric['name']} has no label {unknown.pop()}")
@@ -41,12 +41,13 @@ def queries(metric: Row, by: list[str]) -> list[tuple[str, str]]:
     series = name + chosen
     if metric["kind"] == "counter":  # those that never counted would fill the legend
         series = f"rate({series}[$__rate_interval]) and {series} > 0"
-    return [(f"sum by ({', '.join(by)}) ({series})", legend or metric["name"])]
+    return [(f"{combine} by ({', '.join(by)}) ({series})", legend or metric["name"])]
 
 
 def plot(panel: Row, metrics: dict[str, Row]) -> Row:
     shown = [metrics[name] for name in panel["metrics"]]
-    lines = [line for metric in shown for line in queries(metric, panel.get("by", []))]
+    lines = [line for metric in shown
+             for line in queries(metric, panel.get("by", []), panel.get("combine", "sum"))]
     return {
         "type": "timeseries",
         "title": panel["title"],

@@ -59,6 +59,10 @@ struct esk_log_shard_options {
      * peers_context. The name is borrowed until the next loop iteration. The function may be
      * NULL. */
     const char *(*topic_of)(void *context, uint64_t group_id, uint32_t *partition);
+    /* Called in the loop with peers_context when a leader has deleted the records in the offsets
+     * [first_offset, end_offset). Must not call the partition. May be NULL. */
+    void (*records_removed)(void *context, uint64_t group_id, uint64_t first_offset,
+                            uint64_t end_offset);
     /* Used in recovery (salvage.h). If NULL, damage fails the start. */
     struct esk_salvage *salvage;
     bool has_journal; /* An earlier start created a journal, so a missing journal is damage. */

@@ -15,6 +15,8 @@ import pytest
 from harness.broker import ROOT
 from harness.queues import ack, take
 from harness.registries import installed
+from harness.transactions import Producer
+from harness.waiting import until
 
 RULES = ROOT / "monitoring" / "prometheus-rules.yml"
 # Debian 12 has promtool only in the server's package, which would start a service if installed.
@@ -22,6 +24,10 @@ UNPACK = ["sh", "-ec", "apt-get download promtool || apt-get download prometheus
 ZERO, ONE, RISING, GONE = "0+0x40", "1+0x40", "0+1x40", "1+0x20 stale"
 PARTITION = 'topic="t",partition="0"'
 LAG = f'esker_group_lag_records group="g",{PARTITION}'
+AGE = f'esker_group_lag_seconds group="g",{PARTITION}'
+USED = f'esker_group_retention_percent group="g",{PARTITION}'
+OVERTAKEN = 'esker_group_removed_records_total group="g"'
+MOVED = ',job="esker",instance="b"'
 OFFSET = f'esker_group_committed_offset group="g",{PARTITION}'
 REMOVED = 'esker_queue_removed_records_total group="g"'
 START = "process_start_time_seconds"
@@ -42,12 +48,21 @@ CASES = {
         "esker_build_info": "stale 1 " * 21}),
     "an upgrade and its rollback": ([], {START: "0+0x30 1+0x3 2+0x9"}),
     "another program restarts": ([], {f"{START} {OTHER}": RISING}),
-    "lag grows despite commits": (["GroupFallsBehind"], {LAG: "0+1000000x40", OFFSET: RISING}),
+    "lag grows despite commits": (["GroupFallsBehind"], {AGE: "0+30x40", OFFSET: RISING}),
     "lag grows while the coordinator moves": (["GroupFallsBehind"], {
-        LAG: "0+1000000x32 stale", f'{LAG},job="esker",instance="b"': "_x33 33000000+1000000x9"}),
-    "a group catches up": ([], {LAG: "90000000-1000000x40", OFFSET: RISING}),
-    "a group reads bursts": ([], {LAG: "0+1000000x9 " * 5, OFFSET: RISING}),
-    "a group stops": (["GroupStuck"], {LAG: ONE, OFFSET: ONE}),
+        AGE: "0+30x32 stale", AGE + MOVED: "_x33 990+30x9",
+        OFFSET: "0+1x32 stale", OFFSET + MOVED: "_x33 33+1x9"}),
+    "a group catches up": ([], {AGE: "9000-30x40", OFFSET: RISING}),
+    "a group stays an hour behind": ([], {AGE: "3600+0x40", OFFSET: RISING}),
+    "a group reads bursts": ([], {AGE: "0+60x9 " * 5, OFFSET: RISING}),
+    "a fast group has many records to read": ([], {LAG: "0+1000000x40", AGE: ONE, OFFSET: RISING}),
+    "a group stops": (["GroupStuck"], {AGE: "0+60x40", OFFSET: ONE}),
+    "an idle group gets a record": ([], {AGE: "0+0x37 60+60x2", OFFSET: ONE}),
+    "a partition has no commit": ([], {AGE: "0+60x40"}),
+    "retention comes near": (["GroupNearRetention"], {USED: "50+1x40"}),
+    "retention is far": ([], {USED: "30+1x40"}),
+    "retention overtakes a group": (["GroupOvertaken"], {OVERTAKEN: "0+0x20 3+0x20"}),
+    "a group was overtaken long ago": ([], {OVERTAKEN: "3+0x40"}),
     "a worker finds jobs deleted": (["UnfinishedJobsDeleted"], {REMOVED: "0+0x20 3+0x20"}),
     "jobs were deleted long ago": ([], {REMOVED: "3+0x40"}),
     "a consumer group is before the log start": ([], {
@@ -120,19 +135,34 @@ def test_every_alert_has_a_case():
     assert set(re.findall(r"alert: Esker(\w+)", RULES.read_text())) == tested
 
 
-def test_a_real_broker_is_quiet_until_jobs_without_a_worker_are_deleted(client, tmp_path):
-    def scrape():
-        samples = re.findall(r"^(\w+)(?:\{(.*)\})? (\S+)$", client.get("/metrics").body.decode(),
-                             re.MULTILINE)
-        return {f"{name} {labels}": f"{value}+0x40" for name, labels, value in samples
-                if name != "esker_disk_free_bytes"}  # The machine's disk may be nearly full.
+def scrape(client):
+    """The broker's series if nothing happens for 40 minutes, in which unread records grow older."""
+    samples = re.findall(r"^(\w+)(?:\{(.*)\})? (\S+)$", client.get("/metrics").body.decode(),
+                         re.MULTILINE)
+    return {f"{name} {labels}":
+            f"{value}+{60 * (name == 'esker_group_lag_seconds' and float(value) > 0)}x40"
+            for name, labels, value in samples
+            if name != "esker_disk_free_bytes"}  # The machine's disk may be nearly full.
 
+
+def test_a_real_group_is_stuck_before_a_record_but_not_before_a_marker(broker, client, tmp_path):
+    client.create_topic("t")
+    Producer(broker.kafka()).run(True, "t", "read")
+    client.post("/groups/g/commit", {"topic": "t", "partition": 0, "offset": 1})
+    until(lambda: client.get("/groups/g").json["partitions"][0]["high_watermark"] == 2)
+    check(tmp_path, [], scrape(client))
+    client.produce("t", "unread")
+    until(lambda: client.get("/groups/g").json["lag_ms"] > 0)
+    check(tmp_path, ["GroupStuck"], scrape(client))
+
+
+def test_a_real_broker_is_quiet_until_jobs_without_a_worker_are_deleted(client, tmp_path):
     client.create_topic("jobs")
     take(client)
     client.produce("jobs", "finished")
     ack(client, take(client))
     assert client.post("/topics/jobs/trim", {"partition": 0, "offset": 1}).status == 200
-    check(tmp_path, [], scrape())
+    check(tmp_path, [], scrape(client))
     client.produce("jobs", "unfinished")
     assert client.post("/topics/jobs/trim", {"partition": 0, "offset": 2}).status == 200
-    check(tmp_path, ["UnfinishedJobsDeleted"], scrape())
+    check(tmp_path, ["UnfinishedJobsDeleted"], scrape(client))

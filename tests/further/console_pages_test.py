@@ -126,6 +126,19 @@ def test_no_commit_is_none_and_a_seek_lands_where_it_was_previewed(make_broker, 
     tab.see("(status 409)")
 
 
+def test_a_group_shows_its_age_and_rates_and_warns_of_retention(broker, client, visit):
+    client.create_topic("t", retention_bytes=1000)
+    client.produce("t", *["v" * 1000] * 3)
+    commit(client, "g", 0)
+    assert client.post("/topics/t/trim", {"partition": 0, "offset": 1}).status == 200
+    tab = visit(broker, "/groups", hurry=True)
+    assert tab.rows("Groups", 1)[0][3].endswith(" s")
+    tab.click("g")
+    assert tab.rows("Partitions", 1)[0][4].endswith(" s")
+    for text in "Produced", "not at these rates", "100% used", "Deleted unread":
+        tab.see(text)
+
+
 def test_a_share_group_shows_its_jobs_by_state(broker, client, visit):
     client.create_topic("jobs")
     client.produce("jobs", *"abcdefghij")

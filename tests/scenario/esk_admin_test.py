@@ -53,8 +53,8 @@ def test_groups_are_listed_and_deleted(broker, client):
     broker.esk("group", "commit", "team", "work", "0", "0")
     joined = client.post("/groups/team/join", {"topics": ["work"], "member_id": None}).json
     listed = broker.esk("group", "list").stdout.split("\n")
-    assert listed[0].split() == ["GROUP", "MEMBERS", "GENERATION", "TOPICS", "LAG"]
-    assert listed[1].split() == ["team", "1", "1", "work", "0"]
+    assert listed[0].split() == ["GROUP", "MEMBERS", "GENERATION", "TOPICS", "LAG", "AGE"]
+    assert listed[1].split() == ["team", "1", "1", "work", "0", "0s"]
     refused = broker.esk("group", "delete", "team", check=False)
     assert refused.returncode == 1 and "the broker answered 409" in refused.stderr
     client.post("/groups/team/leave", {"member_id": joined["member_id"]})

@@ -50,7 +50,7 @@ def test_the_other_partitions_are_shown_and_a_cursor_waits_for_the_missing_one(c
         assert consumed.stdout.split() == list("147258")
         assert all(run.returncode == 1 and warning in run.stderr for run in (described, consumed))
         assert warning in survivor.esk("topic", "list").stderr
-        assert warning in survivor.esk("group", "offsets", "g").stderr
+        assert "leaves out 1 partition" in survivor.esk("group", "offsets", "g").stderr
         survivor.esk("produce", "t", "-p", "2", "--batch", "1", stdin="a\nb\n")
         assert [next(events)["value"] for _ in "ab"] == ["a", "b"]
 

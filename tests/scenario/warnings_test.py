@@ -133,7 +133,7 @@ def test_lists_have_sizes_and_lag(broker, client):
     broker.esk("group", "commit", "g", "t", "0", "1")
     size = client.get("/topics/t").json["partitions"][0]["size_bytes"]
     assert size > 0 and broker.esk("topic", "list").stdout.split()[3:] == ["t", "1", str(size)]
-    assert broker.esk("group", "list").stdout.split()[5:] == ["g", "0", "0", "t", "2"]
+    assert broker.esk("group", "list").stdout.split()[6:11] == ["g", "0", "0", "t", "2"]
 
 
 def test_a_lag_that_lacks_a_partition_says_so(cluster):

@@ -30,6 +30,7 @@ struct eski_owned {
     /* Coordinates the transactional ids in this shard's offset partitions. */
     struct eski_transaction_coordinator *transaction_coordinator;
     struct eski_backup_shard *backup; /* This shard's part in a cluster backup. */
+    struct eski_removals *removals;   /* See progress/overtaken.c; NULL while there are none. */
     struct eski_orphans *orphans;     /* Open transactions that are unknown to every coordinator. */
     struct esk_timer retention_timer;
     struct esk_retention_pass retention_pass;

@@ -5,6 +5,7 @@
 #include "broker/access/authorizer.h"
 #include "broker/core/coordinator_term.h"
 #include "broker/groups/forward_private.h"
+#include "model/timeline.h"
 
 #include <stdlib.h>
 
@@ -77,6 +78,21 @@ static void serde_view(struct esk_serde *serde, const struct esk_view_scope *sco
     serde_offsets(serde, view);
 }
 
+/* Encodes or decodes the last fields of a response, which are sent from ESK_LEVEL_4 on. */
+static void serde_rates(struct esk_serde *serde, const struct esk_rpc *rpc,
+                        struct esk_group_view *views, size_t count) {
+    bool is_decoding = esk_serde_is_decoding(serde);
+    bool is_present = is_decoding ? esk_reader_left(&serde->in) > 0
+                                  : esk_broker_has_level(rpc->server->broker, ESK_LEVEL_4);
+    for (size_t v = 0; is_present && v < count; v++) {
+        ESK_SERDE(serde, views[v].has_rates);
+        ESK_SERDE(serde, views[v].removed_records);
+        for (size_t i = 0; i < views[v].offset_count; i++) {
+            esk_rate_serde(serde, &views[v].offsets[i].offsets_per_s);
+        }
+    }
+}
+
 static void keep_readable(struct esk_group_view *view, const struct esk_caller *caller) {
     uint32_t topics = 0;
     size_t offsets = 0;
@@ -116,6 +132,7 @@ static void serde_description(struct esk_serde *serde, struct esk_rpc *rpc) {
     struct esk_group_description *description = description_of(rpc);
     if (esk_serde_number(serde, description->view.name != NULL) != 0) {
         serde_view(serde, &description->scope, &description->view);
+        serde_rates(serde, rpc, &description->view, 1);
     }
 }
 
@@ -214,6 +231,7 @@ static void serde_listing(struct esk_serde *serde, struct esk_rpc *rpc) {
     for (size_t i = 0; i < listing->count; i++) {
         serde_view(serde, &listing->scope, &listing->groups[i]);
     }
+    serde_rates(serde, rpc, listing->groups, listing->count);
 }
 
 static void run_listing_step(struct esk_mail *mail) {

@@ -239,6 +239,9 @@ static void view_topics(const struct viewing *viewing, const struct esk_commits 
 
 static void view_offsets(const struct viewing *viewing, const struct esk_commits *commits) {
     struct esk_group_view *view = viewing->view;
+    int64_t now_ms = esk_coordinator_term_time_ms(
+        viewing->shard, esk_offsets_partition(esk_slice_text(view->name),
+                                              viewing->shard->broker->options.offset_partitions));
     view->offsets = esk_arena_alloc_array(viewing->arena, commits->count, sizeof(*view->offsets));
     for (uint32_t t = 0; t < view->topic_count; t++) {
         uint64_t id =
@@ -258,6 +261,7 @@ static void view_offsets(const struct viewing *viewing, const struct esk_commits
                 .offset = offset,
                 .negative_offset = commit->negative_offset,
                 .time_ms = commit->time_ms,
+                .offsets_per_s = esk_committed_rate(commit, now_ms),
                 .metadata = keep_bytes(viewing, commit->metadata),
             };
         }
@@ -278,7 +282,11 @@ static const struct esk_staged *staged_in_scope(const struct viewing *viewing,
 static void view_group(struct viewing *viewing, struct esk_slice name) {
     static const struct esk_commits none;
     const struct esk_commits *commits = viewing->state == NULL ? &none : &viewing->state->commits;
-    *viewing->view = (struct esk_group_view){.name = esk_arena_text(viewing->arena, name)};
+    *viewing->view = (struct esk_group_view){
+        .name = esk_arena_text(viewing->arena, name),
+        .removed_records = viewing->state != NULL ? viewing->state->removed_records : 0,
+        .has_rates = true,
+    };
     viewing->group = eski_consumer_group_find(viewing->shard, name);
     if (eski_has_classic_members(viewing->group)) {
         view_classic(viewing);

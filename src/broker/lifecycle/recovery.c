@@ -9,6 +9,7 @@
 #include "broker/lifecycle/merge_private.h"
 #include "broker/lifecycle/reconcile_private.h"
 #include "broker/lifecycle/start_private.h"
+#include "broker/progress/overtaken.h"
 
 #include "base/min_max.h"
 #include "base/mutation.h"
@@ -120,6 +121,7 @@ void eski_shard_options(struct esk_broker *broker, uint32_t index, const char *j
         .peers = given->network != NULL ? &eski_peer_ops : NULL,
         .peers_context = &broker->shards[index],
         .topic_of = topic_of,
+        .records_removed = esk_broker_records_removed,
     };
 }
 

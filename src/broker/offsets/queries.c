@@ -9,6 +9,7 @@
 #include "broker/offsets/offsets_view.h"
 #include "broker/rpc/rpc.h"
 #include "model/offset_range.h"
+#include "partition/backlog.h"
 #include "partition/replicas.h"
 #include "partition/search.h"
 #include "partition/sequences.h"
@@ -181,6 +182,10 @@ static void on_read_barrier(struct esk_read_barrier *read_barrier, enum esk_err 
 /* Answers the query from memory, or returns true and ends it later with end_slow_query. */
 static bool begins_slow_query(struct slow_query begun, struct esk_partition *partition) {
     record_bounds(begun.query, partition);
+    if (begun.query->kind == ESK_OFFSET_BACKLOG) {
+        free(begun.query->backlog);
+        begun.query->backlog = esk_partition_backlog(partition, (uint64_t)begun.query->value);
+    }
     bool waits_for_barrier = needs_read_barrier(begun.shard, begun.query);
     if (!waits_for_barrier && !is_slow(begun.query->kind)) {
         return false;
@@ -252,16 +257,27 @@ static void all_queried(struct eski_visits *visits) {
 struct forwarded_query {
     struct esk_rpc rpc;
     struct esk_offset_query query;
+    bool omits_backlog; /* Other nodes may be too old to know ESK_OFFSET_BACKLOG. */
 };
 
 static struct esk_offset_query *query_of(struct esk_rpc *rpc) {
     return &ESK_CONTAINER(rpc, struct forwarded_query, rpc)->query;
 }
 
+static bool omits_backlog(struct esk_rpc *rpc) {
+    return ESK_CONTAINER(rpc, struct forwarded_query, rpc)->omits_backlog;
+}
+
 static void serde_query(struct esk_serde *serde, struct esk_rpc *rpc) {
+    if (omits_backlog(rpc)) {
+        esk_serde_number(serde, ESK_OFFSET_END);
+        esk_serde_number(serde, 0);
+        return;
+    }
     ESK_SERDE(serde, query_of(rpc)->kind);
     ESK_SERDE(serde, query_of(rpc)->value);
-    esk_serde_require(serde, query_of(rpc)->kind <= ESK_OFFSET_TRIM);
+    esk_serde_require(serde, query_of(rpc)->kind <= ESK_OFFSET_TRIM ||
+                                 query_of(rpc)->kind == ESK_OFFSET_BACKLOG);
 }
 
 void esk_rpc_serde_gaps(struct esk_serde *serde, const struct esk_rpc *rpc,
@@ -281,12 +297,25 @@ static void serde_result(struct esk_serde *serde, struct esk_rpc *rpc) {
     ESK_SERDE(serde, query->start_offset);
     ESK_SERDE(serde, query->high_watermark);
     ESK_SERDE(serde, query->stable_offset);
+    if (query->kind == ESK_OFFSET_BACKLOG && !omits_backlog(rpc)) {
+        esk_backlog_serde(serde, &query->backlog);
+    }
     esk_rpc_serde_gaps(serde, rpc, &query->gaps);
+}
+
+static void clean_query(struct esk_rpc *rpc) {
+    free(query_of(rpc)->backlog);
 }
 
 static void serve_query(struct esk_rpc *rpc, struct esk_partition *partition) {
     struct esk_offset_query *query = query_of(rpc);
     query->timestamp_ms = -1;
+    partition =
+        query->is_local ? esk_log_shard_find(rpc->server->owned->log, rpc->group_id) : partition;
+    if (partition == NULL) {
+        esk_rpc_respond(rpc, ESK_ERR_NOT_FOUND);
+        return;
+    }
     const struct slow_query slow = {
         .rpc = rpc, .shard = rpc->server, .query = query, .group_id = rpc->group_id};
     if (!begins_slow_query(slow, partition)) {
@@ -303,11 +332,16 @@ const struct esk_rpc_kind esk_offsets_rpc = {
     .request = serde_query,
     .answer = serde_result,
     .serve = serve_query,
+    .clean = clean_query,
 };
 
 static bool prepare_query(struct esk_rpc_round *rpcs, size_t index, struct esk_rpc *rpc) {
     *query_of(rpc) = ESK_CONTAINER(rpcs, struct round, rpcs)->queries->items[index];
     rpc->group_id = query_of(rpc)->group_id;
+    rpc->node = query_of(rpc)->is_local ? esk_broker_node(rpcs->home) : 0;
+    ESK_CONTAINER(rpc, struct forwarded_query, rpc)->omits_backlog =
+        query_of(rpc)->kind == ESK_OFFSET_BACKLOG &&
+        !esk_broker_has_level(rpcs->home->broker, ESK_LEVEL_4);
     if (is_slow(query_of(rpc)->kind)) {
         rpcs->width = UNDER_WAY_MAX;
         rpc->wait_ms = ESK_RPC_STORAGE_WAIT_MS;
@@ -357,6 +391,7 @@ void esk_broker_query_offsets(struct esk_broker_shard *shard, struct esk_offset_
         query->group_id = NO_GROUP;
         query->is_found = false;
         query->gaps.count = 0;
+        query->backlog = NULL;
         query->timestamp_ms = -1;
         esk_buffer_init(&query->producers);
         query->err = query->err == ESK_OK ? find_group(shard, queries->finds_offsets_view, query)

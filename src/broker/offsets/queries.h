@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "model/offset_gaps.h"
 
+struct esk_backlog;
 struct esk_broker_shard;
 struct esk_rpc;
 
@@ -29,6 +30,8 @@ enum esk_offset_kind {
     ESK_OFFSET_REMOTE_LAST, /* The last record in tiered storage; not found if there is none. */
     /* The offset after the last record in tiered storage; not found if there is none. */
     ESK_OFFSET_REMOTE_END,
+    /* Like ESK_OFFSET_END, and also returns the backlog from offset `value` on. */
+    ESK_OFFSET_BACKLOG,
 };
 
 struct esk_offset_query {
@@ -40,6 +43,7 @@ struct esk_offset_query {
      * current_epoch is the leader's epoch or -1. */
     bool checks_epoch;
     int32_t current_epoch;
+    bool is_local;    /* In a cluster, this node's replica answers even if it does not lead. */
     enum esk_err err; /* Input and output. A query that already has an error is skipped. */
     /* Outputs: */
     bool is_found;
@@ -51,6 +55,8 @@ struct esk_offset_query {
     struct esk_offset_gaps gaps;
     /* An array of struct esk_producer_state_view, which the caller frees. */
     struct esk_buffer producers;
+    /* The caller frees it with free(). NULL if another node has answered below ESK_LEVEL_4. */
+    struct esk_backlog *backlog;
     const struct esk_error *cause; /* Internal: the details of ESK_ERR_COLD_STORAGE. */
     uint64_t group_id;             /* Internal. */
 };

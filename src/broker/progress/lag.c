@@ -35,42 +35,124 @@ static void query_topics(struct eski_log_bounds *bounds, const struct esk_group_
     }
 }
 
-/* Returns a partition's lag. Records that were deleted before the group read them do not count. */
-static int64_t partition_lag(const struct esk_offset_query *ends, uint64_t committed) {
-    uint64_t next = ESK_MAX(committed, ends->start_offset);
-    return (int64_t)(next > ends->high_watermark
-                         ? ends->high_watermark - next
-                         : esk_offset_distance(&ends->gaps, next, ends->high_watermark));
-}
-
-/* Returns an array that the caller frees. Element i is the combined lag, assuming no commits, of
- * query i's partition and the later partitions of the same topic. With these sums, the cost of a
- * group's lag depends on its number of commits and not on its topics' number of partitions. */
-static struct esk_group_lag *sum_uncommitted(const struct eski_log_bounds *bounds) {
-    struct esk_group_lag *sums = esk_alloc_zeroed(bounds->queries.count + 1, sizeof(*sums));
-    struct esk_group_lag sum = {0};
-    for (size_t i = bounds->queries.count; i-- > 0;) {
-        const struct esk_offset_query *ends = &bounds->queries.items[i];
-        sum.offsets += ends->err == ESK_OK ? partition_lag(ends, 0) : 0;
-        sum.unavailable_partitions += ends->err != ESK_OK && ends->err != ESK_ERR_NOT_FOUND;
-        sums[i] = sum;
-        if (ends->partition == 0) {
-            sum = (struct esk_group_lag){0};
+/* Makes the queries return the backlogs that these groups need, and no more. */
+static void request_backlogs(const struct eski_log_bounds *bounds,
+                             const struct esk_group_view *views, size_t view_count) {
+    struct esk_offset_query *items = bounds->queries.items;
+    /* The groups that read a topic are counted at its partition 0. */
+    struct {
+        size_t readers, commits;
+    } *counts = esk_alloc_zeroed(bounds->queries.count + 1, sizeof(*counts));
+    for (size_t i = 0; i < bounds->queries.count; i++) {
+        items[i].kind = ESK_OFFSET_BACKLOG;
+        items[i].value = INT64_MAX;
+    }
+    for (const struct esk_group_view *view = views; view_count-- > 0; view++) {
+        for (uint32_t t = 0; t < view->topic_count; t++) {
+            const struct esk_offset_query *first =
+                eski_log_bounds_find(bounds, esk_slice_text(view->topics[t]), 0);
+            if (first != NULL) {
+                counts[first - items].readers++;
+            }
+        }
+        for (size_t i = 0; i < view->offset_count; i++) {
+            const struct esk_offset_view *commit = &view->offsets[i];
+            struct esk_offset_query *query =
+                eski_log_bounds_find(bounds, esk_slice_text(commit->topic), commit->partition);
+            if (query != NULL) {
+                counts[query - items].commits++;
+                query->value = ESK_MIN(query->value,
+                                       esk_lag_first_offset(commit->offset, commit->offsets_per_s));
+            }
         }
     }
-    return sums;
+    for (size_t i = 0; i < bounds->queries.count; i++) {
+        if (counts[i].commits < counts[i - items[i].partition].readers) {
+            items[i].value = 0;
+        }
+    }
+    free(counts);
+}
+
+/* The lag in a partition of a group that has no commit there. */
+struct uncommitted {
+    struct esk_lag own;
+    struct esk_group_lag topic; /* Only at partition 0: the sums over the topic, without ages. */
+};
+
+/* With these, the cost of a group's lag depends on its number of commits, and not on its topics'
+ * numbers of partitions. Both arrays are indexed like the queries. */
+struct baseline {
+    struct uncommitted *partitions;
+    const struct uncommitted **oldest; /* Each topic's partitions by descending age. */
+};
+
+static int compare_ages(const void *a, const void *b) {
+    int64_t left = (*(const struct uncommitted *const *)a)->own.age_ms;
+    int64_t right = (*(const struct uncommitted *const *)b)->own.age_ms;
+    return (left < right) - (left > right);
+}
+
+static struct baseline baseline_create(const struct eski_log_bounds *bounds) {
+    size_t count = bounds->queries.count, topic_end = count;
+    const struct baseline baseline = {esk_alloc_zeroed(count + 1, sizeof(struct uncommitted)),
+                                      esk_alloc_zeroed(count + 1, sizeof(struct uncommitted *))};
+    for (size_t i = count; i-- > 0;) {
+        const struct esk_offset_query *ends = &bounds->queries.items[i];
+        struct esk_lag *own = &baseline.partitions[i].own;
+        struct esk_group_lag *topic = &baseline.partitions[i - ends->partition].topic;
+        if (ends->err == ESK_OK) {
+            *own = esk_partition_lag(ends, ESK_NO_COMMIT, 0);
+        }
+        topic->total.records += own->records;
+        topic->total.produced_per_s += own->produced_per_s;
+        topic->total.lacks_times |= own->lacks_times;
+        topic->unavailable_partitions += ends->err != ESK_OK && ends->err != ESK_ERR_NOT_FOUND;
+        baseline.oldest[i] = &baseline.partitions[i];
+        if (ends->partition == 0) {
+            qsort((void *)&baseline.oldest[i], topic_end - i, sizeof(struct uncommitted *),
+                  compare_ages);
+            topic_end = i;
+        }
+    }
+    return baseline;
+}
+
+static void baseline_fini(struct baseline *baseline) {
+    free(baseline->partitions);
+    free((void *)baseline->oldest);
+}
+
+/* Returns the highest age in the topic's partitions without a commit. */
+static int64_t uncommitted_age_ms(const struct eski_log_bounds *bounds,
+                                  const struct baseline *baseline,
+                                  const struct esk_group_view *view, size_t first) {
+    const struct esk_offset_query *items = bounds->queries.items;
+    for (size_t i = first; i < bounds->queries.count && items[i].partition == i - first; i++) {
+        const struct esk_offset_query *ends = &items[baseline->oldest[i] - baseline->partitions];
+        if (esk_group_view_offset(view, ends->topic, ends->partition) == NULL) {
+            return baseline->oldest[i]->own.age_ms;
+        }
+    }
+    return 0;
 }
 
 static struct esk_group_lag group_lag(const struct eski_log_bounds *bounds,
-                                      const struct esk_group_lag *uncommitted,
+                                      const struct baseline *baseline,
                                       const struct esk_group_view *view) {
-    struct esk_group_lag sum = {.offsets = view->topic_count == 0 ? ESK_NO_LAG : 0};
+    struct esk_group_lag sum = {0};
+    struct esk_lag *total = &sum.total;
     for (uint32_t t = 0; t < view->topic_count; t++) {
-        const struct esk_offset_query *first =
+        const struct esk_offset_query *ends =
             eski_log_bounds_find(bounds, esk_slice_text(view->topics[t]), 0);
-        if (first != NULL) {
-            const struct esk_group_lag *topic = &uncommitted[first - bounds->queries.items];
-            sum.offsets += topic->offsets;
+        if (ends != NULL) {
+            size_t first = (size_t)(ends - bounds->queries.items);
+            const struct esk_group_lag *topic = &baseline->partitions[first].topic;
+            total->records += topic->total.records;
+            total->produced_per_s += topic->total.produced_per_s;
+            total->lacks_times |= topic->total.lacks_times;
+            total->age_ms =
+                ESK_MAX(total->age_ms, uncommitted_age_ms(bounds, baseline, view, first));
             sum.unavailable_partitions += topic->unavailable_partitions;
         }
     }
@@ -79,8 +161,12 @@ static struct esk_group_lag group_lag(const struct eski_log_bounds *bounds,
         const struct esk_offset_query *ends =
             eski_log_bounds_find(bounds, esk_slice_text(commit->topic), commit->partition);
         if (ends != NULL && ends->err == ESK_OK) {
-            int64_t lag = partition_lag(ends, commit->offset);
-            sum.offsets += ESK_MAX(lag, 0) - partition_lag(ends, 0);
+            struct esk_lag lag = esk_partition_lag(ends, commit->offset, commit->offsets_per_s);
+            total->records += ESK_MAX(lag.records, 0) -
+                              baseline->partitions[ends - bounds->queries.items].own.records;
+            total->consumed_per_s += lag.consumed_per_s;
+            total->age_ms = ESK_MAX(total->age_ms, lag.age_ms);
+            total->retention_percent = ESK_MAX(total->retention_percent, lag.retention_percent);
         }
     }
     return sum;
@@ -115,6 +201,7 @@ static void make_rows(struct esk_offset_queries *queries) {
     struct esk_group_progress *progress = job->progress;
     const struct esk_group_view *view = &progress->description.view;
     const struct esk_member_view **holders = find_holders(&job->bounds, view);
+    struct baseline baseline = baseline_create(&job->bounds);
     progress->rows = esk_arena_alloc_array(&progress->description.arena, queries->count,
                                            sizeof(*progress->rows));
     for (size_t i = 0; i < queries->count; i++) {
@@ -130,13 +217,14 @@ static void make_rows(struct esk_offset_queries *queries) {
                 .start_offset = ends->start_offset,
                 .high_watermark = ends->high_watermark,
                 .gaps = ends->gaps,
-                .lag = partition_lag(ends, commit == NULL ? 0 : commit->offset),
+                .lag = commit != NULL
+                           ? esk_partition_lag(ends, commit->offset, commit->offsets_per_s)
+                           : baseline.partitions[i].own,
             };
         }
     }
-    struct esk_group_lag *uncommitted = sum_uncommitted(&job->bounds);
-    progress->lag = group_lag(&job->bounds, uncommitted, view);
-    free(uncommitted);
+    progress->lag = group_lag(&job->bounds, &baseline, view);
+    baseline_fini(&baseline);
     free(holders);
     destroy(job);
     progress->done(progress, ESK_OK);
@@ -152,6 +240,7 @@ static void described(struct esk_group_request *request, enum esk_err err) {
         return;
     }
     query_topics(&job->bounds, &progress->description.view);
+    request_backlogs(&job->bounds, &progress->description.view, 1);
     eski_log_bounds_query(&job->bounds, make_rows);
 }
 
@@ -172,16 +261,20 @@ void esk_broker_group_progress(struct esk_broker_shard *shard,
 
 /* --- The total lag of each of the caller's groups --- */
 
+static size_t pass_size(const struct lag_job *job) {
+    return job->totals->listing.count + job->bounds.queries.count;
+}
+
 static void sum_lags(struct esk_offload *offload) {
     struct lag_job *job = ESK_CONTAINER(offload, struct lag_job, offload);
     struct esk_group_totals *totals = job->totals;
     struct esk_group_listing *listing = &totals->listing;
     totals->lags = esk_arena_alloc_array(&listing->arena, listing->count, sizeof(*totals->lags));
-    struct esk_group_lag *uncommitted = sum_uncommitted(&job->bounds);
+    struct baseline baseline = baseline_create(&job->bounds);
     for (size_t i = 0; i < listing->count; i++) {
-        totals->lags[i] = group_lag(&job->bounds, uncommitted, &listing->groups[i]);
+        totals->lags[i] = group_lag(&job->bounds, &baseline, &listing->groups[i]);
     }
-    free(uncommitted);
+    baseline_fini(&baseline);
 }
 
 static void end_totals(struct esk_offload *offload) {
@@ -194,7 +287,16 @@ static void end_totals(struct esk_offload *offload) {
 static void add_up(struct esk_offset_queries *queries) {
     struct lag_job *job = ESK_CONTAINER(queries, struct lag_job, bounds.queries);
     job->offload = (struct esk_offload){.work = sum_lags, .done = end_totals};
-    esk_offload_run(job->bounds.shard, &job->offload, job->totals->listing.count);
+    esk_offload_run(job->bounds.shard, &job->offload, pass_size(job));
+}
+
+static void request_all_backlogs(struct esk_offload *offload) {
+    struct lag_job *job = ESK_CONTAINER(offload, struct lag_job, offload);
+    request_backlogs(&job->bounds, job->totals->listing.groups, job->totals->listing.count);
+}
+
+static void query_backlogs(struct esk_offload *offload) {
+    eski_log_bounds_query(&ESK_CONTAINER(offload, struct lag_job, offload)->bounds, add_up);
 }
 
 static void collect_topics(struct esk_offload *offload) {
@@ -215,7 +317,8 @@ static void query_collected_topics(struct esk_offload *offload) {
     for (size_t position = 0; esk_map_next(&job->topics, &position, &name, &value);) {
         eski_log_bounds_add(&job->bounds, name);
     }
-    eski_log_bounds_query(&job->bounds, add_up);
+    job->offload = (struct esk_offload){.work = request_all_backlogs, .done = query_backlogs};
+    esk_offload_run(job->bounds.shard, &job->offload, pass_size(job));
 }
 
 static void listed(struct esk_group_listing *listing, enum esk_err err) {

@@ -4,6 +4,8 @@
 
 #include "broker/core/broker_private.h"
 
+#include <stdlib.h>
+
 void eski_log_bounds_add(struct eski_log_bounds *bounds, struct esk_slice topic) {
     const struct esk_topic *known = eski_serving_topic(bounds->shard, topic);
     if (known == NULL || esk_map_get(&bounds->firsts, topic) != NULL) {
@@ -37,6 +39,9 @@ void eski_log_bounds_query(struct eski_log_bounds *bounds,
 }
 
 void eski_log_bounds_fini(struct eski_log_bounds *bounds) {
+    for (size_t i = 0; i < bounds->queries.count; i++) {
+        free(bounds->queries.items[i].backlog);
+    }
     esk_buffer_fini(&bounds->items);
     esk_map_fini(&bounds->firsts);
 }

@@ -10,13 +10,13 @@
 
 #include "broker/groups/commit_batch.h"
 #include "broker/groups/views.h"
-#include "broker/offsets/queries.h"
-
-#define ESK_NO_LAG (-1) /* The lag of a group that has neither commits nor subscriptions. */
+#include "broker/progress/partition_lag.h"
 
 struct esk_group_lag {
-    int64_t offsets; /* The sum of the partitions' positive lags, or ESK_NO_LAG. */
-    /* Partitions that the sum omits because their leaders did not respond. */
+    /* The sums of the partitions' positive lags and of their rates, with the highest age and the
+     * highest retention_percent. */
+    struct esk_lag total;
+    /* Partitions that the total omits because their leaders did not respond. */
     uint32_t unavailable_partitions;
 };
 
@@ -29,9 +29,7 @@ struct esk_progress_row {
     uint64_t start_offset;
     uint64_t high_watermark;
     struct esk_offset_gaps gaps;
-    /* The number of offsets left to consume, which is the whole log if there is no commit. Negative
-     * if the committed offset is beyond the log end. */
-    int64_t lag;
+    struct esk_lag lag;
 };
 
 struct esk_group_progress {

@@ -8,7 +8,6 @@
 #include "broker/groups/coordinator_private.h"
 #include "broker/report/queue_metrics_private.h"
 #include "broker/report/scrape_private.h"
-#include "broker/topics/partition_stats.h"
 #include "broker/transactions/transaction_coordinator_private.h"
 
 #include "base/map_scan.h"
@@ -18,6 +17,7 @@
 #include "broker/access/refusals.h"
 #include "broker/core/steps.h"
 #include "broker/mirror/control/leader.h"
+#include "broker/progress/partition_lag.h"
 #include "broker/report/node_stats.h"
 #include "broker/report/topic_stats.h"
 #include "groups/consumer_protocol.h"
@@ -37,8 +37,8 @@ struct row {
     uint32_t partition;
     uint32_t labels_size; /* 0 until the labels are built. */
     size_t labels;        /* The position of the labels in job->labels. */
-    /* NULL if neither this node nor the leader had stats. */
     const struct esk_partition_stats *stats;
+    size_t query; /* 1 + the index of the query for its backlog; 0 if no group reads it. */
 };
 
 struct commit_row {
@@ -46,10 +46,9 @@ struct commit_row {
     size_t group_size;
     uint32_t labels_size; /* As in struct row. */
     size_t labels;
-    struct esk_committed commit;
-    /* The group has committed no offset in this partition, so the lag counts from the log start
-     * offset. */
-    bool is_read_only;
+    uint64_t topic;
+    uint32_t partition;
+    uint64_t offset; /* ESK_NO_COMMIT if the group has committed none in this partition. */
 };
 
 struct job {
@@ -57,8 +56,7 @@ struct job {
     struct esk_broker_shard *home;
     struct esk_metrics_scrape *scrape;
     struct esk_topic_stats topic_stats;
-    /* Queries the partitions without a local replica, for consumer lag. */
-    struct esk_stats_query elsewhere;
+    struct esk_offset_queries backlogs; /* For the partitions that groups read. */
     struct esk_node_stats node_stats;
     struct esk_cluster_overview overview;
     uint64_t next_group;        /* The next Raft group for esk_broker_overview_step. */
@@ -70,7 +68,7 @@ struct job {
     size_t commit_count;
     size_t commit_capacity;
     struct esk_arena arena;
-    struct esk_buffer rebalances; /* The groups' rebalance samples, as text. */
+    struct esk_buffer rebalances, removals; /* The groups' samples of two counters, as text. */
     struct eski_queue_metrics queues;
     struct esk_buffer labels; /* The labels of all rows and commits, shared by their families. */
     struct esk_key_list keys;
@@ -150,9 +148,13 @@ static void finish_scrape(struct job *job) {
     esk_arena_fini(&job->arena);
     esk_topic_stats_fini(&job->topic_stats);
     free(job->rows);
-    free(job->elsewhere.rows);
+    for (size_t i = 0; i < job->backlogs.count; i++) {
+        free(job->backlogs.items[i].backlog);
+    }
+    free(job->backlogs.items);
     free(job->commits);
     esk_buffer_fini(&job->rebalances);
+    esk_buffer_fini(&job->removals);
     esk_key_list_fini(&job->keys);
     esk_buffer_fini(&job->labels);
     esk_u64_map_fini(&job->first_rows);
@@ -274,32 +276,38 @@ static struct esk_slice commit_labels(struct job *job, struct commit_row *commit
     return esk_slice(job->labels.data + commit->labels, commit->labels_size);
 }
 
-/* Writes the current commit's sample of the committed offset or of the lag. */
+/* Returns NULL if the commit's partition was deleted, or added after the rows were collected. */
+static struct row *row_of(const struct job *job, const struct commit_row *commit) {
+    struct row *first = esk_u64_map_get(&job->first_rows, commit->topic);
+    bool is_there = first != NULL &&
+                    commit->partition < job->row_count - (size_t)(first - job->rows) &&
+                    first[commit->partition].partition == commit->partition;
+    return is_there ? &first[commit->partition] : NULL;
+}
+
+/* Writes the current commit's sample of the metric, if it has one. */
 static void write_commit(struct job *job, enum esk_metric metric) {
     struct commit_row *commit = &job->commits[job->next];
-    const struct row *row = esk_u64_map_get(&job->first_rows, commit->commit.topic);
-    if (row == NULL) {
-        return; /* The topic was deleted, or created after the rows were collected. */
-    }
-    uint32_t partition = commit->commit.partition;
-    if (partition >= job->row_count - (size_t)(row - job->rows) ||
-        row[partition].partition != partition) {
-        return; /* The partition was added after the rows were collected. */
-    }
-    row += partition;
-    if (row->stats == NULL) {
+    const struct row *row = row_of(job, commit);
+    if (row == NULL || job->backlogs.items[row->query - 1].err != ESK_OK) {
         return;
     }
-    uint64_t end = row->stats->high_watermark;
-    uint64_t value = commit->is_read_only ? row->stats->start_offset : commit->commit.offset;
-    if (commit->is_read_only && metric != ESK_METRIC_GROUP_LAG_RECORDS) {
-        return;
-    }
+    bool has_commit = commit->offset != ESK_NO_COMMIT, has_sample = has_commit;
+    uint64_t value = commit->offset;
+    const struct esk_lag lag = esk_partition_lag(&job->backlogs.items[row->query - 1], value, 0);
     if (metric == ESK_METRIC_GROUP_LAG_RECORDS) {
-        value = ESK_MAX(value, row->stats->start_offset);
-        value = esk_offset_distance(&row->stats->gaps, value, end);
+        value = (uint64_t)ESK_MAX(lag.records, 0);
+        has_sample = true;
+    } else if (metric == ESK_METRIC_GROUP_LAG_SECONDS) {
+        value = (uint64_t)lag.age_ms * ESK_NS_PER_MS;
+        has_sample = !lag.lacks_times;
+    } else if (metric == ESK_METRIC_GROUP_RETENTION_PERCENT) {
+        value = lag.retention_percent;
+        has_sample = has_commit && !lag.lacks_times;
     }
-    esk_metrics_sample(&job->scrape->text, metric, commit_labels(job, commit, row), value);
+    if (has_sample) {
+        esk_metrics_sample(&job->scrape->text, metric, commit_labels(job, commit, row), value);
+    }
 }
 
 static void write_row(struct job *job) {
@@ -334,10 +342,11 @@ static void write_key(struct job *job) {
 }
 
 /* The metric families that have one sample for each commit row. */
-static const enum esk_metric commit_families[] = {ESK_METRIC_GROUP_COMMITTED_OFFSET,
-                                                  ESK_METRIC_GROUP_LAG_RECORDS};
+static const enum esk_metric commit_families[] = {
+    ESK_METRIC_GROUP_COMMITTED_OFFSET, ESK_METRIC_GROUP_LAG_RECORDS, ESK_METRIC_GROUP_LAG_SECONDS,
+    ESK_METRIC_GROUP_RETENTION_PERCENT};
 #define COMMITS_FIRST (FAMILY_COUNT + KEY_FAMILY_COUNT)
-#define ALL_FAMILIES (COMMITS_FIRST + 2)
+#define ALL_FAMILIES (COMMITS_FIRST + sizeof(commit_families) / sizeof(commit_families[0]))
 
 static enum esk_metric metric_of(size_t family) {
     return family < FAMILY_COUNT    ? families[family].metric
@@ -378,6 +387,8 @@ static void write_run(struct esk_mail *mail) {
     }
     esk_metrics_family(out, ESK_METRIC_GROUP_REBALANCES_TOTAL);
     esk_buffer_append(out, job->rebalances.data, job->rebalances.size);
+    esk_metrics_family(out, ESK_METRIC_GROUP_REMOVED_RECORDS_TOTAL);
+    esk_buffer_append(out, job->removals.data, job->removals.size);
     eski_queue_metrics_finish(&job->queues, out);
     if (sees_all(job) || esk_caller_sees_broker_metrics(job->scrape->caller)) {
         job->node_stats.done = on_node_stats;
@@ -396,10 +407,10 @@ static bool sees_group(const struct job *job, struct esk_slice group) {
                                                   esk_owners_find(owners, group));
 }
 
-static void add_commit(struct job *job, struct esk_committed commit, bool is_read_only) {
+static void add_commit(struct job *job, uint64_t topic, uint32_t partition, uint64_t offset) {
     struct esk_limit_usage *uncommitted = &job->limits[ESK_LIMIT_UNCOMMITTED_LAG_SERIES];
     job->step_count++;
-    if (is_read_only && ++uncommitted->used > uncommitted->max) {
+    if (offset == ESK_NO_COMMIT && ++uncommitted->used > uncommitted->max) {
         if (uncommitted->used == uncommitted->max + 1) {
             esk_limit_refuse(ESK_LIMIT_UNCOMMITTED_LAG_SERIES);
         }
@@ -411,8 +422,9 @@ static void add_commit(struct job *job, struct esk_committed commit, bool is_rea
     }
     job->commits[job->commit_count++] = (struct commit_row){.group = job->group_name.data,
                                                             .group_size = job->group_name.size,
-                                                            .commit = commit,
-                                                            .is_read_only = is_read_only};
+                                                            .topic = topic,
+                                                            .partition = partition,
+                                                            .offset = offset};
 }
 
 /* Adds rows for a classic member's assigned partitions in topics without commits. `seen` filters
@@ -423,10 +435,9 @@ static void add_held(struct job *job, const struct esk_consumer_group_state *sta
         struct esk_topic *topic = eski_serving_topic(job->shard, held.name);
         for (uint32_t i = 0; topic != NULL && i < held.partition_count; i++) {
             uint32_t p = esk_consumer_partition(&held, i);
-            struct esk_committed read = {.topic = topic->topic_id, .partition = p};
-            if (p < topic->partition_count && !esk_consumer_group_reads(state, read.topic) &&
+            if (p < topic->partition_count && !esk_consumer_group_reads(state, topic->topic_id) &&
                 esk_u64_map_put(seen, esk_partition_group(&topic->groups, p), topic) == NULL) {
-                add_commit(job, read, true);
+                add_commit(job, topic->topic_id, p, ESK_NO_COMMIT);
             }
         }
     }
@@ -456,23 +467,23 @@ static size_t add_committed_topic(struct job *job, const struct esk_consumer_gro
     for (uint32_t p = 0; topic != NULL && p < topic->partition_count; p++) {
         const struct esk_committed *commit =
             next < end && commits->items[next].partition == p ? &commits->items[next++] : NULL;
-        uint64_t offset = esk_committed_position(commit);
-        add_commit(job, (struct esk_committed){.topic = id, .partition = p, .offset = offset},
-                   offset == ESK_NO_COMMIT);
+        add_commit(job, id, p, esk_committed_position(commit));
     }
     return end;
 }
 
-static void add_rebalances(struct job *job, const struct esk_consumer_group_state *state) {
+static void add_counters(struct job *job, const struct esk_consumer_group_state *state) {
     const struct eski_consumer_group *group = eski_consumer_group_find(job->shard, job->group_name);
-    if (group == NULL || state->generation == 0) {
-        return;
-    }
-    struct esk_buffer labels;
-    esk_buffer_init(&labels);
+    struct esk_buffer labels = {0};
     esk_metrics_labels(&labels, ESK_METRIC_GROUP_REBALANCES_TOTAL, &job->group_name);
-    esk_metrics_sample(&job->rebalances, ESK_METRIC_GROUP_REBALANCES_TOTAL,
-                       esk_buffer_slice(&labels), group->rebalances);
+    if (group != NULL && state->generation > 0) {
+        esk_metrics_sample(&job->rebalances, ESK_METRIC_GROUP_REBALANCES_TOTAL,
+                           esk_buffer_slice(&labels), group->rebalances);
+    }
+    if (!state->is_queue) {
+        esk_metrics_sample(&job->removals, ESK_METRIC_GROUP_REMOVED_RECORDS_TOTAL,
+                           esk_buffer_slice(&labels), state->removed_records);
+    }
     esk_buffer_fini(&labels);
 }
 
@@ -487,7 +498,7 @@ static void add_group(void *context, void *value) {
         return;
     }
     job->group_name = esk_arena_copy(&job->arena, group);
-    add_rebalances(job, state);
+    add_counters(job, state);
     job->step_count += eski_queue_metrics_add(&job->queues, job->shard, state);
     eski_limits_measure_group(job->shard, state, job->limits);
     for (size_t next = 0; next < state->commits.count;) {
@@ -500,7 +511,7 @@ static void add_group(void *context, void *value) {
             !(topic->id & ESK_TOPIC_OF_TASKS) && !esk_consumer_group_reads(state, topic->id);
         for (uint32_t p = 0; is_new && p < topic->partition_count; p++) {
             if (topic->owners[p] != ESK_NO_OWNER) {
-                add_commit(job, (struct esk_committed){.topic = topic->id, .partition = p}, true);
+                add_commit(job, topic->id, p, ESK_NO_COMMIT);
             }
         }
     }
@@ -549,35 +560,52 @@ static struct job *job_of(struct esk_offload *offload) {
 static void walk_rows(struct job *job, void (*work)(struct esk_offload *offload),
                       void (*done)(struct esk_offload *offload)) {
     job->offload = (struct esk_offload){.work = work, .done = done};
-    esk_offload_run(job->home, &job->offload, job->topic_stats.totals.partitions);
+    esk_offload_run(job->home, &job->offload,
+                    job->topic_stats.totals.partitions + job->commit_count);
 }
 
-static void take_leaders_stats(struct esk_offload *offload) {
+/* A local replica answers if there is one, so that a scrape rarely waits for an election. */
+static void make_queries(struct esk_offload *offload) {
     struct job *job = job_of(offload);
-    const struct esk_stats_row *found = job->elsewhere.rows;
-    for (size_t i = 0; i < job->row_count; i++) {
-        if (!job->topic_stats.partitions[i].is_here) {
-            job->rows[i].stats = found->is_found ? &found->stats : NULL;
-            found++;
+    struct esk_offset_queries *queries = &job->backlogs;
+    queries->items =
+        esk_alloc((ESK_MIN(job->row_count, job->commit_count) + 1) * sizeof(*queries->items));
+    for (size_t i = 0; i < job->commit_count; i++) {
+        struct row *row = row_of(job, &job->commits[i]);
+        if (row == NULL) {
+            continue;
         }
+        if (row->query == 0) {
+            queries->items[queries->count] = (struct esk_offset_query){
+                .topic = esk_slice_text(row->topic),
+                .partition = row->partition,
+                .kind = ESK_OFFSET_BACKLOG,
+                .value = INT64_MAX,
+                .is_local = job->topic_stats.partitions[row - job->rows].is_here};
+            row->query = ++queries->count;
+        }
+        struct esk_offset_query *query = &queries->items[row->query - 1];
+        query->value = ESK_MIN(query->value, esk_lag_first_offset(job->commits[i].offset, 0));
     }
 }
 
-static void begin_writing(struct esk_offload *offload) {
-    write_run(&job_of(offload)->mail);
+static void on_backlogs(struct esk_offset_queries *queries) {
+    write_run(&ESK_CONTAINER(queries, struct job, backlogs)->mail);
 }
 
-static void on_leader_stats(struct esk_stats_query *query) {
-    walk_rows(ESK_CONTAINER(query, struct job, elsewhere), take_leaders_stats, begin_writing);
+static void query_backlogs(struct esk_offload *offload) {
+    struct job *job = job_of(offload);
+    job->backlogs.done = on_backlogs;
+    esk_broker_query_offsets(job->home, &job->backlogs);
 }
 
 static void all_collected(struct eski_visits *visits) {
     struct job *job = ESK_CONTAINER(visits, struct job, visits);
     eski_operation_begin(job->home); /* Ends when everything is written. */
-    if (job->commit_count == 0 || job->elsewhere.count == 0) {
+    if (job->commit_count == 0) {
         write_run(&job->mail);
     } else {
-        esk_broker_collect_leader_stats(job->home, &job->elsewhere);
+        walk_rows(job, make_queries, query_backlogs);
     }
 }
 
@@ -598,7 +626,6 @@ static void list_keys(struct job *job) {
 static void make_rows(struct esk_offload *offload) {
     struct job *job = job_of(offload);
     const struct esk_topic_stats *topic_stats = &job->topic_stats;
-    struct esk_buffer elsewhere = {0};
     job->rows = esk_alloc(topic_stats->totals.partitions * sizeof(struct row));
     for (size_t i = 0; i < topic_stats->topic_count; i++) {
         const struct esk_topic_stats_entry *topic = &topic_stats->topics[i];
@@ -606,14 +633,8 @@ static void make_rows(struct esk_offload *offload) {
         for (uint32_t p = 0; p < topic->totals.partitions; p++) {
             job->rows[job->row_count++] = (struct row){
                 .topic = topic->name, .partition = p, .stats = &topic->partitions[p].stats};
-            if (!topic->partitions[p].is_here) {
-                const struct esk_stats_row row = {.group_id = topic->partitions[p].group_id};
-                esk_buffer_append(&elsewhere, &row, sizeof(row));
-            }
         }
     }
-    job->elsewhere = (struct esk_stats_query){
-        (void *)elsewhere.data, elsewhere.size / sizeof(struct esk_stats_row), on_leader_stats};
 }
 
 static void begin_collection(struct esk_offload *offload) {

@@ -14,6 +14,7 @@ int esk_group_list(struct esk_session *session) {
         {">GENERATION", "generation", false},
         {"TOPICS", "topics", false},
         {">LAG", "lag", false},
+        {">AGE", "lag_ms", true},
         {0},
     };
     struct esk_json_value root;
@@ -23,7 +24,7 @@ int esk_group_list(struct esk_session *session) {
     }
     struct esk_json_iterator each = esk_json_field_elements(&root, "groups");
     for (struct esk_json_value group; esk_json_next_element(&each, &group);) {
-        esk_warn_of_partial_lag(&group);
+        esk_warn_of_lag(&group);
     }
     esk_listing_table(&session->out, &root, "groups", columns);
     return esk_session_flush(session);

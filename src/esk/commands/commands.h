@@ -116,8 +116,9 @@ extern const char esk_names_cursor[];
 int esk_commit(struct esk_session *session, const char *group, const char *topic,
                uint64_t partition, uint64_t offset);
 
-/* Warns if a group's lag, as returned by GET /groups, omits partitions that have no leader. */
-void esk_warn_of_partial_lag(const struct esk_json_value *group);
+/* Warns if a group's lag, as returned by GET /groups, omits partitions that have no leader, and
+ * if retention is about to overtake the group or has done so. */
+void esk_warn_of_lag(const struct esk_json_value *group);
 
 /* Warns of the unavailable and leaderless partitions in a topic's description or totals. Returns
  * whether any partition is unavailable. */

@@ -3,20 +3,16 @@
 #include "base/min_max.h"
 #include "esk/cli/session.h"
 #include "esk/commands/commands.h"
-#include "esk/commands/gaps.h"
+#include "esk/output/listing.h"
 #include "esk/output/table.h"
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 struct commit {
     char *topic; /* owned */
     uint32_t partition;
     uint64_t offset;
-    uint64_t end; /* the partition's high watermark */
-    int64_t lag;  /* Negative if the commit is beyond the high watermark. */
-    bool is_end_known;
+    struct esk_json_value end, lag; /* From the group's description; null if unknown. */
 };
 
 struct commits {
@@ -41,7 +37,7 @@ static void collect(struct commits *commits, const struct esk_json_value *root) 
             commits->items =
                 esk_realloc(commits->items, (commits->count + 1) * sizeof(*commits->items));
             struct commit *commit = &commits->items[commits->count++];
-            *commit = (struct commit){0};
+            *commit = (struct commit){.end.type = ESK_JSON_NULL, .lag.type = ESK_JSON_NULL};
             commit->topic = esk_text_format("%.*s", (int)topic.size, (const char *)topic.data);
             for (size_t i = 0; i < partition.size; i++) {
                 commit->partition = commit->partition * 10 + (partition.data[i] - '0');
@@ -51,40 +47,42 @@ static void collect(struct commits *commits, const struct esk_json_value *root) 
     }
 }
 
-static int64_t lag_of(const struct commit *commit, const struct esk_json_value *partition) {
-    const struct esk_offset_gaps gaps = esk_gaps_read(partition);
-    uint64_t start = esk_json_field_number(partition, "start_offset");
-    uint64_t next = ESK_MAX(commit->offset, start);
-    return (int64_t)(next > commit->end ? commit->end - next
-                                        : esk_offset_distance(&gaps, next, commit->end));
-}
-
-/* Fetches the high watermarks for all commits that have the same topic as commits->items[first]. */
-static int find_ends(struct esk_session *session, struct commits *commits, size_t first) {
-    const char *topic = commits->items[first].topic;
-    char *path = esk_path("/topics/", topic, "?partial=true");
+/* Takes the ends and lags from the group's description, whose rows have the commits' order. */
+static int find_lags(struct esk_session *session, struct commits *commits) {
+    char *path = esk_path("/groups/", session->arguments->arguments[0], "");
     struct esk_json_value root;
-    struct esk_json_value partitions;
     int code = esk_session_get(session, path, &root);
     free(path);
-    if (code != ESK_EXIT_DONE || !esk_json_find(&root, "partitions", &partitions)) {
+    if (code != ESK_EXIT_DONE) {
         return code;
     }
-    (void)esk_warn_of_partitions(&root);
-    struct esk_json_iterator each = esk_json_each(&partitions);
-    struct esk_json_value partition;
-    while (partitions.type == ESK_JSON_ARRAY && esk_json_next_element(&each, &partition)) {
-        uint64_t number = esk_json_field_number(&partition, "partition");
-        for (size_t i = first; i < commits->count; i++) {
-            struct commit *commit = &commits->items[i];
-            if (commit->partition == number && strcmp(commit->topic, topic) == 0) {
-                commit->end = esk_json_field_number(&partition, "high_watermark");
-                commit->lag = lag_of(commit, &partition);
-                commit->is_end_known = true;
+    esk_warn_of_lag(&root);
+    struct esk_json_iterator each = esk_json_field_elements(&root, "partitions");
+    size_t next = 0;
+    for (struct esk_json_value row; esk_json_next_element(&each, &row);) {
+        const struct esk_slice topic = esk_json_field_text(&row, "topic");
+        uint64_t partition = esk_json_field_number(&row, "partition");
+        const struct esk_json_value committed = esk_listing_find(&row, "committed");
+        bool is_wanted = committed.type != ESK_JSON_NULL;
+        for (size_t tries = 0; is_wanted && tries < commits->count; tries++) {
+            struct commit *commit = &commits->items[next++ % commits->count];
+            if (commit->partition == partition &&
+                esk_slice_equal(esk_slice_text(commit->topic), topic)) {
+                (void)esk_json_uint64(&committed, &commit->offset); /* It may have advanced. */
+                commit->end = esk_listing_find(&row, "high_watermark");
+                commit->lag = esk_listing_find(&row, "lag");
+                is_wanted = false;
             }
         }
     }
     return code;
+}
+
+static void add_cell(struct esk_table *table, const struct esk_json_value *value) {
+    struct esk_buffer cell = {0};
+    esk_listing_value(&cell, value);
+    esk_table_text(table, esk_buffer_slice(&cell));
+    esk_buffer_fini(&cell);
 }
 
 static void print_commits(struct esk_session *session, const struct commits *commits) {
@@ -96,15 +94,8 @@ static void print_commits(struct esk_session *session, const struct commits *com
         esk_table_text(&table, esk_slice_text(commit->topic));
         esk_table_number(&table, commit->partition);
         esk_table_number(&table, commit->offset);
-        if (commit->is_end_known) {
-            esk_table_number(&table, commit->end);
-            char lag[24];
-            snprintf(lag, sizeof(lag), "%" PRId64, commit->lag);
-            esk_table_text(&table, esk_slice_text(lag));
-        } else {
-            esk_table_text(&table, esk_slice_text("-"));
-            esk_table_text(&table, esk_slice_text("-"));
-        }
+        add_cell(&table, &commit->end);
+        add_cell(&table, &commit->lag);
     }
     esk_table_print(&table, &session->out);
     esk_table_fini(&table);
@@ -120,11 +111,7 @@ int esk_group_offsets(struct esk_session *session) {
     }
     struct commits commits = {0};
     collect(&commits, &root);
-    for (size_t i = 0; i < commits.count && code == ESK_EXIT_DONE; i++) {
-        if (i == 0 || strcmp(commits.items[i].topic, commits.items[i - 1].topic) != 0) {
-            code = find_ends(session, &commits, i);
-        }
-    }
+    code = commits.count > 0 ? find_lags(session, &commits) : code;
     if (code == ESK_EXIT_DONE) {
         print_commits(session, &commits);
         code = esk_session_flush(session);

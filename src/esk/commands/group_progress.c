@@ -10,12 +10,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* Returns the object's field, or JSON null if the field is missing. */
-static struct esk_json_value field(const struct esk_json_value *object, const char *name) {
-    struct esk_json_value value;
-    return esk_json_find(object, name, &value) ? value
-                                               : (struct esk_json_value){.type = ESK_JSON_NULL};
-}
+#define RETENTION_WARNING_PERCENT 80 /* As in the alert EskerGroupNearRetention. */
 
 /* --- esk group describe --- */
 
@@ -26,7 +21,7 @@ static void print_uncommitted(struct esk_buffer *out, const struct esk_json_valu
     struct esk_json_value partition;
     uint64_t count = 0;
     while (esk_json_next_element(&each, &partition)) {
-        if (field(&partition, "committed").type == ESK_JSON_NULL) {
+        if (esk_listing_find(&partition, "committed").type == ESK_JSON_NULL) {
             count += esk_json_field_number(&partition, "lag");
         }
     }
@@ -35,7 +30,7 @@ static void print_uncommitted(struct esk_buffer *out, const struct esk_json_valu
     }
 }
 
-void esk_warn_of_partial_lag(const struct esk_json_value *group) {
+void esk_warn_of_lag(const struct esk_json_value *group) {
     struct esk_slice name = esk_json_field_text(group, "group");
     uint64_t count = esk_json_field_number(group, "unavailable_partitions");
     if (count > 0) {
@@ -43,12 +38,52 @@ void esk_warn_of_partial_lag(const struct esk_json_value *group) {
             0, "the lag of %.*s leaves out %" PRIu64 " partition%s without a leader",
             (int)name.size, (const char *)name.data, count, count == 1 ? "" : "s");
     }
+    uint64_t percent = esk_json_field_number(group, "retention_percent");
+    if (percent >= RETENTION_WARNING_PERCENT) {
+        (void)esk_print_error(0,
+                              "retention may soon delete records that %.*s has not read: they have "
+                              "used %" PRIu64 "%% of their retention time or size",
+                              (int)name.size, (const char *)name.data, percent);
+    }
+    uint64_t removed = esk_json_field_number(group, "removed_records");
+    if (removed > 0) {
+        (void)esk_print_error(0, "%" PRIu64 " record%s deleted before %.*s had read %s", removed,
+                              removed == 1 ? " was" : "s were", (int)name.size,
+                              (const char *)name.data, removed == 1 ? "it" : "them");
+    }
+}
+
+/* Prints nothing if the broker does not report times. */
+static void print_pace(struct esk_buffer *out, const struct esk_json_value *root) {
+    const struct esk_json_value age = esk_listing_find(root, "lag_ms"),
+                                left = esk_listing_find(root, "catch_up_ms");
+    const struct esk_json_value produced = esk_listing_find(root, "produced_per_s");
+    const struct esk_json_value consumed = esk_listing_find(root, "consumed_per_s");
+    if (age.type == ESK_JSON_NULL) {
+        return;
+    }
+    esk_buffer_format(out, "%-12s", "age");
+    esk_listing_duration(out, &age);
+    esk_buffer_format(out, "\n%-12s", "produced/s");
+    esk_listing_value(out, &produced);
+    esk_buffer_format(out, "\n%-12s", "consumed/s");
+    esk_listing_value(out, &consumed);
+    esk_buffer_format(out, "\n%-12s", "caught up");
+    if (esk_json_field_number(root, "lag") == 0) {
+        esk_buffer_append_text(out, "yes");
+    } else if (left.type == ESK_JSON_NULL && consumed.type != ESK_JSON_NULL) {
+        esk_buffer_append_text(out, "not at these rates");
+    } else {
+        esk_buffer_append_text(out, left.type == ESK_JSON_NULL ? "" : "in ");
+        esk_listing_duration(out, &left);
+    }
+    esk_buffer_append_text(out, "\n");
 }
 
 static void print_summary(struct esk_buffer *out, const struct esk_json_value *root) {
     static const char *const names[] = {"group", "state", "kind", "protocol", "generation", "lag"};
     for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++) {
-        struct esk_json_value value = field(root, names[i]);
+        struct esk_json_value value = esk_listing_find(root, names[i]);
         esk_buffer_format(out, "%-12s", names[i]);
         esk_listing_value(out, &value);
         if (strcmp(names[i], "lag") == 0) {
@@ -56,6 +91,7 @@ static void print_summary(struct esk_buffer *out, const struct esk_json_value *r
         }
         esk_buffer_append_text(out, "\n");
     }
+    print_pace(out, root);
     esk_buffer_append_text(out, "\n");
 }
 
@@ -71,7 +107,7 @@ static void print_members(struct esk_buffer *out, const struct esk_json_value *m
             struct esk_slice text = esk_json_field_text(&member, names[i]);
             esk_table_text(&table, text.size > 0 ? text : esk_slice_text("-"));
         }
-        struct esk_json_value assignment = field(&member, "assignment");
+        struct esk_json_value assignment = esk_listing_find(&member, "assignment");
         esk_table_number(&table, esk_json_count(&assignment));
     }
     esk_table_print(&table, out);
@@ -81,10 +117,15 @@ static void print_members(struct esk_buffer *out, const struct esk_json_value *m
 
 int esk_group_describe(struct esk_session *session) {
     static const struct esk_column columns[] = {
-        {"TOPIC", "topic", false},         {">PARTITION", "partition", false},
-        {">START", "start_offset", false}, {">COMMITTED", "committed", false},
-        {">END", "high_watermark", false}, {">LAG", "lag", false},
-        {"MEMBER", "member_id", false},    {0},
+        {"TOPIC", "topic", false},
+        {">PARTITION", "partition", false},
+        {">START", "start_offset", false},
+        {">COMMITTED", "committed", false},
+        {">END", "high_watermark", false},
+        {">LAG", "lag", false},
+        {"MEMBER", "member_id", false},
+        {">AGE", "lag_ms", true},
+        {0},
     };
     char *path = esk_path("/groups/", session->arguments->arguments[0], "");
     struct esk_json_value root;
@@ -93,8 +134,8 @@ int esk_group_describe(struct esk_session *session) {
     if (code != ESK_EXIT_DONE || session->is_json) {
         return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
     }
-    struct esk_json_value members = field(&root, "members");
-    esk_warn_of_partial_lag(&root);
+    struct esk_json_value members = esk_listing_find(&root, "members");
+    esk_warn_of_lag(&root);
     print_summary(&session->out, &root);
     if (members.type == ESK_JSON_ARRAY && esk_json_count(&members) > 0) {
         print_members(&session->out, &members);
@@ -177,12 +218,12 @@ static int confirm_moves(struct esk_session *session, const char *path,
         {0},
     };
     const char *group = session->arguments->arguments[0];
-    struct esk_json_value moves = field(preview, "moves");
+    struct esk_json_value moves = esk_listing_find(preview, "moves");
     if (esk_json_count(&moves) == 0) {
         return esk_print_error(ESK_EXIT_FAILED, "%s has no commits: name a topic with --topic",
                                group);
     }
-    bool creates = field(preview, "created").type == ESK_JSON_BOOL;
+    bool creates = esk_listing_find(preview, "created").type == ESK_JSON_BOOL;
     esk_listing_table(&session->out, preview, "moves", columns);
     if (esk_arguments_given(session->arguments, "dry-run")) {
         esk_buffer_format(&session->out, "dry run: %s was not %s\n", group,

@@ -66,6 +66,12 @@ static void append_value(struct esk_buffer *out, const struct esk_json_value *va
     }
 }
 
+struct esk_json_value esk_listing_find(const struct esk_json_value *object, const char *name) {
+    struct esk_json_value value;
+    return esk_json_find(object, name, &value) ? value
+                                               : (struct esk_json_value){.type = ESK_JSON_NULL};
+}
+
 void esk_listing_value(struct esk_buffer *out, const struct esk_json_value *value) {
     append_value(out, value, 0);
 }
@@ -98,6 +104,18 @@ static void append_time(struct esk_buffer *out, const struct esk_json_value *val
     esk_buffer_append_text(out, text);
 }
 
+void esk_listing_duration(struct esk_buffer *out, const struct esk_json_value *value) {
+    uint64_t ms;
+    if (!esk_json_uint64(value, &ms)) {
+        append_value(out, value, 0);
+        return;
+    }
+    const struct esk_formatted duration = esk_formatted_duration(ms);
+    for (const char *at = duration.text; *at != '\0'; at++) {
+        esk_buffer_append(out, at, *at != ' ');
+    }
+}
+
 void esk_listing_table(struct esk_buffer *out, const struct esk_json_value *root, const char *name,
                        const struct esk_column *columns) {
     const char *heads[ESK_TABLE_COLUMNS_MAX + 1] = {NULL};
@@ -114,12 +132,11 @@ void esk_listing_table(struct esk_buffer *out, const struct esk_json_value *root
         struct esk_json_iterator each = esk_json_each(&list);
         while (esk_json_next_element(&each, &element)) {
             for (size_t i = 0; columns[i].head; i++) {
-                struct esk_json_value value;
-                if (!esk_json_find(&element, columns[i].field, &value)) {
-                    value = (struct esk_json_value){.type = ESK_JSON_NULL};
-                }
+                const struct esk_json_value value = esk_listing_find(&element, columns[i].field);
                 cell.size = 0;
-                if (columns[i].is_time) {
+                if (columns[i].is_time && columns[i].head[0] == '>') {
+                    esk_listing_duration(&cell, &value);
+                } else if (columns[i].is_time) {
                     append_time(&cell, &value);
                 } else {
                     esk_listing_field(&cell, esk_slice_text(columns[i].field), &value);

@@ -10,8 +10,12 @@
 struct esk_column {
     const char *head;  /* The heading; a leading '>' marks a numeric column. */
     const char *field; /* The JSON field to take from each element. */
-    bool is_time;      /* The value is in milliseconds since 1970. */
+    /* The value is in milliseconds since 1970 or, in a numeric column, a duration in ms. */
+    bool is_time;
 };
+
+/* Returns the object's field, or JSON null if the field is missing. */
+struct esk_json_value esk_listing_find(const struct esk_json_value *object, const char *name);
 
 /* Appends a value in readable form: null as -, an array's elements joined by commas, and a small
  * object's values joined by colons, as in write:orders.,read:billing for a key's rules. A larger
@@ -22,6 +26,10 @@ void esk_listing_value(struct esk_buffer *out, const struct esk_json_value *valu
  * "bytes" is rounded, as in 1.5 GiB. */
 void esk_listing_field(struct esk_buffer *out, struct esk_slice name,
                        const struct esk_json_value *value);
+
+/* Appends milliseconds as one word, such as 3m20s, and any other value as esk_listing_value does.
+ */
+void esk_listing_duration(struct esk_buffer *out, const struct esk_json_value *value);
 
 /* Appends the array `name` as a table. `columns` ends with an entry whose head is NULL. */
 void esk_listing_table(struct esk_buffer *out, const struct esk_json_value *root, const char *name,

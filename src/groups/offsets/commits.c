@@ -3,6 +3,9 @@
  * from the end of the array, so that even 10,000 of them cost a single pass. */
 #include "groups/offsets/commits.h"
 
+#include "base/min_max.h"
+#include "model/timeline.h"
+
 #include <stdlib.h>
 
 /* The values of retention_ms that stand for an origin, in memory and in entries. */
@@ -21,6 +24,8 @@ void esk_committed_set_origin(struct esk_committed *commit, enum esk_commit_orig
                                                            : ESK_COMMIT_KEPT;
 }
 
+/* Kafka's auto.commit.interval.ms. A shorter wait for the next commit does not lower a rate. */
+#define COMMIT_INTERVAL_MS 5000
 #define CHANGE_BYTES_MIN 7 /* Each of the seven fields takes at least one byte. */
 
 int esk_committed_compare(const struct esk_committed *left, const struct esk_committed *right) {
@@ -112,6 +117,30 @@ static void remove_marked(struct esk_commits *commits) {
     }
 }
 
+/* Older progress fades as the window moves on. A commit that goes back or crosses a recovery's gap
+ * begins a new history. */
+static struct esk_committed with_history(struct esk_committed next,
+                                         const struct esk_committed *old) {
+    next.recent_offsets = next.recent_ms = 0;
+    if (old->time_ms > 0 && next.time_ms >= old->time_ms && next.offset >= old->offset &&
+        next.offset - old->offset < ESK_RESTORE_GAP) {
+        float elapsed_ms = (float)(next.time_ms - old->time_ms);
+        float kept_ms = ESK_MIN(old->recent_ms, ESK_MAX(ESK_RATE_WINDOW_MS - elapsed_ms, 0.0F));
+        float kept = kept_ms < old->recent_ms ? kept_ms / old->recent_ms : 1;
+        next.recent_offsets = kept * old->recent_offsets + (float)(next.offset - old->offset);
+        next.recent_ms = kept_ms + elapsed_ms;
+    }
+    return next;
+}
+
+double esk_committed_rate(const struct esk_committed *commit, int64_t now_ms) {
+    double idle_ms = (double)now_ms - (double)commit->time_ms;
+    double window_ms = (double)commit->recent_ms + ESK_MAX(idle_ms - COMMIT_INTERVAL_MS, 0.0);
+    return idle_ms > 2 * ESK_RATE_WINDOW_MS
+               ? 0
+               : (double)commit->recent_offsets * 1000 / ESK_MAX(window_ms, 1000.0);
+}
+
 void esk_commits_change(struct esk_commits *commits, const struct esk_committed *changes,
                         size_t count) {
     size_t fresh = 0;
@@ -119,8 +148,9 @@ void esk_commits_change(struct esk_commits *commits, const struct esk_committed 
     for (size_t i = 0; i < count; i++) {
         size_t at = esk_commits_position(commits, changes[i].topic, changes[i].partition);
         if (at < commits->count && esk_committed_compare(&commits->items[at], &changes[i]) == 0) {
+            const struct esk_committed next = with_history(changes[i], &commits->items[at]);
             release(commits, &commits->items[at]);
-            commits->items[at] = adopt(commits, changes[i]);
+            commits->items[at] = adopt(commits, next);
         } else {
             fresh++;
         }

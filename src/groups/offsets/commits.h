@@ -28,12 +28,15 @@ struct esk_committed {
     uint64_t offset;
     int64_t time_ms; /* The commit time by the offset partition's clock, or 0 if unknown. */
     /* For a client's commit: ESK_COMMIT_KEPT, ESK_COMMIT_EXPIRES, or a positive duration counted
-     * from time_ms. The field also holds the origin, so that a commit fits into 64 bytes. */
+     * from time_ms. The field also holds the origin, which keeps a commit small. */
     int64_t retention_ms;
     struct esk_slice metadata; /* Owned inside a struct esk_commits, and borrowed elsewhere. */
     /* If below 0, a Kafka client committed this value, and `offset` is 0. Only OffsetFetch shows
      * such a commit; for every other reader the partition has no commit. */
     int64_t negative_offset;
+    /* The commit has advanced by recent_offsets in the recent_ms before time_ms. esk_commits_change
+     * maintains both, and they are not stored. */
+    float recent_offsets, recent_ms;
 };
 
 enum esk_commit_origin esk_committed_origin(const struct esk_committed *commit);
@@ -45,6 +48,9 @@ void esk_committed_set_origin(struct esk_committed *commit, enum esk_commit_orig
 static inline uint64_t esk_committed_position(const struct esk_committed *commit) {
     return commit == NULL || commit->negative_offset < 0 ? ESK_NO_COMMIT : commit->offset;
 }
+
+/* Returns the offsets per second by which the commit has recently advanced. */
+double esk_committed_rate(const struct esk_committed *commit, int64_t now_ms);
 
 /* A zeroed struct is valid and empty. */
 struct esk_commits {

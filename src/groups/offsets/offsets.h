@@ -43,6 +43,9 @@ struct esk_consumer_group_state {
     /* A share group's totals in each partition. `offset` counts the dead records, and `time_ms` the
      * offsets that retention removed before they were finished. A seek keeps the totals. */
     struct esk_commits queue_totals;
+    /* The offsets that were deleted before the group had read them. This count alone is not
+     * replicated: only the coordinator raises it (broker/progress/overtaken.c). */
+    uint64_t removed_records;
     size_t name_size;
     uint8_t name[];
 };

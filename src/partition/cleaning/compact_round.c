@@ -359,6 +359,7 @@ static void rewritten(struct eski_compaction *compaction) {
     if (compaction->err == ESK_OK && compaction->result.rewritten && !eski_is_removed(partition)) {
         swap(compaction, first);
         eski_summaries_update(partition);
+        eski_timeline_compacted(partition, partition->segments[first]->end_offset);
         eski_partition_check(partition);
     }
     esk_segment_release(compaction->result.file);

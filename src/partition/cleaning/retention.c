@@ -12,6 +12,7 @@
 #include "partition/cleaning/pass_private.h"
 
 #include "base/assert.h"
+#include "base/hash.h"
 #include "base/min_max.h"
 #include "base/mutation.h"
 #include "partition/cleaning/tier_retention_private.h"
@@ -25,6 +26,7 @@
 #define TIMEOUT_NS UINT64_C(10000000000)
 /* How long a segment stays active unless segment_ms is set: 7 days, as in Kafka. */
 #define OPEN_MS_MAX 604800000
+#define TIMELINES_PER_PASS 200
 
 /* The state of the running retention pass. */
 struct eski_retention {
@@ -439,6 +441,16 @@ static bool open_segment_has_expired(const struct esk_partition *partition) {
     return settings->retention_bytes >= 0 && segment->bytes > (uint64_t)settings->retention_bytes;
 }
 
+/* In a shard with many partitions, each pass saves another part of the timelines. */
+static void save_timeline(struct esk_partition *partition) {
+    const struct esk_log_shard *shard = partition->shard;
+    uint64_t turn = esk_counter_get(&shard->metrics.cleanup_passes) +
+                    esk_crc32c(0, &partition->group_id, sizeof(partition->group_id));
+    if (turn % (1 + shard->partitions.count / TIMELINES_PER_PASS) == 0) {
+        eski_timeline_save(partition);
+    }
+}
+
 static bool visit(struct eski_pass *pass, struct esk_partition *partition) {
     struct eski_retention *retention = (struct eski_retention *)pass;
     retention->open_segments += open_segment_has_expired(partition);
@@ -448,6 +460,7 @@ static bool visit(struct eski_pass *pass, struct esk_partition *partition) {
     }
     expire_idle_producers(retention, partition);
     eski_segment_writer_mark_clock(partition);
+    save_timeline(partition);
     return true;
 }
 

@@ -10,7 +10,9 @@
 #include "partition/log/tier.h"
 #include "partition/producers/mirrored_state.h"
 
-static void apply_batch(struct esk_partition *partition, struct eski_entry *entry) {
+static void apply_batch(struct esk_partition *partition, struct eski_entry *entry,
+                        int64_t submitted_ms) {
+    eski_timeline_apply(partition, entry, submitted_ms);
     struct eski_segment *segment = eski_active_segment(partition);
     struct esk_tail_batch batch = {
         .block = entry->block,
@@ -70,7 +72,7 @@ static enum esk_err apply_sequenced(struct esk_partition *partition, struct eski
     if (batch.producer->forgotten) {
         eski_producer_release(batch.producer);
     }
-    apply_batch(partition, entry);
+    apply_batch(partition, entry, 0);
     return ESK_OK;
 }
 
@@ -82,7 +84,7 @@ static enum esk_err apply_idempotent(struct esk_partition *partition, struct esk
                                                       &header, &trailer, error);
     if (err == ESK_OK) {
         eski_producer_state_apply(&partition->producers, &header, &trailer, entry->entry.index);
-        apply_batch(partition, entry);
+        apply_batch(partition, entry, trailer.used_ms);
     }
     /* A follower creates producer states without a submit, so the limit is enforced here. */
     if (partition->replica != NULL) {
@@ -96,7 +98,7 @@ static enum esk_err apply_copied(struct esk_partition *partition, struct eski_en
     enum esk_err err =
         eski_mirrored_apply_batch(&partition->producers, &entry->entry, entry->block->size, error);
     if (err == ESK_OK) {
-        apply_batch(partition, entry);
+        apply_batch(partition, entry, 0);
     }
     return err;
 }
@@ -147,12 +149,27 @@ static enum esk_err apply_roll(struct esk_partition *partition, const struct esk
     return ESK_OK;
 }
 
+/* Reports the records from first_offset up to the log start. Markers after them do not count. */
+static void report_removed(struct esk_partition *partition, uint64_t first_offset) {
+    const struct esk_log_shard_options *options = &partition->shard->options;
+    if (!eski_is_leading(partition) || options->records_removed == NULL) {
+        return;
+    }
+    eski_timeline_update(partition);
+    uint64_t end = esk_timeline_records_end(&partition->times.timeline, partition->log_start);
+    if (end > first_offset) {
+        options->records_removed(options->peers_context, partition->group_id, first_offset, end);
+    }
+}
+
 static enum esk_err apply_log_start(struct esk_partition *partition, const struct eski_entry *entry,
                                     struct esk_error *error) {
     uint64_t offset;
     enum esk_err err = read_offset(entry, &offset, error);
     if (err == ESK_OK && offset > partition->log_start) {
+        uint64_t old_start = partition->log_start;
         partition->log_start = ESK_MIN(offset, partition->next_offset);
+        report_removed(partition, old_start);
         eski_producers_trim_aborted(&partition->producers, partition->log_start);
         partition->shard->cleaner->log_start_applied(partition);
     }
@@ -238,7 +255,7 @@ static enum esk_err apply_kind(struct esk_partition *partition, struct eski_entr
         partition->epoch_start = partition->next_offset;
         return ESK_OK;
     case ESK_ENTRY_BATCH:
-        apply_batch(partition, entry);
+        apply_batch(partition, entry, 0);
         return ESK_OK;
     case ESK_ENTRY_PRODUCER:
         return apply_sequenced(partition, entry, error);

@@ -16,6 +16,7 @@
  * hour. */
 #include "partition/log/raft/raft.h"
 
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
 #include "tier/tier.h"
@@ -58,6 +59,14 @@ void eski_clock_jump(struct esk_partition *partition, int64_t by_ms) {
          link = link->next) {
         struct eski_pending_entry *pending = ESK_CONTAINER(link, struct eski_pending_entry, link);
         shift_if_recent(&pending->entry.timestamp_ms, since_ms, by_ms);
+    }
+    struct esk_timeline *timeline = &partition->times.timeline;
+    for (uint32_t i = 0; i < timeline->count; i++) {
+        struct esk_timeline_span *span = &timeline->spans[i];
+        shift_if_recent(&span->first_ms, since_ms, by_ms);
+        shift_if_recent(&span->last_ms, since_ms, by_ms);
+        span->first_ms = ESK_MAX(span->first_ms, i > 0 ? span[-1].last_ms : 0);
+        span->last_ms = ESK_MAX(span->last_ms, span->first_ms);
     }
     shift_if_recent(&partition->newest_ms, since_ms, by_ms);
     partition->downtime.resumed_ms += by_ms;

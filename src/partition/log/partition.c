@@ -29,6 +29,7 @@ struct esk_partition *eski_partition_create(struct esk_log_shard *shard,
     esk_list_init(&partition->direct_write.queue_link);
     esk_list_init(&partition->flush.checkpoint_requests);
     esk_list_init(&partition->retention_wait);
+    esk_list_init(&partition->times.search);
     esk_list_init(&partition->reads);
     esk_list_init(&partition->watches);
     esk_list_init(&partition->awaits);
@@ -95,6 +96,8 @@ void eski_partition_destroy(struct esk_partition *partition) {
     forget_pending(partition);
     eski_producers_fini(&partition->producers);
     free(partition->segments);
+    esk_timeline_fini(&partition->times.timeline);
+    esk_list_remove(&partition->times.search);
     ESK_ASSERT(partition->recovery == NULL);
     eski_tail_bytes_release(shard, partition->tail.bytes);
     esk_tail_fini(&partition->tail);

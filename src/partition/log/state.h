@@ -13,6 +13,7 @@
 #include "partition/log/read/reads.h"
 #include "partition/log/repairer.h"
 #include "partition/log/segment_state.h"
+#include "partition/log/timeline.h"
 #include "partition/log/write/admission.h"
 #include "partition/log/write/direct_writer.h"
 #include "partition/producers/producer_state.h"
@@ -100,6 +101,7 @@ struct esk_partition {
     int64_t clock_ms;  /* The partition's clock minus the monotonic clock (clock.c). */
     int64_t newest_ms; /* When the newest applied record was written, by the partition's clock. */
     struct eski_downtime downtime;
+    struct eski_timeline_state times;
 
     struct eski_submit_state submit;
     struct esk_link pending;
@@ -205,6 +207,9 @@ struct esk_log_shard {
     struct eski_replication replicas;
     struct eski_kept_files files;
     struct eski_kept_indexes indexes;
+    /* The partitions that wait for search/last_record.c. The first one may be in its search. */
+    struct esk_link last_record_searches;
+    bool is_searching_last_record;
 
     /* The time that a majority of the nodes confirmed, minus the monotonic clock (downtime.c). */
     struct esk_time_bounds cluster_time;

@@ -438,5 +438,7 @@ enum esk_err esk_log_shard_recover_partition(struct esk_log_shard *shard,
     }
     err = err == ESK_OK ? recover_snapshot(made, error) : err;
     err = err == ESK_OK ? eski_salvage_check_files(made, error) : err;
+    eski_partition_raise_first_term(made, spec);
+    eski_timeline_load(made);
     return eski_salvage_record_failure(made, err, error);
 }

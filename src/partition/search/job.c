@@ -54,6 +54,7 @@ void eski_search_read(struct eski_search_job *job, uint64_t offset, uint64_t byt
         .bytes_max = bytes,
         .records_max = (uint32_t)(bytes / ESK_READ_OVERHEAD_BYTES),
         .since_ms = job->since_ms,
+        .committed_only = job->committed_only,
         .done = batches_read,
     };
     job->next = next;

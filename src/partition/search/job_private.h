@@ -17,7 +17,8 @@ struct eski_search_job {
     struct esk_partition *partition; /* The job holds a reference. */
     struct esk_search *search;
     struct esk_read read;
-    int64_t since_ms; /* Passed to the job's reads as esk_read.since_ms. */
+    int64_t since_ms;    /* Passed to the job's reads as esk_read.since_ms. */
+    bool committed_only; /* Likewise. */
     eski_search_step *work, *next;
     enum esk_err err; /* An error, described in search->error, ends the job before its next step. */
 };

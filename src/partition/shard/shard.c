@@ -54,6 +54,7 @@ static struct esk_log_shard *create(const struct esk_log_shard_options *options)
     eski_batch_cache_init(&made->batch_cache);
     eski_direct_writer_init(&made->direct_writer, options->journal.frame_bytes_max);
     esk_list_init(&made->files.recent);
+    esk_list_init(&made->last_record_searches);
     esk_list_init(&made->indexes.loaded);
     eski_segment_writer_init(made);
     eski_replication_init(made);
@@ -173,6 +174,9 @@ static void start_run(struct esk_mail *mail) {
             /* Deletes expired files that the previous run left. */
             shard->cleaner->log_start_applied(partition);
             eski_summaries_update(partition);
+            if (partition->times.timeline.end_offset > partition->next_offset) {
+                eski_timeline_update(partition); /* The log has lost its end. */
+            }
         }
     }
     eski_repairs_start(shard);

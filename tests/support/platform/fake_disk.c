@@ -325,7 +325,9 @@ bool fake_disk_dirty(struct fake_disk *disk, const char *path) {
     size_t length = strlen(path);
     for (size_t i = 0; i < disk->count; i++) {
         const char *name = disk->nodes[i]->path;
-        if (name && strncmp(name, path, length) == 0 && disk->nodes[i]->dirty) {
+        /* A partition's timeline is never synced. */
+        if (name && strncmp(name, path, length) == 0 && disk->nodes[i]->dirty &&
+            strstr(name, "/timeline") == NULL) {
             return true;
         }
     }

@@ -157,19 +157,33 @@ groups:
     annotations:
       summary: "A transaction has been open for over five minutes and blocks read_committed consumers. Run esk txn list."
   - alert: EskerGroupStuck
-    expr: "esker_group_lag_records > 0 and changes(esker_group_committed_offset[10m]) == 0"
-    for: 15m
+    expr: "esker_group_lag_seconds > 600 and changes(esker_group_committed_offset[10m]) == 0"
+    for: 5m
     labels:
       severity: warning
     annotations:
-      summary: "The group {{ $labels.group }} has lag on {{ $labels.topic }}, but its committed offset does not advance."
+      summary: "The group {{ $labels.group }} has not committed on {{ $labels.topic }}, where a record has waited {{ $value | humanizeDuration }}."
   - alert: EskerGroupFallsBehind
-    expr: "sum by (job, group, topic) (min by (job, group, topic, partition) (min_over_time(esker_group_lag_records[5m])) - min by (job, group, topic, partition) (min_over_time(esker_group_lag_records[5m] offset 5m))) > 1000"
+    expr: "max by (job, group, topic) ((min by (job, group, topic, partition) (min_over_time(esker_group_lag_seconds[5m])) > 300) > min by (job, group, topic, partition) (min_over_time(esker_group_lag_seconds[5m] offset 5m)) + 15 and on (job, group, topic, partition) changes(esker_group_committed_offset[10m]) > 0)"
     for: 15m
     labels:
       severity: warning
     annotations:
-      summary: "The lag of the group {{ $labels.group }} on {{ $labels.topic }} keeps growing."
+      summary: "The group {{ $labels.group }} is {{ $value | humanizeDuration }} behind on {{ $labels.topic }}, and keeps falling behind."
+  - alert: EskerGroupNearRetention
+    expr: "max by (job, group, topic) (esker_group_retention_percent) >= 80"
+    for: 2m
+    labels:
+      severity: warning
+    annotations:
+      summary: "Retention will soon delete records of {{ $labels.topic }} that the group {{ $labels.group }} has not read. Raise the retention, or add consumers."
+  - alert: EskerGroupOvertaken
+    expr: "sum by (job, group) (increase(esker_group_removed_records_total[1h])) > 0"
+    for: 1m
+    labels:
+      severity: critical
+    annotations:
+      summary: "Records were deleted before the group {{ $labels.group }} had read them."
   - alert: EskerUnfinishedJobsDeleted
     expr: "group by (job, group) (increase(esker_queue_removed_records_total[1h]) > 0 or (esker_group_committed_offset and on (job, group) esker_queue_removed_records_total) < on (job, topic, partition) group_left () min by (job, topic, partition) (esker_partition_start_offset))"
     for: 2m

@@ -7,6 +7,7 @@
 #include "groups/consumer_protocol.h"
 #include "model/names.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 /* Writes a JSON member whose value a Kafka client chose, so it may be invalid UTF-8. A NULL slice
@@ -41,6 +42,27 @@ static void write_if_known(struct esk_json_writer *writer, const char *key, bool
     }
 }
 
+static void write_rate(struct esk_json_writer *writer, const char *key, bool is_known,
+                       double per_s) {
+    char text[32];
+    snprintf(text, sizeof(text), "%.2f", per_s);
+    esk_json_write_key(writer, key);
+    esk_json_write_raw(writer, esk_slice_text(is_known ? text : "null"));
+}
+
+static void write_lag(struct esk_json_writer *writer, const struct esk_group_view *view,
+                      const struct esk_lag *lag) {
+    bool has_times = view->topic_count > 0 && !lag->lacks_times;
+    bool has_rates = has_times && view->has_rates;
+    int64_t catch_up_ms = esk_lag_catch_up_ms(lag);
+    write_if_known(writer, "lag", view->topic_count > 0, lag->records);
+    write_if_known(writer, "lag_ms", has_times, lag->age_ms);
+    write_rate(writer, "produced_per_s", has_times, lag->produced_per_s);
+    write_rate(writer, "consumed_per_s", has_rates, lag->consumed_per_s);
+    write_if_known(writer, "catch_up_ms", has_rates && catch_up_ms >= 0, catch_up_ms);
+    write_if_known(writer, "retention_percent", has_times, lag->retention_percent);
+}
+
 static void write_state(struct esk_json_writer *writer, const struct esk_group_view *view,
                         struct esk_group_lag lag) {
     static const char *const kinds[] = {
@@ -56,7 +78,8 @@ static void write_state(struct esk_json_writer *writer, const struct esk_group_v
     };
     write_label(writer, "kind", null_if_empty(esk_slice_text(kinds[view->kind])));
     write_label(writer, "state", esk_slice_text(phases[view->phase]));
-    write_if_known(writer, "lag", lag.offsets != ESK_NO_LAG, lag.offsets);
+    write_lag(writer, view, &lag.total);
+    write_number(writer, "removed_records", view->removed_records);
     if (lag.unavailable_partitions > 0) {
         write_number(writer, "unavailable_partitions", lag.unavailable_partitions);
     }
@@ -209,7 +232,8 @@ static void write_of_member(struct group_call *call) {
     }
 }
 
-static void write_row(struct esk_json_writer *writer, const struct esk_progress_row *row) {
+static void write_row(struct esk_json_writer *writer, const struct esk_group_view *view,
+                      const struct esk_progress_row *row) {
     static const struct esk_offset_view none;
     const struct esk_offset_view *commit = row->commit != NULL ? row->commit : &none;
     esk_json_open_object(writer);
@@ -221,7 +245,7 @@ static void write_row(struct esk_json_writer *writer, const struct esk_progress_
     write_label(writer, "metadata", commit->metadata);
     write_number(writer, "start_offset", row->start_offset);
     write_number(writer, "high_watermark", row->high_watermark);
-    write_if_known(writer, "lag", true, row->lag);
+    write_lag(writer, view, &row->lag);
     esk_json_close_object(writer);
 }
 
@@ -245,7 +269,7 @@ static bool fill_group(struct esk_request *request, struct esk_buffer *out) {
         esk_json_open_array(writer);
     }
     while (call->row < progress->row_count) {
-        write_row(writer, &progress->rows[call->row++]);
+        write_row(writer, &progress->description.view, &progress->rows[call->row++]);
         if (out->size > ESK_FILL_BYTES / 2) {
             return false;
         }

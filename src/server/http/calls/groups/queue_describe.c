@@ -21,8 +21,9 @@ static void count_row(const struct describe_call *call, size_t index, uint64_t *
     const struct esk_progress_row *row = &call->progress.rows[index];
     const struct esk_queue_item *item = &call->queue_call.items[index];
     uint64_t next = ESK_MAX(item->next_offset, row->start_offset);
-    counts[WAITING] +=
+    uint64_t waiting =
         item->counts.available + esk_offset_distance(&row->gaps, next, row->high_watermark);
+    counts[WAITING] += ESK_MIN(waiting, (uint64_t)ESK_MAX(row->lag.records, 0)); /* No markers. */
     counts[IN_FLIGHT] += item->counts.held;
     counts[DELAYED] += item->counts.delayed;
     counts[ARCHIVING] += item->counts.archiving;

@@ -1,0 +1,213 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A partition's leader tells all coordinators which offsets it has deleted, and each compares them
+ * with its groups' commits. Comparing at a scrape would be too late, because an overtaken consumer
+ * resets its offset and commits within seconds.
+ *
+ * A shard has one round of RPCs in flight, and collects further deletions meanwhile. The counts are
+ * kept in memory, and a coordinator that cannot be reached misses the deletion. */
+#include "broker/progress/overtaken.h"
+
+#include "base/map_scan.h"
+#include "base/min_max.h"
+#include "broker/core/broker_private.h"
+#include "broker/core/coordinator_term.h"
+#include "broker/core/steps.h"
+
+#include <stdlib.h>
+
+struct removal {
+    uint64_t topic;
+    uint32_t partition;
+    uint64_t first_offset, end_offset;
+};
+
+struct removals_rpc {
+    struct esk_rpc rpc;
+    struct removal *removals; /* Sorted, with one for each partition. */
+    size_t count;
+    struct esk_mail next_step;
+    uint64_t cursor;
+    size_t step_count;
+};
+
+struct eski_removals {
+    struct esk_broker_shard *shard;
+    struct esk_buffer collected, sent; /* Arrays of struct removal. */
+    struct esk_mail mail;
+    struct esk_rpc_round round;
+};
+
+static int compare_removals(const void *a, const void *b) {
+    const struct removal *left = a, *right = b;
+    if (left->topic != right->topic) {
+        return left->topic < right->topic ? -1 : 1;
+    }
+    return (left->partition > right->partition) - (left->partition < right->partition);
+}
+
+/* --- On a coordinator: comparing the deleted offsets with the commits --- */
+
+static void log_overtaken(const struct esk_broker_shard *shard,
+                          const struct esk_consumer_group_state *group,
+                          const struct removal *removal, uint64_t count) {
+    const struct esk_topic *topic = esk_catalogue_topic(&shard->catalogue, removal->topic);
+    char *name = esk_text_format("%.*s", (int)group->name_size, (const char *)group->name);
+    ESK_LOG(shard->broker->options.log, ESK_LOG_WARN, "group-overtaken",
+            "retention or a trim removed records before the consumer group had read them",
+            esk_field_text("group", name),
+            esk_field_text("topic", topic != NULL ? topic->name : ""),
+            esk_field_u64("partition", removal->partition), esk_field_u64("count", count));
+    free(name);
+}
+
+/* A share group counts such records itself, and a mirror's commits trail those of its source. */
+static void check_group(void *context, void *value) {
+    struct removals_rpc *told = context;
+    struct esk_consumer_group_state *group = value;
+    bool is_logged = false;
+    told->step_count += 1 + group->commits.count;
+    for (size_t i = 0; i < group->commits.count && !group->is_queue; i++) {
+        const struct esk_committed *commit = &group->commits.items[i];
+        const struct removal key = {.topic = commit->topic, .partition = commit->partition};
+        const struct removal *removal =
+            bsearch(&key, told->removals, told->count, sizeof(key), compare_removals);
+        uint64_t offset = esk_committed_position(commit);
+        if (removal == NULL || offset >= removal->end_offset ||
+            esk_committed_origin(commit) == ESK_COMMIT_MIRRORED) {
+            continue;
+        }
+        uint64_t count = esk_offset_distance_estimate(ESK_MAX(offset, removal->first_offset),
+                                                      removal->end_offset);
+        group->removed_records += count;
+        /* A group that stays behind the log start is logged only once. */
+        if (offset >= removal->first_offset && !is_logged) {
+            log_overtaken(told->rpc.server, group, removal, count);
+            is_logged = true;
+        }
+    }
+}
+
+static void scan_groups(struct esk_mail *mail) {
+    struct removals_rpc *told = ESK_CONTAINER(mail, struct removals_rpc, next_step);
+    struct esk_broker_shard *shard = told->rpc.server;
+    uint64_t partition = told->rpc.group_id - ESK_FIRST_OFFSET_GROUP;
+    bool has_more = told->count > 0 && partition < shard->broker->options.offset_partitions &&
+                    esk_coordinator_term_is_active(shard, (uint32_t)partition);
+    told->step_count = 0;
+    for (size_t buckets = 0;
+         has_more && told->step_count < ESK_STEP_ENTRIES && buckets < ESK_STEP_BUCKETS; buckets++) {
+        has_more = esk_map_scan(&shard->owned->offsets[partition]->groups, &told->cursor,
+                                check_group, told);
+    }
+    if (has_more) {
+        eski_post(shard, mail, scan_groups);
+    } else {
+        esk_rpc_respond(&told->rpc, ESK_OK);
+    }
+}
+
+static void serve_removals(struct esk_rpc *rpc, struct esk_partition *partition) {
+    (void)partition;
+    scan_groups(&ESK_CONTAINER(rpc, struct removals_rpc, rpc)->next_step);
+}
+
+static void serde_removals(struct esk_serde *serde, struct esk_rpc *rpc) {
+    struct removals_rpc *told = ESK_CONTAINER(rpc, struct removals_rpc, rpc);
+    ESK_SERDE_ARRAY(serde, told->removals, told->count);
+    for (size_t i = 0; i < told->count; i++) {
+        ESK_SERDE(serde, told->removals[i].topic);
+        ESK_SERDE(serde, told->removals[i].partition);
+        ESK_SERDE(serde, told->removals[i].first_offset);
+        ESK_SERDE(serde, told->removals[i].end_offset);
+    }
+}
+
+const struct esk_rpc_kind esk_removals_rpc = {
+    .number = ESK_RPC_REMOVALS,
+    .size = sizeof(struct removals_rpc),
+    .ignores_catalogue = true,
+    .request = serde_removals,
+    .serve = serve_removals,
+};
+
+/* --- On a partition's leader: collecting and sending the deleted offsets --- */
+
+static bool prepare_rpc(struct esk_rpc_round *round, size_t index, struct esk_rpc *rpc) {
+    const struct eski_removals *own = ESK_CONTAINER(round, struct eski_removals, round);
+    struct removals_rpc *told = ESK_CONTAINER(rpc, struct removals_rpc, rpc);
+    told->removals = (void *)own->sent.data;
+    told->count = own->sent.size / sizeof(struct removal);
+    rpc->group_id = ESK_FIRST_OFFSET_GROUP + index;
+    if (!esk_broker_has_level(own->shard->broker, ESK_LEVEL_4)) {
+        rpc->node = esk_broker_node(own->shard); /* Older nodes do not know this RPC. */
+    }
+    return true;
+}
+
+static void ignore_result(struct esk_rpc_round *round, size_t index, struct esk_rpc *rpc,
+                          enum esk_err err) {
+    (void)round, (void)index, (void)rpc, (void)err;
+}
+
+static void send_collected(struct esk_mail *mail);
+
+static void on_sent(struct esk_rpc_round *round) {
+    send_collected(&ESK_CONTAINER(round, struct eski_removals, round)->mail);
+}
+
+static void sort_and_merge(struct esk_buffer *buffer) {
+    struct removal *removals = (void *)buffer->data;
+    size_t count = buffer->size / sizeof(*removals), last = 0;
+    qsort(removals, count, sizeof(*removals), compare_removals);
+    for (size_t i = 1; i < count; i++) {
+        struct removal *kept = &removals[last];
+        if (compare_removals(kept, &removals[i]) != 0) {
+            removals[++last] = removals[i];
+        } else {
+            kept->first_offset = ESK_MIN(kept->first_offset, removals[i].first_offset);
+            kept->end_offset = ESK_MAX(kept->end_offset, removals[i].end_offset);
+        }
+    }
+    buffer->size = (last + 1) * sizeof(*removals);
+}
+
+static void send_collected(struct esk_mail *mail) {
+    struct eski_removals *own = ESK_CONTAINER(mail, struct eski_removals, mail);
+    struct esk_broker_shard *shard = own->shard;
+    esk_buffer_fini(&own->sent);
+    own->sent = own->collected;
+    own->collected = (struct esk_buffer){0};
+    if (own->sent.size == 0 || shard->stopping) {
+        esk_buffer_fini(&own->sent);
+        free(own);
+        shard->owned->removals = NULL;
+        eski_operation_end(shard);
+        return;
+    }
+    sort_and_merge(&own->sent);
+    own->round = (struct esk_rpc_round){.kind = &esk_removals_rpc,
+                                        .count = shard->broker->options.offset_partitions,
+                                        .prepare = prepare_rpc,
+                                        .collect = ignore_result,
+                                        .done = on_sent};
+    esk_rpc_round_start(shard, &own->round);
+}
+
+void esk_broker_records_removed(void *context, uint64_t group_id, uint64_t first_offset,
+                                uint64_t end_offset) {
+    struct esk_broker_shard *shard = context;
+    const struct esk_topic *topic = esk_catalogue_topic_of(&shard->catalogue, group_id);
+    if (topic == NULL || shard->stopping || !atomic_load(&shard->broker->serving)) {
+        return;
+    }
+    struct removal removal = {
+        .topic = topic->topic_id, .first_offset = first_offset, .end_offset = end_offset};
+    esk_group_partition(&topic->groups, group_id, &removal.partition);
+    if (shard->owned->removals == NULL) {
+        shard->owned->removals = esk_alloc_zeroed(1, sizeof(*shard->owned->removals));
+        shard->owned->removals->shard = shard;
+        eski_operation_begin(shard);
+        eski_post(shard, &shard->owned->removals->mail, send_collected);
+    }
+    esk_buffer_append(&shard->owned->removals->collected, &removal, sizeof(removal));
+}
