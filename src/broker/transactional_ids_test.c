@@ -39,7 +39,7 @@ static int init_id(struct scene *scene, unsigned number, int width) {
 }
 
 static size_t count_idle_ids(struct scene *scene) {
-    struct esk_offsets **offsets = shard(scene, 0)->offsets;
+    struct esk_offsets **offsets = shard(scene, 0)->owned->offsets;
     return offsets[0]->transactions.idle.count + offsets[1]->transactions.idle.count;
 }
 
@@ -56,7 +56,7 @@ static void an_idle_id_has_no_driver_and_expires_after_a_week(void **state) {
     for (unsigned i = 0; i < 1200; i++) { /* Enough ids for several scan steps in each partition. */
         assert_int_equal(init_id(scene, i, 1), 0);
     }
-    assert_int_equal(shard(scene, 0)->transaction_coordinator->by_id.count, 0);
+    assert_int_equal(shard(scene, 0)->owned->transaction_coordinator->by_id.count, 0);
     pass_hours(scene, 6 * 24);
     assert_int_equal(init_id(scene, 5, 1), 1);
     stop(scene);
@@ -64,7 +64,7 @@ static void an_idle_id_has_no_driver_and_expires_after_a_week(void **state) {
     assert_int_equal(count_idle_ids(scene), 1200);
     pass_hours(scene, 2 * 24);
     assert_int_equal(count_idle_ids(scene), 1);
-    assert_int_equal(shard(scene, 0)->transaction_coordinator->by_id.count, 0);
+    assert_int_equal(shard(scene, 0)->owned->transaction_coordinator->by_id.count, 0);
     assert_int_equal(init_id(scene, 5, 1), 2);
     assert_int_equal(init_id(scene, 6, 1), 0);
 }

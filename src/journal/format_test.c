@@ -30,7 +30,7 @@ static const struct esk_raft_group_state partition = {
     .install_index = 100,
     .commit_index = 100,
     .configuration = {90, 3, 4, 0, {1, 0x500000002, 3}},
-    .clock = {1700000000000, -5, 0x123456, 1699999999999},
+    .clock = {1700000000000, 5, 0x123456, 1699999999999, true},
     .checkpoint = {100, 5, 5000, 1000, 4000, 65536, 67108864, 1700000000123, 99},
 };
 

@@ -115,9 +115,12 @@ void esk_broker_memory_count(struct esk_broker_shard *shard, uint64_t bytes) {
 void esk_queue_take_expedite(struct esk_queue_take *take) {
     (void)take;
 }
-bool esk_queues_have_delays(const struct esk_broker_shard *shard) {
+enum esk_err esk_queues_require_delays(const struct esk_broker_shard *shard, const char *feature,
+                                       struct esk_error *error) {
     (void)shard;
-    return true;
+    (void)feature;
+    (void)error;
+    return ESK_OK;
 }
 static inline void queue_call_done(void *context, enum esk_err err) {
     struct esk_rpc *rpc = context;
