@@ -101,6 +101,7 @@ static inline void start(struct esk_protocol_server *protocol, const char *where
     assert_int_equal(
         esk_server_listen(world.server, &listener, world.certificates, &world.addresses, &error),
         ESK_OK);
+    assert_int_equal(esk_server_accept(world.server, &error), ESK_OK);
 }
 
 static inline void stop(void) {

@@ -56,6 +56,7 @@ static inline void listen_at(const char *bind) {
     struct esk_error error;
     assert_int_equal(esk_server_listen(world.server, &listener, NULL, &world.addresses, &error),
                      ESK_OK);
+    assert_int_equal(esk_server_accept(world.server, &error), ESK_OK);
 }
 
 static inline void start(uint32_t deadline_ms) {
