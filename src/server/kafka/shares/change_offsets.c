@@ -74,16 +74,20 @@ static void on_moved(struct esk_rpc *rpc, enum esk_err err) {
     esk_kafka_answer(call, &response);
 }
 
-void esk_kafka_alter_share_group_offsets(struct esk_kafka_call *call) {
+static void add_moved_topic(void *context, int32_t t) {
+    struct change *change = context;
+    const struct esk_kafka_alter_share_group_offsets_request *request = change->call->request;
+    change->topics[t] = look_up_topic(change->call, request->topics.items[t].topic_name);
+    change->queue.item_count += (size_t)request->topics.items[t].partitions.count;
+}
+
+static void move_topics(void *context) {
+    struct change *change = context;
+    struct esk_kafka_call *call = change->call;
     const struct esk_kafka_alter_share_group_offsets_request *request = call->request;
-    struct change *change = begin_change(call, request->group_id, request->topics.count, on_moved);
-    for (int32_t t = 0; t < request->topics.count; t++) {
-        change->queue.item_count += (size_t)request->topics.items[t].partitions.count;
-    }
     struct esk_queue_item *item =
         ESK_KAFKA_NEW(call, change->queue.items, change->queue.item_count);
     for (int32_t t = 0; t < request->topics.count; t++) {
-        change->topics[t] = look_up_topic(call, request->topics.items[t].topic_name);
         for (int32_t p = 0; p < request->topics.items[t].partitions.count; p++, item++) {
             item->topic = change->topics[t].id;
             item->err = change->topics[t].err;
@@ -94,6 +98,12 @@ void esk_kafka_alter_share_group_offsets(struct esk_kafka_call *call) {
     }
     change->queue.action = ESK_QUEUE_MOVE;
     esk_broker_queue_call(call->broker, &change->queue);
+}
+
+void esk_kafka_alter_share_group_offsets(struct esk_kafka_call *call) {
+    const struct esk_kafka_alter_share_group_offsets_request *request = call->request;
+    struct change *change = begin_change(call, request->group_id, request->topics.count, on_moved);
+    esk_kafka_each(call, request->topics.count, change, add_moved_topic, move_topics);
 }
 
 /* --- DeleteShareGroupOffsets --- */

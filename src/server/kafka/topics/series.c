@@ -5,8 +5,10 @@
 
 #include "base/hash.h"
 #include "base/list.h"
-#include "base/map.h"
+#include "base/memory.h"
 #include "server/kafka/protocol/steps.h"
+
+#include <stdlib.h>
 
 static bool is_same(struct eski_subject a, struct eski_subject b) {
     return a.kind == b.kind && esk_slice_equal(a.name, b.name);
@@ -16,23 +18,27 @@ const enum eski_mention *
 eski_mentions(struct esk_kafka_call *call, int32_t count,
               struct eski_subject (*subject_of)(const struct esk_kafka_call *call, int32_t index)) {
     enum eski_mention *mentions = esk_kafka_alloc(call, (size_t)count, sizeof(*mentions));
-    struct esk_u64_map firsts = {0}; /* Keyed by a hash, or after a collision by the next value. */
+    /* A table with linear probing, sized once: a map that grows would hold up the loop. */
+    struct first_mention {
+        uint32_t hash;
+        int32_t number; /* The index plus 1; 0 marks a free slot. */
+    } *firsts = esk_alloc_zeroed(2 * (size_t)count + 1, sizeof(*firsts));
     for (int32_t i = 0; count > 1 && i < count; i++) {
         const struct eski_subject subject = subject_of(call, i);
-        uint64_t key = esk_hash64(subject.name.data, subject.name.size) + (uint8_t)subject.kind;
-        enum eski_mention *first;
-        while ((first = esk_u64_map_get(&firsts, key)) != NULL &&
-               !is_same(subject, subject_of(call, (int32_t)(first - mentions)))) {
-            key++;
+        uint64_t hash = esk_hash64(subject.name.data, subject.name.size) + (uint8_t)subject.kind;
+        struct first_mention *first = &firsts[hash % (2 * (size_t)count)];
+        while (first->number != 0 && (first->hash != hash >> 32 ||
+                                      !is_same(subject, subject_of(call, first->number - 1)))) {
+            first = first == firsts ? &firsts[2 * (size_t)count] : first - 1;
         }
-        if (first == NULL) {
-            esk_u64_map_put(&firsts, key, &mentions[i]);
+        if (first->number == 0) {
+            *first = (struct first_mention){(uint32_t)(hash >> 32), i + 1};
         } else {
-            *first = ESKI_MENTION_FIRST;
+            mentions[first->number - 1] = ESKI_MENTION_FIRST;
             mentions[i] = ESKI_MENTION_REPEATED;
         }
     }
-    esk_u64_map_fini(&firsts);
+    free(firsts);
     return mentions;
 }
 
