@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #define ORDERED_BY_NAME_MAX 1000
+#define PREFETCH_AHEAD 8 /* The ACLs lie scattered in memory. */
 
 void esk_acls_init(struct esk_acls *acls) {
     *acls = (struct esk_acls){.table = esk_acl_table_create()};
@@ -89,18 +90,47 @@ static uint64_t rank_of(const struct esk_acl *acl, size_t count) {
                                               esk_hash64(acl->principal.data, acl->principal.size);
 }
 
+static size_t bucket_of(uint64_t rank, size_t count) {
+    return (size_t)(((unsigned __int128)rank * count) >> 64);
+}
+
+/* Returns the ACLs in order. Hashes are spread evenly, so a bucket sort takes linear time. */
+static struct ranked_acl *sort_acls(const struct esk_acl_table *table, size_t count) {
+    struct ranked_acl *all = esk_alloc_zeroed(count + PREFETCH_AHEAD, sizeof *all);
+    struct ranked_acl *sorted = esk_alloc_zeroed(count + PREFETCH_AHEAD, sizeof *sorted);
+    uint32_t *next = esk_alloc_zeroed(count + 1, sizeof *next); /* Each bucket's next place. */
+    for (size_t i = 0, position = 0; i < count; i++) {
+        all[i].acl = esk_acl_table_next(table, &position);
+    }
+    for (size_t i = 0; i < count; i++) {
+        __builtin_prefetch(all[i + PREFETCH_AHEAD].acl);
+        all[i].rank = rank_of(all[i].acl, count);
+        next[bucket_of(all[i].rank, count) + 1]++;
+    }
+    for (size_t bucket = 1; bucket < count; bucket++) {
+        next[bucket] += next[bucket - 1];
+    }
+    for (size_t i = 0; i < count; i++) {
+        sorted[next[bucket_of(all[i].rank, count)]++] = all[i];
+    }
+    for (size_t bucket = 0, first = 0; bucket < count; first = next[bucket++]) {
+        if (next[bucket] - first > 1) {
+            qsort(&sorted[first], next[bucket] - first, sizeof *sorted, compare_acls);
+        }
+    }
+    free(next);
+    free(all);
+    return sorted;
+}
+
 void esk_acls_snapshot(const struct esk_acls *acls,
                        void (*emit)(void *context, struct esk_slice payload), void *context) {
     size_t count = esk_acl_table_count(acls->table);
-    struct ranked_acl *sorted = esk_alloc((count + 1) * sizeof *sorted);
-    for (size_t i = 0, position = 0; i < count; i++) {
-        sorted[i].acl = esk_acl_table_next(acls->table, &position);
-        sorted[i].rank = rank_of(sorted[i].acl, count);
-    }
-    qsort(sorted, count, sizeof *sorted, compare_acls);
+    struct ranked_acl *sorted = sort_acls(acls->table, count);
     struct esk_buffer list = {0};
     struct esk_buffer payload = {0};
     for (size_t i = 0; i < count; i++) {
+        __builtin_prefetch(sorted[i + PREFETCH_AHEAD].acl);
         esk_acl_encode(sorted[i].acl, &list);
         if (list.size >= ESK_ACL_ENTRY_BYTES || i == count - 1) {
             const struct esk_catalogue_change change = {.kind = ESK_CATALOGUE_ACLS_ADDED,

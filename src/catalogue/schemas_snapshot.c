@@ -4,6 +4,7 @@
 #include "catalogue/schemas.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 struct writer {
     void (*emit)(void *context, struct esk_slice payload);
@@ -71,6 +72,27 @@ static void write_settings(struct writer *writer, struct esk_slice subject,
     }
 }
 
+static int compare_names(const void *a, const void *b) {
+    const struct esk_subject *const *left = a, *const *right = b;
+    return strcmp((*left)->name, (*right)->name);
+}
+
+/* Returns the subjects with settings of their own, by name. Sorting all would take much longer. */
+static const struct esk_subject **list_configured(const struct esk_schemas *schemas,
+                                                  size_t *count) {
+    const struct esk_subject **subjects =
+        esk_alloc((schemas->subjects.count + 1) * sizeof(struct esk_subject *));
+    size_t position = 0;
+    void *subject;
+    *count = 0;
+    while (esk_map_next(&schemas->subjects, &position, NULL, &subject)) {
+        subjects[*count] = subject;
+        *count += esk_schema_settings_are_set(subjects[*count]->settings);
+    }
+    qsort(subjects, *count, sizeof(subjects[0]), compare_names);
+    return subjects;
+}
+
 void esk_schemas_snapshot(
     const struct esk_schemas *schemas, void (*emit)(void *context, struct esk_slice payload),
     void (*share)(void *context, struct esk_slice head, struct esk_block *rest), void *context) {
@@ -86,7 +108,7 @@ void esk_schemas_snapshot(
     }
     write_settings(&writer, esk_slice("", 0), schemas->settings);
     size_t count;
-    const struct esk_subject **subjects = esk_schemas_sorted(schemas, &count);
+    const struct esk_subject **subjects = list_configured(schemas, &count);
     for (size_t i = 0; i < count; i++) {
         write_settings(&writer, esk_slice(subjects[i]->name, subjects[i]->name_size),
                        subjects[i]->settings);
