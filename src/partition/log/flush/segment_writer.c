@@ -36,9 +36,6 @@
 #define SLICE_PAUSE_NS UINT64_C(300000)
 /* The delay before a tail flush that found the disk full is retried: 20 ms. */
 #define RETRY_NS UINT64_C(20000000)
-/* For this long after a direct write (20 ms), another one is expected, and the partition's
- * checkpoint is left to it. */
-#define RANGE_SOON_NS UINT64_C(20000000)
 /* For this long after a follower refused an append for lack of space (100 ms), the leader is
  * expected to resend it, so checkpoints run without a pause to free space. */
 #define REFUSED_NS UINT64_C(100000000)
@@ -137,7 +134,6 @@ static void append_checkpoint(struct esk_partition *partition,
     checkpoint->append.persisted = checkpoint_persisted;
     checkpoint->append.durable = checkpoint_durable;
     partition->flush.is_checkpointing = true;
-    partition->direct_write.checkpoint_due = false;
     partition->shard->segment_writer.checkpoints_out++;
     esk_deadlines_remove(&partition->shard->segment_writer.oldest, &partition->flush.oldest);
     /* Store the commit index first, because the checkpoint's producer state may include later
@@ -218,39 +214,18 @@ static void flush_done(struct esk_mail *mail) {
     eski_shard_advance(shard);
 }
 
-/* Returns whether a direct write is expected to flush this partition's tail. The segment writer
- * then leaves the partition alone, because batches that arrive during its flush are written
- * twice. */
-static bool expects_range(const struct esk_partition *partition) {
-    return partition->direct_write.streaming && eski_partition_is_indexed(partition) &&
-           !partition->shard->stopping;
-}
-
-/* Returns a flush for the next tail that has reached tail_flush_bytes, or NULL. Keys fill all
- * tails at the same time, and flushing them in one burst would delay the journal. Several full
- * tails are therefore flushed only somewhat faster than records arrive. */
+/* Returns a flush for the next tail that has reached tail_flush_bytes, or NULL. */
 static struct eski_tail_flush *pick_full(struct esk_log_shard *shard) {
-    uint64_t received_bytes = esk_counter_get(&shard->metrics.received_bytes);
+    struct eski_tail_flush *flush = NULL;
     struct esk_link *link;
-    while ((link = esk_list_first(&shard->segment_writer.full)) != NULL) {
+    while (flush == NULL && (link = esk_list_first(&shard->segment_writer.full)) != NULL) {
         struct esk_partition *partition = ESK_CONTAINER(link, struct esk_partition, flush.full);
-        if (link->next != &shard->segment_writer.full &&
-            received_bytes < shard->segment_writer.next_received_bytes) {
-            return NULL;
-        }
         esk_list_remove(link);
-        if (partition->tail.bytes < shard->options.tail_flush_bytes || expects_range(partition)) {
-            continue;
-        }
-        struct eski_tail_flush *flush =
-            eski_tail_flush_create(partition, ESKI_TAIL_FLUSH_BYTES_MAX, false);
-        if (flush != NULL) {
-            shard->segment_writer.next_received_bytes += shard->options.tail_flush_bytes * 3 / 4;
-            return flush;
+        if (partition->tail.bytes >= shard->options.tail_flush_bytes) {
+            flush = eski_tail_flush_create(partition, ESKI_TAIL_FLUSH_BYTES_MAX, false);
         }
     }
-    shard->segment_writer.next_received_bytes = received_bytes;
-    return NULL;
+    return flush;
 }
 
 /* Forces a journal sync by appending the current checkpoint again as a strict entry. Only durable
@@ -308,27 +283,12 @@ void eski_segment_writer_raise_log_start(struct esk_partition *partition, uint64
     }
 }
 
-/* Returns whether the next checkpoint can be left to a direct write. It cannot while the journal is
- * erasing a deleted Raft group's data. A recycled segment file may hold such data too, and only the
- * segment writer truncates that file's old contents. */
-static bool range_will_checkpoint(const struct esk_partition *partition, uint64_t now) {
-    const struct eski_direct_write_state *direct_write = &partition->direct_write;
-    return expects_range(partition) && !esk_journal_is_erasing(partition->shard->journal) &&
-           (direct_write->held != NULL || now < direct_write->ended_ns + RANGE_SOON_NS);
-}
-
 static struct eski_tail_flush *pick_oldest(struct esk_log_shard *shard) {
     struct esk_deadline *first = esk_deadlines_min(&shard->segment_writer.oldest);
     if (first == NULL) {
         return NULL;
     }
     struct esk_partition *partition = ESK_CONTAINER(first, struct esk_partition, flush.oldest);
-    uint64_t now = esk_loop_now_ns(shard->loop);
-    if (range_will_checkpoint(partition, now)) {
-        partition->direct_write.checkpoint_due = true;
-        esk_timer_start(shard->loop, &shard->segment_writer.timer, now + RANGE_SOON_NS);
-        return NULL;
-    }
     if (eski_is_flushed_concurrently(partition)) {
         /* The checkpoint stays due for when that flush ends. */
         shard->segment_writer.next_ns = 0;
@@ -520,7 +480,6 @@ static bool try_start_sync(struct esk_partition *partition) {
     struct esk_log_shard *shard = partition->shard;
     struct eski_segment_writer *writer = &shard->segment_writer;
     bool is_suitable = partition->machine == NULL && !partition->is_repairing &&
-                       !expects_range(partition) &&
                        partition->tail.bytes < shard->options.tail_flush_bytes;
     struct eski_tail_flush *flush =
         is_suitable ? eski_tail_flush_create(partition, ESKI_TAIL_FLUSH_BYTES_MAX, true) : NULL;

@@ -50,7 +50,7 @@ static struct eski_segment_run *add_run(struct eski_tail_flush *flush,
         .create = !segment->on_disk,
         .position = segment->written,
         /* Direct writes need the segment's index in memory. */
-        .build_index = !segment->index_ready && flush->partition->direct_write.streaming,
+        .build_index = !segment->index_ready && flush->partition->direct_write.needs_index,
         .first_slice = flush->slice_count,
         .timestamp_ms = segment->written_timestamp_ms,
     };
@@ -319,11 +319,10 @@ static void add_ahead(struct eski_tail_flush *flush, const struct eski_pending_e
 }
 
 /* Returns whether a direct write, which syncs anyway, should end in a checkpoint. It should if that
- * makes a sealed segment available to cleaning, or if the segment writer requested a checkpoint. */
+ * makes a sealed segment available to cleaning. */
 static bool range_checkpoints(const struct esk_partition *partition) {
     return !partition->flush.is_checkpointing && eski_partition_dirty(partition) &&
-           (partition->direct_write.checkpoint_due ||
-            partition->checkpoint.segment_offset < eski_active_segment(partition)->base_offset);
+           partition->checkpoint.segment_offset < eski_active_segment(partition)->base_offset;
 }
 
 struct eski_tail_flush *eski_tail_flush_create_range(struct esk_partition *partition,

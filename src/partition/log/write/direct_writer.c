@@ -158,7 +158,6 @@ static void range_done(struct esk_mail *mail) {
     uint64_t reference_index = flush->reference_index;
     ESK_ASSERT(partition->direct_write.out);
     partition->direct_write.out = false;
-    partition->direct_write.ended_ns = esk_loop_now_ns(shard->loop);
     shard->direct_writer.out--;
     eski_segment_writer_resume_removals(partition);
     if (ESK_MUTATED(RANGE_WITHOUT_ROOM_COUNTS) && flush->err == ESK_ERR_NO_SPACE) {
@@ -253,9 +252,10 @@ static void write_held_entries(struct esk_partition *partition) {
             esk_list_append(&partition->shard->direct_writer.gathering, &direct_write->queue_link);
             return;
         }
-        direct_write->streaming =
+        bool is_wanted =
             bytes >= least && !partition->shard->segment_writer.stuck && !partition->is_repairing;
-        if (direct_write->streaming && eski_partition_is_indexed(partition) &&
+        direct_write->needs_index = is_wanted && !eski_partition_is_indexed(partition);
+        if (is_wanted && !direct_write->needs_index &&
             (!partition->flush.is_running || ESK_MUTATED(RANGE_BESIDE_MOVE))) {
             if (is_caught_up(partition)) {
                 start_range(partition, last);
@@ -289,8 +289,8 @@ static bool may_begin_range(const struct eski_pending_entry *pending) {
     const struct eski_direct_write_state *direct_write = &partition->direct_write;
     uint64_t least = partition->shard->options.range_bytes_min;
     uint64_t bytes = pending->batch_bytes;
-    bool is_large = bytes * RANGE_BATCHES_MAX >= least &&
-                    (direct_write->streaming || direct_write->journal_bytes + bytes >= least);
+    bool is_large =
+        bytes * RANGE_BATCHES_MAX >= least && direct_write->journal_bytes + bytes >= least;
     return least > 0 && eski_is_serving(partition) &&
            (is_large || (bytes * GATHERED_BATCHES_MAX >= least && should_gather(partition))) &&
            eski_active_segment(partition)->limit_bytes >= SEGMENT_RANGES_MIN * least &&
@@ -302,7 +302,6 @@ void eski_direct_writer_take(struct eski_pending_entry *pending) {
     eski_inflow_add(&direct_write->inflow, pending->batch_bytes,
                     pending->partition->shard->options.range_bytes_min, now_ns(pending->partition));
     if (direct_write->held == NULL && !may_begin_range(pending)) {
-        direct_write->streaming &= pending->batch_bytes == 0;
         to_journal(pending);
         return;
     }

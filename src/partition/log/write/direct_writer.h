@@ -29,12 +29,8 @@ struct eski_direct_write_state {
     /* The first index that the last Raft log truncation removed. No direct write begins until the
      * new entry at this index is durable. */
     uint64_t cut_index;
-    uint64_t ended_ns; /* When the last direct write ended. */
-    bool out;          /* A direct write is in progress. */
-    /* When the direct writer last examined the partition, it had enough bytes for a direct
-     * write. */
-    bool streaming;
-    bool checkpoint_due; /* The segment writer leaves the next checkpoint to a direct write. */
+    bool out;         /* A direct write is in progress. */
+    bool needs_index; /* A direct write was left out, because the index was not in memory. */
 };
 
 /* The direct write state of a shard. */
