@@ -3,7 +3,8 @@
  * another index entry or at the end of the written data. Its batches are verified here through a
  * small buffer, because many clients do not check CRCs. A span still saves the copy into the socket
  * and the memory for a response. Damage, small or empty batches and compacted segments are left to
- * a normal read. */
+ * a normal read. A span that is at least half verified ends there, so that a replay from the disk
+ * does not read those batches again when the page cache lacks the rest. */
 #include "partition/span.h"
 
 #include "base/min_max.h"
@@ -55,24 +56,28 @@ static bool feed_cached(const struct eski_segment *segment, struct esk_batch_str
     return stream->fault == NULL;
 }
 
-/* Returns whether the first batch holds `offset` and valid batches follow up to the span's end. */
-static bool are_batches_sound(const struct eski_segment *segment, uint64_t offset,
-                              struct esk_index_entry first, uint64_t end, uint64_t end_offset) {
+/* Verifies the batches from `first` on, of which the first must hold `offset`. Returns the cursor
+ * after the last batch that is valid, cached and suitable for a span. */
+static struct esk_batch_cursor verify_batches(const struct eski_segment *segment, uint64_t offset,
+                                              struct esk_index_entry first, uint64_t end,
+                                              uint64_t end_offset) {
     struct esk_batch_stream stream = {
         .cursor = {.position = first.position,
                    .end_position = end,
                    .next_offset = segment->base_offset + first.offset_delta,
                    .end_offset = end_offset}};
     const struct esk_batch_cursor *cursor = &stream.cursor;
+    struct esk_batch_cursor verified = *cursor;
     for (uint64_t count = 0; cursor->position < end; count++) {
         if (count > SMALL_BATCHES + (cursor->position - first.position) / BATCH_BYTES_MIN ||
             !feed_cached(segment, &stream, ESK_BATCH_HEADER_BYTES) ||
             esk_batch_end_offset(&cursor->header) <= offset || cursor->header.record_count == 0 ||
             !feed_cached(segment, &stream, cursor->header.size_bytes - ESK_BATCH_HEADER_BYTES)) {
-            return false;
+            break;
         }
+        verified = *cursor;
     }
-    return cursor->next_offset == end_offset;
+    return verified;
 }
 
 /* Returns the last position at or below `limit` at which a batch is known to begin, and sets
@@ -111,8 +116,15 @@ bool esk_partition_span(struct esk_partition *partition, uint64_t offset, uint32
     uint64_t start = first.position;
     uint64_t end =
         find_end(segment, start + ESK_MIN(bytes_max, SPAN_BYTES_MAX), &span->next_offset);
-    if (end < start + SPAN_BYTES_MIN ||
-        !are_batches_sound(segment, offset, first, end, span->next_offset)) {
+    if (end < start + SPAN_BYTES_MIN) {
+        return false;
+    }
+    struct esk_batch_cursor verified =
+        verify_batches(segment, offset, first, end, span->next_offset);
+    uint64_t least = ESK_MAX(SPAN_BYTES_MIN, (end - start) / 2);
+    end = find_end(segment, verified.position, &span->next_offset);
+    if (end < start + least || end != verified.position ||
+        span->next_offset != verified.next_offset) {
         return false;
     }
     span->descriptor = esk_segment_lend(segment->file);
