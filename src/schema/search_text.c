@@ -56,6 +56,26 @@ static int32_t code_unit(const uint8_t *at, const uint8_t *end) {
     return unit;
 }
 
+static bool is_ascii(struct esk_slice text) {
+    uint8_t all = 0;
+    for (size_t i = 0; i < text.size; i++) {
+        all |= text.data[i];
+    }
+    return all < 0x80;
+}
+
+bool esk_search_text_needs_unescaping(struct esk_slice text, struct esk_slice bytes) {
+    const uint8_t *escape = bytes.size > 0 ? memchr(bytes.data, '\\', bytes.size) : NULL;
+    if (escape == NULL || !is_ascii(text)) {
+        return escape != NULL;
+    }
+    const uint8_t *end = bytes.data + bytes.size;
+    while (escape != NULL && code_unit(escape, end) >= 0x80) {
+        escape = memchr(escape + 1, '\\', (size_t)(end - escape - 1));
+    }
+    return escape != NULL;
+}
+
 static void append_utf8(struct esk_buffer *out, uint32_t point) {
     static const uint8_t leads[] = {0, 0xc0, 0xe0, 0xf0};
     unsigned more = (point >= 0x80) + (point >= 0x800) + (point >= 0x10000);

@@ -39,9 +39,23 @@ static void a_text_is_found_exactly_where_memmem_finds_it(void **state) {
     assert_in_range(found, 4000, 16000);
 }
 
+static bool needs_unescaping(const char *text, const char *bytes) {
+    return esk_search_text_needs_unescaping(esk_slice_text(text), esk_slice_text(bytes));
+}
+
+static void only_escapes_that_the_text_may_contain_are_replaced(void **state) {
+    (void)state;
+    assert_false(needs_unescaping("Müller", "Meier"));
+    assert_true(needs_unescaping("Müller", "M\\u00fcller"));
+    assert_false(needs_unescaping("Meier", "M\\u00fcller, Z\\u00fc"));
+    assert_true(needs_unescaping("Meier", "M\\u00fcller, \\u004deier"));
+    assert_true(needs_unescaping("a/b", "M\\u00fcller, a\\/b"));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_text_is_found_exactly_where_memmem_finds_it),
+        cmocka_unit_test(only_escapes_that_the_text_may_contain_are_replaced),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

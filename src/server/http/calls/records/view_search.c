@@ -60,8 +60,8 @@ static bool matches(struct eski_record_view *view, struct eski_condition *condit
     if (is_like(view, condition->kind, &condition->given, bytes, is_decoded)) {
         return true;
     }
-    bool unescapes =
-        condition->kind == CONTAINS && bytes.size > 0 && memchr(bytes.data, '\\', bytes.size);
+    bool unescapes = condition->kind == CONTAINS &&
+                     esk_search_text_needs_unescaping(condition->given.text, bytes);
     if (!unescapes && !(view->ignores_case && bytes.size > 0)) {
         return false;
     }
