@@ -33,3 +33,8 @@ uint8_t *esk_huge_page_create(void) {
 void esk_huge_page_destroy(uint8_t *page) {
     free(page);
 }
+
+void esk_huge_page_collapse(void *memory, size_t size) {
+    (void)memory;
+    (void)size;
+}
