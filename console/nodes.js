@@ -11,6 +11,7 @@ export const CLUSTER = { path: '/cluster' };
 const TROUBLES = [
   ['without_majority', 'bad', 'without a majority'],
   ['leaderless', 'bad', 'without a leader'],
+  ['without_room', 'bad', 'on full disks'],
   ['under_replicated', 'warn', 'under-replicated'],
   ['moving', 'plain', 'moving'],
   ['to_move', 'plain', 'still to move'],

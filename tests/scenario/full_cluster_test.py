@@ -45,6 +45,9 @@ def test_writes_resume_after_lowering_the_retention(make_disk, make_cluster, siz
     cluster, disks = fill(make_disk, make_cluster, sizes_mib)
     client = cluster[1].client()
     write_until(client, "t", 507)
+    until(lambda: write(client, "t") and all(
+        words in cluster[1].esk("cluster", "nodes").stdout
+        for words in ("on full disks", "UNAVAILABLE")))
     commit(client, 1)
     lower_the_retention(client, disks)
     cluster.settle()

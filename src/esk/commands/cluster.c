@@ -38,6 +38,7 @@ int esk_cluster_key(struct esk_session *session) {
 
 static const char *const problems[][2] = {{"without_majority", "without a majority"},
                                           {"leaderless", "without a leader"},
+                                          {"without_room", "on full disks"},
                                           {"under_replicated", "under-replicated"},
                                           {"moving", "moving"},
                                           {"to_move", "still to move"},
@@ -191,7 +192,7 @@ static void print_overview(struct esk_buffer *out, const struct esk_json_value *
             out,
             "Neither node may fail: a cluster needs three nodes to survive the loss of one.\n");
     }
-    if (has_outage(root)) {
+    if (has_outage(root) || partitions_that_are(root, "without_room") > 0) {
         esk_buffer_u8(out, '\n');
         esk_listing_table(out, root, "unavailable", outages);
     }

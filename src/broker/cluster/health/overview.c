@@ -169,7 +169,7 @@ static void count_group(const struct esk_broker_shard *shard, uint64_t group_id,
     overview->below_min_in_sync += lacks_one && has_majority && replica_set.leader != 0 &&
                                    is_below_min_in_sync(shard, group_id, &replica_set);
     overview->electing += has_majority && !lacks_room && replica_set.leader == 0 && !is_new;
-    if ((replica_set.leader == 0 || !has_majority) &&
+    if ((replica_set.leader == 0 || !has_majority || lacks_room) &&
         overview->unavailable++ < ESK_OVERVIEW_ROWS_MAX) {
         overview->outages[overview->unavailable - 1] =
             esk_broker_raft_group_overview(shard, group_id);

@@ -193,6 +193,7 @@ static void respond_overview(struct esk_request *request, const struct esk_node_
     eski_write_number(&writer, "total", overview.groups);
     eski_write_number(&writer, "leaderless", overview.leaderless);
     eski_write_number(&writer, "without_majority", overview.without_majority);
+    eski_write_number(&writer, "without_room", overview.without_room);
     eski_write_number(&writer, "under_replicated", overview.under_replicated);
     eski_write_number(&writer, "displaced_leaders", overview.displaced);
     eski_write_number(&writer, "moving", overview.moving);
