@@ -118,6 +118,7 @@ struct esk_placement esk_placement_complete_move(const struct esk_placement *pla
                                  .is_pinned = placement->is_pinned,
                                  .replication_factor = placement->replication_factor,
                                  .restart_epoch = placement->restart_epoch,
+                                 .restart_offset = placement->restart_offset,
                                  .former_count = placement->former_count};
     memcpy(next.former_nodes, placement->former_nodes, sizeof(next.former_nodes));
     for (uint32_t i = 0; i < placement->count; i++) {
@@ -183,6 +184,7 @@ void esk_placement_write(const struct esk_placement *placement, struct esk_buffe
     }
     if (placement->restart_epoch > 0) {
         esk_buffer_uvarint(out, placement->restart_epoch);
+        esk_buffer_uvarint(out, placement->restart_offset);
     }
 }
 
@@ -237,5 +239,6 @@ bool esk_placement_read(struct esk_reader *reader, struct esk_placement *placeme
         read_history(reader, placement);
     }
     placement->restart_epoch = was_restarted ? esk_read_uvarint32(reader) : 0;
+    placement->restart_offset = was_restarted ? esk_read_uvarint(reader) : 0;
     return !reader->failed;
 }

@@ -65,8 +65,9 @@ struct esk_placement {
      * setting `replicas`: 1, 3 or 5. It is 0 if the topic's setting applies. */
     uint8_t replication_factor;
     /* Not 0 if the partition was once restarted empty (broker/tier/restart.c), which needs feature
-     * level 4. Its new leader epochs began above this one. */
+     * level 4. Its new leader epochs began above this one, and its new records at this offset. */
     uint32_t restart_epoch;
+    uint64_t restart_offset;
     struct esk_move_origin origin;
     /* These three fields are stored from feature level 4 on. The former nodes are those from which
      * the group was moved for disk use or for balance. It never returns to them for balance. */

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """`esk cluster accept-loss --empty` restarts a partition whose only replica is gone."""
 import json
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -100,6 +101,52 @@ def test_an_interrupted_restart_serves_nobody_until_it_is_repeated(cluster):
     assert committed(other.client(), "g") == 1 + GAP
     assert other.kafka().produce("t", batch("new"))["BaseOffset"] == 1 + GAP
     other.esk("cluster", "remove", str(holder.node), "--wait", "--yes")
+
+
+@pytest.mark.slow
+def test_a_second_restart_skips_the_offsets_of_the_first(cluster):
+    holder, other = prepare(cluster)
+    for restarts in 1, 2:
+        lose(cluster, holder)
+        until(lambda node=other: node.esk(*COMMAND, "--empty", check=False).returncode == 0)
+        assert other.kafka().produce("t", batch("new"))["BaseOffset"] == restarts * GAP
+        holder.start()
+        holder = cluster.settle().leader("t")
+        other = next(node for node in cluster if node is not holder)
+
+
+@pytest.mark.slow
+def test_overlapping_requests_agree_on_the_offset(cluster):
+    count = 9
+    cluster[1].client().create_topic("t", count, replicas=1)
+    holder = cluster.settle().leader("t")
+    others = [node for node in cluster if node is not holder]
+    client = others[0].client()
+    lost = [partition for partition in range(count) if cluster.leader("t", partition) is holder]
+    for partition in lost:
+        body = {"topic": "t", "partition": partition, "offset": 1}
+        client.produce("t", {"value": "old", "partition": partition})
+        assert client.post("/groups/g/commit", body).status == 200
+    lose(cluster, holder)
+
+    def request(node, partition):
+        """Repeats the request until the partition has a replica that needs no restart."""
+        own, answers = node.client(), []
+
+        def is_refused():
+            answer = own.post("/cluster/accept-loss",
+                              {"topic": "t", "partition": partition, "empty": True})
+            answers.append(answer.json.get("end_offset"))
+            return answer.status == 409
+
+        until(is_refused)
+        return answers
+
+    for partition in lost:
+        with ThreadPoolExecutor(8) as pool:
+            answers = list(pool.map(request, others * 4, [partition] * 8))
+        assert set().union(*answers) == {None, 1 + GAP}
+        assert client.get("/groups/g/offsets").json["offsets"]["t"][str(partition)] == 1 + GAP
 
 
 @pytest.mark.hooks

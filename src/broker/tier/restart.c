@@ -8,8 +8,9 @@
  *   4. Move the commits that refer to lost records to the resume offset.
  *   5. Submit the manifest, even an empty one, which moves the log's end to the resume offset.
  *
- * Nothing changes before step 3, and clients see nothing before step 5. A repeated request skips
- * step 3, and leaves a larger gap if step 4 had moved a commit. */
+ * Nothing changes before step 3, and clients see nothing before step 5. The placement stores the
+ * resume offset. A repeated or overlapping request skips step 3 and uses that offset, and a later
+ * restart leaves its gap above it. */
 #include "broker/tier/restart.h"
 
 #include "base/min_max.h"
@@ -131,6 +132,7 @@ static enum esk_err decide_placement(struct esk_change *change,
         .replication_factor = old.replication_factor,
         .restart_epoch =
             ESK_MAX((uint32_t)job->log.highest_epoch, old.restart_epoch) + ESK_TERM_GAP,
+        .restart_offset = job->log.resume_offset,
         .count = 1,
         .replicas = {{job->acceptance->node, old.serial + 1, .votes = true, .keeps_log = true}}};
     esk_placement_write(&next, change->placements);
@@ -177,6 +179,25 @@ static enum esk_err add_manifest_entry(void *context, struct esk_block *payload)
     return ESK_OK;
 }
 
+/* Returns whether another request has already placed the empty replica. */
+static bool is_repeated(const struct job *job) {
+    return job->check.node != 0;
+}
+
+static enum esk_err choose_resume(struct job *job, struct esk_error *error) {
+    struct esk_recovered_log *log = &job->log;
+    esk_manifest_describe(&job->copy, log);
+    if (!is_repeated(job)) {
+        log->highest_offset = ESK_MAX(log->highest_offset, job->check.restart_offset);
+        esk_recovered_log_choose_resume(log, true);
+        return ESK_OK;
+    }
+    log->resume_offset = job->check.restart_offset;
+    return ESK_MAX(log->end_offset, log->markers_end_offset) <= log->resume_offset
+               ? ESK_OK
+               : esk_fail(error, ESK_ERR_CONFLICT, "another request has restarted the partition");
+}
+
 static enum esk_err make_entries(struct job *job, struct esk_error *error) {
     const struct esk_manifest_items *items = &job->copy.manifest->items;
     struct group_commit *commits = (void *)job->commits.data;
@@ -184,10 +205,15 @@ static enum esk_err make_entries(struct job *job, struct esk_error *error) {
         job->log.highest_epoch =
             ESK_MAX(job->log.highest_epoch, items->at[items->count - 1].last_epoch);
     }
-    esk_manifest_describe(&job->copy, &job->log);
-    esk_recovered_log_choose_resume(&job->log, true);
+    enum esk_err err = choose_resume(job, error);
+    if (err != ESK_OK) {
+        return err;
+    }
     for (size_t i = 0; i < job->commits.size / sizeof(*commits); i++) {
-        if (esk_recovered_log_fit_commit(&job->log, &commits[i].commit)) {
+        /* An overlapping request may have finished, and the group may have read new records. */
+        uint64_t offset = commits[i].commit.offset, resume = job->log.resume_offset;
+        bool is_new = offset >= resume && offset - resume < ESK_RESTORE_GAP;
+        if (!is_new && esk_recovered_log_fit_commit(&job->log, &commits[i].commit)) {
             const struct entry entry = {
                 ESK_FIRST_OFFSET_GROUP +
                     esk_offsets_partition(commits[i].group,
@@ -197,7 +223,7 @@ static enum esk_err make_entries(struct job *job, struct esk_error *error) {
         }
     }
     job->copy.manifest->owner = job->owner;
-    enum esk_err err = esk_manifest_inherit(&job->copy, job->log.resume_offset, error);
+    err = esk_manifest_inherit(&job->copy, job->log.resume_offset, error);
     return err ? err : esk_manifest_entries(job->copy, add_manifest_entry, job, error);
 }
 
@@ -208,14 +234,14 @@ static void on_manifest(struct esk_mail *mail) {
         job->copy.manifest = esk_alloc_zeroed(1, sizeof(*job->copy.manifest));
     }
     enum esk_err err = job->err ? job->err : make_entries(job, &acceptance->error);
-    acceptance->node = job->check.node != 0 ? job->check.node : choose_node(job->home);
+    acceptance->node = is_repeated(job) ? job->check.node : choose_node(job->home);
     acceptance->end_offset = job->log.resume_offset;
     acceptance->kept_offsets =
         esk_offset_distance_estimate(job->log.start_offset, job->log.end_offset);
     job->next = 0;
     if (err != ESK_OK) {
         finish(job, err);
-    } else if (job->check.node != 0) {
+    } else if (is_repeated(job)) {
         submit_next(job);
     } else {
         job->change =

@@ -87,6 +87,21 @@ static bool takes_entries(const struct esk_partition *partition) {
            !partition->shard->failed;
 }
 
+/* Returns whether the log has already been restored to the offset at which `entry` resumes. */
+static bool repeats_restore(const struct esk_partition *partition,
+                            const struct esk_manifest_entry *entry) {
+    const struct esk_manifest *manifest = eski_manifest_of(partition);
+    struct esk_uploaded_manifest copy;
+    struct esk_error error;
+    if (manifest == NULL || manifest->restored_offset == 0 ||
+        esk_uploaded_manifest_decode(entry->bytes, &copy, &error) != ESK_OK) {
+        return false;
+    }
+    bool is_same = copy.manifest->restored_offset == manifest->restored_offset;
+    esk_manifest_destroy(copy.manifest);
+    return is_same;
+}
+
 void esk_partition_submit_manifest_entry(struct esk_partition *partition,
                                          struct esk_manifest_entry *entry,
                                          struct esk_submit *submit) {
@@ -96,9 +111,7 @@ void esk_partition_submit_manifest_entry(struct esk_partition *partition,
     if (!takes_entries(partition)) {
         eski_submit_fail(submit, ESK_ERR_NOT_LEADER);
     } else if (entry->verb == ESK_MANIFEST_RESTORED && partition->submit.offset > 0) {
-        const struct esk_manifest *manifest = eski_manifest_of(partition);
-        eski_submit_fail(submit,
-                         manifest && manifest->restored_offset > 0 ? ESK_OK : ESK_ERR_CONFLICT);
+        eski_submit_fail(submit, repeats_restore(partition, entry) ? ESK_OK : ESK_ERR_CONFLICT);
     } else {
         eski_submit_internal(partition, ESK_ENTRY_MANIFEST, esk_manifest_entry_encode(entry),
                              submit);

@@ -88,12 +88,15 @@ static enum esk_err decide_survivor(struct esk_change *change,
         return esk_fail(error, ESK_ERR_UNAVAILABLE,
                         "the partition's replicas have changed meanwhile; try again");
     }
+    /* An empty survivor awaits a gap again, which must skip the records since the last restart. */
+    bool needs_gap = old.restart_epoch > 0 && job->inventory.best.end == 0;
     const struct esk_placement next = {
         .group_id = old.group_id,
         .serial = old.serial + 1,
         .is_initial = true,
         .replication_factor = old.replication_factor,
         .restart_epoch = old.restart_epoch,
+        .restart_offset = old.restart_offset + (needs_gap ? ESK_RESTORE_GAP : 0),
         .count = 1,
         .replicas = {{job->acceptance->node, old.serial + 1, .votes = true, .keeps_log = true}}};
     esk_placement_write(&next, change->placements);
@@ -200,6 +203,7 @@ void esk_broker_accept_loss(struct esk_broker_shard *shard,
     }
     job->placement = esk_catalogue_placement(&shard->catalogue, group_id);
     acceptance->placement_serial = job->placement.serial;
+    acceptance->restart_offset = job->placement.restart_offset;
     job->round = (struct esk_rpc_round){.kind = &esk_replica_inspection_rpc,
                                         .count = job->placement.count,
                                         .prepare = prepare_inspection,

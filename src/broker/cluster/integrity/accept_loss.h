@@ -18,6 +18,7 @@ struct esk_loss_acceptance {
     uint64_t end_offset;       /* Output: that replica's end offset; 0 for an offset partition. */
     uint64_t kept_offsets;     /* Output of a restart: the offsets that tiered storage still has. */
     uint32_t placement_serial; /* Output: the version of the placement that was inspected. */
+    uint64_t restart_offset;   /* Output: as in that placement. */
     struct esk_error error;
 };
 /* Starts the operation. `done` may receive these errors:
