@@ -6,6 +6,7 @@ import tomllib
 
 import pytest
 
+from harness.access import Admin
 from harness.broker import ROOT
 
 ESK = tomllib.loads((ROOT / "definitions/esk.toml").read_text())
@@ -100,3 +101,33 @@ def test_esks_own_spellings_get_no_advice(broker, client):
         done = broker.esk("consume", "t", *words)
         assert done.stdout and not done.stderr, words
     assert broker.esk("search", "t", "--contains", "-J", check=False).returncode == 1
+
+
+def test_the_value_of_an_option_is_not_taken_for_a_spelling(broker, client):
+    client.create_topic("t")
+    time = "@1234567890123456789"
+    client.produce("t", {"key": "-p0,1", "value": time})
+    for line, output in ((f"search t --contains {time}", time),
+                         (f"search t --contains={time}", time),
+                         ("search t --record-key -p0,1", time),
+                         ("consume t -k -e", f"-p0,1-e{time}"),
+                         ("consume t -n 1 -f -k%", f"-p0,1%{time}"),
+                         ("consume t -n 1 -fk -e", f"-p0,1-e{time}")):
+        assert output in broker.esk(*line.split()).stdout, line
+
+
+def test_a_mistake_is_found_in_every_form_of_its_option(refusal):
+    time = "@1234567890123456789"
+    for words in f"-o{time}", f"-fo {time}", f"--offset={time}", f"--until {time}":
+        assert "write milliseconds" in refusal(f"consume t {words}")
+
+
+def test_an_acl_whose_topic_has_a_comma_can_be_listed_and_removed(make_broker):
+    broker = make_broker("--auth", "required")
+    admin = Admin(broker)
+    admin.deny("ann", "Read", "topic", "a,b")
+    key = "--key", admin.secret
+    assert "User:ann" in broker.esk(*key, "acl", "list", "--topic", "a,b").stdout
+    broker.esk(*key, "acl", "remove", "--deny-principal", "User:ann", "--operation", "read",
+               "--topic", "a,b")
+    assert "User:ann" not in broker.esk(*key, "acl", "list").stdout

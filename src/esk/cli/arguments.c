@@ -143,6 +143,23 @@ bool esk_command_has_option(const struct esk_tool_command *command, struct esk_s
                            : find_letter(command, text[1], &index)) != NULL;
 }
 
+size_t esk_command_valued_option_size(const struct esk_tool_command *command, const char *word) {
+    const struct esk_tool_option *option;
+    unsigned index;
+    if (strncmp(word, "--", 2) == 0) {
+        size_t size = strcspn(word, "=");
+        option = find_option(command, word, size, &index);
+        return option && option->type != ESK_TOOL_FLAG ? size : 0;
+    }
+    for (size_t i = 1;
+         word[0] == '-' && word[i] && (option = find_letter(command, word[i], &index)); i++) {
+        if (option->type != ESK_TOOL_FLAG) {
+            return i + 1;
+        }
+    }
+    return 0;
+}
+
 static enum esk_err unknown_option(const struct esk_tool_command *command, const char *given,
                                    size_t size, struct esk_error *error) {
     const struct esk_tool_option *option;

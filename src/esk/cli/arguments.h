@@ -54,6 +54,9 @@ bool esk_command_is_of(const struct esk_tool_command *command, const char *word)
 /* Returns whether `given`, such as --name or -l, is a global option or one of `command`, which may
  * be NULL. */
 bool esk_command_has_option(const struct esk_tool_command *command, struct esk_slice given);
+/* Returns the size of the start of `word` that names an option with a value, as in --name=value or
+ * -flvalue. Returns 0 if the word has no such option. */
+size_t esk_command_valued_option_size(const struct esk_tool_command *command, const char *word);
 /* Returns the command with this one- or two-word name, or NULL. */
 const struct esk_tool_command *esk_command_find(const char *first, const char *second);
 

@@ -56,14 +56,26 @@ static bool advise_on_options(const struct esk_tool_command *command, int argc, 
     return is_known;
 }
 
-/* Writes the line in the form for which the patterns are written. */
-static void join_words(int argc, char *const *argv, struct esk_buffer *line) {
+static void append_text(struct esk_buffer *line, const char *text, size_t size) {
+    for (size_t i = 0; i < size; i++) {
+        esk_buffer_u8(line, isgraph((uint8_t)text[i]) ? (uint8_t)text[i] : '_');
+    }
+}
+
+/* Writes the line in the form for which the patterns are written. An option and its value become
+ * one word, so that no pattern takes the value for an option or an argument. */
+static void join_words(const struct esk_tool_command *command, int argc, char *const *argv,
+                       struct esk_buffer *line) {
     for (int i = 1; i < argc; i++) {
-        const char *equals = strncmp(argv[i], "--", 2) == 0 ? strchr(argv[i], '=') : NULL;
+        const char *word = argv[i];
+        size_t size = esk_command_valued_option_size(command, word);
         esk_buffer_u8(line, ' ');
-        for (const char *at = argv[i]; *at; at++) {
-            esk_buffer_u8(line, at == equals ? ' ' : isgraph((uint8_t)*at) ? (uint8_t)*at : '_');
+        if (size > 0 && (word[size] != '\0' || i + 1 < argc)) {
+            append_text(line, word, size);
+            esk_buffer_u8(line, '=');
+            word = word[size] == '\0' ? argv[++i] : word + size + (word[1] == '-');
         }
+        append_text(line, word, strlen(word));
     }
 }
 
@@ -109,7 +121,7 @@ bool esk_spellings_advise(const struct esk_arguments *arguments, bool is_parsed,
         end++;
     }
     struct esk_buffer line = {0};
-    join_words(end, argv, &line);
+    join_words(command, end, argv, &line);
     bool is_wrong = advise_on_patterns(command, esk_buffer_slice(&line));
     esk_buffer_fini(&line);
     if (!command && arguments->count > 0 && advise_on_command(arguments)) {
