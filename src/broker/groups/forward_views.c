@@ -86,9 +86,9 @@ static void serde_rates(struct esk_serde *serde, const struct esk_rpc *rpc,
                                   : esk_broker_has_level(rpc->server->broker, ESK_LEVEL_4);
     for (size_t v = 0; is_present && v < count; v++) {
         ESK_SERDE(serde, views[v].has_rates);
-        ESK_SERDE(serde, views[v].removed_records);
         for (size_t i = 0; i < views[v].offset_count; i++) {
             esk_rate_serde(serde, &views[v].offsets[i].offsets_per_s);
+            ESK_SERDE(serde, views[v].offsets[i].removed_records);
         }
     }
 }

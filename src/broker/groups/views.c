@@ -254,6 +254,10 @@ static void view_offsets(const struct viewing *viewing, const struct esk_commits
             if (offset == ESK_NO_COMMIT && !viewing->scope->negative_offsets) {
                 continue;
             }
+            const struct esk_committed *removed =
+                viewing->state == NULL
+                    ? NULL
+                    : esk_commits_find(&viewing->state->removed, id, commit->partition);
             view->offsets[view->offset_count++] = (struct esk_offset_view){
                 .topic = view->topics[t],
                 .partition = commit->partition,
@@ -262,6 +266,7 @@ static void view_offsets(const struct viewing *viewing, const struct esk_commits
                 .negative_offset = commit->negative_offset,
                 .time_ms = commit->time_ms,
                 .offsets_per_s = esk_committed_rate(commit, now_ms),
+                .removed_records = removed != NULL ? removed->offset : 0,
                 .metadata = keep_bytes(viewing, commit->metadata),
             };
         }
@@ -284,7 +289,6 @@ static void view_group(struct viewing *viewing, struct esk_slice name) {
     const struct esk_commits *commits = viewing->state == NULL ? &none : &viewing->state->commits;
     *viewing->view = (struct esk_group_view){
         .name = esk_arena_text(viewing->arena, name),
-        .removed_records = viewing->state != NULL ? viewing->state->removed_records : 0,
         .has_rates = true,
     };
     viewing->group = eski_consumer_group_find(viewing->shard, name);

@@ -35,7 +35,8 @@ struct esk_offset_view {
     int64_t negative_offset;
     int64_t time_ms; /* When the offset was committed; 0 if unknown. */
     struct esk_slice metadata;
-    double offsets_per_s; /* The rate at which the commit has recently advanced. */
+    double offsets_per_s;     /* The rate at which the commit has recently advanced. */
+    uint64_t removed_records; /* The offsets that were deleted before the group had read them. */
 };
 
 /* One member of a group. A field that the member lacks has NULL data. */
@@ -59,8 +60,7 @@ struct esk_group_view {
     struct esk_slice protocol_type; /* Empty if the group never had members. */
     struct esk_slice protocol; /* Empty without members, and while a classic group is not stable. */
     uint32_t member_count;
-    uint64_t removed_records; /* As in struct esk_consumer_group_state. */
-    /* Below ESK_LEVEL_4, another node sends neither that count nor the offsets' rates. */
+    /* Below ESK_LEVEL_4, another node sends neither the offsets' rates nor removed_records. */
     bool has_rates;
     /* The members below are filled in only as far as the esk_view_scope requests them. */
     struct esk_member_view *members;

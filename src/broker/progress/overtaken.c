@@ -60,6 +60,16 @@ static void log_overtaken(const struct esk_broker_shard *shard,
     free(name);
 }
 
+static void count_removed(struct esk_consumer_group_state *group, const struct removal *removal,
+                          uint64_t count) {
+    const struct esk_committed *old =
+        esk_commits_find(&group->removed, removal->topic, removal->partition);
+    const struct esk_committed row = {.topic = removal->topic,
+                                      .partition = removal->partition,
+                                      .offset = (old != NULL ? old->offset : 0) + count};
+    esk_commits_change(&group->removed, &row, 1);
+}
+
 /* A share group counts such records itself, and a mirror's commits trail those of its source. */
 static void check_group(void *context, void *value) {
     struct removals_rpc *told = context;
@@ -78,7 +88,7 @@ static void check_group(void *context, void *value) {
         }
         uint64_t count = esk_offset_distance_estimate(ESK_MAX(offset, removal->first_offset),
                                                       removal->end_offset);
-        group->removed_records += count;
+        count_removed(group, removal, count);
         /* A group that stays behind the log start is logged only once. */
         if (offset >= removal->first_offset && !is_logged) {
             log_overtaken(told->rpc.server, group, removal, count);

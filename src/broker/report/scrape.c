@@ -472,6 +472,21 @@ static size_t add_committed_topic(struct job *job, const struct esk_consumer_gro
     return end;
 }
 
+/* Returns the offsets that were deleted unread in the topics that the caller may see. */
+static uint64_t count_removed(const struct job *job, const struct esk_consumer_group_state *state) {
+    uint64_t count = 0;
+    for (size_t i = 0; i < state->removed.count; i++) {
+        const struct esk_committed *row = &state->removed.items[i];
+        const struct esk_topic *topic = esk_catalogue_topic(&job->shard->catalogue, row->topic);
+        if (topic != NULL &&
+            (sees_all(job) ||
+             esk_caller_sees_topic(job->scrape->caller, esk_slice_text(topic->name)))) {
+            count += row->offset;
+        }
+    }
+    return count;
+}
+
 static void add_counters(struct job *job, const struct esk_consumer_group_state *state) {
     const struct eski_consumer_group *group = eski_consumer_group_find(job->shard, job->group_name);
     struct esk_buffer labels = {0};
@@ -482,7 +497,7 @@ static void add_counters(struct job *job, const struct esk_consumer_group_state 
     }
     if (!state->is_queue) {
         esk_metrics_sample(&job->removals, ESK_METRIC_GROUP_REMOVED_RECORDS_TOTAL,
-                           esk_buffer_slice(&labels), state->removed_records);
+                           esk_buffer_slice(&labels), count_removed(job, state));
     }
     esk_buffer_fini(&labels);
 }

@@ -63,6 +63,7 @@ static void group_destroy(struct esk_offsets *offsets, struct esk_consumer_group
     esk_commits_fini(&group->windows);
     esk_commits_fini(&group->window_indexes);
     esk_commits_fini(&group->queue_totals);
+    esk_commits_fini(&group->removed);
     free(group);
 }
 
@@ -336,6 +337,7 @@ static void apply_drop(struct esk_offsets *offsets, uint64_t topic, struct esk_s
         esk_commits_drop_topic(&group->commits, topic);
         esk_commits_drop_topic(&group->started_topics, topic);
         esk_commits_drop_topic(&group->queue_totals, topic);
+        esk_commits_drop_topic(&group->removed, topic);
         esk_commits_drop_topic(&group->windows, topic);
         esk_commits_drop_topic(&group->window_indexes, topic);
         offsets->bytes += bytes_of(group);

@@ -43,9 +43,10 @@ struct esk_consumer_group_state {
     /* A share group's totals in each partition. `offset` counts the dead records, and `time_ms` the
      * offsets that retention removed before they were finished. A seek keeps the totals. */
     struct esk_commits queue_totals;
-    /* The offsets that were deleted before the group had read them. This count alone is not
-     * replicated: only the coordinator raises it (broker/progress/overtaken.c). */
-    uint64_t removed_records;
+    /* In each partition, `offset` counts the offsets that were deleted before the group had read
+     * them. These rows alone are not replicated: only the coordinator adds to them
+     * (broker/progress/overtaken.c). */
+    struct esk_commits removed;
     size_t name_size;
     uint8_t name[];
 };

@@ -79,7 +79,11 @@ static void write_state(struct esk_json_writer *writer, const struct esk_group_v
     write_label(writer, "kind", null_if_empty(esk_slice_text(kinds[view->kind])));
     write_label(writer, "state", esk_slice_text(phases[view->phase]));
     write_lag(writer, view, &lag.total);
-    write_number(writer, "removed_records", view->removed_records);
+    uint64_t removed = 0;
+    for (size_t i = 0; i < view->offset_count; i++) {
+        removed += view->offsets[i].removed_records;
+    }
+    write_number(writer, "removed_records", removed);
     if (lag.unavailable_partitions > 0) {
         write_number(writer, "unavailable_partitions", lag.unavailable_partitions);
     }
