@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Decides what a shard does next when one of its components finishes or fails, and stops the shard.
  * After every event, step_stop rechecks the conditions for stopping: no submit is waiting,
- * everything is checkpointed, and pending file removals are done. It then closes the journal. With
- * many partitions that could take a minute, and process managers kill a slow process well before
- * that. After TIMEOUT_NS, the remaining work is therefore left to the next start, which recovers
- * from the journal as after a crash. */
+ * everything is checkpointed, and pending file removals are done. It then saves the timelines
+ * and closes the journal. With many partitions that could take a minute, and process managers kill
+ * a slow process well before that. After TIMEOUT_NS, the remaining work is therefore left to the
+ * next start, which recovers from the journal as after a crash. */
 #include "partition/shard/supervisor_private.h"
 
 #include "base/mutation.h"
@@ -33,6 +33,17 @@ static void stopped(void *context) {
     shard->done(shard->done_context);
 }
 
+/* Starts to save the timelines that have changed. Returns whether the stop must wait for that. */
+static bool save_timelines(struct esk_log_shard *shard) {
+    size_t position = 0;
+    void *partition;
+    while (shard->started && !atomic_load(&shard->files_stay) &&
+           esk_u64_map_next(&shard->partitions, &position, NULL, &partition)) {
+        eski_timeline_save(partition);
+    }
+    return shard->removing > 0;
+}
+
 static void step_stop(struct esk_log_shard *shard) {
     if (!shard->stopping || !esk_log_shard_is_open(shard) || shard->closing) {
         return;
@@ -46,6 +57,9 @@ static void step_stop(struct esk_log_shard *shard) {
         shard->direct_writer.posted || shard->admission.growing || shard->removing > 0 ||
         shard->reads.away > 0 || eski_replication_is_busy(shard) || eski_repairs_are_busy(shard)) {
         eski_segment_writer_kick(shard);
+        return;
+    }
+    if (save_timelines(shard)) {
         return;
     }
     shard->closing = true;

@@ -108,9 +108,6 @@ static void checkpoint_durable(struct esk_journal_append *append) {
         }
         eski_segment_writer_track_tail(partition);
         eski_summaries_update(partition);
-        if (shard->stopping) {
-            eski_timeline_save(partition);
-        }
     }
     shard->cleaner->on_checkpoint(partition);
     eski_partition_release(partition);
