@@ -178,8 +178,8 @@ struct esk_unread esk_backlog_unread(const struct esk_backlog *backlog,
         }
         double share = (double)read / (double)width;
         uint64_t records = ESK_MIN(span->records, width);
-        uint64_t done = records == width ? read : (uint64_t)(share * (double)records);
-        unread.records += ESK_MAX(records - ESK_MIN(done, records), (uint64_t)1);
+        unread.records += ESK_MAX(ESK_MIN(records, width - read), (uint64_t)1);
+        unread.likely_records += (1 - share) * (double)records;
         bytes += (1 - share) * (double)span->bytes;
         double passed = read == 0 ? 0 : (double)read / (double)(width - 1);
         unread.age_ms = backlog->now_ms - span->first_ms -

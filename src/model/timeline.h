@@ -4,7 +4,8 @@
  *
  * A span covers about a second. When the list is full, the two neighbours are merged that cover the
  * least time for their age, so that the error of an age stays a small part of that age. Within a
- * span, records count as evenly spread over the offsets and over the time.
+ * span, records count as evenly spread over the time. A merged span may include markers and aborted
+ * records, whose offsets it does not know.
  *
  * Example: a transaction writes offsets 0 to 2 at 9:00, its marker gets offset 3, and offset 4 is
  * written at 10:00. The spans are [0, 3) and [4, 5). A group that has committed 3 has one unread
@@ -73,8 +74,9 @@ void esk_backlog_serde(struct esk_serde *serde, struct esk_backlog **backlog);
 void esk_rate_serde(struct esk_serde *serde, double *per_s); /* Keeps three decimals. */
 
 struct esk_unread {
-    uint64_t records;
-    int64_t age_ms; /* The age of the oldest record; 0 if there is none. */
+    uint64_t records;      /* Never fewer than a consumer can get, nor more than the offsets. */
+    double likely_records; /* An estimate for rates, which takes records as evenly spread. */
+    int64_t age_ms;        /* The age of the oldest record; 0 if there is none. */
     /* That age or the records' size in percent of its retention limit, whichever is more. */
     uint32_t retention_percent;
 };

@@ -75,6 +75,25 @@ static void markers_and_aborted_records_are_not_unread(void **state) {
     esk_timeline_fini(&timeline);
 }
 
+static void merged_spans_never_count_fewer_records_than_are_unread(void **state) {
+    (void)state;
+    struct esk_timeline timeline = {0};
+    uint64_t offsets[400];
+    for (size_t i = 0; i < 400; i++) {
+        offsets[i] = timeline.end_offset;
+        add(&timeline, 1, START_MS, 7);
+        end(&timeline, 7, true);
+        add(&timeline, i % 20 == 0 ? 500 : 1, START_MS, 7);
+        end(&timeline, 7, false);
+    }
+    for (size_t i = 0; i < 400; i++) {
+        assert_in_range(unread(&timeline, offsets[i], START_MS).records, 400 - i,
+                        timeline.end_offset - offsets[i]);
+    }
+    assert_int_equal(unread(&timeline, offsets[399] + 1, START_MS).records, 0);
+    esk_timeline_fini(&timeline);
+}
+
 static void the_rate_covers_the_last_window(void **state) {
     (void)state;
     struct esk_timeline timeline = {0};
@@ -134,6 +153,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_error_of_an_age_is_a_part_of_that_age),
         cmocka_unit_test(markers_and_aborted_records_are_not_unread),
+        cmocka_unit_test(merged_spans_never_count_fewer_records_than_are_unread),
         cmocka_unit_test(the_rate_covers_the_last_window),
         cmocka_unit_test(the_nearer_retention_limit_counts),
         cmocka_unit_test(the_file_matches_its_golden_copy_and_any_damage_empties_it),

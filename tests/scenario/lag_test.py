@@ -5,6 +5,7 @@ import time
 
 import pytest
 
+from harness.access import Admin
 from harness.bucket import COLD, QUICK, figures
 from harness.kafka import batch
 from harness.kafka_errors import Errors
@@ -92,6 +93,20 @@ def test_after_a_crash_the_timestamps_date_the_records_in_the_journal(broker):
     check_ages(broker.start(), writes)
 
 
+@pytest.mark.slow
+def test_a_stop_saves_the_ages_of_a_partition_that_needs_no_checkpoint(make_broker):
+    broker = make_broker("--retention-interval", "1h")
+    client = broker.client()
+    client.create_topic("t")
+    commit(client, 0)
+    write = Write(broker, 1000)
+    # An idle shard checkpoints the partition, which creates its first segment file.
+    until(lambda: any(path.stat().st_size for path in broker.data_dir.glob("groups/*11/*.segment")))
+    broker.stop()
+    assert list(broker.data_dir.glob("groups/*/timeline"))
+    check_ages(broker.start(), [write])
+
+
 def test_a_group_that_consumes_faster_than_records_arrive_will_catch_up(broker, client):
     client.create_topic("t")
     client.produce("t", *["v"] * 100)
@@ -176,6 +191,21 @@ def test_aborted_records_among_many_others_are_no_lag(broker, client):
     expect_one_search(broker)
 
 
+def test_among_many_transactions_the_lag_stays_within_its_bounds(broker, client):
+    client.create_topic("t")
+    kept, lost = Producer(broker.kafka(), "kept"), Producer(broker.kafka(), "lost")
+    for _ in range(40):
+        assert (kept.send("t", "v"), lost.send("t", *"xxxxx")) == (Errors.NONE,) * 2
+    assert (kept.end(True), lost.end(False)) == (Errors.NONE,) * 2
+    end = 40 * 6 + 2
+    until(lambda: client.get("/topics/t").json["partitions"][0]["high_watermark"] == end)
+    for read in range(40):
+        commit(client, 6 * read)
+        assert 40 - read <= describe(client)["lag"] <= end - 6 * read
+    commit(client, 6 * 39 + 1)
+    until(lambda: (lags(client), describe(client)["lag_ms"]) == ({0}, 0))
+
+
 def test_removed_tombstones_at_the_end_are_no_lag(make_broker):
     broker = make_broker("--compaction-interval", "10ms", "--retention-interval", "10ms")
     client = broker.client()
@@ -229,6 +259,31 @@ def test_deleting_only_markers_overtakes_no_group(broker, client):
     assert client.post("/topics/t/trim", {"partition": 0, "offset": 9}).status == 200
     until(lambda: describe(client, "behind")["removed_records"] == 2)
     assert describe(client)["removed_records"] == 0
+
+
+def test_the_figures_leave_out_topics_that_the_caller_may_not_see(make_broker):
+    admin = Admin(make_broker("--auth", "required"))
+    client, user = admin.http, admin.add_user("ann", "read:open").http
+    admin.allow("ann", "Describe", "group", "g")
+    for topic, count in ("open", 2), ("secret", 50):
+        client.create_topic(topic, retention_bytes=10000)
+        commit(client, 0, topic=topic)
+        client.produce(topic, *["v" * 100] * count)
+    commit(client, 3, topic="secret")
+    for topic, offset in ("open", 2), ("secret", 40):
+        body = {"partition": 0, "offset": offset}
+        assert client.post(f"/topics/{topic}/trim", body).status == 200
+    until(lambda: (found := describe(client))["removed_records"] == 2 + 37 and found["lag_ms"] > 0)
+    names = "lag", "lag_ms", "consumed_per_s", "retention_percent"
+    assert all(describe(client)[name] > 0 for name in names)
+    for found in describe(user), user.get("/groups?totals=1").json["groups"][0]:
+        assert [found[name] for name in (*names, "catch_up_ms")] == [0] * 5
+        assert found["removed_records"] == 2
+        assert found["produced_per_s"] <= 2
+    assert samples(client, "group_removed_records_total") == [2 + 37]
+    assert samples(user, "group_removed_records_total") == [2]
+    for name in "lag_records", "lag_seconds", "retention_percent":
+        assert samples(user, f"group_{name}") == [0]
 
 
 def test_a_coordinator_without_a_replica_reports_the_same(cluster):

@@ -27,9 +27,9 @@ static double record_share(const struct esk_offset_query *bounds, uint64_t commi
     if (offsets == 0) {
         return 1;
     }
-    uint64_t records = esk_backlog_unread(bounds->backlog, &bounds->gaps, first).records -
-                       esk_backlog_unread(bounds->backlog, &bounds->gaps, committed).records;
-    return (double)ESK_MIN(records, offsets) / (double)offsets;
+    double records = esk_backlog_unread(bounds->backlog, &bounds->gaps, first).likely_records -
+                     esk_backlog_unread(bounds->backlog, &bounds->gaps, committed).likely_records;
+    return ESK_MIN(ESK_MAX(records, 0.0) / (double)offsets, 1.0);
 }
 
 struct esk_lag esk_partition_lag(const struct esk_offset_query *bounds, uint64_t committed,
