@@ -3,6 +3,7 @@
 import socket
 
 from harness.access import ANY, Admin, acl
+from harness.kafka import batch
 from harness.kafka_errors import Errors
 
 NAMES = [f"t{i}" for i in range(4100)]
@@ -35,6 +36,22 @@ def test_offsets_of_many_topics_are_checked_in_steps(make_broker):
     assert [row["ErrorCode"] for topic in topics for row in topic["Partitions"]] == [
         *[Errors.TOPIC_AUTHORIZATION_FAILED] * (len(NAMES) - 1), Errors.NONE,
         *[Errors.INVALID_REQUEST] * 2]
+
+
+def test_a_produce_to_many_topics_is_not_overtaken_by_the_next(make_broker):
+    admin = Admin(make_broker("--auth", "required"))
+    admin.http.create_topic("mine")
+    kafka = admin.add_user("ann", "write:mine").kafka
+    names = [*NAMES * 5, "mine"]
+    for asked in names, ["mine"]:
+        kafka.send("Produce", 9, Acks=-1, TimeoutMs=30000, TopicData=[
+            {"Name": name, "PartitionData": [{"Records": batch(b"v") if name == "mine" else b""}]}
+            for name in asked])
+    *refused, first = (topic["PartitionResponses"][0] for topic in kafka.receive()["Responses"])
+    [second] = kafka.receive()["Responses"][0]["PartitionResponses"]
+    assert [row["ErrorCode"] for row in refused] == (
+        [Errors.TOPIC_AUTHORIZATION_FAILED] * (len(names) - 1))
+    assert (first["BaseOffset"], second["BaseOffset"]) == (0, 1)
 
 
 def test_a_long_deletion_of_groups_ends_when_its_client_leaves(broker):

@@ -3,8 +3,9 @@
  * validated and appended independently, and one response covers all partitions.
  *
  * The connection's next request starts only after this request's batches have been submitted.
- * Batches therefore reach a partition in arrival order, even if they had to wait for validation on
- * a helper thread or for verification by the transaction coordinator. */
+ * Batches therefore reach a partition in arrival order, even if their topics were looked up in
+ * steps, or they had to wait for validation on a helper thread or for verification by the
+ * transaction coordinator. */
 #include "server/kafka/records/handlers.h"
 
 #include "base/hash.h"
@@ -15,6 +16,7 @@
 #include "server/connection/connection.h"
 #include "server/kafka/protocol/nodes.h"
 #include "server/kafka/protocol/server.h"
+#include "server/kafka/protocol/steps.h"
 #include "server/kafka/protocol/topic_lookup.h"
 #include "server/kafka/records/topic_private.h"
 #include "server/kafka/records/validation_private.h"
@@ -44,6 +46,7 @@ struct part {
 
 struct produce {
     struct esk_kafka_produce_response response;
+    struct esk_kafka_produce_response_topic_produce_response *topics; /* Those of the response. */
     int16_t acks;
     bool has_failure;
     bool may_wait;
@@ -75,7 +78,8 @@ static void answer_produce(struct esk_kafka_call *call) {
     if (produce->acks == 0 && produce->has_failure) {
         esk_kafka_close_after_response(call, "a Produce with acks=0 failed");
     }
-    esk_kafka_answer(call, produce->acks == 0 ? NULL : &produce->response);
+    esk_kafka_answer_entries(call, produce->acks == 0 ? 0 : produce->response.responses.count,
+                             produce->acks == 0 ? NULL : &produce->response);
 }
 
 static const char *log_text(struct esk_kafka_call *call, struct esk_slice name) {
@@ -347,10 +351,13 @@ static int16_t add_part(const struct eski_batch_validation *validation,
     return ESK_KAFKA_ERR_NONE;
 }
 
-static void add_topic(struct esk_kafka_call *call,
-                      const struct esk_kafka_produce_request_topic_produce_data *data,
-                      struct esk_kafka_produce_response_topic_produce_response *answer) {
+static void add_topic(void *context, int32_t index) {
+    struct esk_kafka_call *call = context;
     struct produce *produce = call->state;
+    const struct esk_kafka_produce_request *request = call->request;
+    const struct esk_kafka_produce_request_topic_produce_data *data =
+        &request->topic_data.items[index];
+    struct esk_kafka_produce_response_topic_produce_response *answer = &produce->topics[index];
     struct esk_topic_view topic;
     int16_t code = eski_kafka_open_topic(call, data->name, &data->topic_id, &topic);
     if (code == ESK_KAFKA_ERR_NONE &&
@@ -387,18 +394,10 @@ static void add_topic(struct esk_kafka_call *call,
     }
 }
 
-void esk_kafka_produce(struct esk_kafka_call *call) {
+static void on_topics_added(void *context) {
+    struct esk_kafka_call *call = context;
     const struct esk_kafka_produce_request *request = call->request;
-    struct esk_kafka_produce_response_topic_produce_response *topics;
-    struct produce *produce = call->state = esk_kafka_alloc(call, 1, sizeof *produce);
-    produce->acks = request->acks;
-    produce->client_id = log_text(call, call->client_id);
-    produce->end = &produce->parts;
-    produce->response.responses.count = request->topic_data.count;
-    produce->response.responses.items = ESK_KAFKA_NEW(call, topics, request->topic_data.count);
-    for (int32_t i = 0; i < request->topic_data.count; i++) {
-        add_topic(call, &request->topic_data.items[i], &topics[i]);
-    }
+    struct produce *produce = call->state;
     uint64_t delay_ns = esk_broker_shard_options(call->broker)->flush_delay_ms * ESK_NS_PER_MS;
     /* A transaction's commit waits for the responses. */
     produce->may_wait = esk_send_pattern_request(&call->session->produces, produce->part_count,
@@ -412,5 +411,22 @@ void esk_kafka_produce(struct esk_kafka_call *call) {
         admit_parts(call);
     } else {
         esk_kafka_defer(call, check_on_helper, on_turn_ended);
+    }
+}
+
+void esk_kafka_produce(struct esk_kafka_call *call) {
+    const struct esk_kafka_produce_request *request = call->request;
+    int32_t count = request->topic_data.count;
+    struct produce *produce = call->state = esk_kafka_alloc(call, 1, sizeof *produce);
+    produce->acks = request->acks;
+    produce->client_id = log_text(call, call->client_id);
+    produce->end = &produce->parts;
+    produce->response.responses.count = count;
+    produce->response.responses.items = ESK_KAFKA_NEW(call, produce->topics, count);
+    if (count == 1) { /* The usual request needs no state for steps. */
+        add_topic(call, 0);
+        on_topics_added(call);
+    } else {
+        esk_kafka_each(call, count, call, add_topic, on_topics_added);
     }
 }
