@@ -132,6 +132,32 @@ def test_a_full_disk_beside_a_dead_node_can_be_freed(make_disk, make_cluster, re
     assert client.consume("t", 0, end - 1)["records"][0]["offset"] == end - 1
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("remedy", ["trim", "retention", "move"])
+def test_a_full_disk_beside_a_node_without_room_for_a_snapshot_can_be_freed(make_disk, make_cluster,
+                                                                            remedy):
+    cluster = make_cluster(0)
+    disks = [make_disk(mib) for mib in (240, 130, 64, 240, 240)[:5 if remedy == "move" else 3]]
+    for disk in disks:
+        cluster.add(data_dir=disk.data_dir)
+    client = cluster.settle()[1].client()
+    client.create_topic("t", segment_bytes=MIB)
+    cluster[1].esk("cluster", "move", "t", "0", "1", "2", "3", "--wait")
+    cluster[3].kill9()
+    until(lambda: write(client, "t", quarters=4) and end_of(client) >= 4 * 60)
+    cluster[1].restart()  # The leader now has no entries in memory for node 3.
+    cluster[3].start().wait_for_event("install-failed")
+    client = cluster[1].client()
+    until(lambda: write(client, "t", quarters=4) == 507)
+    if remedy == "trim":
+        cluster[1].esk("topic", "trim", "t", "--before", str(end_of(client) - 1))
+    elif remedy == "move":
+        cluster[1].esk("cluster", "move", "t", "0", "1", "4", "5")
+    else:
+        lower_the_retention(client, disks)
+    until(lambda: write(client, "t") == 200)
+
+
 @pytest.mark.parametrize(("shards", "is_node"), [
     ("3", False), ("1", False), pytest.param("2", True, marks=pytest.mark.slow)])
 def test_journals_that_cannot_be_converted_stay_until_there_is_room(make_disk, make_broker,

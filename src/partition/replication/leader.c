@@ -115,6 +115,9 @@ void eski_leader_process_ready(struct esk_partition *partition) {
         if (member->id == replica->id) {
             continue;
         }
+        if (member->match_index >= peer->stalled_index) {
+            peer->stalled_index = 0;
+        }
         uint64_t index = needless_index(replica, member);
         shared_index = ESK_MIN(index, shared_index);
         if (member->is_behind && !peer->is_offered) {

@@ -41,6 +41,7 @@ static const size_t fields[][FIELDS_MAX] = {
     [ESKI_REPLICA_SNAPSHOT_PULL_FROM] = {ADDRESS, FIELD(session), FIELD(position), FIELD(size),
                                          FIELD(applied_index), FIELD(segment_offset),
                                          FIELD(segment_bytes), FIELD(offset)},
+    [ESKI_REPLICA_OVERDRAW] = {ADDRESS, FIELD(last_index)},
 };
 
 void eski_replica_message_write(struct esk_buffer *buffer,

@@ -45,6 +45,9 @@ enum eski_replica_message_kind {
     /* From a follower, from ESK_LEVEL_4 on: a PULL that accepts compacted segments from `offset` on
      * as the continuation of its log. */
     ESKI_REPLICA_SNAPSHOT_PULL_FROM = 28,
+    /* From the leader, from ESK_LEVEL_4 on: the follower should store the entries up to last_index
+     * although its disk is full. */
+    ESKI_REPLICA_OVERDRAW = 29,
 };
 
 /* What a leader says about its clients in each chunk. */
@@ -83,6 +86,7 @@ struct eski_replica_message {
      * a refusal. `session` matches a response to its request. PULL_FROM: the next offset of the
      * follower's checkpoint. */
     uint64_t offset;
+    uint64_t last_index; /* OVERDRAW: the end of the leader's log. */
 };
 
 /* Encodes a message without the entry payloads or chunk bytes, which the caller sends after it. */

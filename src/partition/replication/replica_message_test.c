@@ -138,10 +138,18 @@ static void a_pull_from_an_offset_has_its_golden_bytes(void **state) {
     expect_golden(&pull, "tests/golden/snapshot-pull-from-v1.bin");
 }
 
+static void a_request_to_overdraw_has_its_golden_bytes(void **state) {
+    (void)state;
+    const struct eski_replica_message request = {
+        .kind = ESKI_REPLICA_OVERDRAW, .raft = {.from = 1, .to = 2, .term = 7}, .last_index = 50};
+    expect_golden(&request, "tests/golden/overdraw-v1.bin");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_window_has_its_golden_bytes),
         cmocka_unit_test(a_pull_from_an_offset_has_its_golden_bytes),
+        cmocka_unit_test(a_request_to_overdraw_has_its_golden_bytes),
         cmocka_unit_test(each_kind_has_its_golden_bytes_and_no_shorter_form),
         cmocka_unit_test(repair_messages_have_their_golden_bytes),
         cmocka_unit_test(a_snapshot_continues_at_the_pulled_position),

@@ -103,10 +103,14 @@ void eski_election_drop_leader(struct esk_partition *partition);
 void eski_election_process_ready(struct esk_partition *partition);
 bool eski_election_tick(struct esk_partition *partition);
 
-/* --- full_majority.c: dropping entries that a majority has no room for --- */
+/* --- full_majority.c: unblocking entries that a majority has no room for --- */
 
-/* Resigns if full voters block this leader's last entries. Returns true while they do. */
+/* Notes the voters that block this leader's last entries beside a full voter, and resigns if the
+ * full voters are a majority. Returns true while the entries wait for a full voter. */
 bool eski_full_majority_tick(struct esk_partition *partition);
+/* Handles DISK_FULL and OVERDRAW. */
+void eski_full_majority_receive(struct esk_partition *partition,
+                                const struct eski_replica_message *message);
 /* Returns whether this replica leaves the election to the full voters. */
 bool eski_full_majority_abstains(const struct esk_partition *partition);
 

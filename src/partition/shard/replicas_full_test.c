@@ -20,11 +20,11 @@ static void pass_with_heartbeats(unsigned ms) {
 }
 
 /* Fills the disks of the nodes 2 and 3 before node 1 hears of it, so that its log ends in a batch
- * that neither can store. Returns the number of committed records. */
+ * that neither can store. A mute node keeps its room. Returns the number of committed records. */
 static uint64_t block_the_log(struct write *blocked) {
     write_numbers(0, WRITTEN);
     pass_ms(3000);
-    for (uint32_t node = 2; node <= NODES; node++) {
+    for (uint32_t node = 2; node <= NODES && !net.is_mute[node]; node++) {
         on_node(node)->fake.disk.capacity = on_node(node)->fake.disk.used;
     }
     for (uint64_t count = WRITTEN;; count++) {
@@ -118,6 +118,29 @@ static void a_trim_frees_a_full_follower_beside_a_dead_one(void **state) {
     expect_numbers(on_node(2), RECORDS, WRITTEN - 10, count + 5);
 }
 
+/* Node 3 counts as alive and not full, but acknowledges nothing. */
+static void a_trim_frees_a_full_follower_beside_a_stalled_one(void **state) {
+    (void)state;
+    static struct write blocked, refused;
+    set_level(ESK_LEVEL_4);
+    net.is_mute[3] = true;
+    uint64_t count = block_the_log(&blocked);
+    pass_with_heartbeats(8000);
+    assert_int_equal(outcome_of(&blocked), ESK_OK);
+    write_begin(on_node(1), RECORDS, &refused, count + 1, 400);
+    assert_int_equal(outcome_of(&refused), ESK_ERR_NO_SPACE);
+    trim_to(WRITTEN - 10);
+    pass_with_heartbeats(5000);
+    write_numbers(count + 1, count + 5);
+
+    /* Once it has caught up, node 3 counts again. */
+    net.is_mute[3] = false;
+    pass_with_heartbeats(10000);
+    net.is_full[2] = true;
+    notify_health();
+    write_numbers(count + 5, count + 6);
+}
+
 /* Node 1 is alone in the new set, so the nodes 2 and 3 cannot elect a leader without it. */
 static void a_joint_configuration_ends_although_the_old_majority_is_full(void **state) {
     (void)state;
@@ -148,6 +171,7 @@ int main(void) {
         ON_THREE(a_leader_refuses_what_a_majority_cannot_store),
         ON_THREE(retention_frees_a_full_follower_beside_a_dead_one),
         ON_THREE(a_trim_frees_a_full_follower_beside_a_dead_one),
+        ON_THREE(a_trim_frees_a_full_follower_beside_a_stalled_one),
         ON_THREE(a_joint_configuration_ends_although_the_old_majority_is_full),
     };
     int failed = cmocka_run_group_tests_name("through the journal", tests, NULL, NULL);

@@ -61,17 +61,28 @@ bool eski_majority_lives(const struct esk_partition *partition) {
     return partition->replica == NULL || eski_majority_passes(partition, lives);
 }
 
-static bool has_room(const struct esk_partition *partition, uint64_t replica) {
+static bool is_full(const struct esk_partition *partition, uint64_t replica) {
     if (replica == partition->replica->id) {
-        return esk_counter_get(&partition->shard->metrics.is_full) == 0;
+        return esk_counter_get(&partition->shard->metrics.is_full) != 0;
     }
     const struct esk_node_health health = eski_replica_health(partition->shard, replica);
-    return health.is_alive && !health.is_full;
+    return health.is_alive && health.is_full;
+}
+
+static bool can_store(const struct esk_partition *partition, uint64_t replica) {
+    bool is_stalled = esk_raft_group_role(partition->group) == ESK_ROLE_LEADER &&
+                      eski_replica_peer_find(partition->replica, replica)->stalled_index != 0;
+    return lives(partition, replica) && !is_full(partition, replica) && !is_stalled;
 }
 
 bool eski_majority_lacks_room(const struct esk_partition *partition) {
-    return partition->replica != NULL && !eski_majority_passes(partition, has_room) &&
-           eski_majority_lives(partition);
+    const struct eski_replica *replica = partition->replica;
+    for (uint32_t i = 0; replica != NULL && i < replica->peer_count; i++) {
+        if (replica->peers[i].votes && is_full(partition, replica->peers[i].replica)) {
+            return !eski_majority_passes(partition, can_store) && eski_majority_lives(partition);
+        }
+    }
+    return false;
 }
 
 bool esk_partition_leads(const struct esk_partition *partition) {

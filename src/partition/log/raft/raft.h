@@ -82,7 +82,8 @@ void eski_submit_end_confirmed(struct esk_partition *partition, struct esk_submi
                                enum esk_err why);
 struct esk_node_health eski_replica_health(const struct esk_log_shard *shard, uint64_t replica);
 bool eski_majority_lives(const struct esk_partition *partition);
-/* Returns true if a majority of the voters lives, but too many of them have full disks. */
+/* Returns true if a majority of the voters lives, but some are full and too few of the others can
+ * store a batch. */
 bool eski_majority_lacks_room(const struct esk_partition *partition);
 /* Returns whether a majority of the voters passes the test. A joint configuration needs one in both
  * sets. The partition must have several replicas. */

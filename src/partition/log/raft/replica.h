@@ -63,6 +63,9 @@ struct eski_replica_peer {
     unsigned reminders;
     /* The committed part of the peer's log when the leader last processed the group. */
     uint64_t commit_index;
+    /* The entry that the peer failed to store while another voter was full, or 0 once it has that
+     * entry (full_majority.c). */
+    uint64_t stalled_index;
     /* When to send a heartbeat unless the peer responds; 0 if no response is due. */
     uint64_t remind_ns;
     /* Until this time the peer has consumers, and is told of each commit at once. */
@@ -127,6 +130,8 @@ struct eski_replica {
     bool had_heartbeat;
     /* When a fetch renews the subscription to commits; 0 if this leader was not asked yet. */
     uint64_t resubscribe_ns;
+    /* A leader has asked this replica to store the entries up to this index on a full disk. */
+    uint64_t overdraw_index;
     struct esk_link offered;
     /* The snapshot installation in progress, or NULL. Nothing is applied meanwhile. */
     struct eski_install_snapshot *install;

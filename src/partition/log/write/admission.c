@@ -33,8 +33,6 @@
 #define REFUSAL_WAITS_NS UINT64_C(2000000000)
 /* How often a full disk is checked for free space when no submit waits: 1 s. */
 #define FULL_RETRY_NS ESK_NS_PER_S
-/* After this long, the heartbeats have told every leader that this disk is full: 2 s. */
-#define FULL_KNOWN_NS (2 * ESK_NS_PER_S)
 /* The most uncommitted bytes of a group. A single entry may exceed this limit. */
 #define OPEN_BYTES_MAX (4u << 20)
 
@@ -138,7 +136,6 @@ static void log_no_space(struct esk_log_shard *shard, enum esk_err err) {
     }
     if (err == ESK_ERR_NO_SPACE && esk_counter_get(&shard->metrics.is_full) == 0) {
         esk_counter_set(&shard->metrics.is_full, 1);
-        shard->admission.full_since_ns = now;
         shard->admission.no_room_seen = 0;
         watch_room(shard);
     }
@@ -158,29 +155,19 @@ static void wait_for_room(struct esk_log_shard *shard) {
 }
 
 /* Returns whether a follower takes a batch into its journal although it cannot reserve space in a
- * segment. In a joint configuration or beside a dead voter, the full voters cannot elect a leader
- * that drops the batch (replication/full_majority.c), so it would block the group for good. The
- * leader refuses further batches by now, so at most the group's uncommitted bytes follow. Below
- * ESK_LEVEL_4 it may not refuse them, which matters because a voter can stay dead for long. */
-static bool must_overdraw(const struct esk_partition *partition) {
+ * segment, because the batch would otherwise block the group for good. That is so if the leader
+ * says so, or in a joint configuration, in which the full voters cannot elect a leader that drops
+ * the batch (replication/full_majority.c). The leader refuses further batches by now. */
+static bool must_overdraw(const struct esk_partition *partition, uint64_t index) {
     const struct eski_replica *replica = partition->replica;
-    const struct esk_log_shard *shard = partition->shard;
-    bool is_joint = false, has_dead_voter = false, votes = false;
+    bool is_joint = false;
     enum esk_err err;
     for (uint32_t i = 0; i < replica->peer_count; i++) {
-        const struct eski_replica_peer *peer = &replica->peers[i];
-        is_joint |= peer->votes_in_old != peer->votes_in_new;
-        if (peer->replica == replica->id) {
-            votes = peer->votes;
-        } else if (peer->votes) {
-            has_dead_voter |= !eski_replica_health(shard, peer->replica).is_alive;
-        }
+        is_joint |= replica->peers[i].votes_in_old != replica->peers[i].votes_in_new;
     }
-    bool replaces_dead_voter =
-        votes && has_dead_voter && esk_log_shard_has_level(shard, ESK_LEVEL_4) &&
-        esk_loop_now_ns(shard->loop) >= shard->admission.full_since_ns + FULL_KNOWN_NS;
-    return (is_joint || replaces_dead_voter) && eski_majority_lacks_room(partition) &&
-           esk_journal_has_room(shard->journal, &err);
+    return (index <= replica->overdraw_index ||
+            (is_joint && eski_majority_lacks_room(partition))) &&
+           esk_journal_has_room(partition->shard->journal, &err);
 }
 
 enum esk_err eski_admit_arrived(const struct eski_pending_entry *pending) {
@@ -192,7 +179,7 @@ enum esk_err eski_admit_arrived(const struct eski_pending_entry *pending) {
     enum esk_err err = kind == ESK_ENTRY_TERM
                            ? ESK_OK
                            : try_to_admit(partition->shard, pending->batch_bytes, may_free_room);
-    if (err == ESK_ERR_NO_SPACE && must_overdraw(partition)) {
+    if (err == ESK_ERR_NO_SPACE && must_overdraw(partition, pending->entry.entry.index)) {
         count_tail_bytes(partition->shard, pending->batch_bytes);
         return ESK_OK;
     }

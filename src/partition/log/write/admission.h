@@ -36,7 +36,6 @@ struct eski_write_admission {
     /* The count of such failures, including the journal's, at the last poll. */
     uint64_t no_room_seen;
     uint64_t no_space_logged_ns; /* The earliest time for the next warning about a full disk. */
-    uint64_t full_since_ns;      /* When metrics.is_full was last set. */
 };
 
 #endif
