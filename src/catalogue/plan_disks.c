@@ -22,6 +22,7 @@ struct relief {
     uint64_t leaving_bytes[ESK_NODES_MAX];
     struct candidate *candidates; /* The largest comes first. */
     size_t count;
+    bool may_return; /* A partition may go to a node that it has left before. */
 };
 
 static uint64_t threshold_bytes(const struct esk_plan *plan, const struct esk_plan_node *node) {
@@ -107,10 +108,11 @@ static uint32_t count_in_rack(const struct esk_plan *plan, uint16_t nodes, uint3
 }
 
 /* Sets *target to the node whose disk would be used least. A node that the partition has left
- * before is the last choice. */
-static enum esk_plan_blocker find_target(const struct esk_plan *plan,
+ * before is the last choice, if it is allowed at all. */
+static enum esk_plan_blocker find_target(const struct relief *relief,
                                          const struct candidate *candidate, uint32_t source,
                                          uint32_t *target) {
+    const struct esk_plan *plan = relief->plan;
     enum esk_plan_blocker blocker = ESK_BLOCKER_NO_TARGET;
     uint16_t staying = candidate->nodes & (uint16_t) ~(1u << source);
     double best_cost = 0;
@@ -123,6 +125,7 @@ static enum esk_plan_blocker find_target(const struct esk_plan *plan,
             return ESK_BLOCKER_REPLICA_DOWN;
         }
         if (has_bit(candidate->nodes, i) || !eski_plan_is_open(node) || node->total_bytes == 0 ||
+            (has_bit(candidate->former_nodes, i) && !relief->may_return) ||
             node->free_bytes < candidate->size_bytes + candidate->size_bytes / 5 ||
             !eski_plan_stays_below(plan, node, candidate->size_bytes, false)) {
             continue;
@@ -161,11 +164,11 @@ static void propose_move(struct esk_plan *plan, struct candidate *candidate, uin
 /* Marks the replicas that cover `excess` with few bytes, or all movable ones if none do. From the
  * largest down, a replica is taken if it leaves a rest to cover. Each of the others would complete
  * the set, and the completion with the smallest sum wins. That sum is at most twice the least
- * possible. Returns the number of candidates in which the marks count. */
-static size_t choose_replicas(struct relief *relief, uint32_t source, uint64_t excess) {
+ * possible. Returns whether the marks cover the excess. They count in the first *end candidates. */
+static bool mark_replicas(struct relief *relief, uint32_t source, uint64_t excess, size_t *end) {
     uint64_t blocked_bytes[ESK_BLOCKER_COUNT] = {0}, sum = 0, best_sum = UINT64_MAX;
     struct esk_plan_node *node = &relief->plan->nodes[source];
-    size_t end = relief->count;
+    *end = relief->count;
     node->blocker = ESK_BLOCKER_OTHER_FILES;
     for (size_t i = 0; i < relief->count; i++) {
         struct candidate *candidate = &relief->candidates[i];
@@ -176,7 +179,7 @@ static size_t choose_replicas(struct relief *relief, uint32_t source, uint64_t e
         }
         enum esk_plan_blocker blocker = candidate->is_moving
                                             ? ESK_BLOCKER_NONE
-                                            : find_target(relief->plan, candidate, source, &target);
+                                            : find_target(relief, candidate, source, &target);
         blocked_bytes[blocker] += candidate->size_bytes;
         if (blocked_bytes[blocker] > blocked_bytes[node->blocker]) {
             node->blocker = blocker;
@@ -189,11 +192,29 @@ static size_t choose_replicas(struct relief *relief, uint32_t source, uint64_t e
             sum += candidate->size_bytes;
         } else if (sum + candidate->size_bytes < best_sum) {
             best_sum = sum + candidate->size_bytes;
-            end = i + 1;
+            *end = i + 1;
         }
     }
     if (best_sum != UINT64_MAX) {
-        relief->candidates[end - 1].is_chosen = true;
+        relief->candidates[*end - 1].is_chosen = true;
+    }
+    return best_sum != UINT64_MAX;
+}
+
+/* Returns the number of candidates in which the marks count. A partition goes back to a node that
+ * it has left only if the source is full, or if nothing else takes it below the threshold and
+ * this does.
+ * A ban would be wrong: with four nodes and three replicas, there is no other target. */
+static size_t choose_replicas(struct relief *relief, uint32_t source, uint64_t excess) {
+    size_t end;
+    relief->may_return = false;
+    if (mark_replicas(relief, source, excess, &end)) {
+        return end;
+    }
+    relief->may_return = true;
+    if (!mark_replicas(relief, source, excess, &end) && !relief->plan->nodes[source].is_full) {
+        relief->may_return = false;
+        (void)mark_replicas(relief, source, excess, &end);
     }
     return end;
 }
@@ -208,7 +229,7 @@ static bool relieve_node(struct relief *relief, uint32_t source) {
     for (struct candidate *candidate = relief->candidates; end > 0; candidate++, end--) {
         uint32_t target = 0;
         if (candidate->is_chosen &&
-            find_target(plan, candidate, source, &target) == ESK_BLOCKER_NONE) {
+            find_target(relief, candidate, source, &target) == ESK_BLOCKER_NONE) {
             propose_move(plan, candidate, source, target);
             node->blocker = ESK_BLOCKER_NONE;
             has_proposed = true;

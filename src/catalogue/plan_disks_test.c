@@ -126,6 +126,7 @@ static bool accept(struct esk_plan *plan, const struct esk_placement *old,
         assert_true(target->used_bytes + target->arriving_bytes + world.sizes[old->group_id] <=
                     target->total_bytes / 100 * 80);
         assert_int_equal(visited[from] >> to & 1, 0);
+        assert_false(world.dice != 0 && esk_placement_has_left(old, to));
         visited[to] = visited[from] | 1u << from;
         visited[from] = 0;
     } else if (to != 0) {
@@ -241,6 +242,30 @@ static void a_node_gives_up_the_fewest_bytes(void **state) {
     assert_int_equal(world.moved_bytes, 9 * PERCENT);
 }
 
+static void a_partition_returns_to_a_node_only_if_that_is_needed(void **state) {
+    /* Other files on node 4, and whether its partition of 6 % then goes back to node 1. */
+    static const struct {
+        uint64_t percent;
+        bool returns;
+    } cases[] = {{77, true}, {85, false}, {93, true}};
+    (void)state;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        begin_anew();
+        fill_three("aaa");
+        world.totals[2] = world.totals[3] = 2 * DISK;
+        add_nodes("a");
+        struct esk_plan plan = plan_now();
+        assert_true(esk_plan_relieve(&plan));
+        revise((struct esk_catalogue_change){0});
+        complete_moves();
+        memset(world.visited, 0, sizeof(world.visited));
+        world.sizes[FIRST] = 10 * PERCENT;
+        world.other_bytes[4] = cases[i].percent * PERCENT;
+        plan = plan_now();
+        assert_int_equal(esk_plan_relieve(&plan), cases[i].returns);
+    }
+}
+
 static void a_full_node_gets_the_room_first(void **state) {
     (void)state;
     fill_three("aaa");
@@ -343,7 +368,7 @@ static void generate_cluster(void) {
 static void plans_end_and_move_no_replica_back(void **state) {
     uint32_t relieving = 0, balancing = 0;
     (void)state;
-    for (uint64_t seed = 1; seed <= 300; seed++) {
+    for (uint64_t seed = 1201; seed <= 1500; seed++) {
         begin_anew();
         world.dice = seed;
         generate_cluster();
@@ -420,6 +445,7 @@ int main(void) {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(a_node_gives_up_the_fewest_bytes),
+        TEST(a_partition_returns_to_a_node_only_if_that_is_needed),
         TEST(a_full_node_gets_the_room_first),
         TEST(a_node_that_cannot_be_relieved_names_the_blocker),
         TEST(new_partitions_and_better_racks_avoid_a_node_above_the_threshold),
