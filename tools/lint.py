@@ -22,8 +22,9 @@ BUILD = ROOT / "build" / "release"
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "esker"
 C_FOLDERS = ["src", "tests", "bench", "include", "examples"]
 TOOLS = ROOT / "build" / "python" / "bin"
-# Other versions format or judge differently, and distributions package different ones.
-PINNED = ["ruff==0.17.8", "mypy==2.5.0", "clang-format==14.0.6", "clang-tidy==14.0.6"]
+# Other versions format or judge differently, and distributions package different ones. Earlier
+# packages of clang-tidy lack the compiler's own headers.
+PINNED = ["ruff==0.17.8", "mypy==2.5.0", "clang-format==14.0.6", "clang-tidy==15.0.2.1"]
 MYPY = ["--strict", "--explicit-package-bases", "--ignore-missing-imports", "--implicit-reexport",
         "--follow-imports=silent", "--untyped-calls-exclude=lib", "--untyped-calls-exclude=peers",
         "--untyped-calls-exclude=harness"]
@@ -63,6 +64,12 @@ def run_clang_format(*options: str) -> bool:
 
 
 @functools.cache
+def clang_tidy() -> pathlib.Path:
+    """Returns the program itself, because the script in TOOLS starts Python for each file."""
+    return next(TOOLS.parent.glob("lib/*/site-packages/clang_tidy/data/bin/clang-tidy"))
+
+
+@functools.cache
 def digest_of(path: str) -> str:
     return hashlib.sha256((BUILD / path).read_bytes()).hexdigest()
 
@@ -80,7 +87,7 @@ def tidy(entry: dict[str, str], inputs: dict[str, list[str]], settings: list[str
     files = [entry["file"], *inputs[words[words.index("-o") + 1]]]
     mark = CACHE / "clang-tidy" / key_of([*settings, entry["file"], *flags], files)
     if not mark.exists():
-        result = subprocess.run([TOOLS / "clang-tidy", "--quiet", entry["file"], "--", *flags],
+        result = subprocess.run([clang_tidy(), "--quiet", entry["file"], "--", *flags],
                                 capture_output=True, text=True, check=False)
         if result.returncode != 0:
             print(result.stdout or result.stderr, flush=True)
@@ -100,7 +107,7 @@ def check_tidy() -> bool:
         file = pathlib.Path(entry["file"]).resolve()
         if file.suffix == ".c" and any(file.is_relative_to(ROOT / each) for each in C_FOLDERS):
             entries.setdefault(file, entry)
-    settings = [output(TOOLS / "clang-tidy", "--version"), digest_of(str(ROOT / ".clang-tidy"))]
+    settings = [*PINNED[-1:], digest_of(str(ROOT / ".clang-tidy"))]
     with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
         results = list(pool.map(lambda entry: tidy(entry, inputs, settings), entries.values()))
     print(f"clang-tidy accepts {sum(results)} of {len(results)} files")
