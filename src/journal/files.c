@@ -20,7 +20,7 @@
 /* An upper estimate of the time to prepare a file at the throttled rate (0.7 s plus syncs). If the
  * current file will be full sooner, the next file is prepared without throttling. */
 #define LEISURE_NS 1e9
-#define FILE_LIFE_NS 8e9 /* A new file is large enough for 8 s at the present rate. */
+#define FILE_LIFE_NS 4e9 /* A new file is large enough for 4 s at the present rate. */
 /* A light load's files double until they have this fraction of held_bytes_max. A round of
  * checkpoints would release more smaller files than can be kept as spares. */
 #define SETTLED_FILES 8
