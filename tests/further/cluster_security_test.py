@@ -122,7 +122,7 @@ def test_nothing_new_is_stored_until_every_node_is_upgraded(make_cluster):
     old, new = cluster.add(program=released_broker("817bc27")), cluster.add()
     admin = cluster.settle()[2].client(key=cluster.admin_key)
     expiring = {**ADMIN_KEY, "expires_ms": 4102444800000}
-    assert "upgraded" in admin.post("/admin/keys", expiring).error
+    assert "upgrade all nodes" in admin.post("/admin/keys", expiring).error
     assert admin.post("/admin/users", {"name": "ann", "password": "x"}).status == 201
     assert old.client(key=rescue(new, cluster.key_file)).get("/topics").status == 200
     assert not any("security" in node for node in admin.get("/cluster").json["nodes"])

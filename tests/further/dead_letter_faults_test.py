@@ -89,7 +89,7 @@ def test_settings_from_before_the_upgrade_are_inactive(make_cluster):
     taken = take(client, 1, lease_ms=HOUR)
     for refused in (ack(client, taken, "release", delay_ms=1), client.get("/groups/workers/queue"),
                     client.put(CONFIG, {"share.retry.backoff.ms": 1})):
-        assert "upgraded" in refused.error
+        assert "upgrade all nodes" in refused.error
     broker.environment = {}
     broker.restart()
     client = broker.client()
