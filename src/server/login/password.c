@@ -104,7 +104,7 @@ static bool is_latin1_password(const struct esk_scram_verifier *verifiers, struc
         uint8_t byte = text.data[i];
         if (byte >= 0x80) {
             is_latin1 = (byte & 0xfe) == 0xc2 && ++i < text.size && (text.data[i] & 0xc0) == 0x80;
-            byte = is_latin1 ? (uint8_t)(byte << 6 | (text.data[i] & 0x3f)) : 0;
+            byte = (uint8_t)(is_latin1 ? byte << 6 | (text.data[i] & 0x3f) : 0);
         }
         bytes[size++] = byte;
     }
