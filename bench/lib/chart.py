@@ -55,6 +55,6 @@ def svg(run: dict[str, Any]) -> str:
         x = MARGIN + column * PANEL_WIDTH
         lines += [text(x, 28, title, "title"), text(x, 46, subtitle, "note"),
                   *bars(x, headlines[what])]
-    machine = run["machine"].partition(", load average")[0]
+    machine = run["machine"].partition(" (")[0]  # The panels may come from different processors.
     lines.append(text(MARGIN, height - 14, f"{CAPTION}, on {machine}.", "note"))
     return "\n".join([*lines, "</svg>\n"])
