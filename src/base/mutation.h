@@ -45,7 +45,6 @@
     X(OPEN_NOT_IN_SNAPSHOT, "a snapshot omits open transactions")                                  \
     X(ABORTED_NOT_IN_SNAPSHOT, "a snapshot omits aborted transactions")                            \
     X(ABORTED_COUNTS_AS_NEWEST, "compaction lets an aborted record replace an older one")          \
-    X(ABORT_MARKER_GOES, "compaction removes the marker of an aborted transaction")                \
     X(COMPACTION_BEYOND_STABLE, "compaction goes past the last stable offset")                     \
     X(MARKERS_NOT_RESUMED, "a restart does not resend the markers of a decided transaction")       \
     X(STAGED_NOT_IN_SNAPSHOT, "a snapshot omits the pending offsets of open transactions")         \

@@ -8,8 +8,9 @@ import struct
 import pytest
 
 from harness import es01
+from harness.kafka import batches
 from harness.kafka_errors import Errors
-from harness.transactions import Producer, committed_values, stable_offset_of
+from harness.transactions import CONTROL, Producer, committed_values, stable_offset_of
 
 pytestmark = pytest.mark.emulated
 
@@ -221,6 +222,37 @@ def test_compaction_drops_aborted_ranges_with_their_records(broker, client):
     broker.kill9()
     broker.start()
     assert shown(broker) == [letter * 4096 for letter in "abcdef"]
+
+
+def test_compaction_keeps_abort_markers_and_removes_commit_markers(broker, client):
+    """A recovery that must rebuild the aborted transactions finds them by their markers."""
+    client.create_topic("t", cleanup_policy="compact", segment_bytes=4096)
+    producer = Producer(broker.kafka())
+    producer.run(True, "t", {"key": "k", "value": "replaced"})
+    producer.run(False, "t", {"key": "k", "value": "aborted"})
+    for letter in "abc":
+        client.produce("t", {"key": "k", "value": letter * 4096})
+    client.post("/admin/run-compaction", {})
+    stored = batches(broker.kafka().fetch("t")["Records"])
+    assert [head["base_offset"] for head in stored if head["attributes"] & CONTROL] == [3]
+
+
+def test_a_waiting_fetch_lists_an_aborted_transaction_that_begins_in_a_gap(broker, client):
+    """The fetch finds only the gap below the stable offset, and waits. Then the rest is stable."""
+    client.create_topic("t", cleanup_policy="compact", segment_bytes=4096)
+    aborting, holding = Producer(broker.kafka(), "aborting"), Producer(broker.kafka(), "holding")
+    for producer in (aborting, holding, aborting):
+        assert producer.send("t", {"key": "k", "value": "x" * 4096}) == Errors.NONE
+    assert aborting.end(False) == Errors.NONE
+    assert client.post("/admin/run-compaction", {}).json["records_removed"] == 1
+    waiting = broker.kafka()
+    waiting.send("Fetch", 12, ReplicaId=-1, IsolationLevel=1, MinBytes=4096, MaxWaitMs=30000,
+                 Topics=[{"Topic": "t", "Partitions": [{"PartitionMaxBytes": 1 << 20}]}])
+    assert committed_values(broker.kafka(), "t") == []
+    assert holding.end(True) == Errors.NONE
+    page = waiting.receive()["Responses"][0]["Partitions"][0]
+    assert 2 in [head["base_offset"] for head in batches(page["Records"])]
+    assert page["AbortedTransactions"] == [{"ProducerId": aborting.id, "FirstOffset": 0}]
 
 
 def test_a_start_within_an_aborted_transaction_shows_none_of_it(broker, client):

@@ -91,8 +91,9 @@ bool eski_fetch_take(struct esk_fetch_item *item, struct esk_fetch_part part,
 }
 
 bool eski_fetch_take_built(struct esk_fetch_item *item, struct esk_block *block) {
-    bool is_whole = eski_fetch_take(
-        item, (struct esk_fetch_part){.memory = {block, 0, block->size}}, &(struct esk_aborted){0});
+    /* An aborted transaction may begin in the gap that the batch stands for, and go on after it. */
+    struct esk_fetch_part part = {.memory = {block, 0, block->size}};
+    bool is_whole = eski_fetch_take(item, part, &item->shard_fetch->aborted);
     esk_block_release(block);
     return is_whole;
 }
@@ -109,9 +110,8 @@ static bool ends_records(const struct esk_fetch_item *item, const struct esk_bat
 /* A recovery may keep the records of an aborted transaction but lose its marker, whose offset then
  * lies in a gap. A consumer would drop the producer's later records too, so it gets a new marker
  * for each such transaction in the gap that ends at `end`. Returns false if one does not fit. */
-static bool take_lost_markers(struct esk_fetch_item *item, uint64_t end,
-                              const struct esk_aborted *aborted) {
-    struct esk_aborted ahead = esk_aborted_view(aborted, item->offset);
+static bool take_lost_markers(struct esk_fetch_item *item, uint64_t end) {
+    struct esk_aborted ahead = esk_aborted_view(&item->shard_fetch->aborted, item->offset);
     bool fits = true;
     for (size_t i = 0; item->shard_fetch->fetch->ends_at_stable && fits && i < ahead.count &&
                        ahead.ranges[i].marker_offset < end;
@@ -119,16 +119,14 @@ static bool take_lost_markers(struct esk_fetch_item *item, uint64_t end,
         struct esk_block *marker =
             esk_marker_batch(&(struct esk_marker){.producer_id = ahead.ranges[i].producer_id}, -1);
         esk_batch_patch(marker->data, (int64_t)ahead.ranges[i].marker_offset, -1);
-        fits = eski_fetch_take(item, (struct esk_fetch_part){.memory = {marker, 0, marker->size}},
-                               aborted);
-        esk_block_release(marker);
+        fits = eski_fetch_take_built(item, marker);
     }
     esk_aborted_fini(&ahead);
     return fits;
 }
 
-bool eski_fetch_take_records(struct esk_fetch_item *item, const struct esk_read_part *part,
-                             const struct esk_aborted *aborted) {
+bool eski_fetch_take_records(struct esk_fetch_item *item, const struct esk_read_part *part) {
+    const struct esk_aborted *aborted = &item->shard_fetch->aborted;
     struct esk_fetch_part run = {.memory = {part->block, part->position, 0}};
     struct esk_batch_header header;
     uint64_t next_offset = item->offset;
@@ -139,7 +137,7 @@ bool eski_fetch_take_records(struct esk_fetch_item *item, const struct esk_read_
         if (header.record_count > 0 && (uint64_t)header.base_offset > next_offset &&
             esk_aborted_has_marker_in(aborted, next_offset, (uint64_t)header.base_offset)) {
             if (!eski_fetch_take(item, run, aborted) ||
-                !take_lost_markers(item, (uint64_t)header.base_offset, aborted)) {
+                !take_lost_markers(item, (uint64_t)header.base_offset)) {
                 return false;
             }
             run.memory = (struct esk_read_part){part->block, at, 0};
@@ -161,7 +159,7 @@ bool eski_fetch_take_records(struct esk_fetch_item *item, const struct esk_read_
 
 bool eski_fetch_cross_gap(struct esk_fetch_item *item, uint64_t offset) {
     uint64_t end = ESK_MIN(offset, eski_fetch_end(item));
-    if (!take_lost_markers(item, end, &item->shard_fetch->aborted) || item->bytes > 0) {
+    if (!take_lost_markers(item, end) || item->bytes > 0) {
         return false;
     }
     if (offset < eski_fetch_end(item)) {

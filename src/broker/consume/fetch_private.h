@@ -62,8 +62,7 @@ bool eski_fetch_take(struct esk_fetch_item *item, struct esk_fetch_part part,
 /* Works like eski_fetch_take for batches that are not stored in a log. Takes the block. */
 bool eski_fetch_take_built(struct esk_fetch_item *item, struct esk_block *block);
 /* Works like eski_fetch_take for the batches below the item's end, but leaves out empty ones. */
-bool eski_fetch_take_records(struct esk_fetch_item *item, const struct esk_read_part *part,
-                             const struct esk_aborted *aborted);
+bool eski_fetch_take_records(struct esk_fetch_item *item, const struct esk_read_part *part);
 /* Moves an item without batches past a gap that extends at least to `offset`. Returns true if the
  * item must be read again from there. */
 bool eski_fetch_cross_gap(struct esk_fetch_item *item, uint64_t offset);

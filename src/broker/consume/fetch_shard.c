@@ -86,8 +86,7 @@ static void on_read(struct esk_read *read, enum esk_err err) {
     }
     uint32_t bytes_before = shard_fetch->bytes;
     uint32_t taken = 0;
-    while (taken < read->part_count &&
-           eski_fetch_take_records(item, &read->parts[taken], &shard_fetch->aborted)) {
+    while (taken < read->part_count && eski_fetch_take_records(item, &read->parts[taken])) {
         taken++;
     }
     bool is_in_gap = item->err == ESK_OK && item->bytes == 0 && taken == read->part_count &&

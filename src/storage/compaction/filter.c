@@ -212,7 +212,7 @@ enum esk_err esk_compaction_filter_batch(struct esk_compaction_filter *filter,
     };
     uint64_t end = esk_batch_end_offset(header);
     if ((header->attributes & ESK_BATCH_CONTROL) != 0) {
-        bool aborts = !esk_marker_batch_commits(outcome->batch) && !ESK_MUTATED(ABORT_MARKER_GOES);
+        bool aborts = !esk_marker_batch_commits(outcome->batch);
         if ((header->attributes & ESK_BATCH_TRANSACTIONAL) && !aborts && end != filter->log_end) {
             outcome->changed = true;
             outcome->batch = esk_slice(NULL, 0);
