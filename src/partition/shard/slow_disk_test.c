@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests how a shard spares a slow disk: gathered direct writes, and spread tail flushes. */
+/* Tests how a shard spares a slow disk by gathering direct writes. */
 #include "support/partition/shard_fixture.h"
 
 #define RANGE_BYTES 8000
@@ -56,32 +56,12 @@ static void a_quiet_partition_does_not_gather(void **state) {
     assert_int_equal(write_round(world, 2, 30), 0);
 }
 
-static unsigned count_flushed(const struct world *world) {
-    unsigned count = 0;
-    for (unsigned i = 0; i < PARTITIONS_MAX; i++) {
-        count += world->partitions[i]->flush.offset > 0;
-    }
-    return count;
-}
-
-static void tails_that_fill_together_are_flushed_as_more_records_arrive(void **state) {
-    struct world *world = *state;
-    while (count_flushed(world) == 0) {
-        write_round(world, 1, 0);
-    }
-    assert_true(count_flushed(world) < PARTITIONS_MAX);
-    write_round(world, 1, 0);
-    write_round(world, 1, 0);
-    assert_int_equal(count_flushed(world), PARTITIONS_MAX);
-}
-
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(batches_are_gathered_only_while_the_journal_is_slow),
         TEST(a_quiet_partition_does_not_gather),
-        TEST(tails_that_fill_together_are_flushed_as_more_records_arrive),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

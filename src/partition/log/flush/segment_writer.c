@@ -211,31 +211,18 @@ static void flush_done(struct esk_mail *mail) {
     eski_shard_advance(shard);
 }
 
-/* Returns a flush for the next tail that has reached tail_flush_bytes, or NULL. Keys fill all
- * tails at the same time, and flushing them in one burst would delay the journal. Several full
- * tails are therefore flushed only somewhat faster than records arrive. */
+/* Returns a flush for the next tail that has reached tail_flush_bytes, or NULL. */
 static struct eski_tail_flush *pick_full(struct esk_log_shard *shard) {
-    uint64_t received_bytes = esk_counter_get(&shard->metrics.received_bytes);
+    struct eski_tail_flush *flush = NULL;
     struct esk_link *link;
-    while ((link = esk_list_first(&shard->segment_writer.full)) != NULL) {
+    while (flush == NULL && (link = esk_list_first(&shard->segment_writer.full)) != NULL) {
         struct esk_partition *partition = ESK_CONTAINER(link, struct esk_partition, flush.full);
-        if (link->next != &shard->segment_writer.full &&
-            received_bytes < shard->segment_writer.next_received_bytes) {
-            return NULL;
-        }
         esk_list_remove(link);
-        if (partition->tail.bytes < shard->options.tail_flush_bytes) {
-            continue;
-        }
-        struct eski_tail_flush *flush =
-            eski_tail_flush_create(partition, ESKI_TAIL_FLUSH_BYTES_MAX, false);
-        if (flush != NULL) {
-            shard->segment_writer.next_received_bytes += shard->options.tail_flush_bytes * 3 / 4;
-            return flush;
+        if (partition->tail.bytes >= shard->options.tail_flush_bytes) {
+            flush = eski_tail_flush_create(partition, ESKI_TAIL_FLUSH_BYTES_MAX, false);
         }
     }
-    shard->segment_writer.next_received_bytes = received_bytes;
-    return NULL;
+    return flush;
 }
 
 /* Forces a journal sync by appending the current checkpoint again as a strict entry. Only durable

@@ -17,9 +17,7 @@ struct eski_segment_writer {
     struct esk_deadlines oldest;
     struct esk_link full; /* The partitions whose tails have reached tail_flush_bytes. */
     struct esk_link checkpoint_requests; /* The partitions whose checkpoints cleaning waits for. */
-    /* While several tails are full, the next is flushed when the shard has received this much. */
-    uint64_t next_received_bytes;
-    bool flushing; /* The writer thread has a flush. */
+    bool flushing;                       /* The writer thread has a flush. */
     /* The threads for concurrent checkpoints, created on first use, and their number of flushes. */
     struct esk_executor *syncers;
     unsigned syncs_out;
