@@ -20,7 +20,7 @@ usage: ./do COMMAND
   soak MINUTES [SEED] the same faults in random order, with a check for leaks; as root
   format             format all C sources
   generate           update the pages, alert rules and dashboard that come from definitions/
-  bare [SUITE...]    try run and test in bare systems: Debian 12 and 13 by default; as root
+  bare [SUITE...]    try run and test in bare systems: Debian 12, 13 and Ubuntu 24.04; as root
   install [PREFIX]   install programs, manuals, completion, libesker; below /usr/local by default
   uninstall [PREFIX] remove what install put there; data and configuration stay
   package [FOLDER]   make a .deb, a tarball, a wheel and an OCI image; in build/packages by default

@@ -74,7 +74,7 @@ function(esk_generated_sources)
     add_dependencies(esk_flags esk_generated)
 endfunction()
 
-# llhttp: the library where the distribution has one, else the C sources that Debian 12's
+# llhttp: the library where the distribution has one, else the C sources that the package
 # node-llhttp ships, compiled in strict mode (the default takes "X : b" and chunks without CRLF).
 function(esk_find_llhttp)
     if(TARGET esk_llhttp)
@@ -90,7 +90,7 @@ function(esk_find_llhttp)
     endif()
     file(GLOB sources /usr/share/llhttp/*.c)
     if(NOT sources)
-        message(FATAL_ERROR "llhttp not found: install libllhttp-dev, or node-llhttp on Debian 12")
+        message(FATAL_ERROR "llhttp not found: install libllhttp-dev, or else node-llhttp")
     endif()
     add_library(esk_llhttp STATIC ${sources})
     target_compile_definitions(esk_llhttp PUBLIC LLHTTP_STRICT_MODE=1)

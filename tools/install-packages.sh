@@ -34,7 +34,7 @@ debian-13)
     fuzzer=libclang-rt-19-dev
     ;;
 ubuntu-24.04)
-    llhttp=libllhttp-dev
+    llhttp=node-llhttp
     fuzzer=libclang-rt-18-dev
     ;;
 *)

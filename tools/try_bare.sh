@@ -3,8 +3,9 @@
 # Tries `./do run` and `./do test` as first commands on bare systems: try_bare.sh [SUITE...]
 # SUITE is a release of Debian or Ubuntu that mmdebstrap knows. SUITE:original is that release
 # without its repositories of updates and security fixes, whose libraries can behave differently.
-# Needs root and mmdebstrap. Each command gets a fresh minimal system with the committed tree, and
-# no other process or mount of this machine. The second system reuses the first system's objects.
+# Needs root and mmdebstrap, and for Ubuntu the package ubuntu-keyring. Each command gets a fresh
+# minimal system with the committed tree, and no other process or mount of this machine. The second
+# system reuses the first system's objects.
 set -eu
 
 root=$(CDPATH= cd -- "$(dirname -- "$0")/.." && pwd)
@@ -16,7 +17,15 @@ command -v mmdebstrap >/dev/null || {
     echo "$0: needs the package mmdebstrap" >&2
     exit 2
 }
-[ $# -gt 0 ] || set -- bookworm:original trixie
+[ $# -gt 0 ] || set -- bookworm:original trixie noble
+case " $* " in
+*" noble"*)
+    [ -f /usr/share/keyrings/ubuntu-archive-keyring.gpg ] || {
+        echo "$0: noble needs the package ubuntu-keyring, which Debian has from release 13" >&2
+        exit 2
+    }
+    ;;
+esac
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -49,8 +58,10 @@ for suite in "$@"; do
     hook=true
     [ "${suite%:original}" = "$suite" ] ||
         hook='sed -i "/-security /d; /-updates /d" "$1/etc/apt/sources.list"'
-    mmdebstrap --quiet --variant=minbase --setup-hook="$hook" "${suite%:original}" \
-        "$work/system.tar"
+    components=main
+    [ "${suite%:original}" != noble ] || components=main,universe # as in Ubuntu's own images
+    mmdebstrap --quiet --variant=minbase --components=$components --setup-hook="$hook" \
+        "${suite%:original}" "$work/system.tar"
     mkdir "$work/esker"
     git -C "$root" archive HEAD | tar -C "$work/esker" -x
     echo "== $suite: ./do run"
