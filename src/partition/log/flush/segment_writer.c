@@ -21,6 +21,9 @@
 
 #define CHECKPOINT_FULLNESS 0.25 /* The journal fullness at which paced checkpoints begin. */
 #define URGENT_FULLNESS 0.5 /* The journal fullness from which checkpoints run without a pause. */
+/* With fewer partitions to checkpoint, one thread keeps up, and concurrent checkpoints would only
+ * delay the journal's writes. They then run only while a write waits for room. */
+#define FEW_PARTITIONS 256
 /* With this many partitions to checkpoint, concurrent checkpoints begin at CHECKPOINT_FULLNESS
  * instead of URGENT_FULLNESS. One thread would need many seconds for them. */
 #define MANY_PARTITIONS 8192
@@ -466,9 +469,10 @@ static void sync_done(struct esk_mail *mail) {
 }
 
 static bool needs_concurrency(const struct esk_log_shard *shard) {
-    bool has_many = shard->segment_writer.oldest.count >= MANY_PARTITIONS;
-    return is_room_awaited(shard) || esk_journal_fullness(shard->journal) >=
-                                         (has_many ? CHECKPOINT_FULLNESS : URGENT_FULLNESS);
+    size_t count = shard->segment_writer.oldest.count;
+    double least = count >= MANY_PARTITIONS ? CHECKPOINT_FULLNESS : URGENT_FULLNESS;
+    return is_room_awaited(shard) ||
+           (count >= FEW_PARTITIONS && esk_journal_fullness(shard->journal) >= least);
 }
 
 /* Starts a checkpoint on another thread, if it has little to write and needs no order with the jobs
