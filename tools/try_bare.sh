@@ -28,7 +28,7 @@ case " $* " in
 esac
 
 work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
+trap 'echo "$0: not passed; examine $work/system with chroot, and then delete $work" >&2' EXIT
 
 # Makes $work/system a new system, and moves the tree from $work/esker into it.
 fresh() {
@@ -81,4 +81,6 @@ for suite in "$@"; do
     inside './do test'
     rm "$work/system.tar"
 done
+trap - EXIT
+rm -rf "$work"
 echo "== all passed: $*"
