@@ -60,13 +60,13 @@ for suite in "$@"; do
         hook='sed -i "/-security /d; /-updates /d" "$1/etc/apt/sources.list"'
     components=main
     [ "${suite%:original}" != noble ] || components=main,universe # as in Ubuntu's own images
-    mmdebstrap --quiet --variant=minbase --components=$components --setup-hook="$hook" \
-        "${suite%:original}" "$work/system.tar"
+    mmdebstrap --quiet --variant=minbase --include=apt --components=$components \
+        --setup-hook="$hook" "${suite%:original}" "$work/system.tar"
     mkdir "$work/esker"
     git -C "$root" archive HEAD | tar -C "$work/esker" -x
     echo "== $suite: ./do run"
     fresh
-    awk '$1 == "deb" { print "repository:", $(NF - 1) }' "$work/system/etc/apt/sources.list"
+    sed -n 's|^deb .*://[^ ]*|repository:|p' "$work/system/etc/apt/sources.list"
     # The broker is stopped by this script once it serves; its last line says that it stopped well.
     inside './do run >log 2>&1 & broker=$!
         until grep -qs " ready: " log; do
