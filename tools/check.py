@@ -13,7 +13,7 @@ import time
 from skipped_cases import report, skipped_cases
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
-CASES = ROOT / "build" / "cases.log"  # The outcomes of the Python cases in all parts.
+CASES = ROOT / "build" / "cases.log"  # The outcomes of the cases in all parts.
 ALWAYS = ["test", "lint", "promises"]
 # A share has a single build besides the release, because a build takes as long as its tests.
 SHARES = [["slow-1", "asan-1"], ["slow-2", "tsan-1"], ["slow-3", "asan-2"],
@@ -105,8 +105,9 @@ def run_parts(steps: Steps, preset: str, parts: list[str]) -> None:
         return
     commands = {"test": ["sh", "do", "test"], "lint": [sys.executable, "-B", "tools/lint.py"],
                 "fuzz": ["sh", "tools/fuzz_briefly.sh"],
-                "containers": ["env", "ESKER_TEST_CONTAINERS=1", "/usr/bin/python3", "-Bm",
-                               "pytest", "-qsrs", "tests/further/container_engine_test.py"]}
+                "containers": ["env", "ESKER_TEST_CONTAINERS=1", f"ESKER_CASES={CASES}",
+                               "/usr/bin/python3", "-B", "tools/run_pytest.py", "-qsrs",
+                               "tests/further/container_engine_test.py"]}
     if "containers" in parts:
         steps.run("packages for containers", "sh", "tools/install-packages.sh", "containers")
     for part in parts:

@@ -24,6 +24,11 @@ class Collector:
 
     def __init__(self) -> None:
         self.cases: dict[pathlib.Path, list[set[str]]] = collections.defaultdict(list)
+        self.skipped_files: list[str] = []
+
+    def pytest_collectreport(self, report: pytest.CollectReport) -> None:
+        if report.skipped:
+            self.skipped_files.append(report.nodeid)
 
     def pytest_itemcollected(self, item: pytest.Item) -> None:
         self.cases[item.path].append({marker.name for marker in item.iter_markers()})
@@ -60,6 +65,10 @@ def main() -> int:
                               str(folder)], plugins=[collector])
     if status != 0:
         print(report.getvalue(), file=sys.stderr)
+        return 1
+    if collector.skipped_files:
+        print(f"{collector.skipped_files[0]} is skipped while it loads, so nothing would report "
+              "its cases; skip in a fixture or with a marker", file=sys.stderr)
         return 1
     output.write_text("".join(
         f'esk_pytest({kind}.{file.stem.removesuffix("_test")}{suffix} '

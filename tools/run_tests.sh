@@ -22,6 +22,6 @@ ESKER_CASES=$directory/cases.log ctest --test-dir "$directory" -j "$jobs" --outp
 printf '\nThe slowest tests:\n'
 awk '$3 ~ /^#/ && $NF == "sec" { printf "%7.1f s  %s\n", $(NF - 1), $4 }' \
     "$directory/tests.log" | sort -rn | sed -n 1,20p
-python3 -B "$root/tools/skipped_cases.py" "$directory/cases.log"
+python3 -B "$root/tools/skipped_cases.py" "$directory"
 [ ! -f "$failed" ] || sed "s|^[0-9]*:|FAILED in build/$preset: |" "$failed" >&2
 exit "$status"

@@ -1,12 +1,32 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Lists the Python test cases that were skipped and never ran, with the reasons.
+"""Lists the test cases that were skipped and never ran, with the reasons.
 
-usage: skipped_cases.py FILE, where FILE was given to run_pytest.py in ESKER_CASES.
+usage: skipped_cases.py FOLDER
+
+CTest has just run in FOLDER, with the output log tests.log, and ESKER_CASES named cases.log there.
+The cases that pytest did not run are added to that file.
 """
 import collections
 import json
 import pathlib
+import re
 import sys
+
+
+def other_cases(folder: pathlib.Path) -> list[tuple[str, str | None]]:
+    """Returns the outcomes of cmocka's cases, and of whole tests that do not use pytest."""
+    summary = (folder / "tests.log").read_text(errors="replace")
+    skipped = set(re.findall(r"#\d+: (\S+) \.*\*\*\*Skipped", summary))
+    log = (folder / "Testing" / "Temporary" / "LastTest.log").read_text(errors="replace")
+    _, *pieces = re.split(r"^\d+/\d+ Test: (\S+)\nCommand: (.*)$", log, flags=re.MULTILINE)
+    rows: list[tuple[str, str | None]] = []
+    for test, command, output in zip(pieces[::3], pieces[1::3], pieces[2::3], strict=True):
+        if "run_pytest.py" not in command:
+            rows.append((test, "the test's output says why" if test in skipped else None))
+            rows += [(f"{test}::{case}", None if outcome == "OK" else "the case's source says why")
+                     for outcome, case in re.findall(r"\[ +(OK|SKIPPED) \] (\w+)$", output,
+                                                     re.MULTILINE)]
+    return rows
 
 
 def skipped_cases(file: pathlib.Path) -> dict[str, list[str]]:
@@ -26,5 +46,12 @@ def report(skipped: dict[str, list[str]]) -> None:
         print(f"SKIPPED, {reason}: {files}")
 
 
+def main() -> None:
+    folder = pathlib.Path(sys.argv[1])
+    with (folder / "cases.log").open("a") as file:
+        file.writelines(json.dumps(row) + "\n" for row in other_cases(folder))
+    report(skipped_cases(folder / "cases.log"))
+
+
 if __name__ == "__main__":
-    report(skipped_cases(pathlib.Path(sys.argv[1])))
+    main()

@@ -97,14 +97,15 @@ static void errors_describe_the_invalid_file(void **state) {
 
 static void an_unreadable_file_is_reported(void **state) {
     (void)state;
-    if (geteuid() == 0) {
-        skip(); /* Root can read every file. */
-    }
     test_put_key("secret.key", &server);
     assert_int_equal(chmod(test_path("secret.key"), 0), 0);
     struct esk_certificates *loaded = NULL;
     struct esk_error error = {0};
-    assert_int_equal(load("server.pem", "secret.key", NULL, &loaded, &error), ESK_ERR_IO);
+    uid_t user = geteuid();
+    assert_int_equal(seteuid(user == 0 ? 65534 : user), 0); /* Root can read every file. */
+    enum esk_err err = load("server.pem", "secret.key", NULL, &loaded, &error);
+    assert_int_equal(seteuid(user), 0);
+    assert_int_equal(err, ESK_ERR_IO);
     assert_non_null(strstr(error.text, "Permission denied"));
 }
 

@@ -13,7 +13,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
 import check
 import lint
 import list_pytests
-from skipped_cases import skipped_cases
+from skipped_cases import other_cases, skipped_cases
 
 
 @pytest.fixture(scope="module")
@@ -92,6 +92,25 @@ def test_a_case_is_reported_as_skipped_unless_another_run_executes_it(tmp_path):
                                   "not now": ["a_test.py::test_once"]}
     assert run("1") == 0
     assert skipped_cases(log) == {"no disk": ["a_test.py::test_never"]}
+
+
+def test_skips_outside_of_pytest_are_reported(tmp_path):
+    (tmp_path / "CTestTestfile.cmake").write_text(
+        'add_test(unit printf "[       OK ] runs\\n[  SKIPPED ] skips\\n")\n'
+        'add_test(whole sh -c "exit 77")\n'
+        'add_test(python sh -c "exit 77" run_pytest.py)\n'
+        "set_tests_properties(whole python PROPERTIES SKIP_RETURN_CODE 77)\n")
+    subprocess.run(["ctest", "--output-log", "tests.log"], cwd=tmp_path, check=True)
+    assert {case: reason is not None for case, reason in other_cases(tmp_path)} == {
+        "unit": False, "unit::runs": False, "unit::skips": True, "whole": True}
+
+
+def test_a_file_that_skips_while_it_loads_is_refused(tmp_path):
+    (tmp_path / "a_test.py").write_text("def test_a(): pass\n")
+    (tmp_path / "b_test.py").write_text("import pytest\npytest.importorskip('absent')\n")
+    done = subprocess.run([sys.executable, list_pytests.__file__, tmp_path, tmp_path / "list", "0"],
+                          capture_output=True, text=True, check=False)
+    assert done.returncode == 1 and "b_test.py is skipped while it loads" in done.stderr
 
 
 @pytest.mark.slow  # The first run installs clang-tidy.
