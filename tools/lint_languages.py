@@ -5,6 +5,7 @@ Each linter takes files of one language and returns its findings. A linter is ne
 file of its language is not listed.
 """
 import pathlib
+import re
 import subprocess
 from collections.abc import Callable
 
@@ -65,19 +66,26 @@ def clippy(files: Files) -> list[str]:
 
 
 LINTERS: dict[str, Callable[[Files], list[str]]] = {
-    ".js": biome, ".mjs": biome, ".sh": shellcheck, ".go": go_vet, ".rs": clippy}
+    ".js": biome, ".mjs": biome, ".cjs": biome, ".ts": biome, ".sh": shellcheck,
+    ".bash": shellcheck, ".go": go_vet, ".rs": clippy}
+
+
+def suffix_of(file: pathlib.Path) -> str:
+    """A shell script without a suffix is recognised by its first line."""
+    is_shell = not file.suffix and re.match(rb"#!.*[/ ](ba|da)?sh\b", file.read_bytes())
+    return ".sh" if is_shell else file.suffix
 
 
 def new_files() -> Files:
     unlinted = set((ROOT / "tools" / "unlinted.txt").read_text().splitlines())
     names = subprocess.check_output(["git", "ls-files", "--cached", "--others",
                                      "--exclude-standard"], cwd=ROOT, text=True).splitlines()
-    return [ROOT / name for name in names if name not in unlinted and (ROOT / name).exists()]
+    return [ROOT / name for name in names if name not in unlinted and (ROOT / name).is_file()]
 
 
 def lint(files: Files) -> list[str]:
     return [finding for suffix, linter in LINTERS.items()
-            if (chosen := [file for file in files if file.suffix == suffix])
+            if (chosen := [file for file in files if suffix_of(file) == suffix])
             for finding in linter(chosen)]
 
 

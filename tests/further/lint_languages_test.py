@@ -17,6 +17,7 @@ GO = 'package sample\n\nimport "fmt"\n\nfunc {}() {{ fmt.Printf("%d", {}) }}\n'
 SAMPLES = [
     ("npx --version", "new.js", "export const a = 1;\n", "debugger;\n", "noDebugger"),
     ("shellcheck --version", "new.sh", '#!/bin/sh\nls "$1"\n', "#!/bin/sh\nls $1\n", "SC2086"),
+    ("shellcheck --version", "new", '#!/bin/sh\nls "$1"\n', "#!/bin/sh\nls $1\n", "SC2086"),
     ("go version", "new.go", GO.format("New", "1"), GO.format("New", '"a"'), "wrong type"),
     ("cargo clippy --version", "new.rs", "pub fn a() -> u8 { 1 }\n",
      "pub fn a() -> u8 { return 1; }\n", "unneeded `return`"),
