@@ -211,7 +211,9 @@ def load(text):
     for command in commands:
         name = command.get("name", "?")
         required = COMMAND_FIELDS | {"passes_on" if command.get("passes_on") else "function"}
-        if not required <= set(command) <= required | {"option"}:
+        if missing := required - set(command):
+            raise Invalid(f"{name}: the command needs the column `{min(missing)}`")
+        if not set(command) <= required | {"option"}:
             raise Invalid(f"{name}: fields of a command must be {', '.join(sorted(required))}")
         words = re.fullmatch(r"([a-z]+)( [a-z-]+)?", name)
         if not words or name in seen or words[1] in seen:

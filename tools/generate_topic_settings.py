@@ -180,7 +180,12 @@ class Setting:
 
 def load(text: str) -> list[Setting]:
     """The rows; TypeError or ValueError says which rule the table breaks."""
-    settings = [Setting(**row) for row in tomllib.loads(text)["setting"]]
+    rows = tomllib.loads(text)["setting"]
+    for row in rows:
+        for column in "name", "level", "mirrored", "type", "default", "about":
+            if column not in row:
+                raise ValueError(f"{row.get('name')}: the setting needs the column `{column}`")
+    settings = [Setting(**row) for row in rows]
     if len({setting.name for setting in settings}) != len(settings) or len(settings) > 64:
         raise ValueError("a name is there twice, or there are more than 64")
     return settings
