@@ -16,11 +16,15 @@ RATE_UNITS = ("records/s", "MB/s")  # For all other units, a lower figure is bet
 UNJUDGED = "device requests"  # A faster broker makes more of them.
 
 
-def is_worse(headline: dict[str, Any], found: list[float], expected: list[float]) -> bool:
+def is_judged(headline: dict[str, Any], name: str) -> bool:
+    return (len(report.ratios(headline, name)) >= ROUNDS_MIN
+            and not headline["what"].endswith(UNJUDGED))
+
+
+def is_worse(headline: dict[str, Any], name: str, expected: list[float], margins: int = 1) -> bool:
     """Returns whether the best ratio found is worse than the worst expected one by the margin."""
-    if len(found) < ROUNDS_MIN or headline["what"].endswith(UNJUDGED):
-        return False
-    margin = TAIL_MARGIN if "p99" in headline["what"] else MARGIN
+    found = report.ratios(headline, name)
+    margin = (TAIL_MARGIN if "p99" in headline["what"] else MARGIN) ** margins
     if headline["unit"].endswith(RATE_UNITS):
         return max(found) * margin < min(expected)
     return min(found) > max(expected) * margin
@@ -30,20 +34,27 @@ def against_build(run: dict[str, Any]) -> Iterator[str]:
     """Describes each figure that is worse than that of the other build in the same run."""
     for headline in run["headlines"]:
         for name in headline["beside"]:
-            if is_worse(headline, report.ratios(headline, name), [1]):
+            if is_judged(headline, name) and is_worse(headline, name, [1]):
                 yield f"{headline['what']}: {report.ratio_cell(headline, name)} times {name}'s"
 
 
-def against_record(run: dict[str, Any], recorded: dict[str, Any]) -> Iterator[str]:
-    """Describes each ratio that is worse than the one recorded on the same kind of hardware."""
+def comparable(run: dict[str, Any],
+               recorded: dict[str, Any]) -> list[tuple[dict[str, Any], dict[str, Any], str]]:
+    """Returns the ratios that can be judged, each as headline, recorded row and the other's name.
+    The row must come from the same kind of hardware."""
     rows = {row["what"]: row for row in recorded.get("headlines", [])
             if report.hardware(recorded | row) == report.hardware(run)}
-    for headline in run["headlines"]:
-        row = rows.get(headline["what"], {"beside": {}})
-        for name in sorted(headline["beside"].keys() & row["beside"].keys()):
-            expected = report.ratios(row, name)
-            if len(expected) >= ROUNDS_MIN and is_worse(headline, report.ratios(headline, name),
-                                                        expected):
-                yield (f"{headline['what']}: the ratio to {name} is "
-                       f"{report.ratio_cell(headline, name)}, and was "
-                       f"{report.ratio_cell(row, name)}")
+    return [(headline, row, name) for headline in run["headlines"]
+            if (row := rows.get(headline["what"]))
+            for name in sorted(headline["beside"].keys() & row["beside"].keys())
+            if is_judged(headline, name)]
+
+
+def against_record(run: dict[str, Any], recorded: dict[str, Any]) -> Iterator[str]:
+    """Describes each ratio that is worse than the recorded one. Where the record lacks the range of
+    its rounds, a second margin stands for it."""
+    for headline, row, name in comparable(run, recorded):
+        expected = report.ratios(row, name)
+        if is_worse(headline, name, expected, 1 if len(expected) >= ROUNDS_MIN else 2):
+            yield (f"{headline['what']}: the ratio to {name} is "
+                   f"{report.ratio_cell(headline, name)}, and was {report.ratio_cell(row, name)}")

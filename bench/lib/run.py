@@ -58,6 +58,8 @@ class Run:
         parser = argparse.ArgumentParser(description=title)
         parser.add_argument("--quick", action="store_true")
         parser.add_argument("--record", action="store_true")
+        parser.add_argument("--accept", action="store_true",
+                            help="let --record store a regression")
         parser.add_argument("--seconds", type=int)
         parser.add_argument("--rounds", type=int)
         parser.add_argument("--warmup-seconds", type=int, default=WARMUP_PERIOD_SECONDS)
@@ -95,9 +97,12 @@ class Run:
             self.say("\nGoals, which do not decide the exit code:\n" + "\n".join(self.goals))
         if kind is not None:
             return
+        is_right = self.code == 0
         for text in self.regressions():
             self.fail(f"regression: {text}")
-        if self.record:
+        if self.record and self.code != 0 and not (is_right and self.arguments.accept):
+            self.say("The run failed, so it is not recorded. --accept records a regression.")
+        elif self.record:
             report.record(self.name, self.as_recorded(),
                           is_partial=bool(getattr(self.arguments, "case", None)))
 
@@ -111,7 +116,11 @@ class Run:
         if (options["seconds"] or options.get("esker_option")
                 or self.warmup_seconds != WARMUP_PERIOD_SECONDS):
             return []
-        return list(regression.against_record(self.as_recorded(), report.load().get(self.name, {})))
+        runs = self.as_recorded(), report.load().get(self.name, {})
+        if count := sum(len(headline["beside"]) for headline in self.headlines):
+            self.say(f"{len(regression.comparable(*runs))} of {count} ratios can be judged against "
+                     "the record; the others lack rounds, or a record from such a machine.")
+        return list(regression.against_record(*runs))
 
     # Texts
 

@@ -77,7 +77,8 @@ def judged(monkeypatch, ours, theirs, *options, what="produce", unit=" records/s
     (0, [9, 10, 11], [9, 10, 11], [], {}),  # The whole machine is slower.
     (0, [200, 200, 200], 100, [], {}),
     (0, [10, 10], 100, [], {}),
-    (0, [10, 10, 10], 100, [], {"recorded": [100]}),
+    (1, [10, 10, 63], 100, [], {"recorded": [100]}),
+    (0, [10, 10, 65], 100, [], {"recorded": [100]}),
     (0, [10, 10, 10], 100, [], {"machine": "64 cores"}),
     (0, [10, 10, 10], 100, ["--quick"], {}),
     (0, [10, 10, 10], 100, ["--seconds", "1"], {}),
@@ -92,6 +93,12 @@ def judged(monkeypatch, ours, theirs, *options, what="produce", unit=" records/s
 def test_only_a_ratio_beyond_range_and_margin_is_a_regression(files, monkeypatch, code, ours,
                                                               theirs, options, more):
     assert judged(monkeypatch, ours, theirs, *options, **more) == code
+
+
+@pytest.mark.parametrize("options, value", [([], 100), (["--accept"], 10)])
+def test_a_regression_is_recorded_only_if_it_is_accepted(files, monkeypatch, options, value):
+    assert judged(monkeypatch, [10, 10, 10], 100, "--record", *options) == 1
+    assert report.load()["first"]["headlines"][0]["value"] == value
 
 
 def test_a_wrong_result_fails_and_a_missed_goal_does_not(files, monkeypatch, capsys):
