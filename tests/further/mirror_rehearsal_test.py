@@ -91,8 +91,10 @@ class Move:
                 "topic": topic, "partition": 0, "offset": offset + 1}).status == 200
         else:
             offset = len(self.read[topic])
-            self.read[topic] += [record["value"].decode() for record in records_of(
-                self.kafka.fetch(topic, offset)["Records"]) if record["offset"] == offset]
+            # A follower may answer, and its high watermark lags.
+            self.read[topic] += until(lambda: [record["value"].decode() for record in records_of(
+                self.kafka.fetch(topic, offset)["Records"]) if record["offset"] == offset],
+                timeout_s=PATIENCE_S)
             commit_on(self.kafka, "billing", topic, {0: offset + 1})
 
     def work(self):
