@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """File systems of a few MiB, and ways to fill them. Mounting them needs root."""
+import collections
 import os
 import pathlib
 import shutil
@@ -50,6 +51,8 @@ def write(client: Any, topic: str, partition: int = 0, quarters: int = 1) -> int
 
 
 def write_until(client: Any, topic: str, status: int) -> None:
-    for _ in attempts(f"a produce that gets {status}"):
-        if write(client, topic, quarters=4) == status:
+    seen: collections.Counter[int] = collections.Counter()
+    for _ in attempts(lambda: f"a produce that gets {status}, but got {dict(seen)}"):
+        seen[write(client, topic, quarters=4)] += 1
+        if status in seen:
             return

@@ -10,8 +10,9 @@
  * room, which refuses batches (log/write/admission.c).
  *
  * The full voters are too few to win if they block the entries together with a voter that is dead
- * or stalled, for example because its snapshot does not fit. The leader then refuses batches too,
- * and asks the full voters to store the blocked entries in their journals. */
+ * or stalled, for example because its snapshot does not fit. They also fail if one of them cannot
+ * even store a vote, which shows when the leader is elected again. The leader then refuses batches
+ * too, and asks the full voters to store the blocked entries in their journals. */
 #include "partition/replication/replication_private.h"
 
 #include "base/time_units.h"
@@ -58,6 +59,13 @@ static bool is_blocked_for(const struct esk_partition *partition, uint64_t durat
            eski_now_ns(partition) >= replica->blocked_since_ns + duration_ns;
 }
 
+/* Below ESK_LEVEL_4, another resignation is the only remedy after one that has failed. */
+static bool may_elect_successor(const struct esk_partition *partition) {
+    return eski_majority_passes(partition, is_full_and_behind) &&
+           (partition->replica->abstains_until_ns == 0 ||
+            !esk_log_shard_has_level(partition->shard, ESK_LEVEL_4));
+}
+
 static void note_stalled_members(struct esk_partition *partition) {
     struct eski_members members;
     eski_members_get(partition, &members);
@@ -82,7 +90,7 @@ void eski_full_majority_receive(struct esk_partition *partition,
         }
     } else if (eski_is_elected(partition) && peer != NULL && peer->votes &&
                is_blocked_for(partition, BLOCKED_NS) && eski_majority_lacks_room(partition) &&
-               !eski_majority_passes(partition, is_full_and_behind) &&
+               !may_elect_successor(partition) &&
                esk_log_shard_has_level(partition->shard, ESK_LEVEL_4)) {
         struct eski_replica_message request = {
             .kind = ESKI_REPLICA_OVERDRAW,
@@ -100,10 +108,12 @@ bool eski_full_majority_tick(struct esk_partition *partition) {
         return false;
     }
     if (!is_blocked_for(partition, 0)) {
+        if (replica->blocked_index != partition->applied_index) {
+            replica->abstains_until_ns = 0;
+        }
         replica->blocked_since_ns = now_ns;
         replica->blocked_index = partition->applied_index;
-        replica->abstains_until_ns = 0;
-    } else if (!eski_majority_passes(partition, is_full_and_behind)) {
+    } else if (!may_elect_successor(partition)) {
         note_stalled_members(partition);
     } else if (is_blocked_for(partition, BLOCKED_NS)) {
         const struct eski_partition_name name =

@@ -141,6 +141,24 @@ static void a_trim_frees_a_full_follower_beside_a_stalled_one(void **state) {
     write_numbers(count + 5, count + 6);
 }
 
+/* Node 3 is so full that it cannot store a vote, so the leader's resignation elects nobody. */
+static void a_leader_that_resigned_in_vain_has_the_last_batch_stored(void **state) {
+    (void)state;
+    static struct write blocked, refused;
+    set_level(ESK_LEVEL_4);
+    net.is_mute[3] = true;
+    uint64_t count = block_the_log(&blocked);
+    net.is_full[2] = net.is_full[3] = true;
+    notify_health();
+    pass_ms(25000);
+    assert_int_equal(records_at(1)->next_offset, count + 1);
+    write_begin(on_node(1), RECORDS, &refused, count + 1, 400);
+    assert_int_equal(outcome_of(&refused), ESK_ERR_NO_SPACE);
+    trim_to(WRITTEN - 10);
+    pass_with_heartbeats(5000);
+    write_numbers(count + 1, count + 5);
+}
+
 /* Node 1 is alone in the new set, so the nodes 2 and 3 cannot elect a leader without it. */
 static void a_joint_configuration_ends_although_the_old_majority_is_full(void **state) {
     (void)state;
@@ -172,6 +190,7 @@ int main(void) {
         ON_THREE(retention_frees_a_full_follower_beside_a_dead_one),
         ON_THREE(a_trim_frees_a_full_follower_beside_a_dead_one),
         ON_THREE(a_trim_frees_a_full_follower_beside_a_stalled_one),
+        ON_THREE(a_leader_that_resigned_in_vain_has_the_last_batch_stored),
         ON_THREE(a_joint_configuration_ends_although_the_old_majority_is_full),
     };
     int failed = cmocka_run_group_tests_name("through the journal", tests, NULL, NULL);
