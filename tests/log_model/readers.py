@@ -174,7 +174,10 @@ def share_fetch(run, site, log, offset, committed):
                 MaxBytes=run.random.choice(BYTE_LIMITS),
                 Topics=[{"TopicId": site.topic_ids[log.topic], "Partitions": [asked]}])
             page, epoch = only(response), epoch + 1
-            if page["ErrorCode"] in RETRIABLE:
+            # A new coordinator releases the session's locks, and delivers its records again.
+            has_lost_locks = (site.is_cluster
+                              and page.get("AcknowledgeErrorCode") == Errors.INVALID_RECORD_STATE)
+            if page["ErrorCode"] in RETRIABLE or has_lost_locks:
                 yield from fetch_new(run, site, log, offset, committed)
             assert (page["ErrorCode"], page.get("AcknowledgeErrorCode", 0)) == (0, 0), page
             acquired = page.get("AcquiredRecords", [])
