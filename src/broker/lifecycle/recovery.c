@@ -589,6 +589,8 @@ static enum esk_err keep_layout(struct esk_broker *broker, const struct eski_lay
     eski_shards_destroy(broker);
     esk_ballast_destroy(broker->storage.ballast); /* It still counts the tails of those shards. */
     create_ballast(broker);
+    free(broker->integrity); /* The load creates it again. */
+    broker->integrity = NULL;
     if (eski_layout_load_or_restore(broker, &stored, &(struct esk_error){0}) != ESK_OK ||
         stored.layout != old->layout) {
         return ESK_ERR_NO_SPACE;

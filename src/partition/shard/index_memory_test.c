@@ -30,6 +30,7 @@ static void expect_reads_within_limit(struct world *world) {
         assert_int_equal(reading.err, ESK_OK);
         assert_true(read_numbers(&reading, numbers) > 0);
         assert_int_equal(numbers[0], offset);
+        esk_read_release(&reading.read);
         for (size_t i = 0; i < partition->segment_count; i++) {
             bytes += esk_index_bytes(&partition->segments[i]->index);
         }
