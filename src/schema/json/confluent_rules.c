@@ -36,12 +36,13 @@ static bool widens(struct comparison *comparison, struct eski_shape *older,
 /* Returns a keyword's value, which is null if the keyword is absent. */
 static json get(const struct pair *pair, enum side side, const char *keyword) {
     json value;
-    return esk_json_find(pair->keywords[side], keyword, &value) ? value : (json){ESK_JSON_NULL};
+    return esk_json_find(pair->keywords[side], keyword, &value) ? value
+                                                                : (json){.type = ESK_JSON_NULL};
 }
 
 static json get_modern(const struct pair *pair, enum side side, const char *keyword) {
     return pair->comparison->shapes[side]->is_modern ? get(pair, side, keyword)
-                                                     : (json){ESK_JSON_NULL};
+                                                     : (json){.type = ESK_JSON_NULL};
 }
 
 static bool is_boolean(json value, bool which) {
@@ -133,9 +134,10 @@ struct others {
 
 static struct others others_of(const struct pair *pair, enum side side, json additional,
                                const char *unevaluated) {
-    return (struct others){is_boolean(additional, true) ? (json){ESK_JSON_NULL} : additional,
+    return (struct others){is_boolean(additional, true) ? (json){.type = ESK_JSON_NULL}
+                                                        : additional,
                            get_modern(pair, side, unevaluated),
-                           {ESK_JSON_NULL}};
+                           {.type = ESK_JSON_NULL}};
 }
 
 /* Returns the schema for an unlisted property or item. It is true in an open content model, and

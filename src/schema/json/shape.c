@@ -44,7 +44,9 @@ void eski_shapes_init(struct eski_shapes *shapes, struct eski_json_schema *schem
         .schema = schema,
         .is_modern = schema->draft >= ESKI_JSON_DRAFT_2019 &&
                      esk_json_find(&schema->root, "$schema", &dialect),
-        .constants = {{ESKI_SHAPE_UNKNOWN}, {ESKI_SHAPE_TRUE}, {ESKI_SHAPE_FALSE}},
+        .constants = {{.kind = ESKI_SHAPE_UNKNOWN},
+                      {.kind = ESKI_SHAPE_TRUE},
+                      {.kind = ESKI_SHAPE_FALSE}},
     };
     esk_map_init(&shapes->known);
 }
