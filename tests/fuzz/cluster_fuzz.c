@@ -7,6 +7,7 @@
 #include "transport/frames_private.h"
 
 #define ECHO_FLAGS_POSITION 30
+#define SLOW_FLAG_POSITION 56
 
 static void restore(void *copy, struct esk_slice payload) {
     ESK_ASSERT(esk_catalogue_apply(copy, payload, NULL, NULL) == ESK_OK);
@@ -21,7 +22,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         if (frame.type == ESKI_FRAME_HEARTBEAT_ACK) { /* Its flags are normalized to 0 or 1. */
             memcpy(head + ECHO_FLAGS_POSITION, data + ECHO_FLAGS_POSITION, 2);
             if (frame.ack.stats.has_delays) {
-                head[head_size - 1] = data[head_size - 1];
+                head[SLOW_FLAG_POSITION] = data[SLOW_FLAG_POSITION];
             }
         }
         ESK_ASSERT(memcmp(head, data, head_size) == 0);
