@@ -42,7 +42,7 @@ def test_a_node_above_the_threshold_is_relieved_as_soon_as_another_has_room(make
     tight, *_ = add_nodes(cluster, make_disk, 200, 400, 400)
     client = cluster.settle()[2].client()
     fill_topic(client, "large", 1, 16)
-    tight.leave(74 * MIB)
+    tight.leave(64 * MIB)  # It stays above 60 % when a checkpoint frees 8 MiB before the move.
     until(lambda: node_row(cluster[2], 1).get("disk_blocker") == "no_target")
     assert node_row(cluster[2], 1)["disk_total_bytes"] == 200 * MIB
     until(lambda: 60 < node_row(cluster[2], 1)["disk_used_percent"] < 80)
