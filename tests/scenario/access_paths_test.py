@@ -11,6 +11,7 @@ from registry_tenants_test import admin, record  # noqa: F401
 
 from harness import oidc
 from harness.access import log_in
+from harness.broker import is_sanitized
 from harness.waiting import until
 
 CLUSTER_AUTHORIZATION_FAILED = 31
@@ -113,7 +114,7 @@ def test_the_references_of_a_request_share_their_searches(admin):  # noqa: F811
     admin.allow("other", "Read", "topic", "x")
     # An admin needs no search, so its request shows what everything else costs. With the thread
     # sanitizer, the shared search takes up to five times as long as that.
-    assert cpu_ticks(app) <= 10 * cpu_ticks(admin) + 15
+    assert cpu_ticks(app) <= (10 if is_sanitized() else 3) * cpu_ticks(admin) + 15
     hidden = {"name": "H", "subject": "hidden", "version": 1}
     assert app.http.post(path, body(2, hidden)).status == 403
 
