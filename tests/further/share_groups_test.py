@@ -7,6 +7,7 @@ import threading
 from further.kafka_tools_test import run
 from harness.broker import TIMEOUT_S
 from harness.queues import ack, configure, seen, take
+from harness.waiting import until
 from interop.clients import DRIVERS, JAVA, jars
 
 
@@ -26,8 +27,8 @@ def test_a_share_consumer_beside_http_and_through_a_kill(broker):
                 "accept 1", "reject 1", *(f"release {n}" for n in range(1, 6)), *["renew 1"] * 2]
             assert re.search(r"worker +2 +jobs:0,1",
                              run(broker, "share-groups --group workers --describe --members"))
-            assert re.search(rb'kafka_client_consumer_share\w+\{client_id="worker"',
-                             client.get("/metrics").body)
+            until(lambda: re.search(rb'kafka_client_consumer_share\w+\{client_id="worker"',
+                                    client.get("/metrics").body), "the worker's metrics")
             broker.kill9()
             broker.start("--bind-kafka", address)
             ack(broker.client(), held, "release")
