@@ -257,8 +257,11 @@ def compact(run, log):
 
 
 def tier_status(site, log):
-    return next(row for row in site.call("GET", "/admin/tier")["partitions"]
-                if (row["topic"], row["partition"]) == (log.topic, log.partition))
+    """Waits for the partition's figures, which are absent while its leader changes."""
+    return next(row for _ in attempts(f"the figures of {log} in tiered storage")
+                for row in site.call("GET", "/admin/tier")["partitions"]
+                if (row["topic"], row["partition"]) == (log.topic, log.partition)
+                and "objects" in row)
 
 
 def upload(run, log):

@@ -73,3 +73,17 @@ def test_a_node_without_a_store_is_named(make_cluster, data_root):
     client.create_topic("wide", 4, **COLD)
     until(lambda: "node 2 runs without --tier" in first.esk("tier", "status").stdout)
     assert len(cluster[2].events("tier-off")) == 1
+
+
+def test_a_partition_without_a_leader_has_the_fields_that_openapi_requires(make_cluster, data_root):
+    cluster = make_cluster(3, "--tier", f"file://{data_root}/store", *QUICK)
+    cluster[1].client().create_topic("t", **COLD)
+    leader = cluster.settle().leader("t")
+    survivor = next(node for node in cluster if node is not leader)
+    client = survivor.client()
+    described = client.get("/openapi.json").json["components"]["schemas"]["TieredPartition"]
+    until(lambda: figures(client).keys() == described["properties"].keys())
+    for node in cluster:
+        if node is not survivor:
+            node.kill9()
+    assert figures(client).keys() == {"topic", "partition", "tiered"} == {*described["required"]}
