@@ -86,4 +86,5 @@ def test_a_partition_without_a_leader_has_the_fields_that_openapi_requires(make_
     for node in cluster:
         if node is not survivor:
             node.kill9()
+    until(lambda: "objects" not in figures(client))  # The survivor may have become the leader.
     assert figures(client).keys() == {"topic", "partition", "tiered"} == {*described["required"]}
