@@ -8,7 +8,7 @@ foreach(file README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE bench/RE
         bench/peers/README.md bench/results.json clients/rust/examples/invoices.rs
         definitions/openapi/README.md packaging/compose.yaml packaging/esker.conf
         packaging/esker.service src/README.md tests/interop/README.md tests/promises.md
-        tests/sim/README.md)
+        tests/sim/README.md console/README.md)
     get_filename_component(folder share/doc/esker/${file} DIRECTORY)
     install(FILES ${file} DESTINATION ${folder} COMPONENT manual)
 endforeach()

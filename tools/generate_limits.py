@@ -58,7 +58,8 @@ This page lists the limits at which a broker refuses work. Each limit is reporte
 The memory limits for partitions, groups and transactional ids are proportional to `--memory`, but
 this memory is used in addition to the `--memory` budget. A broker always opens its existing data,
 even after you lower `--memory`; it only refuses to add more. In a cluster, give all nodes the same
-`--memory`, because the leader of the [catalogue](glossary.md) applies its own partition limit to
+`--memory`, because the leader of the
+[catalogue](../guides/concepts.md#glossary) applies its own partition limit to
 every node.
 
 The limits for groups, members and share sessions refuse only new ones. Those that exist can grow,
@@ -66,7 +67,8 @@ for example when a topic gets more partitions, until usage approaches twice the 
 of the largest is refused first.
 
 A maximum that is given as a plain number is built into the broker. Any other maximum depends on
-the option or the resource that the table names. Some limits apply to each [shard](glossary.md)
+the option or the resource that the table names. Some limits apply to each
+[shard](../guides/concepts.md#glossary)
 separately, and the metric then shows the fullest shard. In the column *at the limit*, a number is
 an HTTP status and a name in capitals is a Kafka error.
 

@@ -92,7 +92,7 @@ command line.
 
 A duration is a number followed by `ms`, `s`, `m`, `h` or `d`. A size is a number of bytes,
 optionally followed by `kB`, `MB` or `GB` (powers of 1000) or by `KiB`, `MiB` or `GiB` (powers of
-1024). The [glossary](glossary.md) explains terms such as shard and journal.
+1024). The [glossary](../guides/concepts.md#glossary) explains terms such as shard and journal.
 
 The file has one option per line, without the leading dashes. Blank lines and lines that begin with
 `#` are ignored:

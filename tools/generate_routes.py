@@ -126,13 +126,14 @@ ACLs can allow or deny a route as well. [Another table](acl-operations.md) has t
 {rows}
 ## Routes in the audit trail
 
-[The audit trail](../guides/api-keys.md#the-audit-trail) has every POST, PUT and DELETE except
+[The audit trail](../guides/security.md#the-audit-trail) has every POST, PUT and DELETE except
 these operations: {unaudited}.
 
 ## Routes with a concurrency limit
 
 The memory that these routes need grows with the number of partitions, groups or clients. Each
-[shard](glossary.md) therefore serves only a limited number of each route's requests at a time.
+[shard](../guides/concepts.md#glossary)
+therefore serves only a limited number of each route's requests at a time.
 Further requests wait until an earlier response has been sent, or until its connection has closed.
 The wait has no time limit, but the broker closes a connection whose client has not read anything
 for 30 s. A request gets 503 instead of waiting if its client has closed the sending side of the

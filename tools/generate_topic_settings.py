@@ -65,7 +65,8 @@ Durations are in milliseconds and sizes are in bytes; `esk` also accepts units, 
 `1GiB`. For no limit, give `null` or -1; `esk` also accepts `unlimited`. HTTP responses always
 include the first {shown} settings of the table, and include the others only after they were set.
 
-The defaults can be [changed for the whole cluster](../guides/kafka-admin-tools.md).
+The defaults can be
+[changed for the whole cluster](kafka-compatibility.md#administering-with-kafkas-tools).
 
 A *sealed* segment is a segment that is no longer written to. Kafka calls it a rolled segment.
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes the frames that surround the nodes' parts in a cluster backup
- * (docs/reference/format-backup.md). Each call appends to backup->bytes and continues
+ * (docs/reference/file-formats.md). Each call appends to backup->bytes and continues
  * backup->checksum. No call blocks. */
 #ifndef ESK_BACKUP_CLUSTER_H
 #define ESK_BACKUP_CLUSTER_H

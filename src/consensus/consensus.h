@@ -11,7 +11,7 @@
  * it depends on are stored. The caller decides when to campaign and when to send heartbeats.
  *
  * The only replica of a group costs a few counters; raft-rs runs from the first configuration
- * change on. docs/internals/consensus.md has the rules. Not thread-safe. */
+ * change on. docs/internals/replication.md has the rules. Not thread-safe. */
 #ifndef ESK_CONSENSUS_CONSENSUS_H
 #define ESK_CONSENSUS_CONSENSUS_H
 

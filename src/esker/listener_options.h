@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Turns the options into the list of client listeners. --bind, --bind-binary and --bind-kafka are
- * short forms for listeners named "http", "binary" and "kafka". docs/guides/listeners.md has the
+ * short forms for listeners named "http", "binary" and "kafka". docs/guides/production.md has the
  * rules. */
 #ifndef ESK_ESKER_LISTENER_OPTIONS_H
 #define ESK_ESKER_LISTENER_OPTIONS_H

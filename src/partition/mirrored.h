@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Stores the batches of a mirror's source at their own offsets. Functions run in the shard's loop.
- * docs/internals/mirrored-records.md describes the design. */
+ * docs/internals/mirrors.md describes the design. */
 #ifndef ESK_PARTITION_MIRRORED_H
 #define ESK_PARTITION_MIRRORED_H
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Converts record payloads between JSON and the encoding that a schema describes. A payload is what
  * follows the magic byte and the schema id of Confluent's framing, so it includes Protobuf's
- * message indexes. docs/guides/schema-records.md defines the JSON form of each type.
+ * message indexes. docs/reference/schema-rules.md defines the JSON form of each type.
  *
  * Payloads and schemas are untrusted. Nesting, output and work are limited, and the limits grow
  * with the sizes of the input and the schema. They never depend on earlier calls. One call can

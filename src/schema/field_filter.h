@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Selects JSON texts by comparing one of their fields with a value, as in `total>=200`.
- * docs/guides/schema-records.md defines the syntax and the comparisons. Does no I/O. */
+ * docs/reference/schema-rules.md defines the syntax and the comparisons. Does no I/O. */
 #ifndef ESK_SCHEMA_FIELD_FILTER_H
 #define ESK_SCHEMA_FIELD_FILTER_H
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Encodes and decodes manifests and their log entries. See docs/internals/format-tiered-storage.md
+/* Encodes and decodes manifests and their log entries. See docs/internals/tiered-storage.md
  * and tests/golden. */
 #include "tier/manifest.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Builds the names of objects in the object store (docs/internals/format-tiered-storage.md). No
+/* Builds the names of objects in the object store (docs/internals/tiered-storage.md). No
  * I/O. */
 #ifndef ESK_TIER_NAMES_H
 #define ESK_TIER_NAMES_H

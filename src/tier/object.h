@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* An object of records has a header, the batches, metadata sections and a table of the sections
- * (docs/internals/format-tiered-storage.md). A reader needs only the index section, which divides
+ * (docs/internals/tiered-storage.md). A reader needs only the index section, which divides
  * the batches into checksummed blocks. The manifest has the index's checksum. No I/O. */
 #ifndef ESK_TIER_OBJECT_H
 #define ESK_TIER_OBJECT_H

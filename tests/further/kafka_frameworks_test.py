@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Kafka Connect, MirrorMaker 2 as docs/guides/moving-from-kafka.md sets it up, and Kafka
 Streams in a streams group. Each runs as a user who has no grants, and only the ACLs that
-docs/guides/acl-recipes.md lists."""
+docs/guides/acls.md lists."""
 import contextlib
 import os
 import re
@@ -88,7 +88,7 @@ def client(admin):
 
 def apply_recipe(admin, title, action="add"):
     """Runs the commands under a heading of the manual's page, and gives their users passwords."""
-    page = (ROOT / "docs/guides/acl-recipes.md").read_text().replace("\\\n", "")
+    page = (ROOT / "docs/guides/acls.md").read_text().replace("\\\n", "")
     section = page.split(f"# {title}\n")[1].split("\n#")[0]
     for options in re.findall(r"^esk acl add (.*)", section, re.MULTILINE):
         admin.broker.esk("--key", admin.secret, "acl", action, *shlex.split(options))

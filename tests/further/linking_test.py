@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The ways of docs/guides/c-client.md to link libesker; each program is run against a broker
+"""The ways of docs/guides/native-clients.md to link libesker; each program is run against a broker
 with TLS."""
 import re
 
@@ -11,7 +11,7 @@ from harness.certificates import Authority
 
 EXAMPLE = ROOT / "examples" / "produce_consume.c"
 FIND, FETCH = re.findall(r"```cmake\n(.*?)```",
-                         (ROOT / "docs/guides/c-client.md").read_text(), re.DOTALL)
+                         (ROOT / "docs/guides/native-clients.md").read_text(), re.DOTALL)
 
 
 @pytest.fixture(scope="module")

@@ -145,7 +145,7 @@ def test_a_member_that_cannot_be_rebuilt_does_not_accept_its_own_loss(cluster):
     damage.zero_tail(path, damage.frames(path)[-1][0])
     broker.start("--accept-data-loss", ready=False)
     assert broker.wait_exit() == 1
-    assert "docs/guides/lost-data.md" in broker.events("failed")[0]["text"]
+    assert "docs/guides/recovery.md" in broker.events("failed")[0]["text"]
 
 
 def test_a_replica_finds_its_committed_entries_contradicted_by_the_leader(cluster):

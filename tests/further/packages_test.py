@@ -64,7 +64,7 @@ def test_the_deb_from_installation_to_purge(packages, system):
                 *system.command("apt-get", "update", "--error-on=any"))
     system.shell("apt-get install -y --no-install-recommends /esker.deb")
     assert system.shell("dpkg --verify esker") == ""
-    for file in ["man/man1/esker.1.gz", "man/man1/esk.1.gz", "doc/esker/docs/guides/operations.md",
+    for file in ["man/man1/esker.1.gz", "man/man1/esk.1.gz", "doc/esker/docs/guides/install.md",
                  "bash-completion/completions/esk", "zsh/vendor-completions/_esk",
                  "fish/vendor_completions.d/esk.fish"]:
         assert (root / "usr/share" / file).is_file()

@@ -115,6 +115,6 @@ def test_a_new_project_adds_the_crate_and_runs_the_manual(url, broker, client, d
     (project / "ca.pem").write_bytes(authority.certificate.read_bytes())
     address = restart_with_tls(broker, authority.server())
     (program,) = re.findall(r"```rust\n(.*?)```",
-                            (ROOT / "docs/guides/rust.md").read_text(), re.DOTALL)
+                            (ROOT / "docs/guides/native-clients.md").read_text(), re.DOTALL)
     (project / "src/main.rs").write_text(program.replace("localhost:9001", address))
     assert run("cargo", "run", "--quiet", cwd=project, env=CARGO) == "0 checkout\n"

@@ -32,7 +32,7 @@ def objects(client, topic="t", partition=0):
 
 
 def listed_end(store):
-    """The remote offset of the newest stored manifest (docs/internals/format-tiered-storage.md)."""
+    """The remote offset of the newest stored manifest (docs/internals/tiered-storage.md)."""
     copies = sorted(store.glob("**/list.b"), key=lambda path: path.stat().st_mtime_ns)
     if not copies:
         return None

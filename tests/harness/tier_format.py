@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A second writer of docs/internals/format-tiered-storage.md. It made tests/golden/cold, and
+"""A second writer of docs/internals/tiered-storage.md. It made tests/golden/cold, and
 makes the store of
 a lost cluster with more objects than a test could upload."""
 import base64

@@ -214,7 +214,7 @@ def test_esk_appends_all_lines_or_none(broker, client, is_binary):
 
 
 def test_the_session_of_the_guide_gives_the_output_that_it_shows(broker):
-    guide = (ROOT / "docs/guides/conditional-append.md").read_text(encoding="utf-8")
+    guide = (ROOT / "docs/guides/transactions.md").read_text(encoding="utf-8")
     lines = re.search(r"```console\n(.*?)```", guide, re.DOTALL)[1].replace("\\\n", "").splitlines()
     script = "\n".join(line[2:] for line in lines if line.startswith("$ "))
     path = f"{pathlib.Path(esk_binary()).parent}:{os.environ['PATH']}"

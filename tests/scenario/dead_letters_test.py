@@ -268,7 +268,7 @@ def test_redrive_tells_apart_the_jobs_of_a_topic_that_was_created_again(broker, 
 
 @pytest.mark.skipif(not (shutil.which("curl") and shutil.which("jq")), reason="needs curl and jq")
 def test_the_guide_s_example_prints_what_it_shows(broker):
-    page = (ROOT / "docs/guides/dead-letters.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/guides/queues.md").read_text(encoding="utf-8")
     lines = "".join(re.findall(r"(?s)```console\n(.*?)```", page)).splitlines()
     script = "\n".join(line[2:] for line in lines if line.startswith("$ "))
     path = f"{os.path.dirname(esk_binary())}:{os.environ['PATH']}"

@@ -94,10 +94,10 @@ PRINTED = {
            "guides/recovery guides/repair reference/format-export reference/kafka-apis "
            "reference/limits reference/topic-settings",
 }
-PRINTED["0.4"] = PRINTED["0.3"]
+PRINTED["0.5"] = PRINTED["0.4"] = PRINTED["0.3"]
 PAGES = [*sorted(ROOT.glob("*.md")), *sorted(ROOT.glob("docs/**/*.md")),
          *sorted(ROOT.glob("tests/*/README.md")), ROOT / "src/README.md",
-         ROOT / "bench/peers/README.md"]
+         *sorted(ROOT.glob("bench/**/README.md")), ROOT / "console/README.md"]
 
 
 def prose(page):

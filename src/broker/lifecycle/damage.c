@@ -155,7 +155,7 @@ void eski_damage_explain(const struct esk_broker *broker, struct esk_error *erro
     bool is_member = !esk_uuid_is_none(broker->uuid.bytes) && !broker->is_refounding;
     const struct esk_error cause = *error;
     esk_fail(error, cause.code, "%s; %s", cause.text,
-             is_member ? "see docs/guides/lost-data.md"
+             is_member ? "see docs/guides/recovery.md"
                        : "restore a backup, or see --accept-data-loss");
 }
 

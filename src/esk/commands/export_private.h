@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The file of esk topic export (docs/reference/format-export.md): JSON lines, of which the first
+/* The file of esk topic export (docs/reference/file-formats.md): JSON lines, of which the first
  * describes the topic and the last counts the records between them. */
 #ifndef ESK_ESK_COMMANDS_EXPORT_PRIVATE_H
 #define ESK_ESK_COMMANDS_EXPORT_PRIVATE_H

@@ -155,7 +155,7 @@ void esk_classic_init(struct esk_classic *group, struct esk_classic_host *host, 
 /* Frees the group, which must have no waiting calls. */
 void esk_classic_fini(struct esk_classic *group);
 
-/* Answers a call now or in a later step. docs/reference/group-protocols.md lists the errors. */
+/* Answers a call now or in a later step. docs/reference/kafka-compatibility.md lists the errors. */
 void esk_classic_step(struct esk_classic *group, struct esk_classic_call *call, uint64_t now_ms);
 void esk_classic_tick(struct esk_classic *group, uint64_t now_ms);
 /* Fails the given waiting call, or all waiting calls if `call` is NULL, with ESK_ERR_UNAVAILABLE.

@@ -60,7 +60,8 @@ struct esk_server_assigned_call {
     uint64_t member_id;
     /* The remaining fields are outputs of the round. */
     bool assignment_changed; /* The round changed the member's assignment. */
-    enum esk_err err;   /* The call's result; docs/reference/group-protocols.md lists the errors. */
+    enum esk_err
+        err; /* The call's result; docs/reference/kafka-compatibility.md lists the errors. */
     const char *reason; /* A static string that explains `err`, or NULL. */
 };
 

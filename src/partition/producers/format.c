@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Encodes the windows of named producers, both in the trailer after a sequenced entry's batch and
- * in a partition's snapshot. docs/internals/format-journal.md and docs/internals/format-snapshot.md
- * describe the bytes, and tests/golden has examples. */
+ * in a partition's snapshot. docs/internals/format-journal.md and
+ * docs/internals/format-data-folder.md describe the bytes, and tests/golden has examples. */
 #include "partition/producers/producer_state.h"
 
 #include "base/assert.h"

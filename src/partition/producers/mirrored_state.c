@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Applies and encodes the state of a mirrored partition. docs/internals/mirrored-records.md
+/* Applies and encodes the state of a mirrored partition. docs/internals/mirrors.md
  * describes the bytes, and tests/golden has examples. */
 #include "partition/producers/mirrored_state.h"
 

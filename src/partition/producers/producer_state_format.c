@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Encodes the state of Kafka's idempotent producers, both in the trailer after a batch in the
  * journal and in a partition's snapshot. docs/internals/format-journal.md and
- * docs/internals/format-snapshot.md describe the bytes, and tests/golden has examples. */
+ * docs/internals/format-data-folder.md describe the bytes, and tests/golden has examples. */
 #include "partition/producers/producer_state.h"
 
 #include "base/assert.h"

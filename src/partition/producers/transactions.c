@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Keeps a partition's transaction state. docs/internals/format-snapshot.md describes its stored
+/* Keeps a partition's transaction state. docs/internals/format-data-folder.md describes its stored
  * bytes, and tests/golden has examples. */
 #include "partition/producers/producer_state.h"
 

@@ -113,7 +113,7 @@ void eski_damage_complete(struct esk_log_shard *shard, struct eski_damage *damag
         if (damage->is_confirmed && damage->failures == 0 && !eski_cleaning_is_stopping(shard)) {
             log_file(
                 shard, ESK_LOG_ERROR, "damage-not-repaired",
-                "a damaged file could not be repaired yet and is kept; see docs/guides/repair.md",
+                "a damaged file could not be repaired yet and is kept; see docs/guides/recovery.md",
                 damage, detail);
         }
         damage->due_ns = esk_loop_now_ns(shard->loop) + (RETRY_NS << damage->failures);

@@ -376,7 +376,7 @@ static void log_damage(const struct eski_install_snapshot *install, bool is_refu
             is_refused ? "damage-refused" : "damage-copied",
             is_refused ? "a leader's segment is damaged; another replica is requested"
                        : "a leader's segment is damaged, and no intact copy is available; see "
-                         "docs/guides/repair.md",
+                         "docs/guides/recovery.md",
             esk_field_u64("node", esk_replica_node(install->leader)),
             esk_field_text("topic", name.topic), esk_field_u64("partition", name.partition),
             esk_field_u64("group", install->partition->group_id),

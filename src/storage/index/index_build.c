@@ -152,7 +152,7 @@ static void pass_damage(struct walk *walk) {
     }
     offset = add_behind_damage(walk, position + 1, behind > offset ? behind : offset + 1);
     ESK_LOG(walk->segment->storage->log, ESK_LOG_ERROR, "segment-damaged",
-            "a batch header is damaged; reads that reach it fail; see docs/guides/repair.md",
+            "a batch header is damaged; reads that reach it fail; see docs/guides/recovery.md",
             esk_field_text("file", walk->segment->path), esk_field_u64("position", position),
             esk_field_u64("readable_from", offset));
 }

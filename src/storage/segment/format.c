@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Encodes and parses segment headers, index files and snapshot files, without I/O. All three begin
  * with a magic, a version and a CRC-32C of the rest. See docs/internals/format-segment.md and
- * docs/internals/format-snapshot.md. The parsers check lengths, magic, version, CRC and the
+ * docs/internals/format-data-folder.md. The parsers check lengths, magic, version, CRC and the
  * consistency of the fields, in that order, and never trust a count. */
 #include "storage/segment/segment_private.h"
 

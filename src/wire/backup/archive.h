@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads and writes a backup file (docs/reference/format-backup.md). The file consists of frames,
+/* Reads and writes a backup file (docs/reference/file-formats.md). The file consists of frames,
  * each with a checksum over itself and all earlier frames. The functions do no I/O. */
 #ifndef ESK_WIRE_BACKUP_ARCHIVE_H
 #define ESK_WIRE_BACKUP_ARCHIVE_H

@@ -4,7 +4,7 @@
  * status.
  *
  * To add one: give it a bit here, test for it in conditions.c, and add a row to the table in
- * broker/report/health.c and to the list in docs/guides/cluster-health.md. */
+ * broker/report/health.c and to the list in docs/guides/monitoring.md. */
 #ifndef ESK_BROKER_CLUSTER_CONDITIONS_H
 #define ESK_BROKER_CLUSTER_CONDITIONS_H
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Copies the records of mirrored topics. Each shard fetches for the partitions that it leads, and
  * ends their copies once the catalogue has promoted their topics. Functions run in the shard's
- * loop. docs/internals/mirrored-records.md describes the design. */
+ * loop. docs/internals/mirrors.md describes the design. */
 #ifndef ESK_BROKER_MIRROR_RECORDS_RECORDS_H
 #define ESK_BROKER_MIRROR_RECORDS_RECORDS_H
 
