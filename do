@@ -21,6 +21,7 @@ usage: ./do COMMAND
   format             format all C sources
   generate           update the pages, alert rules and dashboard that come from definitions/
   bare [SUITE...]    try run and test in bare systems: Debian 12, 13 and Ubuntu 24.04; as root
+  record FOLDER      record this release's stored data and interfaces in tests/data/FOLDER
   install [PREFIX]   install programs, manuals, completion, libesker; below /usr/local by default
   uninstall [PREFIX] remove what install put there; data and configuration stay
   package [FOLDER]   make a .deb, a tarball, a wheel and an OCI image; in build/packages by default
@@ -208,6 +209,17 @@ generate)
     ;;
 bare)
     exec sh "$root/tools/try_bare.sh" "$@"
+    ;;
+record)
+    [ $# -eq 1 ] || {
+        echo "usage: ./do record FOLDER, where FOLDER is a new folder of tests/data, such as v6" >&2
+        exit 2
+    }
+    at_most_a_folder "$@"
+    packages build test
+    compile release esker esk
+    exec /usr/bin/python3 -B "$root/tests/data/record_release.py" "$1" \
+        "$root/build/release/esker" "$root/build/release/esk"
     ;;
 install)
     at_most_a_folder "$@"

@@ -1,12 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the programs say that they offer, a line each: options with their ranges and defaults, and
-commands with theirs.
-
-usage: offered.py ESKER ESK; prints both lists, for the tables of a new tests/data/VERSION/.
-"""
+commands with theirs."""
 import re
 import subprocess
-import sys
 
 OPTION = re.compile(r" {2,6}((?:-\w, )?--[\w-]+(?: \S+)?)(?: {2,}(.*))?")
 FACTS = re.compile(r"\(((?:[^()]* to [^()]*; )?default: [^()]*|[^()]* to [^()]*|may be repeated)\)")
@@ -66,15 +62,3 @@ def chart_values(text: str) -> list[str]:
         parent = parent if indent else name
         found.append(f"{parent}.{name}" if indent else name)
     return found
-
-
-def main() -> int:
-    if len(sys.argv) != 3:
-        print(__doc__, file=sys.stderr)
-        return 2
-    print("\n".join([*broker_options(sys.argv[1]), "", *tool_commands(sys.argv[2])]))
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
