@@ -36,20 +36,20 @@ static void submitted(struct esk_submit *submit, enum esk_err err) {
 
 static void the_catalogue_refuses_a_newer_kind(void **state) {
     struct scene *scene = *state;
-    for (unsigned level = ESK_LEVEL_3; level <= ESK_LEVEL_4; level++) {
+    for (unsigned level = ESK_LEVEL_COMMIT_EXPIRY - 1; level <= ESK_LEVEL_COMMIT_EXPIRY; level++) {
         struct esk_change change = {.decide = decide_alias, .done = changed};
         atomic_store(&scene->broker->feature_level, level);
         outcome = ESK_ERR_IO;
         esk_change_submit(shard(scene, 0), &change);
         run_all(scene->world);
-        assert_int_equal(outcome, level == ESK_LEVEL_4 ? ESK_OK : ESK_ERR_CONFLICT);
+        assert_int_equal(outcome, level == ESK_LEVEL_COMMIT_EXPIRY ? ESK_OK : ESK_ERR_CONFLICT);
     }
 }
 
 static void an_offset_partition_refuses_a_newer_kind(void **state) {
     struct scene *scene = *state;
     struct esk_log_shard *log = eski_owner(scene->broker, ESK_FIRST_OFFSET_GROUP)->owned->log;
-    for (unsigned level = ESK_LEVEL_3; level <= ESK_LEVEL_4; level++) {
+    for (unsigned level = ESK_LEVEL_COMMIT_EXPIRY - 1; level <= ESK_LEVEL_COMMIT_EXPIRY; level++) {
         struct esk_submit submit = {.kind = ESK_ENTRY_OFFSETS,
                                     .strict = true,
                                     .block = esk_offsets_expiry_started_payload(5),
@@ -58,7 +58,7 @@ static void an_offset_partition_refuses_a_newer_kind(void **state) {
         outcome = ESK_ERR_IO;
         esk_partition_submit(esk_log_shard_find(log, ESK_FIRST_OFFSET_GROUP), &submit);
         run_all(scene->world);
-        assert_int_equal(outcome, level == ESK_LEVEL_4 ? ESK_OK : ESK_ERR_UNAVAILABLE);
+        assert_int_equal(outcome, level == ESK_LEVEL_COMMIT_EXPIRY ? ESK_OK : ESK_ERR_UNAVAILABLE);
     }
 }
 

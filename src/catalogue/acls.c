@@ -34,7 +34,7 @@ enum esk_feature_level esk_acls_level(struct esk_slice list) {
     struct esk_acl acl;
     for (struct esk_reader reader = esk_reader(list); esk_acl_decode(&reader, &acl);) {
         if (acl.resource == ESK_RESOURCE_SUBJECT) {
-            return ESK_LEVEL_3;
+            return ESK_LEVEL_SUBJECT_ACLS;
         }
     }
     return ESK_LEVEL_ACLS;

@@ -28,7 +28,7 @@ void esk_catalogue_fini(struct esk_catalogue *catalogue) {
 }
 
 static bool keeps_former_names(const struct esk_catalogue *catalogue) {
-    return catalogue->nodes.count == 0 || catalogue->nodes.level >= ESK_LEVEL_3;
+    return catalogue->nodes.count == 0 || catalogue->nodes.level >= ESK_LEVEL_FORMER_KEY_NAMES;
 }
 
 static enum esk_err apply_change(struct esk_catalogue *catalogue,

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The former names of API keys, by which a DENY follows a key through its rotations.
  *
- * A key_created entry names only the replaced key and the first key of the chain. From ESK_LEVEL_3
- * on, a new key also inherits the name and the former names of the replaced key. That key may be
- * revoked later, so a snapshot stores the result in key_former_names entries. In both cases the
- * names are staged in struct esk_keys until the key_created entry is applied. */
+ * A key_created entry names only the replaced key and the first key of the chain. From
+ * ESK_LEVEL_FORMER_KEY_NAMES on, a new key also inherits the name and the former names of the
+ * replaced key. That key may be revoked later, so a snapshot stores the result in key_former_names
+ * entries. In both cases the names are staged in struct esk_keys until the key_created entry is
+ * applied. */
 #ifndef ESK_CATALOGUE_FORMER_NAMES_H
 #define ESK_CATALOGUE_FORMER_NAMES_H
 

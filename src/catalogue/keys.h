@@ -67,7 +67,8 @@ struct esk_catalogue_change esk_keys_edit_change(const struct esk_key_descriptio
 /* Applies an entry about keys. Returns ESK_ERR_CORRUPT if it is invalid or inconsistent with the
  * state. If an edited key cannot be updated in place (esk_key_can_update), its current users see it
  * as revoked, and later authentications get a new struct. Thus no request in flight keeps a grant
- * that was withdrawn. `inherits_names` is true from ESK_LEVEL_3 on; see former_names.h. */
+ * that was withdrawn. `inherits_names` is true from ESK_LEVEL_FORMER_KEY_NAMES on; see
+ * former_names.h. */
 enum esk_err esk_keys_apply(struct esk_keys *keys, const struct esk_catalogue_change *change,
                             bool inherits_names, struct esk_error *error);
 /* Call these before and after a snapshot's payloads. In between, creating an existing key edits it.

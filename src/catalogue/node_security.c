@@ -17,7 +17,8 @@ bool esk_node_requires_auth(const struct esk_node *node) {
     return node->security != NULL && strncmp(node->security, start, sizeof start - 1) == 0;
 }
 
-/* Returns whether the settings say that listeners differ, but not how, as below ESK_LEVEL_4. */
+/* Returns whether the settings say that listeners differ, but not how, as below
+ * ESK_LEVEL_LISTENER_SECURITY. */
 static bool lacks_listeners(const char *settings) {
     return strstr(settings, "-listeners=some") != NULL &&
            strstr(settings, ESK_LISTENER_SECURITY_START) == NULL;

@@ -6,7 +6,8 @@
 
 #include "catalogue/nodes.h"
 
-/* Begins each setting of a single listener. These settings come last, and need ESK_LEVEL_4. */
+/* Begins each setting of a single listener. These settings come last, and need
+ * ESK_LEVEL_LISTENER_SECURITY. */
 #define ESK_LISTENER_SECURITY_START " listener."
 
 /* Returns the settings without those of single listeners. */

@@ -96,7 +96,7 @@ bool esk_placement_has_left(const struct esk_placement *placement, uint32_t node
 
 void esk_placement_explain(struct esk_placement *next, const struct esk_nodes *nodes,
                            enum esk_move_reason reason) {
-    if (!next->is_moving || nodes->level < ESK_LEVEL_4) {
+    if (!next->is_moving || nodes->level < ESK_LEVEL_DISK_BALANCE) {
         return;
     }
     const struct esk_placement before = *next;

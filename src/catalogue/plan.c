@@ -476,7 +476,7 @@ static uint64_t size_of(struct esk_plan *plan, uint64_t group_id) {
 bool eski_plan_propose(struct esk_plan *plan, const struct esk_placement *old,
                        struct esk_placement *next, enum esk_move_reason reason) {
     uint64_t size = size_of(plan, old->group_id);
-    if (plan->catalogue->nodes.level >= ESK_LEVEL_3) {
+    if (plan->catalogue->nodes.level >= ESK_LEVEL_MOVE_ORIGINS) {
         esk_placement_keep_origin(old, next);
     }
     esk_placement_explain(next, &plan->catalogue->nodes, reason);

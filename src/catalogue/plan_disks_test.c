@@ -75,7 +75,7 @@ static void describe(uint32_t id, enum esk_node_state state, const char *rack) {
     revise((struct esk_catalogue_change){
         .kind = ESK_CATALOGUE_NODE_DESCRIBED,
         .node_described = {.node = id, .state = (uint8_t)state, .rack = esk_slice(rack, 1)}});
-    world.catalogue.nodes.level = ESK_LEVEL_4;
+    world.catalogue.nodes.level = ESK_LEVEL_DISK_BALANCE;
 }
 
 /* Adds one node for each letter, which names the node's rack. */
@@ -330,10 +330,10 @@ static void the_history_has_its_golden_bytes_and_waits_for_level_4(void **state)
     add_nodes("aa");
     const struct esk_placement first = placement_of(4);
     struct esk_placement away = esk_placement_begin_move(&first, (uint32_t[]){2}, 1, 1), read;
-    world.catalogue.nodes.level = ESK_LEVEL_3;
+    world.catalogue.nodes.level = ESK_LEVEL_DISK_BALANCE - 1;
     esk_placement_explain(&away, &world.catalogue.nodes, ESK_MOVE_DISK_USE);
     assert_int_equal(away.reason + away.former_count, 0);
-    world.catalogue.nodes.level = ESK_LEVEL_4;
+    world.catalogue.nodes.level = ESK_LEVEL_DISK_BALANCE;
     esk_placement_explain(&away, &world.catalogue.nodes, ESK_MOVE_DISK_USE);
     esk_placement_write(&away, &world.placements);
     assert_int_equal(world.placements.size, sizeof(golden));

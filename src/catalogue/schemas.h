@@ -49,9 +49,10 @@ enum esk_schema_normalize { ESK_SCHEMA_NORMALIZE_FALSE = 1, ESK_SCHEMA_NORMALIZE
 struct esk_schema_settings {
     uint8_t level;     /* An enum esk_schema_level, or 0 if unset. */
     uint8_t mode;      /* An enum esk_schema_mode, or 0 if unset. */
-    uint8_t normalize; /* An enum esk_schema_normalize, or 0 if unset. Needs ESK_LEVEL_3. */
+    uint8_t normalize; /* An enum esk_schema_normalize, or 0 if unset. Needs
+                          ESK_LEVEL_SCHEMA_NORMALIZE. */
     /* The subject that this subject stands for, or empty. It is never inherited, and is borrowed
-     * until the settings change. Needs ESK_LEVEL_4. */
+     * until the settings change. Needs ESK_LEVEL_SCHEMA_ALIASES. */
     struct esk_slice alias;
 };
 static inline bool esk_schema_settings_are_set(struct esk_schema_settings settings) {

@@ -33,13 +33,15 @@ struct esk_heartbeat_stats {
     /* These two fields exist from ESK_LEVEL_REPAIR on, and are sent only if wall_ms is not 0. */
     int64_t wall_ms;     /* The node's wall clock, in milliseconds since 1970. */
     uint32_t conditions; /* Bits of enum esk_node_condition. */
-    /* The next fields exist from ESK_LEVEL_3 on, and are sent only if has_delays is set. */
+    /* The next fields exist from ESK_LEVEL_LINK_DELAYS on, and are sent only if has_delays is set.
+     */
     bool has_delays;
     uint32_t disk_ms; /* How long the node's disk takes for a flush; 0 if it had none lately. */
     uint32_t link_ms; /* How long the node's messages take to half of its peers and back. */
     uint32_t data_ms; /* The same for the ack's receiver alone. The transport fills it in. */
     bool is_slow;     /* The node's disk or link is far slower than those of its peers. */
-    /* The remaining fields exist from ESK_LEVEL_4 on, and are sent only if total_bytes is not 0. */
+    /* The remaining fields exist from ESK_LEVEL_DISK_BALANCE on, and are sent only if total_bytes
+     * is not 0. */
     uint64_t total_bytes;       /* The size of the node's disk. */
     uint64_t unallocated_bytes; /* What its journals and ballast will take once it gets writes. */
 };

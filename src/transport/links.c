@@ -33,7 +33,7 @@
 #define LOSS_MS_MAX 2800
 
 static bool is_enabled(const struct esk_cluster *cluster) {
-    return atomic_load(cluster->options.feature_level) >= ESK_LEVEL_3;
+    return atomic_load(cluster->options.feature_level) >= ESK_LEVEL_LINK_DELAYS;
 }
 
 /* --- Measuring the data channels --- */

@@ -427,7 +427,7 @@ static void send_unanswered_message(unsigned level, size_t mtu) {
 
 static void a_link_that_drops_large_packets_is_dead_until_they_pass(void **state) {
     (void)state;
-    send_unanswered_message(ESK_LEVEL_3, 9000);
+    send_unanswered_message(ESK_LEVEL_LINK_DELAYS, 9000);
     for (unsigned beat = 0; beat < 100; beat++) {
         assert_true(after_beat(9000).drops_large_packets);
         assert_int_equal(verdict(), ESK_NODE_DEAD);
@@ -437,7 +437,7 @@ static void a_link_that_drops_large_packets_is_dead_until_they_pass(void **state
 
 static void a_busy_data_channel_is_measured_and_kept(void **state) {
     (void)state;
-    send_unanswered_message(ESK_LEVEL_3, SIZE_MAX);
+    send_unanswered_message(ESK_LEVEL_LINK_DELAYS, SIZE_MAX);
     bring(world.data, (struct eski_node_frame){.type = ESKI_FRAME_PONG});
     assert_int_equal(esk_cluster_data_delay_ms(world.cluster, 2), 3400);
     assert_int_equal(world.disconnections, 0);
@@ -467,7 +467,7 @@ static void only_heavy_and_lasting_packet_loss_makes_a_link_slow(void **state) {
 static void the_mtu_is_not_blamed_on_a_link_that_loses_small_packets(void **state) {
     (void)state;
     delay_ms_after_losses(100, 5);
-    send_unanswered_message(ESK_LEVEL_3, 9000);
+    send_unanswered_message(ESK_LEVEL_LINK_DELAYS, 9000);
     assert_false(after_beat(9000).drops_large_packets);
     assert_int_equal(verdict(), ESK_NODE_DEAD);
 }

@@ -37,7 +37,8 @@ def use_more_features(cluster, name):
         assert client.delete(f"/topics/{topic}").status == 200
 
 
-@pytest.mark.parametrize("release, level", [("fc3bc13", 1), ("817bc27", 2), ("136b56b", 3)])
+@pytest.mark.parametrize("release, level", [("fc3bc13", 1), ("817bc27", 2), ("136b56b", 3),
+                                            ("db85eeb", 4)])
 def test_a_rolling_upgrade_can_be_undone_until_its_last_node(make_broker, data_root, request,
                                                              release, level):
     old = released_broker(release)
@@ -69,8 +70,8 @@ def test_a_rolling_upgrade_can_be_undone_until_its_last_node(make_broker, data_r
         assert levels(cluster) == {level}
         switch(1, None)
         switch(3, None)
-        cluster.until(lambda: levels(cluster) == {4})
+        cluster.until(lambda: levels(cluster) == {5})
         use_more_features(cluster, "all")
 
-    with pytest.raises(BrokerFailed, match="feature level 4"):
+    with pytest.raises(BrokerFailed, match="feature level 5"):
         cluster.add(program=old)

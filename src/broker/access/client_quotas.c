@@ -126,7 +126,7 @@ static enum esk_err decide_quota(struct esk_change *change, const struct esk_cat
         return ESK_OK;
     }
     if (esk_client_quota_has_unenforced(&quota) &&
-        esk_require_level(operation->broker, ESK_LEVEL_4,
+        esk_require_level(operation->broker, ESK_LEVEL_STORED_QUOTAS,
                           "storing request_percentage or controller_mutation_rate", ESK_ERR_INVALID,
                           error) != ESK_OK) {
         return ESK_ERR_INVALID;

@@ -42,11 +42,11 @@ struct esk_heartbeat_stats eski_own_heartbeat_stats(const struct esk_broker_shar
         .conditions = esk_broker_conditions(broker),
         .is_full = !esk_broker_has_room(broker),
         .free_bytes = atomic_load(&broker->registration->free_bytes),
-        .total_bytes = esk_broker_has_level(broker, ESK_LEVEL_4)
+        .total_bytes = esk_broker_has_level(broker, ESK_LEVEL_DISK_BALANCE)
                            ? atomic_load(&broker->registration->total_bytes)
                            : 0,
         .unallocated_bytes = atomic_load(&broker->registration->unallocated_bytes),
-        .has_delays = esk_broker_has_level(broker, ESK_LEVEL_3),
+        .has_delays = esk_broker_has_level(broker, ESK_LEVEL_LINK_DELAYS),
         .can_lead =
             atomic_load(&broker->can_lead) && !atomic_load(&broker->registration->is_leaving),
     };
@@ -136,8 +136,9 @@ static bool needs_listeners(const struct eski_registration *registration) {
 /* Returns the security settings in the form that all nodes can compare. */
 static struct esk_slice security_of(const struct esk_broker *broker) {
     const char *settings = broker->options.security_settings;
-    return esk_broker_has_level(broker, ESK_LEVEL_4) ? esk_slice_text(settings)
-                                                     : esk_node_security_summary(settings);
+    return esk_broker_has_level(broker, ESK_LEVEL_LISTENER_SECURITY)
+               ? esk_slice_text(settings)
+               : esk_node_security_summary(settings);
 }
 
 /* Returns whether this node's security settings must be written. */
@@ -146,7 +147,8 @@ static bool needs_security(const struct eski_registration *registration) {
     const struct esk_node *old =
         esk_nodes_find(&registration->shard0->catalogue.nodes, broker->node);
     const char *settings = broker->options.security_settings;
-    return old != NULL && settings != NULL && esk_broker_has_level(broker, ESK_LEVEL_3) &&
+    return old != NULL && settings != NULL &&
+           esk_broker_has_level(broker, ESK_LEVEL_NODE_SECURITY) &&
            (old->security == NULL ||
             !esk_slice_equal(esk_slice_text(old->security), security_of(broker)));
 }
@@ -157,7 +159,7 @@ static bool needs_version(const struct eski_registration *registration) {
     const struct esk_node *old =
         esk_nodes_find(&registration->shard0->catalogue.nodes, broker->node);
     return old != NULL && broker->options.records_version &&
-           esk_broker_has_level(broker, ESK_LEVEL_3) &&
+           esk_broker_has_level(broker, ESK_LEVEL_NODE_VERSIONS) &&
            (old->version == NULL || strcmp(old->version, ESK_VERSION) != 0 ||
             strcmp(old->commit, esk_git_commit) != 0);
 }

@@ -221,13 +221,13 @@ static int compare_changes(const void *a, const void *b) {
 }
 
 /* Chooses and builds the entry. A removal or a seek also drops staged commits, so that a
- * transaction that was open at the time cannot undo it. From ESK_LEVEL_4 every commit does, because
- * the offset that was written last wins, as in Kafka. */
+ * transaction that was open at the time cannot undo it. From ESK_LEVEL_ORDERED_COMMITS every commit
+ * does, because the offset that was written last wins, as in Kafka. */
 static struct esk_block *encode_commits(const struct plan *plan,
                                         const struct esk_committed *commits, size_t count) {
     const struct esk_commit_batch *batch = plan->batch;
     struct esk_slice group = batch->request.group;
-    bool last_write_wins = esk_broker_has_level(plan->shard->broker, ESK_LEVEL_4);
+    bool last_write_wins = esk_broker_has_level(plan->shard->broker, ESK_LEVEL_ORDERED_COMMITS);
     if (batch->serial > 0) {
         return esk_staged_payload(batch->producer_id, batch->serial, group, commits, count,
                                   last_write_wins);

@@ -3,7 +3,8 @@
  * the timer fires, the shard scans one offset partition. A group without members is considered only
  * while it is idle, so the resulting entry precedes any commit that the scan did not see. A running
  * group loses only the commits of topics that no member subscribes to, by an entry that spares
- * newer commits. Releases below ESK_LEVEL_4 kept those, so their age counts from a stored time.
+ * newer commits. Releases below ESK_LEVEL_COMMIT_EXPIRY kept those, so their age counts from a
+ * stored time.
  *
  * Times come from the offset partition's clock, so changing the system clock expires nothing. A
  * failed removal is retried by the next scan. */
@@ -61,7 +62,7 @@ static bool begins_retention(const struct sweep *sweep, const struct esk_committ
     }
     const struct esk_topic *topic = esk_catalogue_topic(&sweep->shard->catalogue, commit->topic);
     return topic != NULL && !esk_topic_is_following(topic) &&
-           esk_broker_has_level(sweep->shard->broker, ESK_LEVEL_4);
+           esk_broker_has_level(sweep->shard->broker, ESK_LEVEL_COMMIT_EXPIRY);
 }
 
 static void removed(struct esk_submit *submit, enum esk_err err) {
@@ -201,7 +202,7 @@ static void sweep_group(void *context, const struct esk_consumer_group_state *st
     if (state->membership.member_count == 0 &&
         (group == NULL || eski_consumer_group_is_idle(group))) {
         sweep_empty_group(sweep, state);
-    } else if (esk_broker_has_level(sweep->shard->broker, ESK_LEVEL_4) &&
+    } else if (esk_broker_has_level(sweep->shard->broker, ESK_LEVEL_COMMIT_EXPIRY) &&
                has_settled_members(state, group)) {
         sweep_running_group(sweep, state, group);
     }

@@ -78,12 +78,12 @@ static void serde_view(struct esk_serde *serde, const struct esk_view_scope *sco
     serde_offsets(serde, view);
 }
 
-/* Encodes or decodes the last fields of a response, which are sent from ESK_LEVEL_4 on. */
+/* Encodes or decodes the last fields of a response, which are sent from ESK_LEVEL_LAG_AGES on. */
 static void serde_rates(struct esk_serde *serde, const struct esk_rpc *rpc,
                         struct esk_group_view *views, size_t count) {
     bool is_decoding = esk_serde_is_decoding(serde);
     bool is_present = is_decoding ? esk_reader_left(&serde->in) > 0
-                                  : esk_broker_has_level(rpc->server->broker, ESK_LEVEL_4);
+                                  : esk_broker_has_level(rpc->server->broker, ESK_LEVEL_LAG_AGES);
     for (size_t v = 0; is_present && v < count; v++) {
         ESK_SERDE(serde, views[v].has_rates);
         for (size_t i = 0; i < views[v].offset_count; i++) {

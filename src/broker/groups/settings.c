@@ -78,7 +78,7 @@ static enum esk_err check_dead_letters(const struct esk_broker_shard *shard,
                         (const char *)name.data);
     }
     if (asked->caller->groups != NULL &&
-        esk_require_level(shard->broker, ESK_LEVEL_3,
+        esk_require_level(shard->broker, ESK_LEVEL_TOKEN_DEAD_LETTERS,
                           "a dead-letter topic that a token with groups sets", ESK_ERR_INVALID,
                           error) != ESK_OK) {
         return ESK_ERR_INVALID;

@@ -60,7 +60,8 @@ struct esk_group_view {
     struct esk_slice protocol_type; /* Empty if the group never had members. */
     struct esk_slice protocol; /* Empty without members, and while a classic group is not stable. */
     uint32_t member_count;
-    /* Below ESK_LEVEL_4, another node sends neither the offsets' rates nor removed_records. */
+    /* Below ESK_LEVEL_LAG_AGES, another node sends neither the offsets' rates nor removed_records.
+     */
     bool has_rates;
     /* The members below are filled in only as far as the esk_view_scope requests them. */
     struct esk_member_view *members;

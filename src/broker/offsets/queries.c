@@ -283,7 +283,7 @@ static void serde_query(struct esk_serde *serde, struct esk_rpc *rpc) {
 void esk_rpc_serde_gaps(struct esk_serde *serde, const struct esk_rpc *rpc,
                         struct esk_offset_gaps *gaps) {
     if (esk_serde_is_decoding(serde) ||
-        (gaps->count > 0 && esk_broker_has_level(rpc->server->broker, ESK_LEVEL_3))) {
+        (gaps->count > 0 && esk_broker_has_level(rpc->server->broker, ESK_LEVEL_OFFSET_GAPS))) {
         esk_offset_gaps_serde(serde, gaps);
     }
 }
@@ -341,7 +341,7 @@ static bool prepare_query(struct esk_rpc_round *rpcs, size_t index, struct esk_r
     rpc->node = query_of(rpc)->is_local ? esk_broker_node(rpcs->home) : 0;
     ESK_CONTAINER(rpc, struct forwarded_query, rpc)->omits_backlog =
         query_of(rpc)->kind == ESK_OFFSET_BACKLOG &&
-        !esk_broker_has_level(rpcs->home->broker, ESK_LEVEL_4);
+        !esk_broker_has_level(rpcs->home->broker, ESK_LEVEL_LAG_AGES);
     if (is_slow(query_of(rpc)->kind)) {
         rpcs->width = UNDER_WAY_MAX;
         rpc->wait_ms = ESK_RPC_STORAGE_WAIT_MS;

@@ -55,7 +55,8 @@ struct esk_offset_query {
     struct esk_offset_gaps gaps;
     /* An array of struct esk_producer_state_view, which the caller frees. */
     struct esk_buffer producers;
-    /* The caller frees it with free(). NULL if another node has answered below ESK_LEVEL_4. */
+    /* The caller frees it with free(). NULL if another node has answered below ESK_LEVEL_LAG_AGES.
+     */
     struct esk_backlog *backlog;
     const struct esk_error *cause; /* Internal: the details of ESK_ERR_COLD_STORAGE. */
     uint64_t group_id;             /* Internal. */
@@ -81,7 +82,7 @@ enum esk_err esk_offset_query_explain(const struct esk_broker_shard *shard,
                                       struct esk_error *error);
 
 /* Encodes or decodes a partition's gaps as the last field of a response. They are sent only from
- * ESK_LEVEL_3 on. */
+ * ESK_LEVEL_OFFSET_GAPS on. */
 void esk_rpc_serde_gaps(struct esk_serde *serde, const struct esk_rpc *rpc,
                         struct esk_offset_gaps *gaps);
 

@@ -3,7 +3,8 @@
  * and its holder renews it before each produce. A renewal fails if the coordinator has changed, or
  * if another redrive has taken the lock after it expired.
  *
- * Below ESK_LEVEL_3, the coordinator may not know this RPC, so each node keeps its own locks. */
+ * Below ESK_LEVEL_REDRIVE_LOCKS, the coordinator may not know this RPC, so each node keeps its own
+ * locks. */
 #include "broker/queues/queue_private.h"
 #include "broker/queues/redrive_private.h"
 
@@ -74,7 +75,9 @@ void eski_redrive_lock(struct esk_broker_shard *shard, struct eski_lock_call *ca
     call->rpc = (struct esk_rpc){
         .kind = &esk_redrive_lock_rpc,
         .group_id = eski_coordinator_raft_group(shard, call->group),
-        .node = esk_broker_has_level(shard->broker, ESK_LEVEL_3) ? 0 : esk_broker_node(shard),
+        .node = esk_broker_has_level(shard->broker, ESK_LEVEL_REDRIVE_LOCKS)
+                    ? 0
+                    : esk_broker_node(shard),
         .done = done,
     };
     esk_rpc_send(shard, &call->rpc);

@@ -178,7 +178,7 @@ static enum esk_err check_import(struct esk_schema_operation *operation,
 
 static enum esk_err check_alias(struct esk_schema_operation *operation,
                                 const struct esk_subject *subject, struct esk_error *error) {
-    if (require_level(operation, ESK_LEVEL_4, "an alias", error) != ESK_OK) {
+    if (require_level(operation, ESK_LEVEL_SCHEMA_ALIASES, "an alias", error) != ESK_OK) {
         return ESK_ERR_FORBIDDEN;
     }
     const char *reason = operation->subject.size == 0 ? "only a subject can be an alias"
@@ -215,10 +215,10 @@ static enum esk_err decide_settings(struct esk_change *change,
         return error->code;
     }
     if (operation->set.normalize != 0 &&
-        !esk_broker_has_level(operation->shard->broker, ESK_LEVEL_3)) {
+        !esk_broker_has_level(operation->shard->broker, ESK_LEVEL_SCHEMA_NORMALIZE)) {
         operation->set.normalize = 0; /* Older releases ignore it next to a compatibility level. */
         if (operation->set.level == 0 &&
-            require_level(operation, ESK_LEVEL_3, "normalize", error) != ESK_OK) {
+            require_level(operation, ESK_LEVEL_SCHEMA_NORMALIZE, "normalize", error) != ESK_OK) {
             return ESK_ERR_FORBIDDEN;
         }
     }

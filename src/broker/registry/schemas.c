@@ -124,7 +124,8 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
                         "an alias names a subject that is an alias itself; name the final subject");
     }
     const struct esk_mirror *mirror = esk_mirrors_copying_schemas(
-        &catalogue->mirrors, esk_broker_has_level(operation->shard->broker, ESK_LEVEL_4));
+        &catalogue->mirrors,
+        esk_broker_has_level(operation->shard->broker, ESK_LEVEL_MIRROR_STAGES));
     if (mirror != NULL) {
         operation->fault = ESK_SCHEMA_FAULT_READ_ONLY;
         return esk_fail(error, ESK_ERR_FORBIDDEN,

@@ -116,7 +116,7 @@ void esk_broker_query_diagnostics(struct esk_broker_shard *shard,
     if (query->node == 0 && query->action == ESK_DIAGNOSTICS_REPORT) {
         query->node = self;
     }
-    bool may_ask_others = esk_broker_has_level(shard->broker, ESK_LEVEL_3);
+    bool may_ask_others = esk_broker_has_level(shard->broker, ESK_LEVEL_REMOTE_DIAGNOSTICS);
     struct esk_node_view nodes[ESK_NODES_MAX];
     uint32_t count = esk_broker_nodes(shard, nodes);
     for (uint32_t i = 0; i < count; i++) {

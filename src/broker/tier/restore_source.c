@@ -134,7 +134,7 @@ static bool fit_entry(const struct esk_catalogue *catalogue, struct esk_catalogu
     case ESK_CATALOGUE_BROKER_SETTINGS:
         return entry->broker_settings.node == ESK_WHOLE_CLUSTER;
     case ESK_CATALOGUE_SCHEMA_ALIAS:
-        if (catalogue->nodes.count > 0 && catalogue->nodes.level < ESK_LEVEL_4) {
+        if (catalogue->nodes.count > 0 && catalogue->nodes.level < ESK_LEVEL_SCHEMA_ALIASES) {
             const struct esk_catalogue_schema_alias alias = entry->schema_alias;
             *entry = esk_schema_settings_entry(
                 alias.subject,

@@ -165,7 +165,7 @@ void esk_broker_give_seal_expired(const struct esk_broker_shard *shard,
                                   struct esk_setting_values *values) {
     if ((values->given & ESK_SETTING_BIT(ESK_SETTING_RETENTION_MS)) &&
         values->of[ESK_SETTING_RETENTION_MS].number != ESK_UNLIMITED &&
-        esk_broker_has_level(shard->broker, ESK_LEVEL_4)) {
+        esk_broker_has_level(shard->broker, ESK_LEVEL_SEAL_EXPIRED)) {
         esk_setting_give(values, ESK_SETTING_SEAL_EXPIRED, true);
     }
 }

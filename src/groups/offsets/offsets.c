@@ -635,7 +635,8 @@ static void machine_snapshot(struct esk_state_machine *machine,
     if (offsets->expiry_started_ms != 0) {
         emit_block(esk_offsets_expiry_started_payload(offsets->expiry_started_ms), emit, context);
     }
-    if (offsets->feature_level != NULL && atomic_load(offsets->feature_level) >= ESK_LEVEL_3) {
+    if (offsets->feature_level != NULL &&
+        atomic_load(offsets->feature_level) >= ESK_LEVEL_OFFSET_TOMBSTONES) {
         esk_tombstones_snapshot(&offsets->tombstones, emit, context);
     }
 }

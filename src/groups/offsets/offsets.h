@@ -144,7 +144,7 @@ struct esk_block *esk_offsets_override_payload(struct esk_slice group,
 struct esk_block *esk_offsets_topic_started_payload(struct esk_slice group, uint64_t topic,
                                                     uint32_t partition_count);
 
-/* The next two entries require ESK_LEVEL_4. */
+/* The next two entries require ESK_LEVEL_COMMIT_EXPIRY. */
 struct esk_block *esk_offsets_expiry_started_payload(int64_t time_ms);
 struct esk_block *esk_offsets_expired_payload(struct esk_slice group,
                                               const struct esk_committed *commits, size_t count);

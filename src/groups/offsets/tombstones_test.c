@@ -46,7 +46,7 @@ static size_t count_in_snapshot(struct esk_offsets *offsets) {
 
 static void snapshots_hold_the_newest_tombstones_from_level_3_on(void **state) {
     (void)state;
-    _Atomic uint32_t level = ESK_LEVEL_3 - 1;
+    _Atomic uint32_t level = ESK_LEVEL_OFFSET_TOMBSTONES - 1;
     struct esk_offsets offsets;
     esk_offsets_init(&offsets);
     offsets.feature_level = &level;
@@ -56,7 +56,7 @@ static void snapshots_hold_the_newest_tombstones_from_level_3_on(void **state) {
         commit_and_delete(&offsets, "large", partition);
     }
     assert_int_equal(count_in_snapshot(&offsets), 0);
-    atomic_store(&level, ESK_LEVEL_3);
+    atomic_store(&level, ESK_LEVEL_OFFSET_TOMBSTONES);
     apply_block(&offsets, esk_offsets_named_drop_payload(17, esk_slice_text("orders")));
     apply_block(&offsets, esk_offsets_drop_payload(17));
     assert_int_equal(count_in_snapshot(&offsets), ESK_TOMBSTONES_KEPT + 2);

@@ -59,11 +59,11 @@ static bool is_blocked_for(const struct esk_partition *partition, uint64_t durat
            eski_now_ns(partition) >= replica->blocked_since_ns + duration_ns;
 }
 
-/* Below ESK_LEVEL_4, another resignation is the only remedy after one that has failed. */
+/* Below ESK_LEVEL_FULL_VOTERS, another resignation is the only remedy after one that has failed. */
 static bool may_elect_successor(const struct esk_partition *partition) {
     return eski_majority_passes(partition, is_full_and_behind) &&
            (partition->replica->abstains_until_ns == 0 ||
-            !esk_log_shard_has_level(partition->shard, ESK_LEVEL_4));
+            !esk_log_shard_has_level(partition->shard, ESK_LEVEL_FULL_VOTERS));
 }
 
 static void note_stalled_members(struct esk_partition *partition) {
@@ -91,7 +91,7 @@ void eski_full_majority_receive(struct esk_partition *partition,
     } else if (eski_is_elected(partition) && peer != NULL && peer->votes &&
                is_blocked_for(partition, BLOCKED_NS) && eski_majority_lacks_room(partition) &&
                !may_elect_successor(partition) &&
-               esk_log_shard_has_level(partition->shard, ESK_LEVEL_4)) {
+               esk_log_shard_has_level(partition->shard, ESK_LEVEL_FULL_VOTERS)) {
         struct eski_replica_message request = {
             .kind = ESKI_REPLICA_OVERDRAW,
             .last_index = esk_raft_group_last_index(partition->group),

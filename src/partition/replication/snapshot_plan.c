@@ -51,9 +51,10 @@ const struct eski_segment *eski_snapshot_plan(const struct esk_partition *partit
                                               const struct eski_replica_message *pull,
                                               struct eski_partition_snapshot *snapshot) {
     list_all(partition, snapshot);
-    bool accepts_compacted = pull->kind == ESKI_REPLICA_SNAPSHOT_PULL_FROM &&
-                             esk_log_shard_has_level(partition->shard, ESK_LEVEL_4) &&
-                             pull->offset >= partition->replica->all_cleaned_offset;
+    bool accepts_compacted =
+        pull->kind == ESKI_REPLICA_SNAPSHOT_PULL_FROM &&
+        esk_log_shard_has_level(partition->shard, ESK_LEVEL_PARTIAL_CATCH_UP) &&
+        pull->offset >= partition->replica->all_cleaned_offset;
     size_t at = find_segment(snapshot, pull->segment_offset);
     const struct esk_segment_summary *segment = &snapshot->segments[at];
     /* The segment is shorter than the follower's if a continuation has sealed it early. */

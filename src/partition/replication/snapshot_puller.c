@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* See snapshot_puller_private.h. A PULL asks for one chunk, and a WINDOW lets the leader send
- * ahead. The description is pulled one chunk at a time, and so are the batches below ESK_LEVEL_3. A
- * request that stays unanswered is repeated. A chunk from beyond the expected position shows a
- * loss, and a PULL then makes the leader go back. */
+ * ahead. The description is pulled one chunk at a time, and so are the batches below
+ * ESK_LEVEL_PACED_CATCH_UP. A request that stays unanswered is repeated. A chunk from beyond the
+ * expected position shows a loss, and a PULL then makes the leader go back. */
 #include "partition/replication/snapshot_puller_private.h"
 
 #include "base/min_max.h"
@@ -44,7 +44,8 @@ static uint64_t allowed_chunks(const struct eski_snapshot_puller *puller) {
 /* Returns whether compacted segments may continue the log (snapshot_plan.c). The first of them
  * could not take the place of an active segment whose file exists but is empty. */
 static bool accepts_compacted(const struct esk_partition *partition) {
-    if (partition->machine != NULL || !esk_log_shard_has_level(partition->shard, ESK_LEVEL_4)) {
+    if (partition->machine != NULL ||
+        !esk_log_shard_has_level(partition->shard, ESK_LEVEL_PARTIAL_CATCH_UP)) {
         return false;
     }
     const struct eski_segment *open = eski_active_segment(partition);
@@ -180,7 +181,8 @@ static void end_pause(struct esk_timer *timer) {
 void eski_puller_request_batches(struct eski_snapshot_puller *puller, uint64_t batch_bytes) {
     puller->written = puller->received;
     puller->bytes = puller->received + batch_bytes;
-    puller->is_pipelined = esk_log_shard_has_level(puller->partition->shard, ESK_LEVEL_3);
+    puller->is_pipelined =
+        esk_log_shard_has_level(puller->partition->shard, ESK_LEVEL_PACED_CATCH_UP);
     puller->pause_timer.run = end_pause;
     puller->uses_window = true;
     eski_catch_up_window_join(window_of(puller), eski_now_ns(puller->partition));

@@ -153,7 +153,7 @@ static void expect_replaced(void) {
 
 static void below_level_4_the_files_are_replaced(void **state) {
     (void)state;
-    static atomic_uint level = ESK_LEVEL_3;
+    static atomic_uint level = ESK_LEVEL_PARTIAL_CATCH_UP - 1;
     compact_without_node_3(36);
     on_node(3)->shard->options.feature_level = &level;
     expect_replaced();
@@ -166,7 +166,7 @@ static void a_follower_that_started_below_level_2_has_its_files_replaced(void **
     level = ESK_LEVEL_CLUSTER;
     on_node(3)->options.feature_level = &level;
     crash(3);
-    level = ESK_LEVEL_4;
+    level = ESK_LEVEL_PARTIAL_CATCH_UP;
     expect_replaced();
 }
 

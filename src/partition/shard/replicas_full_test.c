@@ -88,7 +88,7 @@ static void retention_frees_a_full_follower_beside_a_dead_one(void **state) {
     (void)state;
     static struct write blocked;
     static struct esk_retention_pass pass;
-    set_level(ESK_LEVEL_3);
+    set_level(ESK_LEVEL_FULL_VOTERS - 1);
     set_dead(3, true);
     uint64_t count = block_the_log(&blocked);
     pass_with_heartbeats(15000);
@@ -122,7 +122,7 @@ static void a_trim_frees_a_full_follower_beside_a_dead_one(void **state) {
 static void a_trim_frees_a_full_follower_beside_a_stalled_one(void **state) {
     (void)state;
     static struct write blocked, refused;
-    set_level(ESK_LEVEL_4);
+    set_level(ESK_LEVEL_FULL_VOTERS);
     net.is_mute[3] = true;
     uint64_t count = block_the_log(&blocked);
     pass_with_heartbeats(8000);
@@ -145,7 +145,7 @@ static void a_trim_frees_a_full_follower_beside_a_stalled_one(void **state) {
 static void a_leader_that_resigned_in_vain_has_the_last_batch_stored(void **state) {
     (void)state;
     static struct write blocked, refused;
-    set_level(ESK_LEVEL_4);
+    set_level(ESK_LEVEL_FULL_VOTERS);
     net.is_mute[3] = true;
     uint64_t count = block_the_log(&blocked);
     net.is_full[2] = net.is_full[3] = true;
@@ -165,7 +165,7 @@ static void a_joint_configuration_ends_although_the_old_majority_is_full(void **
     static struct write blocked;
     struct esk_configuration alone = all_nodes();
     alone.count = 1;
-    set_level(ESK_LEVEL_4);
+    set_level(ESK_LEVEL_FULL_VOTERS);
     block_the_log(&blocked);
     pass_with_heartbeats(4000);
     net.is_full[2] = net.is_full[3] = false;

@@ -29,7 +29,7 @@ uint32_t esk_broker_conditions(const struct esk_broker *broker) {
         }
         if (esk_monotonic_ns(broker->options.platform) <
                 esk_counter_get(&metrics->checkpoints_late_until_ns) &&
-            esk_broker_has_level(broker, ESK_LEVEL_4)) {
+            esk_broker_has_level(broker, ESK_LEVEL_CHECKPOINT_HEALTH)) {
             conditions |= ESK_CONDITION_CHECKPOINTS_LATE;
         }
         may_copy |= esk_counter_get(&metrics->unthrottled_copies) > 0;
@@ -37,13 +37,15 @@ uint32_t esk_broker_conditions(const struct esk_broker *broker) {
             conditions |= ESK_CONDITION_DAMAGED_FILES;
         }
     }
-    if (may_copy && esk_broker_has_level(broker, ESK_LEVEL_3)) {
+    if (may_copy && esk_broker_has_level(broker, ESK_LEVEL_PACED_CATCH_UP)) {
         conditions |= ESK_CONDITION_CATCHING_UP;
     }
-    if (atomic_load(&broker->has_failed_mirror) && esk_broker_has_level(broker, ESK_LEVEL_4)) {
+    if (atomic_load(&broker->has_failed_mirror) &&
+        esk_broker_has_level(broker, ESK_LEVEL_MIRROR_HEALTH)) {
         conditions |= ESK_CONDITION_MIRROR_FAILED;
     }
-    if (atomic_load(&broker->disk_fills_up) && esk_broker_has_level(broker, ESK_LEVEL_4)) {
+    if (atomic_load(&broker->disk_fills_up) &&
+        esk_broker_has_level(broker, ESK_LEVEL_DISK_BALANCE)) {
         conditions |= ESK_CONDITION_DISK_FILLING;
     }
     if (broker->cluster != NULL && esk_cluster_uses_relay(broker->cluster)) {

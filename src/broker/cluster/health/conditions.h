@@ -27,7 +27,7 @@ enum esk_node_condition {
     ESK_CONDITION_SECURITY_DIFFERS = 1 << 20, /* Not sent: each node reads it from the catalogue. */
     /* Snapshots fill the node's link, so it gets no leaderships back yet. This is no fault. */
     ESK_CONDITION_CATCHING_UP = 1 << 21,
-    ESK_CONDITION_CHECKPOINTS_LATE = 1 << 26, /* From ESK_LEVEL_4 on. */
+    ESK_CONDITION_CHECKPOINTS_LATE = 1 << 26, /* From ESK_LEVEL_CHECKPOINT_HEALTH on. */
     ESK_CONDITION_DISK_FILLING = 1 << 24,
 };
 

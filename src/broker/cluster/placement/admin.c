@@ -320,7 +320,7 @@ static enum esk_err decide_move(struct esk_change *change, const struct esk_cata
     struct esk_placement next = moved_placement(&old, nodes);
     if (nodes.count == 0) {
         next.is_pinned = next.origin.is_pinned = move->only_cancels && old.origin.is_pinned;
-    } else if (esk_broker_has_level(move->broker, ESK_LEVEL_3)) {
+    } else if (esk_broker_has_level(move->broker, ESK_LEVEL_MOVE_ORIGINS)) {
         esk_placement_keep_origin(&old, &next);
     }
     if (nodes.count > 0 && nodes.count != esk_plan_voter_count(catalogue, old.group_id)) {

@@ -10,7 +10,8 @@ enum esk_mirrored_group_outcome {
     ESK_MIRRORED_GROUP_DIFFERS, /* A client has committed another offset here. */
     ESK_MIRRORED_GROUP_IS_QUEUE,
     ESK_MIRRORED_GROUP_NO_ROOM,
-    /* The group has moved in an earlier stage, and is ahead of the source. Needs ESK_LEVEL_4. */
+    /* The group has moved in an earlier stage, and is ahead of the source. Needs
+       ESK_LEVEL_MIRROR_STAGES. */
     ESK_MIRRORED_GROUP_MOVED,
 };
 

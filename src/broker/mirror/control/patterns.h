@@ -7,7 +7,8 @@
 
 #define ESK_MIRROR_PATTERNS_MAX 256
 
-/* In a stored list, this byte begins a pattern that excludes names. It needs ESK_LEVEL_4. */
+/* In a stored list, this byte begins a pattern that excludes names. It needs
+ * ESK_LEVEL_MIRROR_STAGES. */
 #define ESK_MIRROR_EXCLUSION '\t'
 
 struct esk_mirror_patterns {

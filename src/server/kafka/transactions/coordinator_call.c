@@ -87,7 +87,7 @@ static void send_command(struct esk_kafka_call *call, struct esk_slice id,
                              ? ESK_RULE_ADMIN
                              : esk_kafka_authorize_transactional_id(call, id, &rpc->error);
     uint64_t acl_owner =
-        esk_broker_has_level(call->options->broker, ESK_LEVEL_3) ? ESK_OWNER_ACLS : 0;
+        esk_broker_has_level(call->options->broker, ESK_LEVEL_KEYLESS_OWNERS) ? ESK_OWNER_ACLS : 0;
     command.owner = rule == ESK_RULE_ALLOW ? acl_owner : call->caller->owner;
     command.admin = esk_rule_permits(rule);
     coordinator_call->call = call;
