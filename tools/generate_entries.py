@@ -16,6 +16,22 @@ NOTE = "/* SPDX-License-Identifier: Apache-2.0 */\n" \
        "/* Generated from definitions/entries.toml; do not edit. */\n"
 
 
+def levels_of(kind: dict) -> list[int]:
+    """Returns the feature level of each version."""
+    return kind["level"] if isinstance(kind["level"], list) else [kind["level"]]
+
+
+def written_version(kind: dict) -> str:
+    """Returns a C expression for the newest version of the lowest level that holds the change."""
+    levels = levels_of(kind)
+    expression = str(levels.count(levels[0]))
+    for field, type_, *later in kind["fields"]:
+        if later and levels[later[0] - 1] > levels[0]:
+            differs = ".size > 0" if type_ in LENGTHS else f" != {later[1]}"
+            expression = f"change->{kind['name']}.{field}{differs} ? {later[0]} : {expression}"
+    return expression
+
+
 def structs(family, kind):
     name = f"esk_{family['name']}_{kind['name']}"
     lines = [f"/* {kind['about']} */", f"struct {name} {{"]
@@ -36,10 +52,12 @@ def part_labels(family):
 
 
 def header(families):
+    newest = max(kind["version"] for family in families for kind in family["entry_kind"])
     out = [NOTE + "#ifndef ESK_MODEL_ENTRIES_H", "#define ESK_MODEL_ENTRIES_H", "",
            '#include "base/error.h"', '#include "base/memory.h"', "",
            "/* The columns of a kind. All are 0 for a number that no kind has. */",
-           "struct esk_kind_rules {", "    const char *name;", "    uint8_t level;",
+           "struct esk_kind_rules {", "    const char *name;",
+           f"    uint8_t levels[{newest + 1}]; /* The feature level of each version. */",
            "    bool is_restored;", "};", ""]
     for family in families:
         prefix = f"esk_{family['name']}"
@@ -54,6 +72,8 @@ def header(families):
                 f"struct {prefix}_change {{", f"    enum {prefix}_kind kind;", "    union {"]
         out += [f"        struct {prefix}_{k['name']} {k['name']};" for k in family["entry_kind"]]
         out += ["    };", "};", "",
+                "/* Returns the version in which the change is encoded. */",
+                f"uint8_t {prefix}_entry_version(const struct {prefix}_change *change);",
                 "/* Appends the payload. Texts are at most 65535 bytes, bytes at most 4 GiB. */",
                 f"void {prefix}_encode(struct esk_buffer *out,",
                 f"                     const struct {prefix}_change *change);",
@@ -66,8 +86,10 @@ def header(families):
 
 def encode_case(family, kind):
     upper = f"ESK_{family['name'].upper()}_{kind['name'].upper()}"
-    lines = [f"    case {upper}:", f"        esk_buffer_u8(out, {kind['version']});"]
-    for field, type_, *_ in kind["fields"]:
+    lines = [f"    case {upper}:"]
+    for field, type_, *later in kind["fields"]:
+        if later:
+            lines += [f"        if (version < {later[0]}) {{", "            break;", "        }"]
         value = f"change->{kind['name']}.{field}"
         if type_ in LENGTHS:
             bits = LENGTHS[type_]
@@ -102,11 +124,19 @@ def source(families):
     for family in families:
         prefix = f"esk_{family['name']}"
         out += [f"const struct esk_kind_rules {prefix}_kinds[256] = {{"]
-        out += [f'    [{k["kind"]}] = {{"{k["name"]}", {k["level"]}, {int(k["restored"])}}},'
-                for k in family["entry_kind"]]
-        out += ["};", "", f"void {prefix}_encode(struct esk_buffer *out,",
+        out += [f'    [{k["kind"]}] = {{"{k["name"]}", {{0, {str(levels_of(k))[1:-1]}}}, '
+                f'{int(k["restored"])}}},' for k in family["entry_kind"]]
+        out += ["};", "",
+                f"uint8_t {prefix}_entry_version(const struct {prefix}_change *change) {{",
+                "    switch ((int)change->kind) {"]
+        out += [f"    case {k['kind']}:\n        return {written_version(k)};"
+                for k in family["entry_kind"] if k["version"] > 1]
+        out += ["    default:", "        return 1;", "    }"]
+        out += ["}", "", f"void {prefix}_encode(struct esk_buffer *out,",
                 f"                     const struct {prefix}_change *change) {{",
-                "    esk_buffer_u8(out, (uint8_t)change->kind);", "    switch (change->kind) {"]
+                f"    const uint8_t version = {prefix}_entry_version(change);",
+                "    esk_buffer_u8(out, (uint8_t)change->kind);",
+                "    esk_buffer_u8(out, version);", "    switch (change->kind) {"]
         for kind in family["entry_kind"]:
             out += encode_case(family, kind)
         out += ["    }", "}", "",
@@ -153,7 +183,8 @@ def document(families):
             fields = ", ".join(
                 f"`{type_} {field}`" + (f" (since version {later[0]})" if later else "")
                 for field, type_, *later in kind["fields"])
-            out += [f"| {kind['kind']} | `{kind['name']}` | {kind['level']} | {fields} | "
+            levels = ", ".join(map(str, dict.fromkeys(levels_of(kind))))
+            out += [f"| {kind['kind']} | `{kind['name']}` | {levels} | {fields} | "
                     f"{kind['about']} |"]
         out += [""]
     return "\n".join(out)
@@ -166,6 +197,9 @@ def check(families):
             for column in ["level", "restored"] + ["part"] * (family["name"] == "catalogue"):
                 if column not in kind:
                     raise ValueError(f"{kind['name']}: the kind needs the column `{column}`")
+            levels = levels_of(kind)
+            if len(levels) != kind["version"] or levels != sorted(levels):
+                raise ValueError(f"{kind['name']}: `level` must list the level of each version")
             since = [later[0] if later else 1 for _, _, *later in kind["fields"]]
             if since != sorted(since) or max(since + [1]) > kind["version"]:
                 raise ValueError(f"{kind['name']}: the fields of later versions come last, and "

@@ -128,13 +128,13 @@ static void end_without_entry(struct esk_broker_shard *shard0,
 
 /* Refuses an entry that some node could not read. This is no assertion, because a node that has
  * just restarted may know a lower level than the one at which it began a task. */
-static enum esk_err check_level(const struct esk_broker_shard *shard0, enum esk_catalogue_kind kind,
-                                struct esk_error *error) {
-    const struct esk_kind_rules *rules = &esk_catalogue_kinds[kind];
-    return rules->level <= shard0->catalogue.nodes.level
+static enum esk_err check_level(const struct esk_broker_shard *shard0,
+                                const struct esk_catalogue_change *entry, struct esk_error *error) {
+    const struct esk_kind_rules *rules = &esk_catalogue_kinds[entry->kind];
+    const uint8_t level = rules->levels[esk_catalogue_entry_version(entry)];
+    return level <= shard0->catalogue.nodes.level
                ? ESK_OK
-               : esk_require_level(shard0->broker, rules->level, rules->name, ESK_ERR_CONFLICT,
-                                   error);
+               : esk_require_level(shard0->broker, level, rules->name, ESK_ERR_CONFLICT, error);
 }
 
 static void decide_until_proposal(struct eski_changes *changes) {
@@ -147,7 +147,7 @@ static void decide_until_proposal(struct eski_changes *changes) {
         change->placements = &placements;
         pending->err = change->decide(change, &changes->shard0->catalogue, &entry, &pending->error);
         if (pending->err == ESK_OK) {
-            pending->err = check_level(changes->shard0, entry.kind, &pending->error);
+            pending->err = check_level(changes->shard0, &entry, &pending->error);
         }
         if (pending->err == ESK_OK && (entry.kind != 0 || placements.size > 0)) {
             propose(changes, &entry, change);

@@ -293,10 +293,12 @@ void eski_submit_queue_kick(struct esk_partition *partition) {
 /* Returns whether some node could not read the entry. This is no assertion, because the node that
  * asked for the entry may have learned of a raised level first. */
 static bool is_above_level(const struct esk_log_shard *shard, const struct esk_submit *submit) {
-    if (submit->kind != ESK_ENTRY_OFFSETS || submit->block->size == 0) {
+    if (submit->kind != ESK_ENTRY_OFFSETS || submit->block->size < 2) {
         return false;
     }
-    uint8_t level = esk_offsets_kinds[submit->block->data[0]].level;
+    const struct esk_kind_rules *rules = &esk_offsets_kinds[submit->block->data[0]];
+    const uint8_t version = submit->block->data[1];
+    const uint8_t level = version < sizeof rules->levels ? rules->levels[version] : 0;
     return level > ESK_LEVEL_CLUSTER && !esk_log_shard_has_level(shard, level);
 }
 
