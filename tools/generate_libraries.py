@@ -17,7 +17,8 @@ PAGE = """\
 <!-- Made from definitions/layers.toml by tools/generate_libraries.py; do not edit. -->
 # The source folders
 
-[The architecture](../docs/internals/architecture.md#layers) explains the layers.
+[The architecture](../docs/internals/architecture.md#layers) explains the layers. Only the code in
+`partition` may include its private folders.
 
 | layer | folder | contents |
 |---|---|---|
@@ -43,10 +44,17 @@ def libraries(table: dict[str, Any]) -> list[str]:
 def generate(root: pathlib.Path) -> dict[str, str]:
     folders = tomllib.loads((root / "definitions/layers.toml").read_text("utf-8"))["folder"]
     page = PAGE
-    for row in sorted(folders, key=lambda row: (row["layer"], row["name"])):
+    layers = {row["name"]: row["layer"] for row in folders}
+
+    def shown_layer(name: str) -> int:
+        """A folder outside the layers is private to its parent, and is shown with it."""
+        return int(layers[name] if layers[name] >= 0 else layers[name.partition("/")[0]])
+
+    for row in sorted(folders, key=lambda row: (shown_layer(row["name"]), row["name"])):
         if "about" not in row:
             raise ValueError(f"{row['name']}: the row needs `about`")
-        page += f"| {row['layer']} | `{row['name']}` | {row['about']} |\n"
+        private = " (private)" if row["layer"] < 0 else ""
+        page += f"| {shown_layer(row['name'])} | `{row['name']}`{private} | {row['about']} |\n"
     return {"src/README.md": page}
 
 

@@ -4,11 +4,11 @@
 #include "catalogue/catalogue.h"
 
 #include "base/list.h"
-#include "catalogue/former_names.h"
+#include "catalogue/access/former_names.h"
 #include "catalogue/kinds_private.h"
-#include "catalogue/mirrored_metadata.h"
-#include "catalogue/raft_groups_private.h"
-#include "catalogue/topics_private.h"
+#include "catalogue/mirrors/mirrored_metadata.h"
+#include "catalogue/placement/raft_groups_private.h"
+#include "catalogue/topics/topics_private.h"
 #include "model/feature_level.h"
 
 void esk_catalogue_fini(struct esk_catalogue *catalogue) {

@@ -2,7 +2,7 @@
 /* Opens the client listeners; see listeners.h. */
 #include "esker/listeners.h"
 
-#include "catalogue/node_listeners.h"
+#include "catalogue/nodes/node_listeners.h"
 #include "esker/node.h"
 
 #include <stdlib.h>

@@ -5,7 +5,7 @@
 #include "esker/security_settings.h"
 
 #include "base/hash.h"
-#include "catalogue/node_security.h"
+#include "catalogue/nodes/node_security.h"
 
 #include <inttypes.h>
 #include <stdio.h>

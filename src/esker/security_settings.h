@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The security settings that the nodes of a cluster compare; see catalogue/node_security.h. */
+/* The security settings that the nodes of a cluster compare; see catalogue/nodes/node_security.h.
+ */
 #ifndef ESK_ESKER_SECURITY_SETTINGS_H
 #define ESK_ESKER_SECURITY_SETTINGS_H
 

@@ -3,7 +3,7 @@
  * as a catalogue entry, after which the catalogue's snapshot must be readable. */
 #include "fuzz.h"
 
-#include "catalogue/raft_groups_private.h"
+#include "catalogue/placement/raft_groups_private.h"
 #include "transport/frames_private.h"
 
 #define ECHO_FLAGS_POSITION 30

@@ -4,7 +4,7 @@
 #include "broker/access/acls.h"
 
 #include "broker/access/keys_private.h"
-#include "catalogue/mirrored_metadata.h"
+#include "catalogue/mirrors/mirrored_metadata.h"
 #include "observe/limits.h"
 
 /* --- Adding and removing ACLs --- */

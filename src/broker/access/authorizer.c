@@ -2,7 +2,7 @@
 /* Decides requests from a caller's admin rights, ACLs and grants; see authorizer.h. The part that
  * needs the owners of groups is in group_access.c. */
 #include "broker/access/authorizer.h"
-#include "catalogue/mirrored_metadata.h"
+#include "catalogue/mirrors/mirrored_metadata.h"
 
 #include <stdio.h>
 

@@ -4,7 +4,7 @@
  * others. */
 #include "broker/access/needs.h"
 #include "broker/core/broker_private.h"
-#include "catalogue/node_security.h"
+#include "catalogue/nodes/node_security.h"
 
 enum esk_err esk_need_check_login(const struct esk_need *need, const struct esk_broker_shard *shard,
                                   const struct esk_caller *caller, struct esk_error *error) {

@@ -5,7 +5,7 @@
 #include "base/hash.h"
 #include "base/min_max.h"
 #include "base/time_units.h"
-#include "catalogue/keys.h"
+#include "catalogue/access/keys.h"
 #include "observe/limits.h"
 #include "security/budget_table.h"
 #include "security/usage.h"

@@ -11,7 +11,7 @@
 #include "broker/cluster/integrity/integrity_private.h"
 #include "broker/cluster/joining/founding.h"
 #include "broker/cluster/placement/balancer_private.h"
-#include "catalogue/node_security.h"
+#include "catalogue/nodes/node_security.h"
 #include "partition/replicas.h"
 #include "platform/probe.h"
 

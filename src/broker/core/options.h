@@ -37,13 +37,13 @@ struct esk_broker_options {
     const char *join;
     const char *rack;      /* May be NULL. */
     const char *node_name; /* Borrowed; may be NULL. */
-    /* See catalogue/node_security.h. Borrowed; if NULL, the node records no settings. */
+    /* See catalogue/nodes/node_security.h. Borrowed; if NULL, the node records no settings. */
     const char *security_settings;
     bool records_version; /* The node records its version and commit in the catalogue. */
     /* The time after which a dead node's replicas are rebuilt (0: never), and the disk space that
      * a rebuild leaves free. Both default to ESK_OPTION_AUTOMATIC. */
     uint64_t rebuild_after_ms, rebuild_reserve_bytes;
-    uint32_t balance_disk_percent; /* See disk_percent in catalogue/plan.h. */
+    uint32_t balance_disk_percent; /* See disk_percent in catalogue/placement/plan.h. */
     /* The node takes part only after esk_broker_advertise has named its listeners. */
     bool has_listeners;
     bool founds_new_cluster; /* The other nodes of the folder's cluster are permanently gone. */

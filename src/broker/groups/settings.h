@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads and changes the settings of a consumer group (catalogue/group_settings.h). */
+/* Reads and changes the settings of a consumer group (catalogue/settings/group_settings.h). */
 #ifndef ESK_BROKER_GROUPS_SETTINGS_H
 #define ESK_BROKER_GROUPS_SETTINGS_H
 
 #include "broker/access/caller.h"
 #include "broker/groups/request.h"
-#include "catalogue/group_settings.h"
+#include "catalogue/settings/group_settings.h"
 
 /* Returns this shard's copy of the group settings. */
 const struct esk_group_settings *esk_broker_group_settings(const struct esk_broker_shard *shard);

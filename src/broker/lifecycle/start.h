@@ -13,7 +13,7 @@ struct esk_broker;
 enum esk_err esk_broker_start(const struct esk_broker_options *options, struct esk_broker **broker,
                               struct esk_error *error);
 /* Publishes the addresses of the node's main listeners, each HOST:PORT or empty, and the list that
- * catalogue/node_listeners.h describes. A node with
+ * catalogue/nodes/node_listeners.h describes. A node with
  * options.has_listeners calls it once, when the listeners are open. Blocks until the other nodes
  * have the addresses, unless there is no majority. */
 void esk_broker_advertise(struct esk_broker *broker, const char *http, const char *binary,

@@ -71,7 +71,7 @@ struct esk_node_view {
     bool is_absent; /* As in struct esk_node_status. */
     const char *rack;
     const char *http, *binary, *kafka; /* HOST:PORT of each protocol's main listener. */
-    const char *listeners;             /* See catalogue/node_listeners.h. */
+    const char *listeners;             /* See catalogue/nodes/node_listeners.h. */
 };
 /* Lists the nodes in id order, including this node but no other joining node. Returns the count. */
 uint32_t esk_broker_nodes(const struct esk_broker_shard *shard,

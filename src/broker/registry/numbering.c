@@ -4,7 +4,7 @@
  * registry's ids stay readable. A request that specifies an id or version either gets exactly that
  * value or fails. */
 #include "broker/registry/schemas_private.h"
-#include "catalogue/mirrored_metadata.h"
+#include "catalogue/mirrors/mirrored_metadata.h"
 
 static enum esk_err not_permitted(struct esk_schema_operation *operation, enum esk_err err) {
     operation->fault = ESK_SCHEMA_FAULT_NOT_PERMITTED;

@@ -8,7 +8,7 @@
 #include "broker/registry/schemas_private.h"
 
 #include "broker/access/authorizer.h"
-#include "catalogue/mirrored_metadata.h"
+#include "catalogue/mirrors/mirrored_metadata.h"
 #include "platform/fair_queue.h"
 
 #include <stdlib.h>

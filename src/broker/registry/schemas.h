@@ -7,7 +7,7 @@
 
 #include "broker/access/caller.h"
 #include "broker/metadata/changes.h"
-#include "catalogue/schemas.h"
+#include "catalogue/schemas/schemas.h"
 
 /* One version of a subject. Valid for the current loop iteration, or from esk_schema_view_retain
  * until esk_schema_view_release. */

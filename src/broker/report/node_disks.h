@@ -6,7 +6,7 @@
 
 #include "broker/report/node_stats.h"
 #include "broker/report/topic_stats.h"
-#include "catalogue/nodes.h"
+#include "catalogue/nodes/nodes.h"
 
 struct esk_node_disk {
     uint32_t node;

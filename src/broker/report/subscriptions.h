@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Client metrics subscriptions (KIP-714): which Kafka clients should push which metrics.
- * catalogue/subscriptions.h stores them. */
+ * catalogue/settings/subscriptions.h stores them. */
 #ifndef ESK_BROKER_REPORT_SUBSCRIPTIONS_H
 #define ESK_BROKER_REPORT_SUBSCRIPTIONS_H
 

@@ -7,7 +7,7 @@
 
 #include "base/map.h"
 #include "broker/rpc/rpc.h"
-#include "catalogue/placement.h"
+#include "catalogue/placement/placement.h"
 
 /* A shard's majority checks. Only the shard's loop uses them. */
 struct eski_majority_checks {

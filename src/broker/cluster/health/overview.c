@@ -9,7 +9,7 @@
 #include "broker/cluster/registration_private.h"
 #include "broker/core/steps.h"
 #include "broker/metadata/leaders_private.h"
-#include "catalogue/node_security.h"
+#include "catalogue/nodes/node_security.h"
 
 static void list_nodes(const struct esk_broker_shard *shard, bool has_room,
                        struct esk_cluster_overview *overview) {

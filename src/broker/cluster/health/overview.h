@@ -5,7 +5,7 @@
 
 #include "broker/cluster/placement/disk_use.h"
 #include "broker/metadata/replica_set.h"
-#include "catalogue/nodes.h"
+#include "catalogue/nodes/nodes.h"
 
 #define ESK_OVERVIEW_ROWS_MAX 100
 

@@ -14,7 +14,7 @@
 #include "broker/cluster/registration_private.h"
 #include "broker/core/steps.h"
 #include "broker/metadata/catalogue_barrier.h"
-#include "catalogue/plan.h"
+#include "catalogue/placement/plan.h"
 
 #include <stdlib.h>
 

@@ -6,7 +6,7 @@
 #include "broker/cluster/health/conditions.h"
 #include "broker/core/broker_private.h"
 #include "broker/core/steps.h"
-#include "catalogue/plan.h"
+#include "catalogue/placement/plan.h"
 
 /* The nodes other than the one that is to stop. */
 struct others {

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The balancer: runs the placement plan of catalogue/plan.h with a shard's view of the nodes. */
+/* The balancer: runs the placement plan of catalogue/placement/plan.h with a shard's view of the
+ * nodes. */
 #ifndef ESK_BROKER_CLUSTER_BALANCER_PRIVATE_H
 #define ESK_BROKER_CLUSTER_BALANCER_PRIVATE_H
 
 #include "broker/core/broker_private.h"
-#include "catalogue/plan.h"
+#include "catalogue/placement/plan.h"
 
 void eski_plan_init(struct esk_plan *plan, const struct esk_broker_shard *shard);
 

@@ -7,7 +7,7 @@
  * group's own majority can move a replica. No data is given up.
  *
  * Rebuilding: when one node has been the only dead node for --rebuild-after, it is overdue, and the
- * plan moves its replicas to spare nodes (catalogue/plan.h). The node stays a member.
+ * plan moves its replicas to spare nodes (catalogue/placement/plan.h). The node stays a member.
  *
  * All functions run in shard 0's loop, except for eski_rebuild_after_ms, which any shard may
  * call. */

@@ -8,7 +8,7 @@
 #ifndef ESK_BROKER_CLUSTER_DISK_USE_H
 #define ESK_BROKER_CLUSTER_DISK_USE_H
 
-#include "catalogue/plan.h"
+#include "catalogue/placement/plan.h"
 
 #include <stdatomic.h>
 

@@ -7,8 +7,8 @@
 #include "broker/mirror/metadata/acl_names.h"
 #include "broker/source/source.h"
 #include "broker/topics/topics.h"
-#include "catalogue/acls.h"
-#include "catalogue/mirrored_metadata.h"
+#include "catalogue/access/acls.h"
+#include "catalogue/mirrors/mirrored_metadata.h"
 
 #include <stdlib.h>
 

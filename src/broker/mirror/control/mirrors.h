@@ -6,7 +6,7 @@
 
 #include "broker/mirror/records/records.h"
 #include "broker/mirror/warnings.h"
-#include "catalogue/mirrors.h"
+#include "catalogue/mirrors/mirrors.h"
 
 enum esk_mirror_verb {
     ESK_MIRROR_CREATE,

@@ -9,7 +9,7 @@
 #include "broker/mirror/metadata/acls_private.h"
 
 #include "broker/mirror/control/patterns.h"
-#include "catalogue/acls.h"
+#include "catalogue/access/acls.h"
 #include "model/names.h"
 
 static bool is_broad(const struct esk_acl *acl) {

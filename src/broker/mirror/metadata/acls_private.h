@@ -8,7 +8,7 @@
 #include "broker/mirror/metadata/acl_names.h"
 #include "broker/mirror/step.h"
 #include "broker/source/source.h"
-#include "catalogue/mirrored_metadata.h"
+#include "catalogue/mirrors/mirrored_metadata.h"
 
 enum eski_acl_source {
     ESKI_SOURCE_KAFKA,

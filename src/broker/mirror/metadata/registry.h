@@ -5,7 +5,7 @@
 #define ESK_BROKER_MIRROR_METADATA_REGISTRY_H
 
 #include "broker/source/credentials.h"
-#include "catalogue/schemas.h"
+#include "catalogue/schemas/schemas.h"
 
 #define ESK_REGISTRY_GETS_MAX 16 /* The number of concurrent requests. */
 

@@ -5,7 +5,7 @@
 #define ESK_BROKER_MIRROR_METADATA_SCHEMA_PLAN_PRIVATE_H
 
 #include "broker/mirror/metadata/registry.h"
-#include "catalogue/mirrored_metadata.h"
+#include "catalogue/mirrors/mirrored_metadata.h"
 
 struct eski_schema_plan {
     const struct esk_catalogue *catalogue;

@@ -3,7 +3,7 @@
  * addresses in the catalogue; a standalone broker uses the address in the client's session. */
 #include "server/kafka/protocol/nodes.h"
 
-#include "catalogue/node_listeners.h"
+#include "catalogue/nodes/node_listeners.h"
 #include "server/connection/listener.h"
 
 #include <stdlib.h>

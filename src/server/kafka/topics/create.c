@@ -3,7 +3,7 @@
  * ready, regardless of the request's timeout. */
 #include "server/kafka/topics/configs_private.h"
 
-#include "catalogue/plan.h"
+#include "catalogue/placement/plan.h"
 #include "model/limits.h"
 #include "model/names.h"
 #include "observe/log.h"

@@ -6,7 +6,7 @@
 #include "broker/cluster/placement/admin.h"
 #include "broker/report/node_disks.h"
 #include "broker/report/raft.h"
-#include "catalogue/node_listeners.h"
+#include "catalogue/nodes/node_listeners.h"
 #include "server/http/calls/calls_private.h"
 
 void eski_write_nodes(struct esk_json_writer *writer, const char *name,
