@@ -3,6 +3,8 @@
  * with offsets are parsed in hex_dump.c. */
 #include "atlas/hex_private.h"
 
+#include "base/text_file.h"
+
 #include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -201,8 +203,7 @@ bool esk_hex_is_text(struct esk_slice bytes) {
 }
 
 static bool read_form(struct eski_hex *hex, struct esk_slice text) {
-    if (text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0)
-        text = esk_slice(text.data + 3, text.size - 3);
+    text = esk_text_without_bom(text);
     hex->at = (const char *)text.data;
     hex->end = hex->at + text.size;
     if (eski_hex_is_dump(text))

@@ -3,6 +3,8 @@
  * begin with # or ;. Anything ambiguous is an error that names the file and line. */
 #include "esker/options_private.h"
 
+#include "base/text_file.h"
+
 #include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
@@ -10,38 +12,6 @@
 #include <string.h>
 
 #define FILE_BYTES_MAX 65536 /* The largest --config file. */
-
-/* Characters that are invisible in an editor: space, tab, no-break space, zero-width space and the
- * byte order mark. */
-static const char *const blanks[] = {" ", "\t", "\xc2\xa0", "\xe2\x80\x8b", "\xef\xbb\xbf"};
-#define BLANK_COUNT (sizeof(blanks) / sizeof(blanks[0]))
-
-/* Returns the size in bytes of the blank at the start (or end) of the text, or 0 if there is
- * none. */
-static size_t blank_size(const char *text, size_t size, bool at_end) {
-    for (size_t i = 0; i < BLANK_COUNT; i++) {
-        size_t blank = strlen(blanks[i]);
-        if (size >= blank && memcmp(at_end ? text + size - blank : text, blanks[i], blank) == 0) {
-            return blank;
-        }
-    }
-    return 0;
-}
-
-/* Trims blanks from both ends of the text, in place. */
-static char *trim(char *text) {
-    size_t size = strlen(text);
-    size_t blank;
-    while ((blank = blank_size(text, size, false)) > 0) {
-        text += blank;
-        size -= blank;
-    }
-    while ((blank = blank_size(text, size, true)) > 0) {
-        size -= blank;
-    }
-    text[size] = '\0';
-    return text;
-}
 
 /* Finds an option by name, ignoring case. Also accepts its command-line and environment variable
  * spellings. */
@@ -77,21 +47,20 @@ struct earlier {
 };
 
 /* Parses a line that is neither blank nor a comment. `given` is indexed by option. */
-static enum esk_err read_setting(struct esk_options *options, char *line, unsigned number,
-                                 const char *path, struct earlier *given, struct esk_error *error) {
+static enum esk_err read_setting(struct esk_options *options, char *line,
+                                 const struct esk_text_lines *lines, const char *path,
+                                 struct earlier *given, struct esk_error *error) {
     char where[256];
-    snprintf(where, sizeof(where), "%.200s:%u: ", path, number);
-    char *equals = strchr(line, '=');
+    snprintf(where, sizeof(where), "%.200s:%u: ", path, lines->number);
     if (*line == '[') {
         return esk_fail(error, ESK_ERR_INVALID,
                         "%s%.100s: there are no sections; leave this line out", where, line);
     }
-    if (!equals) {
+    const char *name = line, *value = esk_text_lines_value(lines, line);
+    if (!value) {
         return esk_fail(error, ESK_ERR_INVALID, "%sthe line has no '=': name = value is expected",
                         where);
     }
-    *equals = '\0';
-    const char *name = trim(line);
     enum esk_option option = find_option(name);
     if ((unsigned)option == ESK_OPTION_COUNT) {
         return eski_option_unknown(where, esk_slice_text(name), error);
@@ -109,8 +78,7 @@ static enum esk_err read_setting(struct esk_options *options, char *line, unsign
     if (given[option].line == 0) {
         given[option].is_overridden = options->values[option].text != NULL;
     }
-    given[option].line = number;
-    const char *value = trim(equals + 1);
+    given[option].line = lines->number;
     if (!strchr("\"'", *value) && has_comment(value)) {
         return esk_fail(error, ESK_ERR_INVALID, "%s%s: a comment needs a line of its own", where,
                         name);
@@ -162,17 +130,6 @@ static enum esk_err check_text(const char *path, const char *text, size_t size,
     return ESK_OK;
 }
 
-/* Terminates the line with NUL and returns the next line, or NULL after the last. */
-static char *cut_line(char *line) {
-    char *end = line + strcspn(line, "\r\n");
-    if (*end == '\0') {
-        return NULL;
-    }
-    size_t size = end[0] == '\r' && end[1] == '\n' ? 2 : 1;
-    *end = '\0';
-    return end + size;
-}
-
 enum esk_err eski_options_read_file(struct esk_options *options, const char *path,
                                     struct esk_error *error) {
     char *text = esk_alloc(FILE_BYTES_MAX + 2);
@@ -182,14 +139,9 @@ enum esk_err eski_options_read_file(struct esk_options *options, const char *pat
         err = check_text(path, text, size, error);
     }
     struct earlier given[ESK_OPTION_COUNT] = {0};
-    char *line = text;
-    for (unsigned number = 1; err == ESK_OK && line; number++) {
-        char *next = cut_line(line);
-        line = trim(line);
-        if (*line != '\0' && *line != '#' && *line != ';') {
-            err = read_setting(options, line, number, path, given, error);
-        }
-        line = next;
+    struct esk_text_lines lines = {.rest = text, .comments = "#;", .blanks = ESK_BLANKS_INVISIBLE};
+    for (char *line; err == ESK_OK && (line = esk_text_lines_next(&lines)) != NULL;) {
+        err = read_setting(options, line, &lines, path, given, error);
     }
     free(text);
     return err;

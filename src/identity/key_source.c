@@ -3,6 +3,7 @@
  * is opened anew each time, so it may be replaced. */
 #include "identity/key_source_private.h"
 
+#include "base/text_file.h"
 #include "base/utf16.h"
 
 #include <ctype.h>
@@ -44,7 +45,7 @@ static enum esk_err load_token(const struct eski_key_source *source, struct esk_
     }
     struct esk_buffer text = {0};
     enum esk_err err = load_text(source, source->token_path, &text, error);
-    size_t at = text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+    size_t at = esk_text_bom_size(esk_buffer_slice(&text));
     while (at < text.size && isspace(text.data[at])) {
         at++;
     }

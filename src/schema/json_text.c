@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Parses JSON schema texts, adding the padding that the parser requires, and writes canonical JSON.
  * The parser limits the depth and rejects duplicate keys. */
+#include "base/text_file.h"
 #include "schema/schema_private.h"
 #include "wire/json/copy.h"
 
@@ -9,9 +10,7 @@
 enum esk_err eski_json_text_init(struct eski_json_text *text, struct esk_slice bytes,
                                  struct esk_error *error) {
     text->document = esk_json_document_create();
-    if (bytes.size >= 3 && memcmp(bytes.data, "\xef\xbb\xbf", 3) == 0) {
-        bytes = esk_slice(bytes.data + 3, bytes.size - 3); /* Skip a byte order mark. */
-    }
+    bytes = esk_text_without_bom(bytes);
     uint8_t *padded = esk_alloc(bytes.size + ESK_JSON_PADDING);
     if (bytes.size > 0) {
         memcpy(padded, bytes.data, bytes.size);

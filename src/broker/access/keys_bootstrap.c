@@ -6,6 +6,8 @@
  * supplies the secret, and no file is written. */
 #include "broker/access/keys_private.h"
 
+#include "base/text_file.h"
+
 #include <ctype.h>
 #include <stdlib.h>
 
@@ -86,7 +88,7 @@ static enum esk_err store_secret(struct esk_broker *broker, const char *secret,
 /* Returns the text without a byte order mark and surrounding white space, or an empty slice if the
  * rest is not hexadecimal or base64. */
 static struct esk_slice secret_in(const uint8_t *text, size_t end) {
-    size_t start = end >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+    size_t start = esk_text_bom_size(esk_slice(text, end));
     while (start < end && isspace(text[start])) {
         start++;
     }

@@ -4,6 +4,7 @@
  * ignoring it could weaken the connection. */
 #include "broker/source/credentials.h"
 
+#include "base/text_file.h"
 #include "base/utf16.h"
 #include "broker/core/broker_private.h"
 #include "broker/source/source.h"
@@ -91,29 +92,17 @@ static bool begins_with(const char *text, const char *prefix) {
     return strncasecmp(text, prefix, strlen(prefix)) == 0;
 }
 
-static char *trim(char *text) {
-    text += strspn(text, " \t");
-    for (size_t size = strlen(text); size > 0 && strchr(" \t", text[size - 1]) != NULL; size--) {
-        text[size - 1] = '\0';
-    }
-    return text;
-}
-
 /* --- Lines --- */
 
-static enum esk_err read_line(char *line, struct properties *properties, struct esk_error *error) {
-    if (*line == '\0' || *line == '#' || *line == '!') {
-        return ESK_OK;
-    }
-    const char *name = trim(strsep(&line, "="));
-    if (line == NULL || *name == '\0' || name[strspn(name, NAME_CHARACTERS)] != '\0') {
+static enum esk_err read_property(const char *name, const char *value,
+                                  struct properties *properties, struct esk_error *error) {
+    if (value == NULL || *name == '\0' || name[strspn(name, NAME_CHARACTERS)] != '\0') {
         return esk_fail(error, ESK_ERR_INVALID, "write one property on each line, as NAME=VALUE");
     }
     bool is_registry = begins_with(name, REGISTRY_PREFIX);
     name += is_registry ? strlen(REGISTRY_PREFIX) : 0;
     int property = choose(name, names);
     if (property >= 0) {
-        const char *value = trim(line);
         if (*value == '"' && (property == PROTOCOL || property == USER)) {
             return esk_fail(error, ESK_ERR_INVALID, "write all values without quotes");
         }
@@ -130,16 +119,12 @@ static enum esk_err read_line(char *line, struct properties *properties, struct 
 }
 
 static enum esk_err read_lines(char *text, struct properties *properties, struct esk_error *error) {
-    text += begins_with(text, "\xef\xbb\xbf") ? 3 : 0;
-    for (unsigned number = 1; *text != '\0'; number++) {
-        char *end = text + strcspn(text, "\r\n");
-        char *next = end + (begins_with(end, "\r\n") ? 2 : *end != '\0');
-        *end = '\0';
-        if (read_line(trim(text), properties, error) != ESK_OK) {
-            esk_wrap(error, "line %u", number);
+    struct esk_text_lines lines = {.rest = text, .comments = "#!"};
+    for (char *line; (line = esk_text_lines_next(&lines)) != NULL;) {
+        if (read_property(line, esk_text_lines_value(&lines, line), properties, error) != ESK_OK) {
+            esk_wrap(error, "line %u", lines.number);
             return ESK_ERR_INVALID;
         }
-        text = next;
     }
     return properties->count > 0 ? ESK_OK
                                  : esk_fail(error, ESK_ERR_INVALID, "set security.protocol");

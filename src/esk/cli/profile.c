@@ -114,26 +114,13 @@ static bool is_space(const char *at) {
     return *at == ' ' || *at == '\t';
 }
 
-static bool is_hard_space(const char *at) {
-    /* A no-break space, as pasted from web pages. */
-    return (uint8_t)at[0] == 0xc2 && (uint8_t)at[1] == 0xa0;
-}
-
 static char *trim(char *text) {
-    while (is_space(text) || is_hard_space(text)) {
-        text += is_space(text) ? 1 : 2;
-    }
-    char *end = text + strlen(text);
-    while (end > text && (is_space(end - 1) || (end - text > 1 && is_hard_space(end - 2)))) {
-        end -= is_space(end - 1) ? 1 : 2;
-        *end = '\0';
-    }
-    return text;
+    return esk_text_trim(text, ESK_BLANKS_NO_BREAK);
 }
 
 /* Removes the quotes around a value and any trailing comment. */
 static enum esk_err unquote(const struct parser *parser, char **value) {
-    char *text = trim(*value);
+    char *text = *value;
     char quote = *text;
     if (quote != '"' && quote != '\'') {
         for (char *at = text; *at; at++) {
@@ -164,18 +151,14 @@ static bool is_name(const char *text, const char *name) {
     return *text == *name;
 }
 
-static enum esk_err read_pair(struct parser *parser, char *text) {
-    char *equals = strchr(text, '=');
-    if (!equals) {
+static enum esk_err read_pair(struct parser *parser, const char *name, char *value) {
+    if (!value) {
         return refuse_line(parser, "expected [SECTION] or NAME = VALUE", "");
     }
     if (!parser->here) {
         return refuse_line(parser, "no [SECTION] is above it; put general settings under [default]",
                            "");
     }
-    *equals = '\0';
-    char *value = equals + 1;
-    const char *name = trim(text);
     unsigned setting = 0;
     while (setting < ESK_PROFILE_SETTING_COUNT &&
            !is_name(name, esk_profile_setting_names[setting])) {
@@ -223,20 +206,13 @@ static enum esk_err begin_section(struct parser *parser, char *text) {
     return ESK_OK;
 }
 
-/* Parses every line of the text. A line may end in LF, CR LF or CR. */
 static enum esk_err read_lines(struct parser *parser, char *text) {
     enum esk_err err = ESK_OK;
-    for (parser->line = 1; *text && err == ESK_OK; parser->line++) {
-        char *next = text + strcspn(text, "\r\n");
-        size_t end_size = next[0] == '\r' && next[1] == '\n' ? 2 : *next != '\0';
-        *next = '\0';
-        text = trim(text);
-        if (*text == '[') {
-            err = begin_section(parser, text);
-        } else if (*text && *text != '#' && *text != ';') {
-            err = read_pair(parser, text);
-        }
-        text = next + end_size;
+    struct esk_text_lines lines = {.rest = text, .comments = "#;", .blanks = ESK_BLANKS_NO_BREAK};
+    for (char *line; err == ESK_OK && (line = esk_text_lines_next(&lines)) != NULL;) {
+        parser->line = lines.number;
+        err = *line == '[' ? begin_section(parser, line)
+                           : read_pair(parser, line, esk_text_lines_value(&lines, line));
     }
     return err;
 }
@@ -295,7 +271,7 @@ enum esk_err esk_profile_read(struct esk_profile *profile, const char *path, boo
     struct esk_slice text = esk_slice(profile->text, size);
     err = check_text(&parser, text);
     if (err == ESK_OK) {
-        err = read_lines(&parser, profile->text + esk_text_bom_size(text));
+        err = read_lines(&parser, profile->text);
     }
     const struct section *found = parser.exact.name ? &parser.exact : &parser.alike;
     memcpy(profile->values, found->values, sizeof(profile->values));

@@ -8,10 +8,6 @@
 
 #define UNMARKED_BYTES_MIN 8 /* The bytes needed for detection without a mark or a line ending. */
 
-size_t esk_text_bom_size(struct esk_slice text) {
-    return text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
-}
-
 bool esk_text_is_blank(struct esk_slice line) {
     size_t i = 0;
     while (i < line.size && (line.data[i] == ' ' || line.data[i] == '\t')) {

@@ -1,16 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Detects byte order marks and unsupported encodings in files saved by editors and spreadsheets.
- * Does no I/O. */
+/* Detects unsupported encodings in files saved by editors and spreadsheets. Does no I/O. */
 #ifndef ESK_ESK_CLI_TEXT_H
 #define ESK_ESK_CLI_TEXT_H
 
 #include "base/memory.h"
+#include "base/text_file.h"
 
 /* Advice to append to an error about an unsupported encoding. */
 #define ESK_TEXT_SAVE_AS "save it as UTF-8"
-
-/* Returns 3 if the text begins with a UTF-8 byte order mark, and otherwise 0. */
-size_t esk_text_bom_size(struct esk_slice text);
 
 /* Returns whether the line contains only spaces and tabs. */
 bool esk_text_is_blank(struct esk_slice line);

@@ -284,7 +284,7 @@ static void destroy(void *state) {
 
 /* Copies the text instead of serializing its values, so that numbers keep every digit. */
 static bool append_compact(struct eski_conversion *conversion, struct esk_slice json) {
-    size_t mark = esk_json_bom_size(json);
+    size_t mark = esk_text_bom_size(json);
     json = esk_slice(json.data + mark, json.size - mark);
     uint8_t *room = esk_buffer_grow(conversion->out, json.size);
     conversion->out->size += esk_json_source_compact(json, room);

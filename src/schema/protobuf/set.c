@@ -3,6 +3,7 @@
  * FileDescriptorSet in base64 with optional line breaks. An import resolves to the reference with
  * that name or to one of protobuf's well-known files. Otherwise its types are identified by name
  * only. */
+#include "base/text_file.h"
 #include "schema/protobuf/build_private.h"
 #include "wire/json/base64.h"
 
@@ -34,8 +35,7 @@ static const struct {
 /* --- Loading one input: .proto text or a base64 descriptor --- */
 
 bool eski_proto_is_base64(struct esk_slice text) {
-    bool has_mark = text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0;
-    for (size_t i = has_mark ? 3 : 0; i < text.size; i++) {
+    for (size_t i = esk_text_bom_size(text); i < text.size; i++) {
         uint8_t c = text.data[i];
         if (!((c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') ||
               c == '+' || c == '/' || c == '=' || c == '\r' || c == '\n')) {
@@ -113,9 +113,7 @@ static enum esk_err add_descriptor_set(struct eski_proto_set *set, struct esk_sl
 static enum esk_err add_text(struct eski_proto_set *set, struct esk_slice name,
                              struct esk_slice text, struct eski_proto_file **file) {
     size_t size = 0;
-    if (text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0) {
-        text = esk_slice(text.data + 3, text.size - 3); /* Skip a byte order mark. */
-    }
+    text = esk_text_without_bom(text);
     const uint8_t *base64 = find_base64(set, text, &size);
     if (base64 == NULL) {
         *file = eski_proto_add_file(set, name);

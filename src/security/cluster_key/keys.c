@@ -2,6 +2,8 @@
 /* Parses the cluster key file. Blank lines and lines that begin with # are skipped. */
 #include "security/cluster_key/keys.h"
 
+#include "base/text_file.h"
+
 #include <ctype.h>
 #include <gnutls/crypto.h>
 #include <inttypes.h>
@@ -47,9 +49,7 @@ enum esk_err esk_cluster_keys_parse(struct esk_slice text, struct esk_cluster_ke
     if (text.size > 0 && memchr(text.data, 0, text.size) != NULL) {
         return esk_fail(error, ESK_ERR_INVALID, "it is UTF-16 or binary: save it as UTF-8");
     }
-    if (text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0) {
-        text = esk_slice(text.data + 3, text.size - 3);
-    }
+    text = esk_text_without_bom(text);
     for (unsigned number = 1; text.size > 0; number++) {
         struct esk_slice line = take_key_line(&text);
         if (line.size == 0 || line.data[0] == '#') {

@@ -3,12 +3,13 @@
  * environment variables is read like AWS's credentials and config files. */
 #include "tier/store/credentials_private.h"
 
+#include "base/text_file.h"
+
 #include <errno.h>
 #include <stdlib.h>
 #include <strings.h>
 #include <sys/stat.h>
 
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define BLANKS " \t"
 
 static const char *const setting_names[ESKI_SETTING_COUNT] = {
@@ -81,17 +82,19 @@ void eski_profile_parse(char *text, const char *name, struct eski_profile *profi
     bool is_ours = true;
     /* The indent of a line like "s3 =", whose nested lines are skipped. */
     size_t outer_indent = SIZE_MAX;
-    for (char *value; (value = strsep(&text, "\r\n")) != NULL;) {
-        size_t indent = strspn(value, BLANKS);
-        char *key = trim(strsep(&value, "="), BLANKS "\"'");
+    /* A comment needs no rule here, because unknown names are ignored. */
+    struct esk_text_lines lines = {.rest = text, .comments = ""};
+    for (char *line; (line = esk_text_lines_next(&lines)) != NULL;) {
+        char *value = esk_text_lines_value(&lines, line);
+        char *key = trim(line, BLANKS "\"'");
         key += strncmp(key, "export ", 7) == 0 ? 7 : 0;
         profile->cause = profile->cause != NULL ? profile->cause : cause_in_line(key);
         if (*key == '[') {
             is_ours = is_section_of(key, name);
             profile->has_section |= is_ours;
             outer_indent = SIZE_MAX;
-        } else if (is_ours && value != NULL && indent <= outer_indent) {
-            outer_indent = value[strspn(value, BLANKS)] == '\0' ? indent : SIZE_MAX;
+        } else if (is_ours && value != NULL && lines.indent <= outer_indent) {
+            outer_indent = *value == '\0' ? lines.indent : SIZE_MAX;
             add_setting(profile, key, value);
         }
     }
@@ -121,7 +124,7 @@ enum esk_err eski_text_file_load(struct esk_platform *platform, const char *path
     if (err != ESK_OK) {
         return err;
     }
-    size_t skipped = size >= 3 && memcmp(bytes, BYTE_ORDER_MARK, 3) == 0 ? 3 : 0;
+    size_t skipped = esk_text_bom_size(esk_slice(bytes, size));
     if (size > 0 && memchr(bytes, 0, size) != NULL) {
         err = esk_fail(error, ESK_ERR_INVALID, "%s is not UTF-8 text; it may be UTF-16", path);
     } else {

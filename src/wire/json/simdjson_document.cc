@@ -364,7 +364,7 @@ static esk_err refuse_at(const esk_json_fault &fault, esk_error *error) {
 
 esk_err esk_json_document_parse(esk_json_document *document, struct esk_slice text,
                                 esk_json_value *root, esk_error *error) {
-    const size_t mark_size = esk_json_bom_size(text);
+    const size_t mark_size = esk_text_bom_size(text);
     const struct esk_slice json = esk_slice(text.data + mark_size, text.size - mark_size);
     dom::element element;
     esk_json_fault fault = {0, "nested too deeply"};

@@ -277,7 +277,7 @@ bool esk_json_validate(struct esk_slice text, struct esk_json_fault *fault) {
         return false;
     }
     struct scan scan = {text.data, text.data, text.data + text.size, fault};
-    scan.at += esk_json_bom_size(text);
+    scan.at += esk_text_bom_size(text);
     bool valid = value(&scan, 0);
     if (valid && scan.at < scan.end) {
         valid = fault_at(&scan, scan.at, "text after the document");

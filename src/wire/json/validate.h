@@ -6,6 +6,7 @@
 #define ESK_WIRE_JSON_VALIDATE_H
 
 #include "base/bytes.h"
+#include "base/text_file.h"
 
 #ifdef __cplusplus
 extern "C" {
@@ -16,11 +17,6 @@ struct esk_json_fault {
     size_t position;
     const char *reason; /* A static string, such as "expected ':'". */
 };
-
-/* Returns the size of a leading byte order mark: 0 or 3. */
-static inline size_t esk_json_bom_size(struct esk_slice text) {
-    return text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
-}
 
 /* Returns true if the text is valid JSON, and otherwise fills *fault. */
 bool esk_json_validate(struct esk_slice text, struct esk_json_fault *fault);

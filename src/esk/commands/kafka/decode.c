@@ -9,6 +9,7 @@
 #include "atlas/row.h"
 #include "atlas/tree.h"
 #include "base/min_max.h"
+#include "base/text_file.h"
 #include "esk/commands/kafka/kafka_private.h"
 
 #include <stdlib.h>
@@ -66,7 +67,7 @@ static int each_line(FILE *file, struct esk_json_document *document, struct esk_
     ssize_t size;
     int status = 0;
     for (bool first = true; (size = getline(&line, &room, file)) >= 0; first = false) {
-        if (first && size >= 3 && memcmp(line, "\xef\xbb\xbf", 3) == 0) {
+        if (first && esk_text_bom_size(esk_slice(line, (size_t)size)) > 0) {
             size -= 3; /* a byte order mark */
             memmove(line, line + 3, (size_t)size);
         } else if (first && size >= 2 &&

@@ -3,6 +3,7 @@
  * comment. */
 #include "server/http/protocol/browser_guard_private.h"
 
+#include "base/text_file.h"
 #include "wire/http/authority.h"
 
 /* Removes and returns the first word of the line, or an empty slice if none is left. */
@@ -60,9 +61,7 @@ static bool line_gives(struct esk_slice line, struct esk_slice name) {
 }
 
 bool eski_hosts_is_loopback(struct esk_slice file, struct esk_slice name) {
-    if (file.size >= 3 && memcmp(file.data, "\xef\xbb\xbf", 3) == 0) {
-        file = esk_slice(file.data + 3, file.size - 3);
-    }
+    file = esk_text_without_bom(file);
     while (file.size) {
         const uint8_t *feed = memchr(file.data, '\n', file.size);
         size_t size = feed ? (size_t)(feed - file.data) : file.size;

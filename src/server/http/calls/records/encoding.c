@@ -132,7 +132,7 @@ static enum esk_err append_from_text(struct eski_schema_encoding *encoding, bool
     struct esk_json_fault fault;
     enum esk_err err;
     if (esk_json_validate(text, &fault)) {
-        size_t mark = esk_json_bom_size(text);
+        size_t mark = esk_text_bom_size(text);
         json.size = esk_json_source_compact(esk_slice(text.data + mark, text.size - mark),
                                             esk_buffer_grow(&json, text.size));
         err = esk_schema_set_encode(schemas, is_key, id, esk_buffer_slice(&json), message, out,
