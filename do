@@ -64,7 +64,7 @@ introduce() {
 
 Esker starts; its address is http://127.0.0.1:9000, for Kafka's clients 127.0.0.1:9092.
 Ctrl-C stops it.
-  try              curl localhost:9000/healthz     README.md has a first session
+  try              curl localhost:9000/healthz     docs/guides/tutorial.md has more
   another port     ./do run -- --bind 127.0.0.1:9100
   a second broker  ./do run -- --bind 127.0.0.1:9100 --data-dir ./second
 

@@ -27,7 +27,7 @@ This table says which operation a request needs on each resource that it names. 
 [ACLs](../guides/acls.md) explains how ACLs, grants and ownership permit an operation. The column
 *HTTP* has the operations of [the routes](http-routes.md). A route that needs an admin key and is
 not listed here is open to no ACL. Every POST, PUT and DELETE under `/admin` and `/cluster` also
-needs [a login](../guides/security.md#authentication-in-a-cluster).
+needs [a login](access-rules.md#authentication-in-a-cluster).
 
 | purpose | needs | Kafka | HTTP | ES01 |
 |---|---|---|---|---|
@@ -91,7 +91,7 @@ def page_row(need: Need) -> str:
         else f"{need[resource]} on the {resource.replace('_', ' ')}"
         for resource in RESOURCES if resource in need)
     if need.get("login"):
-        login = "[a login](../guides/security.md#authentication-in-a-cluster)"
+        login = "[a login](access-rules.md#authentication-in-a-cluster)"
         operations = f"{login} and {operations}" if operations else login
     requests = [", ".join(f"`{name}`" for name in need.get(protocol, [])) for protocol in PROTOCOLS]
     return f"| {need['about']} | {operations} | {' | '.join(requests)} |\n"

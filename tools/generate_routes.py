@@ -140,7 +140,7 @@ for 30 s. A request gets 503 instead of waiting if its client has closed the sen
 connection, if the broker is stopping, or if the request arrived beyond the limit `connections`.
 These refusals count towards [the limit `request_memory`](limits.md).
 
-Admin keys and keys with [Describe on the cluster](../guides/acls.md#lists-metrics-and-schemas)
+Admin keys and keys with [Describe on the cluster](access-rules.md#lists-metrics-and-schemas)
 share a separate limit of the same size, so other keys cannot make them wait.
 
 | route | requests at a time in each shard |

@@ -10,7 +10,6 @@ benchmark, with these fields:
                          a row from an earlier run of other cases has its own commit and machine;
                          `rounds` and `beside_rounds`, if present, have the figures of each round
   results                all lines that the run printed, including its goals; not shown on the page
-A run with `--other` is kept under the name "NAME --other".
 """
 import json
 import pathlib
@@ -40,11 +39,6 @@ Results = dict[str, dict[str, Any]]  # the latest run of each benchmark, by the 
 NOTICE = ("<!-- Made from bench/results.json and benchmarks.toml by bench/lib/report.py; "
           "do not edit. -->\n")
 MIXED_PREFIX = chart.PREFIX
-OTHER_SUFFIX = " --other"
-# The columns of the comparison with another build, by the name of the figure.
-RATIO_COLUMNS = {"rate": "rate", "broker CPU per record": "CPU", "end-to-end p50": "p50",
-                 "end-to-end p99": "p99", "device requests": "device requests",
-                 "bytes written per byte": "bytes written"}
 MIXED_COLUMNS = ["rate", "broker CPU per record", "end-to-end p99", "memory"]
 
 
@@ -128,19 +122,6 @@ def mixed_table(headlines: list[dict[str, Any]], titles: list[str] | None = None
     return table if cases else ""
 
 
-def ratio_table(headlines: list[dict[str, Any]]) -> str:
-    """Returns a row for each case that was compared with another build."""
-    cases: dict[str, dict[str, str]] = {}
-    for headline in headlines:
-        title, _, column = headline["what"].rpartition(": ")
-        [other] = headline["beside"]
-        cases.setdefault(title, {})[column] = ratio_cell(headline, other)
-    table = f"| workload | {' | '.join(RATIO_COLUMNS.values())} |\n|---|{'---:|' * 6}\n"
-    for title, cells in cases.items():
-        table += f"| {title} | {' | '.join(cells.get(name, '') for name in RATIO_COLUMNS)} |\n"
-    return table if cases else ""
-
-
 def plain_table(headlines: list[dict[str, Any]], prefix: str) -> str:
     """Returns a row for each figure and each comparison. The rows omit the prefix."""
     rows = [cells for headline in headlines if not headline["what"].startswith(MIXED_PREFIX)
@@ -156,10 +137,7 @@ def section_text(section: dict[str, Any], results: Results) -> str:
     """A section that lists benchmarks is left out until one of them has a figure."""
     names = section.get("benchmarks", [])
     headlines = headlines_of(results, names)
-    if any(name.endswith(OTHER_SUFFIX) for name in names):
-        tables = [ratio_table(headlines)]
-    else:
-        tables = [mixed_table(headlines), plain_table(headlines, section.get("prefix", ""))]
+    tables = [mixed_table(headlines), plain_table(headlines, section.get("prefix", ""))]
     if "benchmarks" in section and not any(tables):
         return ""
     recorded = ", ".join(f"`{name}`" for name in names if headlines_of(results, [name]))
@@ -184,7 +162,7 @@ def inventory(text: str, results: Results) -> str:
     table = "| benchmark | what it measures | hardware of the recorded run | commit |\n"
     table += "|---|---|---|---|\n"
     for name, description in TEXTS["benchmarks"].items():
-        recorded = [results[key] for key in (name, name + OTHER_SUFFIX) if key in results]
+        recorded = [results[name]] if name in results else []
         runs = [each for run in recorded for each in (run, *run["headlines"]) if "commit" in each]
         machines = ", ".join(dict.fromkeys(map(hardware, runs))) or "not recorded"
         commits = ", ".join(dict.fromkeys(each["commit"] for each in runs))
@@ -193,9 +171,10 @@ def inventory(text: str, results: Results) -> str:
 
 
 def readme(text: str, results: Results) -> str:
-    """Returns the README's text with current figures in its table."""
+    """Returns the README's text with current medians in its table."""
     table = mixed_table(headlines_of(results, TEXTS["readme"]["benchmarks"]),
                         TEXTS["readme"]["cases"])
+    table = re.sub(r" \([\d,.]+–[\d,.]+\)", "", table)
     return README_TABLE.sub(lambda old: table or old[0], text, count=1)
 
 

@@ -98,13 +98,9 @@ def builds(run: Any) -> list[Build]:
 
 
 def get_tools(run: Any) -> None:
-    if run.record and (run.arguments.without or any(build.options for build in builds(run))):
-        raise SystemExit("--record needs Kafka or --other, and Esker's default options.")
-    release = report.TEXTS["other_release"]
-    if run.record and run.arguments.other and f" {release}." not in builds(run)[1].name:
-        raise SystemExit(f"--record with --other needs release {release}; see benchmarks.toml.")
-    if run.arguments.other:
-        run.name += report.OTHER_SUFFIX
+    if run.record and (run.arguments.without or run.arguments.other
+                       or any(build.options for build in builds(run))):
+        raise SystemExit("--record needs the comparison with Kafka, and Esker's default options.")
     subprocess.run([ROOT / "bench" / "peers" / "get.sh", TOOLS], check=True)
     if not (TOOLS / "peerload").exists():
         raise SystemExit("The load generator could not be built. It needs Go.")

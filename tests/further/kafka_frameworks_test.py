@@ -181,9 +181,8 @@ def test_a_connect_worker_takes_the_file_connectors_over(broker, admin, client, 
 
 
 def mirror_settings(kafka, broker):
-    page = (ROOT / "docs/guides/moving-from-kafka.md").read_text()
-    blocks = re.findall(r"```properties\n(.*?)```", page, re.DOTALL)
-    return dict(line.split(" = ") for line in "".join(blocks).splitlines()) | {
+    lines = (ROOT / "examples/back-to-kafka/back.properties").read_text().splitlines()
+    return dict(line.split(" = ") for line in lines if not line.startswith("#")) | {
         "kafka.bootstrap.servers": kafka.address, "esker.bootstrap.servers": broker.door("kafka"),
         **login("admin", "kafka.", password=kafka.passwords["admin"]), **login("mirror", "esker."),
         "sync.topic.acls.enabled": "true",
@@ -195,19 +194,17 @@ def mirror_settings(kafka, broker):
             ("status.storage.partitions", 1))}}
 
 
-def run_script(word, kafka, broker, folder):
+def run_script(name, kafka, broker, folder):
     """Runs the manual's script that contains the word."""
     def options(address, user, password):
         return (f"-b {address} -X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=PLAIN "
                 f"-X sasl.username={user} -X sasl.password={password}")
 
-    page = (ROOT / "docs/guides/moving-from-kafka.md").read_text()
     sides = {"KAFKA": options(kafka.address, "admin", kafka.passwords["admin"]),
              "ESKER": options(broker.door("kafka"), "x", broker.bootstrap_key()),
              "ESK_SERVER": broker.url, "ESK_KEY": broker.bootstrap_key(),
              "PATH": f"{os.path.dirname(esk_binary())}:{os.environ['PATH']}"}
-    [script] = [text for text in re.findall(r"```bash\n(.*?)```", page, re.DOTALL) if word in text]
-    return subprocess.run(["bash", "-c", script],
+    return subprocess.run([ROOT / "examples/back-to-kafka" / name],
                           env=os.environ | sides | {"TOPICS": "x.replica orders"}, cwd=folder,
                           stdout=subprocess.PIPE, text=True, timeout=PATIENCE_S, check=False)
 
@@ -284,19 +281,19 @@ def test_mirror_maker_brings_topics_and_groups_over_and_back(kafka, broker, admi
     assert here.produce("x.replica", batch("x" * 2000000))["ErrorCode"] == Errors.NONE
     for group in "billing", "connect-sink":
         assert commit(here, group, {1: 350}) == [Errors.NONE]
-    lacking = run_script("comm", kafka, broker, data_root)
+    lacking = run_script("compare.sh", kafka, broker, data_root)
     assert (lacking.returncode, len(lacking.stdout.splitlines())) == (1, 51)
     apply_recipe(admin, "Esker as the source")
     admin.allow("mirror", "All", "topic", "x.replica")
     admin.allow("mirror", "Describe", "group", "connect-sink")
     admin.allow("bob", "Read", "topic", "orders")
-    assert run_script("awk", kafka, broker, data_root).returncode == 0
+    assert run_script("set-start.sh", kafka, broker, data_root).returncode == 0
     mirror = start(CONNECT + "mirror.MirrorMaker", mirror_settings(kafka, broker))
     wait_until(mirror, lambda: committed_in(there) == committed_in(there, "connect-sink") == 350)
     back = there.fetch("orders", 300, 1)["Records"]
     assert sum(head["count"] for head in batches(back)) == 50
     assert re.findall(rb"new\d+", back) == [b"new%d" % i for i in range(50)]
-    wait_until(mirror, lambda: run_script("comm", kafka, broker, data_root).returncode == 0)
+    wait_until(mirror, lambda: run_script("compare.sh", kafka, broker, data_root).returncode == 0)
     wait_until(mirror, lambda: "User:bob" in readers_of_orders(there))
 
 

@@ -161,7 +161,7 @@ def test_a_generated_client_runs_the_first_session_of_the_readme(packages, broke
                "--fail-on-warning")
     responses = json.loads(run_python([packages, data_root], data_root,
                                       HERE / "first_session.py", broker.url))
-    session = (ROOT / "README.md").read_text(encoding="utf-8").split("With HTTP:")[1]
+    session = (ROOT / "docs/reference/http-api.md").read_text(encoding="utf-8")
     shown = [json.loads(line) for line in session.split("```")[1].splitlines()
              if line.startswith("{")]
     shown[2]["records"][0]["timestamp_ms"] = responses[2]["records"][0]["timestamp_ms"]

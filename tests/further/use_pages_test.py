@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Saves and runs the examples of docs/guides/languages as the pages say. Each page has a Kafka
-example and then an HTTP example. An example is skipped if its language or library is missing."""
+"""Runs the programs in examples/clients with the commands that docs/guides/clients.md gives. An
+example is skipped if its language or library is missing."""
 import os
 import re
 import shlex
@@ -18,16 +18,18 @@ ENVIRONMENT = {**os.environ, "LC_ALL": "C.UTF-8", "POWERSHELL_TELEMETRY_OPTOUT":
                "POWERSHELL_UPDATECHECK": "Off"}
 CONSOLE_TOOLS = {"producer": "ConsoleProducer", "consumer": "consumer.ConsoleConsumer"}
 
-each_page = pytest.mark.parametrize("page", sorted(ROOT.glob("docs/guides/languages/*.md")),
-                                    ids=lambda page: page.stem)
+PAGE = ROOT / "docs/guides/clients.md"
+SHOWN = "0 user-1 checkout\n1 user-2 café\n"
+
+each_language = pytest.mark.parametrize("language",
+                                        ["go", "java", "node", "powershell", "python", "shell"])
 
 
-def example(page, section):
-    """The program in that section, the command that runs it, and the output that the page shows."""
-    text = page.read_text(encoding="utf-8").split("\n## ")[section]
-    code, session = re.findall(r"(?s)```\w+\n(.*?)```", text)
-    line, _, shown = session.partition("\n")
-    return code, shlex.split(line)[1:], shown
+def example(language, client):
+    """The program that the page links, and the command that runs it."""
+    [(link, command)] = re.findall(rf"(?im)^\| \[{language}\]\((.*?)\) \| {client} .*`(.*)` \|$",
+                                   PAGE.read_text(encoding="utf-8"))
+    return (PAGE.parent / link).read_text(encoding="utf-8"), shlex.split(command)
 
 
 def install_kafka_client(language, folder):
@@ -41,7 +43,8 @@ def install_kafka_client(language, folder):
         required("javac")
         (folder / "libs").symlink_to(jars())
     elif language == "go":
-        module = installed("kafka-go", ["go", "mod", "download"], *sorted(DRIVERS.glob("go/*")))
+        module = installed("example-go", ["go", "mod", "download"],
+                           *sorted(ROOT.glob("examples/clients/go-kafka/go.*")))
         for name in ("go.mod", "go.sum"):
             shutil.copy(module / name, folder)
     elif language == "node":
@@ -59,17 +62,13 @@ def install_kafka_client(language, folder):
     return {}
 
 
-@each_page
-def test_the_links_lead_to_pages(page):
-    links = re.findall(r"\]\((\.[^)#]+)", page.read_text(encoding="utf-8"))
-    assert [link for link in links if not (page.parent / link).exists()] == []
-
-
-@each_page
-def test_the_kafka_example_prints_what_the_page_shows(make_broker, tmp_path, page):
-    code, command, shown = example(page, 1)
+@each_language
+def test_the_kafka_example_prints_what_the_page_shows(make_broker, tmp_path, language):
+    code, command = example(language, "Kafka")
+    # Kafka's console consumer prints no offsets.
+    shown = "user-1:checkout\nuser-2:café\n" if language == "powershell" else SHOWN
     required(command[0])
-    variables = install_kafka_client(page.stem, tmp_path)
+    variables = install_kafka_client(language, tmp_path)
     broker = make_broker()
     assert "localhost:9092" in code
     (tmp_path / command[-1]).write_text(code.replace("localhost:9092", broker.door("kafka")),
@@ -80,10 +79,10 @@ def test_the_kafka_example_prints_what_the_page_shows(make_broker, tmp_path, pag
     assert broker.client().get("/groups/billing/offsets").json == {"offsets": {"orders": {"0": 2}}}
 
 
-@each_page
-def test_the_http_example_prints_what_the_page_shows(make_broker, tmp_path, page):
-    code, command, shown = example(page, 2)
-    missing = [name for name in [command[0], *ALSO_NEEDED.get(page.stem, [])]
+@each_language
+def test_the_http_example_prints_what_the_page_shows(make_broker, tmp_path, language):
+    code, command = example(language, "HTTP")
+    missing = [name for name in [command[0], *ALSO_NEEDED.get(language, [])]
                if not shutil.which(name)]
     missing += [word for word in command if word.startswith("/") and not os.path.exists(word)]
     if missing:
@@ -97,7 +96,7 @@ def test_the_http_example_prints_what_the_page_shows(make_broker, tmp_path, page
             env={**ENVIRONMENT, "ESK_SERVER": broker.url, **variables})
 
     result = run()
-    assert (result.returncode, result.stdout) == (0, shown), result.stderr
+    assert (result.returncode, result.stdout) == (0, SHOWN), result.stderr
     broker.restart("--auth", "required")
     assert run().returncode != 0
     assert run(ESK_KEY=broker.bootstrap_key()).stdout == "2 user-1 checkout\n3 user-2 café\n"

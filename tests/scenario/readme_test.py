@@ -17,10 +17,6 @@ def console_blocks(text):
     return re.findall(r"```console\n(.*?)```", text, re.DOTALL)
 
 
-def session(number):
-    return steps_of(console_blocks((ROOT / "README.md").read_text(encoding="utf-8"))[number])
-
-
 def steps_of(block):
     """[(command, expected output)] of a console block."""
     steps = []
@@ -40,8 +36,9 @@ def without_time(text):
     return re.sub(r'"timestamp_ms":\d+', '"timestamp_ms":0', text)
 
 
-def test_the_first_session_answers_as_the_readme_says(broker):
-    steps = session(0)
+def test_the_first_session_answers_as_the_manual_says(broker):
+    page = (ROOT / "docs/reference/http-api.md").read_text(encoding="utf-8")
+    steps = steps_of(console_blocks(page)[0])
     assert len(steps) == 5
     for command, expected in steps:
         result = subprocess.run(
@@ -50,40 +47,31 @@ def test_the_first_session_answers_as_the_readme_says(broker):
         assert without_time(result.stdout.strip()) == without_time(expected), command
 
 
-def test_the_tool_s_session_goes_on_from_there(broker):
-    steps = session(0)[:1] + session(1)
-    assert len(steps) == 4
+def follow(broker, text):
+    required("kcat")
+    steps = steps_of("\n".join(console_blocks(text)))
+    assert steps
     for command, expected in steps:
-        command = command.replace("build/release/esk", esk_binary())
+        command = command.replace("localhost:9000", broker.address)
         result = subprocess.run(
-            ["sh", "-c", command.replace("localhost:9000", broker.address)],
-            env={**os.environ, "ESK_SERVER": broker.url},
+            ["sh", "-c", command.replace("localhost:9092", broker.door("kafka"))],
+            env={**os.environ, "ESK_SERVER": broker.url,
+                 "PATH": f"{os.path.dirname(esk_binary())}:{os.environ['PATH']}"},
             capture_output=True, text=True, timeout=60, check=True)
-        if expected:
-            assert result.stdout.strip() == expected, command
+        assert result.stdout.strip() == expected, command
+
+
+def test_the_readme_s_first_record_arrives(broker):
+    follow(broker, (ROOT / "README.md").read_text(encoding="utf-8"))
 
 
 def test_the_tutorial_prints_what_it_shows(broker):
-    required("kcat")
-
-    def follow(text):
-        steps = steps_of("\n".join(console_blocks(text)))
-        assert steps
-        for command, expected in steps:
-            command = command.replace("localhost:9000", broker.address)
-            result = subprocess.run(
-                ["sh", "-c", command.replace("localhost:9092", broker.door("kafka"))],
-                env={**os.environ, "ESK_SERVER": broker.url,
-                     "PATH": f"{os.path.dirname(esk_binary())}:{os.environ['PATH']}"},
-                capture_output=True, text=True, timeout=60, check=True)
-            assert result.stdout.strip() == expected, command
-
     page = (ROOT / "docs/guides/tutorial.md").read_text(encoding="utf-8")
     before, after = page.split("`kill -9`")
-    follow(before)
+    follow(broker, before)
     broker.kill9()
     broker.start()
-    follow(after)
+    follow(broker, after)
 
 
 # The pages in docs/ that each release's programs, chart and alerts name. None names an anchor.

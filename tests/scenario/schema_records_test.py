@@ -300,7 +300,7 @@ def test_a_descriptor_has_each_map_entry_once(client):
 
 
 def test_the_guides_example(broker):
-    page = (pathlib.Path(__file__).parents[2] / "docs/reference/schema-rules.md").read_text()
+    page = (pathlib.Path(__file__).parents[2] / "docs/guides/schemas.md").read_text()
     script, printed = re.search(r"```sh\n(.*?)```.*?```\n(.*?)```", page, re.DOTALL).groups()
     script = script.replace("localhost:9000", broker.address).replace("curl", "curl --noproxy '*'")
     tool = f'esk() {{ "{esk_binary()}" --server {broker.url} "$@"; }}\n'

@@ -160,14 +160,6 @@ def test_the_page_has_the_ranges_and_the_median_of_the_ratios(files):
             in report.PAGE.read_text(encoding="utf-8"))
 
 
-def test_a_comparison_with_a_release_has_its_own_table(files):
-    for name, what in ("sustained", chart.PREFIX + "a: rate"), ("sustained --other", "a: rate"):
-        report.record(name, a_run(0, "") | {"headlines": [
-            report.new_headline(what, [2, 6], "/s", {"b": [2, 2]})]})
-    text = report.PAGE.read_text(encoding="utf-8")
-    assert "| a | **Esker** | 4/s (2–6) |" in text and "| a | 2.00 (1.00–3.00) |  |" in text
-
-
 @pytest.mark.parametrize("own, parent, file", [
     ("4:memory:/a/b\n0::/", "memory/a/b", "memory.limit_in_bytes"),
     ("4:cpu,memory:/not/mounted", "memory", "memory.limit_in_bytes"),

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the README's first session with the generated client, and prints each typed response."""
+"""Runs the manual's first session with the generated client, and prints each typed response."""
 import json
 import sys
 

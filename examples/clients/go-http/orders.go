@@ -1,62 +1,8 @@
-# Use Esker from Go
-
-[Choosing a client](../clients.md#the-examples) explains these two programs.
-
-## With franz-go
-
-    go mod init orders
-    go get github.com/twmb/franz-go/pkg/kgo
-
-```go
-package main
-
-import (
-	"context"
-	"fmt"
-	"log"
-
-	"github.com/twmb/franz-go/pkg/kgo"
-)
-
-func check(err error) {
-	if err != nil {
-		log.Fatal(err)
-	}
-}
-
-func main() {
-	ctx, brokers := context.Background(), kgo.SeedBrokers("localhost:9092")
-
-	producer, err := kgo.NewClient(brokers, kgo.DefaultProduceTopic("orders"), kgo.AllowAutoTopicCreation())
-	check(err)
-	defer producer.Close()
-	check(producer.ProduceSync(ctx,
-		kgo.KeyStringRecord("user-1", "checkout"), kgo.KeyStringRecord("user-2", "café")).FirstErr())
-
-	consumer, err := kgo.NewClient(brokers,
-		kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
-	check(err)
-	defer consumer.Close()
-	fetches := consumer.PollFetches(ctx)
-	check(fetches.Err())
-	for _, record := range fetches.Records() {
-		fmt.Println(record.Offset, string(record.Key), string(record.Value))
-	}
-	check(consumer.CommitUncommittedOffsets(ctx))
-}
-```
-
-```console
-$ go run orders_kafka.go
-0 user-1 checkout
-1 user-2 café
-```
-
-## With HTTP
-
-This program needs Go 1.18 or later.
-
-```go
+// SPDX-License-Identifier: Apache-2.0
+// Writes two records, and reads them as a consumer group, over HTTP.
+// For binary keys and values, declare them as `[]byte`, which `encoding/json` writes as base64.
+// Then add `"encoding": "base64"` to the produce request's body and `encoding=base64` to the
+// consume request's URL.
 package main
 
 import (
@@ -119,13 +65,3 @@ func main() {
 	}
 	call("/groups/billing/commit", object{"topic": "orders", "partition": 0, "offset": page.NextOffset}, 0)
 }
-```
-
-```console
-$ go run orders.go
-0 user-1 checkout
-1 user-2 café
-```
-
-For binary keys and values, declare them as `[]byte`, which `encoding/json` writes as base64. Then add `"encoding":
-"base64"` to the produce request's body and `encoding=base64` to the consume request's URL.

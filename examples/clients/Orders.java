@@ -1,51 +1,7 @@
-# Use Esker from Java
-
-[Choosing a client](../clients.md#the-examples) explains these two programs.
-
-## With Apache Kafka's client
-
-Put `org.apache.kafka:kafka-clients` and its dependencies in the folder `libs`.
-
-```java
-import java.time.Duration;
-import java.util.*;
-import org.apache.kafka.clients.consumer.KafkaConsumer;
-import org.apache.kafka.clients.producer.*;
-import org.apache.kafka.common.serialization.*;
-
-public class OrdersKafka {
-    public static void main(String[] arguments) throws Exception {
-        var config = new Properties();
-        config.put("bootstrap.servers", "localhost:9092");
-        try (var producer = new KafkaProducer<>(config, new StringSerializer(), new StringSerializer())) {
-            producer.send(new ProducerRecord<>("orders", "user-1", "checkout")).get();
-            producer.send(new ProducerRecord<>("orders", "user-2", "café")).get();
-        }
-
-        config.put("group.id", "billing");
-        config.put("auto.offset.reset", "earliest");
-        config.put("enable.auto.commit", "false");
-        try (var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer())) {
-            consumer.subscribe(List.of("orders"));
-            for (var record : consumer.poll(Duration.ofSeconds(30)))
-                System.out.println(record.offset() + " " + record.key() + " " + record.value());
-            consumer.commitSync();
-        }
-    }
-}
-```
-
-```console
-$ java -cp 'libs/*' OrdersKafka.java
-0 user-1 checkout
-1 user-2 café
-```
-
-## With HTTP
-
-This program needs Java 17 or later and Gson (`com.google.code.gson:gson`).
-
-```java
+// SPDX-License-Identifier: Apache-2.0
+// Writes two records, and reads them as a consumer group, over HTTP.
+// Do not parse responses into a `Map`. Gson would turn every number into a double, and the broker
+// rejects a commit whose offset is written as `2.0`.
 import com.google.gson.*;
 import java.io.IOException;
 import java.net.URI;
@@ -81,13 +37,3 @@ public class Orders {
         call("/groups/billing/commit", Map.of("topic", "orders", "partition", 0, "offset", page.get("next_offset")), 0);
     }
 }
-```
-
-```console
-$ java -cp /usr/share/java/gson.jar Orders.java
-0 user-1 checkout
-1 user-2 café
-```
-
-Do not parse responses into a `Map`. Gson would turn every number into a double, and the broker rejects a commit whose
-offset is written as `2.0`.
