@@ -66,7 +66,7 @@ Durations are in milliseconds and sizes are in bytes; `esk` also accepts units, 
 include the first {shown} settings of the table, and include the others only after they were set.
 
 The defaults can be
-[changed for the whole cluster](kafka-compatibility.md#administering-with-kafkas-tools).
+[changed for the whole cluster](kafka-compatibility.md#cluster-wide-defaults).
 
 A *sealed* segment is a segment that is no longer written to. Kafka calls it a rolled segment.
 
