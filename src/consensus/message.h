@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Defines and encodes the Raft messages between a group's replicas (docs/internals/replication.md).
+/* Encodes the Raft messages between a group's replicas (docs/internals/protocol-peers.md).
  * Entries and snapshot files are sent alongside, framed by the caller. The functions are pure. */
 #ifndef ESK_CONSENSUS_MESSAGE_H
 #define ESK_CONSENSUS_MESSAGE_H

@@ -3,7 +3,7 @@
  * damaged to load. A lost replica must not vote or count towards a quorum, because the group could
  * then elect a leader that lacks acknowledged entries. The replica keeps its remaining records,
  * which may be the last copy, until it is replaced or an operator accepts the loss.
- * docs/guides/recovery.md describes the whole process. */
+ * docs/reference/failures.md describes the whole process. */
 #ifndef ESK_PARTITION_SALVAGE_H
 #define ESK_PARTITION_SALVAGE_H
 

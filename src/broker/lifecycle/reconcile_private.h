@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reconciliation: after --restore or --new-cluster-from, the first start makes everything that
- * refers to a log agree with what is left of that log (docs/guides/recovery.md).
+ * refers to a log agree with what is left of that log (docs/reference/failures.md).
  *
  * The recovery leaves the folder `reconcile` in the data directory, and the start removes it when
  * all steps are durable. Every step can be repeated, so a start that fails midway loses nothing.

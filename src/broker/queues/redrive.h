@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sends a share group's dead jobs back to their topics, with the caller's rights. The operation
  * follows the conventions of broker.h. One call works for a few seconds, and returns a cursor if
- * letters remain. docs/guides/queues.md has the rules. */
+ * letters remain. docs/reference/queue-rules.md has the rules. */
 #ifndef ESK_BROKER_QUEUES_REDRIVE_H
 #define ESK_BROKER_QUEUES_REDRIVE_H
 

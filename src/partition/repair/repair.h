@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Finds and repairs damaged files of a shard's partitions (docs/guides/recovery.md). The shard uses
- * this interface, while the log, cleaning and replication use log/repairer.h. Call all functions in
- * the shard's loop. */
+/* Finds and repairs damaged files of a shard's partitions (docs/reference/failures.md). The shard
+ * uses this interface, while the log, cleaning and replication use log/repairer.h. Call all
+ * functions in the shard's loop. */
 #ifndef ESK_PARTITION_REPAIR_REPAIR_H
 #define ESK_PARTITION_REPAIR_REPAIR_H
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Defines and encodes the messages between a partition's replicas (docs/internals/replication.md).
+/* Encodes the messages between a partition's replicas (docs/internals/protocol-peers.md).
  * The functions are pure. */
 #ifndef ESK_PARTITION_REPLICATION_REPLICA_MESSAGE_H
 #define ESK_PARTITION_REPLICATION_REPLICA_MESSAGE_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Whether this node may trust what it has stored, and the way back to trust. Three parts share
- * this state; docs/guides/recovery.md describes them.
+ * this state; docs/reference/failures.md describes them.
  *
  *   counters.c      the counter exchange, which detects that the folder is an older copy
  *   rebuild.c       replaces a lost replica of the catalogue
