@@ -153,9 +153,13 @@ enum eski_batch_verdict eski_producer_state_admit(struct eski_producers *produce
     ESK_ASSERT((verification_guard.serial > 0) ==
                ((header->attributes & ESK_BATCH_TRANSACTIONAL) != 0));
     if (header->attributes & ESK_BATCH_CONTROL) {
-        return eski_transactions_close(&producers->transactions, id, verification_guard.serial)
-                   ? ESKI_BATCH_CONTINUES
-                   : ESKI_BATCH_MARKED_ALREADY;
+        static const enum eski_batch_verdict verdicts[] = {
+            [ESKI_MARKER_NEW] = ESKI_BATCH_CONTINUES,
+            [ESKI_MARKER_IN_FLIGHT] = ESKI_BATCH_DUPLICATE,
+            [ESKI_MARKER_APPLIED] = ESKI_BATCH_MARKED_ALREADY,
+        };
+        return verdicts[eski_transactions_close(&producers->transactions, id,
+                                                verification_guard.serial, base_offset)];
     }
     /* For a transactional batch, the coordinator has already checked the owner. */
     if (verification_guard.serial == 0 && has_other_owner(producers, id, owner)) {

@@ -5,7 +5,14 @@
 
 #include "base/mutation.h"
 
+#include <stdlib.h>
+
 #define VERSION 1
+
+struct marker_in_flight {
+    uint64_t serial;
+    uint64_t offset;
+};
 
 void eski_transactions_init(struct eski_transactions *transactions) {
     *transactions = (struct eski_transactions){0};
@@ -16,6 +23,14 @@ void eski_transactions_init(struct eski_transactions *transactions) {
 void eski_transactions_fini(struct eski_transactions *transactions) {
     esk_participants_fini(&transactions->participants);
     esk_aborted_fini(&transactions->aborted);
+    eski_transactions_discard(transactions);
+}
+
+void eski_transactions_discard(struct eski_transactions *transactions) {
+    size_t position = 0;
+    for (void *marker; esk_u64_map_next(&transactions->closing, &position, NULL, &marker);) {
+        free(marker);
+    }
     esk_u64_map_fini(&transactions->closing);
 }
 
@@ -28,7 +43,8 @@ uint64_t eski_transactions_stable_offset(const struct eski_transactions *transac
 /* --- Checking batches and markers when they are submitted --- */
 
 static uint64_t closing_serial(const struct eski_transactions *transactions, uint64_t producer_id) {
-    return (uintptr_t)esk_u64_map_get(&transactions->closing, producer_id);
+    const struct marker_in_flight *marker = esk_u64_map_get(&transactions->closing, producer_id);
+    return marker != NULL ? marker->serial : 0;
 }
 
 enum esk_err eski_transactions_check(const struct eski_transactions *transactions,
@@ -44,18 +60,24 @@ enum esk_err eski_transactions_check(const struct eski_transactions *transaction
     return is_late && !ESK_MUTATED(BATCH_BEHIND_MARKER) ? ESK_ERR_TRANSACTION_STATE : ESK_OK;
 }
 
-/* A marker that is still in flight is written again. That is harmless: the producer's next
- * transaction begins only after the first marker is applied, so its batches follow both markers. */
-bool eski_transactions_close(struct eski_transactions *transactions, uint64_t producer_id,
-                             uint64_t serial) {
+/* A new coordinator repeats the markers of its predecessor, which may still be in flight. */
+enum eski_marker_verdict eski_transactions_close(struct eski_transactions *transactions,
+                                                 uint64_t producer_id, uint64_t serial,
+                                                 uint64_t *offset) {
     if (esk_participants_have_ended(&transactions->participants, producer_id, serial) &&
         !ESK_MUTATED(MARKER_TWICE)) {
-        return false;
+        return ESKI_MARKER_APPLIED;
     }
-    if (serial > closing_serial(transactions, producer_id)) {
-        esk_u64_map_put(&transactions->closing, producer_id, (void *)(uintptr_t)serial);
+    struct marker_in_flight *marker = esk_u64_map_get(&transactions->closing, producer_id);
+    if (marker == NULL) {
+        marker = esk_alloc(sizeof(*marker));
+        esk_u64_map_put(&transactions->closing, producer_id, marker);
+    } else if (serial <= marker->serial) {
+        *offset = marker->offset;
+        return ESKI_MARKER_IN_FLIGHT;
     }
-    return true;
+    *marker = (struct marker_in_flight){serial, *offset};
+    return ESKI_MARKER_NEW;
 }
 
 /* --- Applying transactional batches and markers --- */
@@ -76,7 +98,7 @@ static void apply_marker(struct eski_transactions *transactions, const struct es
         esk_aborted_add(&transactions->aborted, &range);
     }
     if (closing_serial(transactions, row->producer_id) <= row->serial) {
-        esk_u64_map_remove(&transactions->closing, row->producer_id);
+        free(esk_u64_map_remove(&transactions->closing, row->producer_id));
     }
 }
 

@@ -16,9 +16,7 @@ struct eski_transactions {
     struct esk_participants participants;
     struct esk_aborted aborted;
     uint64_t index; /* The Raft index of the last entry that changed `participants` or `aborted`. */
-    /* Maps a producer id to the serial of a marker that this leader has submitted but not applied.
-     * The mapping stays valid if that entry is truncated, because the coordinator's decision is
-     * final. */
+    /* Maps a producer id to its newest marker that this leader has submitted but not applied. */
     struct esk_u64_map closing;
 };
 
@@ -31,10 +29,14 @@ uint64_t eski_transactions_stable_offset(const struct eski_transactions *transac
  * it is not transactional (serial is 0) while its producer has an open transaction. */
 enum esk_err eski_transactions_check(const struct eski_transactions *transactions,
                                      uint64_t producer_id, uint64_t serial);
-/* Records that a marker is about to be written. Returns false if the transaction has already ended,
- * so that no marker is needed. */
-bool eski_transactions_close(struct eski_transactions *transactions, uint64_t producer_id,
-                             uint64_t serial);
+enum eski_marker_verdict { ESKI_MARKER_NEW, ESKI_MARKER_IN_FLIGHT, ESKI_MARKER_APPLIED };
+/* Checks a marker that would be written at *offset. A new marker counts as in flight from now on.
+ * If the transaction's marker is in flight already, sets *offset to that marker's offset. */
+enum eski_marker_verdict eski_transactions_close(struct eski_transactions *transactions,
+                                                 uint64_t producer_id, uint64_t serial,
+                                                 uint64_t *offset);
+/* Forgets the markers in flight, because another leader may overwrite them. */
+void eski_transactions_discard(struct eski_transactions *transactions);
 /* Applies a transactional batch or a marker. */
 void eski_transactions_apply(struct eski_transactions *transactions,
                              const struct esk_batch_header *header,

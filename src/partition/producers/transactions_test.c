@@ -68,7 +68,7 @@ static void a_marker_shuts_batches_out_before_it_is_applied(void **state) {
     (void)state;
     struct eski_transactions transactions;
     eski_transactions_init(&transactions);
-    assert_true(eski_transactions_close(&transactions, 7, 3));
+    assert_int_equal(eski_transactions_close(&transactions, 7, 3, &(uint64_t){0}), ESKI_MARKER_NEW);
     assert_int_equal(eski_transactions_check(&transactions, 7, 3), ESK_ERR_TRANSACTION_STATE);
     assert_int_equal(eski_transactions_check(&transactions, 7, 4), ESK_OK);
     eski_transactions_fini(&transactions);
@@ -109,8 +109,23 @@ static void aborted_ranges_count_as_memory_until_trimmed(void **state) {
     eski_producer_index_fini(&index);
 }
 
+static void a_marker_that_another_leader_may_have_overwritten_is_written_again(void **state) {
+    (void)state;
+    struct eski_transactions transactions;
+    uint64_t offset = 11;
+    eski_transactions_init(&transactions);
+    assert_int_equal(eski_transactions_close(&transactions, 7, 3, &(uint64_t){10}),
+                     ESKI_MARKER_NEW);
+    assert_int_equal(eski_transactions_close(&transactions, 7, 3, &offset), ESKI_MARKER_IN_FLIGHT);
+    assert_int_equal(offset, 10);
+    eski_transactions_discard(&transactions);
+    assert_int_equal(eski_transactions_close(&transactions, 7, 3, &offset), ESKI_MARKER_NEW);
+    eski_transactions_fini(&transactions);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_marker_that_another_leader_may_have_overwritten_is_written_again),
         cmocka_unit_test(a_marker_has_the_golden_bytes),
         cmocka_unit_test(aborted_ranges_count_as_memory_until_trimmed),
         cmocka_unit_test(a_snapshot_has_the_golden_bytes_and_is_read_back),

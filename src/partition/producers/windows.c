@@ -163,6 +163,7 @@ void eski_producers_discard(struct eski_producers *producers) {
         eski_producer_release(producer);
     }
     eski_producer_state_discard(producers);
+    eski_transactions_discard(&producers->transactions);
 }
 
 /* --- Recording and looking up the sequences of one window --- */

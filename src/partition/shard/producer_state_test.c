@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/time_units.h"
 #include "partition/producers/producer_state.h"
+#include "partition/transactions.h"
 
 static int setup(void **state) {
     struct world *world = world_create(false);
@@ -165,6 +166,20 @@ static int64_t send_in_transaction(struct world *world) {
     return (int64_t)write.submit.base_offset;
 }
 
+static void a_marker_that_is_repeated_in_flight_is_written_once(void **state) {
+    struct world *world = *state;
+    const struct esk_marker marker = {.producer_id = 0, .serial = 1, .epoch = 3, .commits = true};
+    struct write first = {.submit.done = write_done}, repeated = first;
+    assert_int_equal(send_in_transaction(world), 0);
+    esk_partition_write_marker(world->partitions[0], &marker, &first.submit);
+    esk_partition_write_marker(world->partitions[0], &marker, &repeated.submit);
+    run_all(world);
+    assert_int_equal(first.done + repeated.done, 2);
+    assert_int_equal(repeated.err, ESK_OK);
+    assert_int_equal(repeated.submit.base_offset, 1);
+    assert_int_equal(send_one(world, 2, 0), 2);
+}
+
 static void a_producer_with_an_open_transaction_is_never_forgotten(void **state) {
     struct world *world = *state;
     struct esk_retention_pass pass = {.done = pass_done};
@@ -268,6 +283,8 @@ static void a_snapshot_misses_no_window_that_is_used_meanwhile(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_marker_that_is_repeated_in_flight_is_written_once, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(five_batches_are_submitted_before_the_first_is_durable,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(a_window_ends_after_a_day_unused_and_stays_ended, setup,
