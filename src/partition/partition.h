@@ -102,6 +102,9 @@ struct esk_submit {
      * ESK_ERR_SEQUENCE_GAP, ESK_ERR_PRODUCER_EPOCH, ESK_ERR_PRODUCER_UNKNOWN (the sequence belongs
      * to an earlier transaction) or ESK_ERR_LIMIT (no memory for a new producer). */
     bool is_idempotent;
+    /* The producer has sent an earlier batch that may have been refused. If the partition does not
+     * know the producer, the submit fails with ESK_ERR_AGAIN. */
+    bool has_predecessor;
     /* For a transactional batch, the coordinator's proof that the partition is in the transaction
      * (KIP-890). If it does not hold, the submit fails with ESK_ERR_TRANSACTION_STATE. */
     struct esk_verification_guard verification_guard;

@@ -75,6 +75,7 @@ static void append_run(struct esk_mail *mail) {
         .block = append->batch,
         .record_count = esk_load_u32(head + ESK_BATCH_AT_RECORD_COUNT),
         .is_idempotent = (int64_t)esk_load_u64(head + ESK_BATCH_AT_PRODUCER_ID) >= 0,
+        .has_predecessor = append->has_predecessor,
         .keeps_empty_values = true,
         .owner = append->owner,
         .client_id = append->client_id,

@@ -25,8 +25,9 @@ struct esk_append {
     /* A validated batch; the operation takes ownership. If it has a producer id, its sequence
      * number is checked. */
     struct esk_block *batch;
-    uint64_t owner;     /* The owner id of the caller's API key. */
-    uint64_t client_id; /* As in struct esk_submit. */
+    uint64_t owner;       /* The owner id of the caller's API key. */
+    uint64_t client_id;   /* As in struct esk_submit. */
+    bool has_predecessor; /* As in struct esk_submit. */
     /* Required for a transactional batch (KIP-890). */
     struct esk_verification_guard verification_guard;
     bool needs_min_in_sync; /* Set for acks=all, where the topic's min.insync.replicas applies. */

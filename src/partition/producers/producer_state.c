@@ -145,10 +145,10 @@ static bool has_other_owner(const struct eski_producers *producers, uint64_t id,
 
 enum eski_batch_verdict eski_producer_state_admit(struct eski_producers *producers,
                                                   const struct esk_batch_header *header,
-                                                  struct esk_verification_guard verification_guard,
-                                                  uint64_t owner, uint64_t client_id,
+                                                  const struct esk_submit *submit,
                                                   uint64_t *base_offset) {
     uint64_t id = (uint64_t)header->producer_id;
+    const struct esk_verification_guard verification_guard = submit->verification_guard;
     ESK_ASSERT(header->producer_id >= 0);
     ESK_ASSERT((verification_guard.serial > 0) ==
                ((header->attributes & ESK_BATCH_TRANSACTIONAL) != 0));
@@ -162,7 +162,7 @@ enum eski_batch_verdict eski_producer_state_admit(struct eski_producers *produce
                                                 verification_guard.serial, base_offset)];
     }
     /* For a transactional batch, the coordinator has already checked the owner. */
-    if (verification_guard.serial == 0 && has_other_owner(producers, id, owner)) {
+    if (verification_guard.serial == 0 && has_other_owner(producers, id, submit->owner)) {
         return ESKI_BATCH_OTHER_OWNER;
     }
     if (eski_transactions_check(&producers->transactions, id, verification_guard.serial) !=
@@ -183,12 +183,15 @@ enum eski_batch_verdict eski_producer_state_admit(struct eski_producers *produce
             verification_guard.serial > 0 && reuses_sequence(window, header, verdict, *base_offset);
         return is_reused ? ESKI_BATCH_SEQUENCE_REUSED : verdict;
     }
-    if (window == NULL && !eski_producer_state_may_begin(producers, header, client_id)) {
+    if (window == NULL && !eski_producer_state_has_room(producers->index, submit->client_id)) {
         return ESKI_BATCH_NO_MEMORY;
     }
+    if (window == NULL && submit->has_predecessor) {
+        return ESKI_BATCH_OVERTAKES;
+    }
     window = window != NULL ? window : eski_producer_state_use(producers, id);
-    add_in_flight(window, header, *base_offset, verdict == ESKI_BATCH_BEGINS_ANEW, owner);
-    eski_producer_state_touch(window, client_id);
+    add_in_flight(window, header, *base_offset, verdict == ESKI_BATCH_BEGINS_ANEW, submit->owner);
+    eski_producer_state_touch(window, submit->client_id);
     eski_producer_state_trim(producers->index);
     return verdict;
 }
@@ -205,6 +208,8 @@ enum esk_err eski_batch_verdict_err(enum eski_batch_verdict verdict) {
         return ESK_ERR_PRODUCER_UNKNOWN;
     case ESKI_BATCH_NO_MEMORY:
         return ESK_ERR_LIMIT;
+    case ESKI_BATCH_OVERTAKES:
+        return ESK_ERR_AGAIN;
     case ESKI_BATCH_MARKED_ALREADY:
         return ESK_OK;
     default:

@@ -75,15 +75,15 @@ enum eski_batch_verdict {
     ESKI_BATCH_MARKED_ALREADY,
     ESKI_BATCH_SEQUENCE_REUSED, /* An earlier transaction has used the batch's sequence. */
     ESKI_BATCH_NO_MEMORY,
+    ESKI_BATCH_OVERTAKES, /* The producer's first batch was refused, and must be written first. */
 };
 /* Validates the epoch, sequence, owner and transaction of a batch that would be written at
  * *base_offset. An accepted batch counts as in flight from now on. For a duplicate, sets
  * *base_offset to the original's offset. Transactional batches and markers must have a verification
- * guard. `owner` and client_id are those of struct esk_submit. */
+ * guard. */
 enum eski_batch_verdict eski_producer_state_admit(struct eski_producers *producers,
                                                   const struct esk_batch_header *header,
-                                                  struct esk_verification_guard verification_guard,
-                                                  uint64_t owner, uint64_t client_id,
+                                                  const struct esk_submit *submit,
                                                   uint64_t *base_offset);
 /* Returns the result for a batch that is neither written nor a duplicate. */
 enum esk_err eski_batch_verdict_err(enum eski_batch_verdict verdict);
@@ -110,9 +110,8 @@ struct eski_producer_state *eski_producer_state_use(struct eski_producers *produ
 /* Marks the state as the shard's most recently used. It counts for client_id, unless that is 0. */
 void eski_producer_state_touch(struct eski_producer_state *state, uint64_t client_id);
 void eski_producer_state_destroy(struct eski_producer_state *state);
-/* Returns whether the batch of a producer without a state may create one. */
-bool eski_producer_state_may_begin(struct eski_producers *producers,
-                                   const struct esk_batch_header *header, uint64_t client_id);
+/* Returns whether the client may have one more state. */
+bool eski_producer_state_has_room(struct eski_producer_index *index, uint64_t client_id);
 /* Evicts idle states until the shard is within its memory limit or none is left. */
 void eski_producer_state_trim(struct eski_producer_index *index);
 /* Files a state that was read from a snapshot. May evict idle states, including this one. */

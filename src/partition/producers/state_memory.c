@@ -20,23 +20,11 @@
 #define HELD_PER_FREE 9
 /* Whatever is counted against a client without proof, it may hold the free room divided by this. */
 #define FREE_PER_ASSURED 4
-#define REFUSAL_SLOTS 1024
-/* How long a refused batch may take to be retried. */
-#define REFUSAL_MS 60000
 
 /* A user, or without authentication a client id. */
 struct eski_state_client {
     uint64_t id;
     size_t state_count; /* Counts only the states in use. */
-};
-
-/* The first batch of a producer that was refused in one partition. */
-struct eski_refused_batch {
-    uint64_t group_id;
-    int64_t producer_id;
-    int64_t until_ms;
-    int32_t sequence;
-    int16_t epoch;
 };
 
 static int64_t time_ms(const struct eski_producers *producers) {
@@ -231,7 +219,7 @@ static bool has_client_above(const struct eski_producer_index *index, size_t hel
 /* Client ids are not stored, so replicated and reloaded states without a user belong to client 0.
  * They count against the client that holds the most. Otherwise that client could take nine tenths
  * of the remaining room at each node and after each restart. */
-static bool has_room_for(struct eski_producer_index *index, uint64_t client_id) {
+bool eski_producer_state_has_room(struct eski_producer_index *index, uint64_t client_id) {
     age_states(index);
     size_t held = held_by(index, client_id);
     size_t unattributed = client_id != 0 ? held_by(index, 0) : 0;
@@ -242,36 +230,4 @@ static bool has_room_for(struct eski_producer_index *index, uint64_t client_id) 
     }
     return held + unattributed < HELD_PER_FREE * room || held * FREE_PER_ASSURED < room ||
            has_client_above(index, held);
-}
-
-/* A partition accepts any sequence from an unknown producer. If room became free between two
- * pipelined batches, the second would overtake the first. So the refused batch is remembered, and
- * the batches after it are refused too. Another refusal may take the slot, but rarely within the
- * moment between two such batches. */
-bool eski_producer_state_may_begin(struct eski_producers *producers,
-                                   const struct esk_batch_header *header, uint64_t client_id) {
-    struct eski_producer_index *index = producers->index;
-    bool has_room = has_room_for(index, client_id);
-    if (index->refused == NULL) {
-        if (has_room) {
-            return true;
-        }
-        index->refused = esk_alloc_zeroed(REFUSAL_SLOTS, sizeof(*index->refused));
-    }
-    uint64_t hash = (uint64_t)header->producer_id * 31 + producers->group_id;
-    struct eski_refused_batch *slot = &index->refused[hash % REFUSAL_SLOTS];
-    bool is_known = slot->group_id == producers->group_id &&
-                    slot->producer_id == header->producer_id &&
-                    slot->epoch == header->producer_epoch && slot->until_ms > time_ms(producers);
-    if (is_known && header->base_sequence > slot->sequence) {
-        return false;
-    }
-    if (!has_room) {
-        *slot = (struct eski_refused_batch){producers->group_id, header->producer_id,
-                                            time_ms(producers) + REFUSAL_MS, header->base_sequence,
-                                            header->producer_epoch};
-    } else if (is_known) {
-        slot->until_ms = 0;
-    }
-    return has_room;
 }

@@ -34,7 +34,6 @@ void eski_producer_index_init(struct eski_producer_index *index, uint64_t bytes_
 void eski_producer_index_fini(struct eski_producer_index *index) {
     esk_u64_map_fini(&index->rings);
     esk_u64_map_fini(&index->clients);
-    free(index->refused);
 }
 
 bool eski_producer_index_has_room(const struct eski_producer_index *index) {

@@ -31,9 +31,8 @@ struct eski_producer_index {
     /* Kafka producers' states (producer_state.h), the least recently used first. */
     struct esk_link states[ESKI_STATE_LISTS];
     size_t state_count;
-    size_t used_state_count;            /* The states that are not idle. */
-    struct esk_u64_map clients;         /* Counts those states for each user or client id. */
-    struct eski_refused_batch *refused; /* NULL until a producer has been refused. */
+    size_t used_state_count;    /* The states that are not idle. */
+    struct esk_u64_map clients; /* Counts those states for each user or client id. */
     /* Returns the partition's clock. If NULL, no state becomes idle. */
     int64_t (*time_ms)(const struct eski_producers *producers);
 };

@@ -142,8 +142,6 @@ static void recent_producers_are_kept_and_the_largest_client_is_refused_first(vo
     assert_int_equal(send_one(world, 0, 0), 0);
     assert_int_equal(send_as(world, 1, refused, 0), ESK_ERR_LIMIT);
     advance(world, 31 * ESK_NS_PER_S);
-    /* Now there is room, but the second batch must not overtake the first. */
-    assert_int_equal(send_as(world, 1, refused, 1), ESK_ERR_LIMIT);
     assert_int_equal(send_as(world, 1, refused, 0), ESK_OK);
     assert_int_equal(send_as(world, 1, refused, 1), ESK_OK);
 }

@@ -118,8 +118,7 @@ static bool admit_idempotent(struct esk_submit *submit, size_t *trailer_bytes) {
     }
     submit->base_offset = partition->submit.offset;
     enum eski_batch_verdict verdict =
-        eski_producer_state_admit(&partition->producers, &header, submit->verification_guard,
-                                  submit->owner, submit->client_id, &submit->base_offset);
+        eski_producer_state_admit(&partition->producers, &header, submit, &submit->base_offset);
     if (verdict == ESKI_BATCH_CONTINUES || verdict == ESKI_BATCH_BEGINS_ANEW) {
         const struct eski_producer_state_trailer trailer = {
             .begins_anew = verdict == ESKI_BATCH_BEGINS_ANEW,

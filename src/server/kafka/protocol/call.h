@@ -8,6 +8,7 @@
 #ifndef ESK_SERVER_KAFKA_PROTOCOL_CALL_H
 #define ESK_SERVER_KAFKA_PROTOCOL_CALL_H
 
+#include "base/map.h"
 #include "broker/access/needs.h"
 #include "broker/access/quotas.h"
 #include "broker/core/shards.h"
@@ -50,7 +51,8 @@ struct esk_kafka_session {
     /* State of an authentication in progress; one allocation, freed with the connection. */
     void *sasl;
     struct esk_send_pattern produces;
-    void *fetch; /* The fetch session, or NULL; freed by end_fetch. */
+    struct esk_u64_map unwritten_batches; /* See records/batch_order_private.h. */
+    void *fetch;                          /* The fetch session, or NULL; freed by end_fetch. */
     void (*end_fetch)(struct esk_kafka_session *session);
 };
 

@@ -78,6 +78,7 @@ void eski_kafka_client_release(struct eski_kafka_client *client) {
     esk_key_watch_end(&client->watch);
     esk_caller_release(&client->session.caller);
     free(client->session.sasl);
+    esk_u64_map_fini(&client->session.unwritten_batches);
     if (client->session.fetch != NULL) {
         client->session.end_fetch(&client->session);
     }

@@ -18,6 +18,7 @@
 #include "server/kafka/protocol/server.h"
 #include "server/kafka/protocol/steps.h"
 #include "server/kafka/protocol/topic_lookup.h"
+#include "server/kafka/records/batch_order_private.h"
 #include "server/kafka/records/topic_private.h"
 #include "server/kafka/records/validation_private.h"
 #include "server/kafka/transactions/coordinator_call.h"
@@ -41,6 +42,7 @@
 struct part {
     struct part *next;
     struct eski_batch_validation validation;
+    struct eski_batch_order order;
     struct esk_append append;
 };
 
@@ -73,6 +75,7 @@ static void answer_produce(struct esk_kafka_call *call) {
     esk_send_pattern_answer(&call->session->produces, now_ns(call));
     if (produce->has_failure) {
         (void)esk_kafka_fail(call, ESK_ERR_INVALID, NULL);
+        eski_batch_order_limit(call);
     }
     /* With acks=0, only a disconnect can signal the error. */
     if (produce->acks == 0 && produce->has_failure) {
@@ -114,6 +117,11 @@ static void explain_producer_error(const struct eski_batch_validation *validatio
         validation->result->error_code = ESK_KAFKA_ERR_UNKNOWN_PRODUCER_ID;
         validation->result->error_message =
             esk_slice_text("an earlier transaction has used this sequence; abort the transaction");
+    } else if (err == ESK_ERR_AGAIN) {
+        /* Clients retry after this error, and know that the batch was not written. */
+        validation->result->error_code = eski_kafka_partition_code(validation->call, ESK_ERR_LIMIT);
+        validation->result->error_message =
+            esk_slice_text("an earlier batch of this producer was refused; send that batch first");
     } else if (err == ESK_ERR_LIMIT) {
         validation->result->error_message =
             esk_slice_text("the memory for producers is full; reuse producers, or raise --memory");
@@ -122,14 +130,15 @@ static void explain_producer_error(const struct eski_batch_validation *validatio
 }
 
 static void on_appended(struct esk_append *append, enum esk_err err) {
-    const struct eski_batch_validation *validation =
-        &ESK_CONTAINER(append, struct part, append)->validation;
+    const struct part *part = ESK_CONTAINER(append, struct part, append);
+    const struct eski_batch_validation *validation = &part->validation;
     struct produce *produce = validation->call->state;
     if (err != ESK_ERR_NOT_FOUND && err != ESK_ERR_NOT_LEADER) {
         validation->result->log_start_offset = (int64_t)append->start_offset;
     }
     if (err == ESK_OK) {
         validation->result->base_offset = (int64_t)append->base_offset;
+        eski_batch_order_written(validation->call, part->order);
     } else {
         validation->result->error_code = eski_kafka_partition_code(validation->call, err);
         validation->result->error_message = esk_slice_text(esk_err_meaning(err));
@@ -258,6 +267,9 @@ static void admit_parts(struct esk_kafka_call *call) {
     }
     for (struct part *part = produce->parts; part != NULL; part = part->next) {
         esk_schema_validator_release(part->validation.schemas);
+        if (part->validation.batch != NULL) {
+            part->append.has_predecessor = eski_batch_order_arrive(call, part->order);
+        }
         if (!needs_verification(part)) {
             continue;
         }
@@ -324,7 +336,7 @@ static void on_turn_ended(struct esk_kafka_call *call) {
 /* Adds one partition's batch to the produce. Returns NONE, or the Kafka error that prevents the
  * append. */
 static int16_t add_part(const struct eski_batch_validation *validation,
-                        const struct esk_topic_view *topic) {
+                        const struct esk_topic_view *topic, struct eski_batch_order order) {
     struct esk_kafka_call *call = validation->call;
     struct produce *produce = call->state;
     uint32_t partition = (uint32_t)validation->result->index;
@@ -342,6 +354,7 @@ static int16_t add_part(const struct eski_batch_validation *validation,
     }
     struct part *part = esk_kafka_alloc(call, 1, sizeof *part);
     part->validation = *validation;
+    part->order = order;
     part->validation.schemas =
         esk_schema_validator_acquire(call->broker, topic->name, &topic->config);
     part->append.group_id = esk_partition_group(&topic->groups, partition);
@@ -371,6 +384,10 @@ static void add_topic(void *context, int32_t index) {
         validation.config = memcpy(esk_arena_alloc(&call->arena, sizeof topic.config),
                                    &topic.config, sizeof topic.config);
     }
+    struct esk_slice name_or_id =
+        call->version >= ESKI_KAFKA_TOPIC_ID_VERSION
+            ? esk_slice(data->topic_id.bytes, sizeof(data->topic_id.bytes))
+            : data->name;
     answer->name = esk_arena_copy(&call->arena, data->name);
     answer->topic_id = data->topic_id;
     answer->partition_responses.count = data->partition_data.count;
@@ -387,8 +404,14 @@ static void add_topic(void *context, int32_t index) {
         };
         validation.records = data->partition_data.items[i].records;
         produce->received_bytes += validation.records.size;
+        const struct eski_batch_order order =
+            eski_batch_order_of(name_or_id, validation.result->index, validation.records);
         if (code == ESK_KAFKA_ERR_NONE) {
-            validation.result->error_code = add_part(&validation, &topic);
+            validation.result->error_code = add_part(&validation, &topic, order);
+        }
+        if (validation.result->error_code == ESK_KAFKA_ERR_UNKNOWN_TOPIC_OR_PARTITION ||
+            code == ESK_KAFKA_ERR_UNKNOWN_TOPIC_ID) {
+            (void)eski_batch_order_arrive(call, order);
         }
         produce->has_failure |= validation.result->error_code != ESK_KAFKA_ERR_NONE;
     }
