@@ -159,9 +159,8 @@ enum esk_err esk_raft_group_files_remove(const struct esk_storage *storage, uint
     enum esk_err err = esk_segment_list(storage, group_id, &files, &count, error);
     for (size_t i = 0; err == ESK_OK && i < count; i++) {
         char *path = eski_segment_path(storage, group_id, files[i].base_offset, files[i].revision);
-        (void)eski_open_files_forget(eski_pool_open_files(storage->pool), group_id,
-                                     files[i].base_offset, files[i].revision);
-        err = esk_pool_discard(storage->pool, path, error);
+        err = esk_pool_discard(storage->pool, path, group_id, files[i].base_offset,
+                               files[i].revision, error);
         free(path);
     }
     if (err == ESK_OK) {

@@ -3,8 +3,10 @@
  * they never block.
  *
  * After sendfile, the socket references the file's pages until the client has read them, and there
- * is no notification of that moment. The socket can even outlive the broker. A file is therefore
- * recycled only if this process has created it and has never lent it. */
+ * is no notification of that moment. The socket can even outlive the broker. Truncation zeroes
+ * such pages in place, so lent bytes are never truncated or overwritten:
+ * - The pool truncates or reuses a file only if this process has created it and has never lent it.
+ * - The caller lends only bytes that a recovery would keep. */
 #ifndef ESK_STORAGE_SEGMENT_LOAN_H
 #define ESK_STORAGE_SEGMENT_LOAN_H
 

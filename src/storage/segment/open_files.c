@@ -200,6 +200,9 @@ void esk_segment_return(struct esk_segment *segment) {
 }
 
 void eski_segment_mark_recyclable(const struct esk_segment *segment) {
+    if (segment->storage->is_incoming) {
+        return; /* The file that it will replace has the same name, and may have been lent. */
+    }
     struct eski_open_files *files = files_of(segment);
     pthread_mutex_lock(&files->lock);
     esk_u64_map_put(&files->recyclable,

@@ -150,7 +150,7 @@ struct eski_open_files {
 };
 /* Notes that the segment's file is new, so that no socket refers to its pages. */
 void eski_segment_mark_recyclable(const struct esk_segment *segment);
-/* Forgets a file that is being removed. Returns whether it may be recycled. */
+/* Forgets a file that is being removed. Returns whether it may be truncated or reused. */
 bool eski_open_files_forget(struct eski_open_files *files, uint64_t group_id, uint64_t base_offset,
                             uint32_t revision);
 void eski_open_files_init(struct eski_open_files *files);

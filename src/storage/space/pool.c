@@ -231,7 +231,9 @@ enum esk_err esk_pool_take(struct esk_pool *pool, const char *path, bool *taken,
     return err;
 }
 
-enum esk_err esk_pool_discard(struct esk_pool *pool, const char *path, struct esk_error *error) {
+/* Shrinks a file in steps, and unlinks it. No socket may refer to its pages. */
+static enum esk_err shrink_and_unlink(struct esk_pool *pool, const char *path,
+                                      struct esk_error *error) {
     struct esk_file *file = NULL;
     uint64_t bytes = 0;
     enum esk_err err = esk_file_open(pool->platform, path, ESK_FILE_WRITE, &file, error);
@@ -250,7 +252,7 @@ enum esk_err esk_pool_discard(struct esk_pool *pool, const char *path, struct es
 static enum esk_err drop(struct esk_pool *pool, struct eski_pool_entry *entry,
                          struct esk_error *error) {
     char *path = entry_path(pool, entry->number);
-    enum esk_err err = esk_pool_discard(pool, path, error);
+    enum esk_err err = shrink_and_unlink(pool, path, error);
     free(path);
     free(entry);
     return err;
@@ -362,6 +364,13 @@ enum esk_err esk_pool_give(struct esk_pool *pool, const char *path, uint64_t gro
         err = drop(pool, entry, error);
     }
     return err;
+}
+
+enum esk_err esk_pool_discard(struct esk_pool *pool, const char *path, uint64_t group_id,
+                              uint64_t base_offset, uint32_t revision, struct esk_error *error) {
+    return eski_open_files_forget(&pool->files, group_id, base_offset, revision)
+               ? shrink_and_unlink(pool, path, error)
+               : eski_storage_path_remove(pool->platform, path, error);
 }
 
 void eski_pool_attach(struct esk_pool *pool, struct esk_segment *segment) {

@@ -4,6 +4,9 @@
  * or 2% of the disk. Files beyond that are shrunk in steps and unlinked, and small files are not
  * kept. The functions are thread-safe, run on workers, and hold no lock during a platform call.
  *
+ * Only the pool truncates or reuses the file of a removed segment. It merely unlinks a file that
+ * may have been lent to a socket (segment/loan.h).
+ *
  * Before a file is reused, its header is durably marked as pooled, and both its segment name and
  * its pool name are durably removed. After a crash, no file is therefore both a segment and free,
  * whichever renames survived. Startup unlinks pool files without the mark. */
@@ -32,8 +35,9 @@ enum esk_err esk_pool_take(struct esk_pool *pool, const char *path, bool *taken,
  * released. */
 enum esk_err esk_pool_give(struct esk_pool *pool, const char *path, uint64_t group_id,
                            uint64_t base_offset, uint32_t revision, struct esk_error *error);
-/* Truncates and unlinks a file without pooling it. A missing file is not an error. */
-enum esk_err esk_pool_discard(struct esk_pool *pool, const char *path, struct esk_error *error);
+/* Deletes the segment file at `path` without pooling it. A missing file is not an error. */
+enum esk_err esk_pool_discard(struct esk_pool *pool, const char *path, uint64_t group_id,
+                              uint64_t base_offset, uint32_t revision, struct esk_error *error);
 /* Limits the number of open segment files, which is unlimited by default. Call it before using the
  * pool. */
 void esk_pool_limit_files(struct esk_pool *pool, size_t count_max);

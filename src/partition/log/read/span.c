@@ -101,6 +101,19 @@ static uint64_t find_end(const struct eski_segment *segment, uint64_t limit, uin
     return low > 0 ? entries[low - 1].position : 0;
 }
 
+/* Returns how many of the segment's bytes a recovery would keep: those below the checkpoint or an
+ * applied batch reference. It truncates the rest, which a killed broker's sockets must not hold. */
+static uint64_t lendable_bytes(const struct esk_partition *partition,
+                               const struct eski_segment *segment) {
+    const struct esk_checkpoint *checkpoint = &partition->checkpoint;
+    if (segment->base_offset < checkpoint->segment_offset) {
+        return segment->bytes;
+    }
+    uint64_t checkpointed =
+        segment->base_offset == checkpoint->segment_offset ? checkpoint->segment_bytes : 0;
+    return ESK_MAX(checkpointed, segment->direct_end <= segment->bytes ? segment->direct_end : 0);
+}
+
 bool esk_partition_span(struct esk_partition *partition, uint64_t offset, uint32_t bytes_max,
                         struct esk_span *span) {
     eski_assert_in_loop(partition->shard);
@@ -114,8 +127,9 @@ bool esk_partition_span(struct esk_partition *partition, uint64_t offset, uint32
     }
     struct esk_index_entry first = esk_index_find(&segment->index, offset - segment->base_offset);
     uint64_t start = first.position;
+    uint64_t limit = start + ESK_MIN(bytes_max, SPAN_BYTES_MAX);
     uint64_t end =
-        find_end(segment, start + ESK_MIN(bytes_max, SPAN_BYTES_MAX), &span->next_offset);
+        find_end(segment, ESK_MIN(limit, lendable_bytes(partition, segment)), &span->next_offset);
     if (end < start + SPAN_BYTES_MIN) {
         return false;
     }
