@@ -38,12 +38,15 @@ enum esk_err esk_backup_check_unpacked(const char *data_folder, struct esk_error
                     : ESK_OK;
 }
 
-enum esk_err esk_backup_remove_parts(struct esk_platform *platform, const char *data_folder,
-                                     struct esk_error *error) {
+enum esk_err esk_backup_finish_restore(struct esk_platform *platform, const char *data_folder,
+                                       struct esk_error *error) {
     char *parts = esk_text_format("%s/" ESK_BACKUP_PARTS_FOLDER, data_folder);
+    char *stage = esk_text_format("%s/" STAGE, data_folder);
     eski_tree_remove(parts);
+    enum esk_err err = esk_path_remove(platform, stage, error);
+    free(stage);
     free(parts);
-    enum esk_err err = esk_folder_sync(platform, data_folder, error);
+    err = err ? err : esk_folder_sync(platform, data_folder, error);
     return err ? err : esk_backup_check_unpacked(data_folder, error);
 }
 
@@ -65,7 +68,7 @@ static enum esk_err make_stage(struct unpacking *unpacking) {
     if (err == ESK_OK && mkdir(unpacking->stage, 0700) != 0) { /* Excludes a concurrent restore. */
         err = esk_fail_errno(error, ESK_ERR_IO, errno, "%s", unpacking->stage);
     }
-    return err;
+    return err ? err : esk_folder_sync(platform, unpacking->data_folder, error);
 }
 
 static enum esk_err unpack_frame(struct esk_archive_reader *reader,
@@ -136,9 +139,7 @@ static enum esk_err unpack_and_move(struct unpacking *unpacking, int fd) {
     }
     err = esk_folder_list(platform, unpacking->stage, move_up, unpacking, error);
     /* Makes the names of all restored files and folders durable. */
-    err = err ? err : esk_path_sync_all(platform, unpacking->data_folder, error);
-    err = err ? err : esk_path_remove(platform, unpacking->stage, error);
-    return err ? err : esk_folder_sync(platform, unpacking->data_folder, error);
+    return err ? err : esk_path_sync_all(platform, unpacking->data_folder, error);
 }
 
 enum esk_err esk_backup_unpack(struct esk_platform *platform, const char *path,

@@ -597,7 +597,7 @@ static enum esk_err start_program(struct startup *startup, struct esk_error *err
         err = startup->journals_kept > 0 ? start_with_kept_journals(startup, error) : err;
     }
     if (err == ESK_OK && backup_to_restore(startup)) {
-        err = esk_backup_remove_parts(startup->platform, data_folder(startup), error);
+        err = esk_backup_finish_restore(startup->platform, data_folder(startup), error);
     }
     if (is_offline(startup)) {
         esk_stop_task_end();

@@ -267,5 +267,14 @@ def test_an_interrupted_restore_fails_and_is_not_served(make_broker, data_root):
     assert broker.wait_exit() == 1 and "has not finished" in broker.log_text()
 
 
+@pytest.mark.hooks
+def test_a_restore_that_ends_between_unpacking_and_the_offset_gap_is_not_served(make_broker):
+    task = make_broker(start=False, environment={"ESKER_FAULTS": "folder:1-:EIO:*/reconcile"})
+    assert task.start("--restore", str(GOLDEN), ready=False).wait_exit() == 1
+    assert task.events("unpacked")
+    broker = make_broker(data_dir=task.data_dir, start=False).start(ready=False)
+    assert broker.wait_exit() == 1 and "has not finished" in broker.log_text()
+
+
 def test_a_restore_names_a_compressed_file(data_root):
     assert b"gzip -dc" in restore(gzip.compress(bytes(range(256))), data_root / "new").stderr
