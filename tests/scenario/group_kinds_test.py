@@ -4,6 +4,7 @@ import pytest
 
 from harness.kafka_errors import Errors
 from harness.members import Member, assignment, commit, committed, describe, settle, subscription
+from harness.transactions import Producer
 from harness.waiting import until
 
 
@@ -236,3 +237,16 @@ def test_members_commits_and_answers_have_bounds(start):
     again = [{"Name": "orders", "PartitionIndexes": [0] * 10000}]
     assert kafka.call("OffsetFetch", 7, GroupId="c8", Topics=again)["ErrorCode"] == \
         Errors.COORDINATOR_NOT_AVAILABLE
+
+
+def test_the_offsets_of_an_open_transaction_make_a_name_a_consumer_group(broker, client):
+    client.produce("orders", *[{"value": "job", "partition": 0}] * 10)
+    producer = Producer(broker.kafka())
+    assert producer.send_offset("workers", "orders", 8) == Errors.NONE
+    client, producer.kafka = broker.restart().client(), broker.kafka()
+    take = {"topic": "orders", "max_records": 100}
+    refusal = client.post("/groups/workers/take", take)
+    assert refusal.status == 409 and "is a consumer group" in refusal.error
+    assert producer.end(False) == Errors.NONE
+    assert len(client.post("/groups/workers/take", take).json["records"]) == 10
+    assert producer.send_offset("workers", "orders", 8) != Errors.NONE

@@ -16,7 +16,10 @@ enum esk_err eski_queue_check(const struct eski_coordinator_op *op) {
     if (eski_is_queue(state, group)) {
         return ESK_OK;
     }
-    if (state == NULL && (group == NULL || eski_consumer_group_is_idle(group))) {
+    /* An open transaction's offsets would become the share group's start offsets. */
+    const struct esk_staged *staged = &op->coordinator->owned->offsets[op->partition]->staged;
+    if (state == NULL && (group == NULL || eski_consumer_group_is_idle(group)) &&
+        !esk_staged_has_group(staged, request->group)) {
         return eski_unknown_group_error(request->group, &request->error);
     }
     return esk_fail(&request->error, ESK_ERR_GROUP_KIND,
