@@ -6,6 +6,9 @@ import socket
 
 import pytest
 
+from harness.kafka_errors import Errors
+from harness.transactions import Producer
+
 
 class Events:
     """An open tail; iterating gives events as dicts of their fields, comments as {"": text}."""
@@ -226,3 +229,24 @@ def test_who_does_not_read_holds_bounded_memory(client, broker):
     assert int(used[0].split()[1]) < 100_000_000
     for connection in idle:
         connection.close()
+
+
+def test_every_kind_of_tail_waits_at_an_offset_within_an_open_transaction(client, broker):
+    client.create_topic("t")
+    producer = Producer(broker.kafka())
+    assert producer.send("t", *[{"key": "k", "value": "v"}] * 10) == Errors.NONE
+    tails = []
+    for offset in 8, 10:
+        for query in "&partition=0", "&partition=0&key=k", "":
+            path = f"/topics/t/tail?offset={offset}{query}"
+            first = Events(broker, path)
+            tails += [first, Events(broker, path, Last_Event_ID=first.next()["id"])]
+            tails[-1].next()
+    page = client.get("/topics/t/records?order=oldest&partition=0&offset=8").json
+    assert page["records"] == []
+    assert producer.end(True) == Errors.NONE
+    client.produce("t", {"key": "k", "value": "v"})
+    firsts = [next(event for event in iter(tail.next, None) if "data" in event) for tail in tails]
+    assert [json.loads(event["data"])["offset"] for event in firsts] == [8] * 6 + [11] * 6
+    for tail in tails:
+        tail.close()

@@ -265,6 +265,7 @@ static enum esk_err make_cursors(struct job *job, const struct esk_topic_stats_e
             .is_preferred = (int32_t)(first + i) == preferred,
             .low = stats->start_offset,
             .high = browse->shows_uncommitted ? stats->high_watermark : stats->stable_offset,
+            .log_end = stats->high_watermark,
             .span = first_span(job, stats),
             .reached_ms = ESKI_TIME_UNKNOWN};
         esk_list_init(&job->cursors[i].matches);
@@ -289,8 +290,8 @@ static enum esk_err seek_cursors(struct job *job) {
                               "again without it");
     }
     for (uint32_t i = 0; browse->offset >= 0 && i < job->cursor_count; i++) {
-        eski_partition_cursor_advance(&job->cursors[i],
-                                      (uint64_t)browse->offset + browse->newest_first);
+        eski_partition_cursor_seek(&job->cursors[i],
+                                   (uint64_t)browse->offset + browse->newest_first);
     }
     return ESK_OK;
 }
@@ -352,7 +353,8 @@ static void ends_confirmed(struct esk_offset_queries *ends) {
             return;
         }
         cursor->high = ESK_MAX(high, cursor->low);
-        eski_partition_cursor_advance(cursor, (uint64_t)end->value);
+        cursor->log_end = end->high_watermark;
+        eski_partition_cursor_seek(cursor, (uint64_t)end->value);
     }
     begin_scan(job);
 }

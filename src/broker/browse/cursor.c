@@ -74,7 +74,7 @@ bool eski_browse_cursor_read(struct esk_slice text, uint64_t query_hash,
     }
     for (struct eski_partition_cursor *cursor = cursors; cursor < cursors + its_count; cursor++) {
         uint64_t marked = read_step(&reader, &last_position);
-        eski_partition_cursor_advance(cursor, marked >> 1);
+        eski_partition_cursor_seek(cursor, marked >> 1);
         if (marked & 1) {
             cursor->reached_ms = (int64_t)read_step(&reader, &last_ms);
         }

@@ -18,6 +18,13 @@ void eski_partition_cursor_advance(struct eski_partition_cursor *cursor, uint64_
     *(cursor->is_backward ? &cursor->high : &cursor->low) = position;
 }
 
+void eski_partition_cursor_seek(struct eski_partition_cursor *cursor, uint64_t position) {
+    if (!cursor->is_backward && position <= cursor->log_end) {
+        cursor->high = ESK_MAX(cursor->high, position);
+    }
+    eski_partition_cursor_advance(cursor, position);
+}
+
 /* --- A cursor's cached matching records --- */
 
 static struct eski_match *match_of(struct esk_link *link) {

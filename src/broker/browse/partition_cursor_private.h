@@ -28,6 +28,7 @@ struct eski_partition_cursor {
     bool is_preferred;   /* The searched key maps to this partition. */
     bool is_unavailable; /* This call cannot read the partition, and only keeps its position. */
     uint64_t low, high;  /* The unread offsets are [low, high). */
+    uint64_t log_end;    /* The high watermark, which exceeds `high` while a transaction is open. */
     uint64_t beyond;    /* The position that the client asked for, if it exceeded `high`; else 0. */
     uint64_t span;      /* The number of offsets that the next read covers; at least 1. */
     int64_t reached_ms; /* The timestamp at the boundary between read and unread offsets. */
@@ -47,6 +48,10 @@ static inline uint64_t eski_partition_cursor_position(const struct eski_partitio
 /* Shrinks the unread range to the offsets at or above `position` in a forward scan, or to those
  * below `position` in a backward scan. Never extends the range, but sets `beyond`. */
 void eski_partition_cursor_advance(struct eski_partition_cursor *cursor, uint64_t position);
+/* Advances to a position that the client asked for. A forward scan keeps a position between the
+ * last stable offset and the high watermark, so that it continues there when the transactions end.
+ */
+void eski_partition_cursor_seek(struct eski_partition_cursor *cursor, uint64_t position);
 
 /* Returns the cursor's next cached match, or NULL if no matches are cached. */
 struct eski_match *eski_partition_cursor_first(const struct eski_partition_cursor *cursor);
