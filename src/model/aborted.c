@@ -139,6 +139,18 @@ bool esk_aborted_has_batch(const struct esk_aborted *aborted,
     return false;
 }
 
+bool esk_aborted_spans(const struct esk_aborted *aborted, uint64_t offset) {
+    for (size_t i = count_ended_before(aborted, offset); i < aborted->count; i++) {
+        if (aborted->ranges[i].first_offset < offset) {
+            return true;
+        }
+        if (aborted->ranges[i].stable_offset >= offset) {
+            break;
+        }
+    }
+    return false;
+}
+
 bool esk_aborted_has_marker_in(const struct esk_aborted *aborted, uint64_t from, uint64_t to) {
     size_t first = count_ended_before(aborted, from);
     return first < aborted->count && aborted->ranges[first].marker_offset < to;

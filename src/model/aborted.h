@@ -37,6 +37,9 @@ size_t esk_aborted_bytes(const struct esk_aborted *aborted);
 
 /* Returns whether the batch, which may be the marker, belongs to an aborted transaction. */
 bool esk_aborted_has_batch(const struct esk_aborted *aborted, const struct esk_batch_header *batch);
+/* Returns whether an aborted transaction begins below `offset` and has its marker at or above it.
+ */
+bool esk_aborted_spans(const struct esk_aborted *aborted, uint64_t offset);
 /* Returns whether a marker has an offset in [from, to). */
 bool esk_aborted_has_marker_in(const struct esk_aborted *aborted, uint64_t from, uint64_t to);
 /* Appends to `ranges` a struct esk_aborted_range for each aborted transaction that begins in the

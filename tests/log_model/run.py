@@ -12,7 +12,7 @@ import time
 
 from harness.certificates import Authority
 from harness.waiting import attempts, until
-from log_model import readers, successors, upkeep, wire, writers
+from log_model import readers, successors, tables, upkeep, wire, writers
 from log_model.log import Log
 from log_model.site import Site
 
@@ -20,7 +20,8 @@ FUTURE_MS = 30 * 60 * 1000
 POLICIES = ("delete", "tiered", "compact", "compact,delete")
 # The topics that an operation prefers.
 SUITS = {upkeep.trim: "delete", upkeep.expire: "delete", upkeep.compact: "compact",
-         upkeep.upload: "tiered", successors.restore_tier: "tiered"}
+         upkeep.upload: "tiered", successors.restore_tier: "tiered",
+         tables.rebuild_table: "compact"}
 
 
 def pick(draw, weights):
@@ -81,7 +82,7 @@ class Run:
         """Returns each operation with a number that seeds its steps. A new kind of operation leaves
         the others as they are."""
         drawn = []
-        for operation, mean in (upkeep.UPKEEP | successors.SUCCESSORS).items():
+        for operation, mean in (upkeep.UPKEEP | successors.SUCCESSORS | tables.TABLES).items():
             draw = random.Random(f"{self.seed}/{operation.__name__}")
             drawn += [(draw.random(), operation) for _ in range(int(mean + draw.random()))]
         return sorted(drawn)

@@ -9,7 +9,9 @@ from damaged_tier_test import TIERED, flip_snapshot, folder_of, upload_part_of_a
 from harness import damage, mirrors
 from harness.bucket import QUICK
 from harness.kafka_errors import Errors
+from harness.recovery import recover
 from harness.transactions import Producer, committed_values
+from harness.waiting import until
 
 
 def test_new_records_avoid_an_aborted_range_beyond_a_truncation(broker, client):
@@ -82,3 +84,37 @@ def test_a_filler_for_a_compacted_marker_ends_its_transaction(make_broker, broke
     producer.run(False, "t", {"key": "b", "value": "aborted"})
     assert client.post("/admin/run-compaction").status == 200
     assert values_of_rebuilt_mirror(make_broker, broker) == ["committed"]
+
+
+def test_a_follower_that_missed_an_abort_and_its_compaction_rebuilds_it(cluster, make_broker):
+    def ends():
+        return {row["applied_index"] for row in cluster.replicas("t").values()}
+
+    client = cluster[1].client()
+    client.create_topic("t", cleanup_policy="compact", segment_bytes=4096)
+    cluster[1].esk("cluster", "move", "t", "0", "1", "2", "3", "--wait")
+    producer = Producer(cluster.settle()[1].kafka())
+    assert producer.send("t", {"key": "a", "value": "aborted"}) == Errors.NONE
+    until(lambda: len(ends()) == 1)
+    cluster[3].stop()
+    cluster.settle()
+    assert producer.send("t", {"key": "a", "value": "aborted"}) == Errors.NONE
+    until(lambda: producer.end(False) == Errors.NONE)
+    for key in "bc":
+        client.produce("t", {"key": key, "value": key * 5000})
+    until(lambda: len(ends()) == 1)
+    assert client.post("/admin/run-compaction").json["records_removed"] > 0
+    for node in 1, 2:  # They forget the entries that node 3 lacks.
+        cluster[node].restart()
+    cluster[3].start()
+    cluster.settle()
+    until(lambda: len(ends()) == 1)
+    folder = cluster[3].data_dir / "groups" / f"{cluster.replicas('t')[3]['group_id']:016x}"
+    cluster[3].stop()
+    for node in 1, 2:
+        cluster[node].kill9()
+    for path in folder.glob("*.snapshot"):
+        damage.flip(path, path.stat().st_size - 1)
+    recover(make_broker, "--new-cluster-from", cluster[3].data_dir, "--accept-data-loss")
+    values = make_broker(data_dir=cluster[3].data_dir).client().values("t")
+    assert [value[:7] for value in values] == ["b" * 7, "c" * 7]

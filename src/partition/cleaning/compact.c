@@ -72,6 +72,10 @@ static void begin_work(struct eski_compaction *compaction) {
         return;
     }
     compaction->partition->cleaned.has_failed = false;
+    if (compaction->partition->cleaned.history == NULL) {
+        compaction->partition->cleaned.history =
+            esk_alloc_zeroed(1, sizeof(struct esk_cleaned_history));
+    }
     if (compaction->partition->cleaned.is_known) {
         eski_compact_plan(compaction);
     } else {

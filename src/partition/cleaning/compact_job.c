@@ -91,7 +91,7 @@ static enum esk_err finish_compaction(struct eski_compaction *compaction) {
     return compaction->store_cleaned
                ? esk_cleaned_store(compaction->pass.shard->options.storage,
                                    compaction->partition->group_id, compaction->cleaned_offset,
-                                   &compaction->error)
+                                   compaction->stored_history, &compaction->error)
                : ESK_OK;
 }
 
@@ -100,7 +100,7 @@ static enum esk_err run_step(struct eski_compaction *compaction) {
     case ESKI_COMPACT_LOAD:
         return esk_cleaned_load(compaction->pass.shard->options.storage,
                                 compaction->partition->group_id, &compaction->cleaned_offset,
-                                &compaction->error);
+                                compaction->partition->cleaned.history, &compaction->error);
     case ESKI_COMPACT_MAP:
         return make_map(compaction);
     case ESKI_COMPACT_REWRITE:

@@ -7,6 +7,7 @@
 
 #include "partition/cleaning/compaction_pacer.h"
 #include "partition/cleaning/pass_private.h"
+#include "storage/compaction/cleaned_history.h"
 #include "storage/compaction/compaction.h"
 
 enum eski_compact_step {
@@ -41,8 +42,7 @@ struct eski_compaction {
     uint64_t from, map_end;
     int64_t now_ms;
     int64_t tombstone_retention_ms;
-    /* Tombstones at or above this offset are kept, because some replica has not compacted past
-     * it. */
+    /* Tombstones at or above this offset are kept (compact_tombstones.c). */
     uint64_t tombstones_stay_from;
     uint64_t empty_stays_from, log_end; /* Copied to `filter`. */
     /* A shared view of the aborted transactions, held from the planning of a round until its last
@@ -69,6 +69,7 @@ struct eski_compaction {
     uint64_t seed;
     uint64_t cleaned_offset; /* The cleaned offset that the job loaded, or that it is to store. */
     bool store_cleaned;
+    const struct esk_cleaned_history *stored_history; /* What it stores with the offset, or NULL. */
     struct esk_compaction_result result;
     struct eski_compact_file *files; /* The files that the next job deletes first. */
     size_t file_count, file_capacity;
@@ -90,6 +91,17 @@ void eski_compact_post_removals(struct eski_compaction *compaction);
 
 /* Begins the partition's next round, or finishes the partition if there is nothing to do. */
 void eski_compact_plan(struct eski_compaction *compaction);
+
+/* --- compact_tombstones.c: deciding which tombstones may be removed --- */
+
+/* Updates the partition's history, and sets tombstones_stay_from for a round over the inputs. */
+void eski_tombstones_plan(struct eski_compaction *compaction, int64_t now_ms);
+/* Returns whether the input should be rewritten for the sake of its tombstones. */
+bool eski_tombstones_are_due(const struct eski_compaction *compaction,
+                             const struct esk_compaction_input *input, int64_t now_ms);
+/* Returns NULL below the feature level, where a restart begins the tombstones' retention again. */
+const struct esk_cleaned_history *
+eski_tombstones_storable_history(const struct esk_partition *partition);
 
 /* --- compact_job.c: I/O on the compaction thread --- */
 

@@ -8,8 +8,8 @@
  *   checkpoint.
  * - A segment is marked while a job rewrites it. Retention may advance the log start meanwhile, but
  *   drops the segment only after the job returns.
- * - A tombstone is removed only when every replica has compacted past it
- *   (replication/cleaned_offsets.c).
+ * - A tombstone is removed only some time after every replica has compacted past it
+ *   (compact_tombstones.c).
  * - The switch to a new file is durable before the loop sees it. Earlier reads finish on the old
  *   file, or find it deleted and restart on the new one.
  *
@@ -32,6 +32,23 @@ static void finish_round(struct eski_compaction *compaction, bool complete) {
     compaction->cleaned_offset = compaction->map_end;
     compaction->store_cleaned =
         complete && !eski_is_removed(partition) && compaction->map_end > partition->cleaned.offset;
+    compaction->stored_history = eski_tombstones_storable_history(partition);
+    partition->cleaned.swept_offset = complete ? compaction->tombstones_stay_from : 0;
+    eski_compact_work(compaction, ESKI_COMPACT_FINISH);
+}
+
+/* Ends the work on a partition that needs no round, after storing its history if that has changed.
+ */
+static void finish_partition(struct eski_compaction *compaction) {
+    struct eski_cleaned_state *cleaned = &compaction->partition->cleaned;
+    compaction->stored_history = eski_tombstones_storable_history(compaction->partition);
+    if (!cleaned->is_history_unsaved || compaction->stored_history == NULL) {
+        eski_compact_partition_done(compaction);
+        return;
+    }
+    cleaned->is_history_unsaved = compaction->complete = false;
+    compaction->cleaned_offset = cleaned->offset;
+    compaction->store_cleaned = true;
     eski_compact_work(compaction, ESKI_COMPACT_FINISH);
 }
 
@@ -59,41 +76,6 @@ static void round_finished(struct eski_compaction *compaction) {
 }
 
 /* --- Planning and running one compaction round --- */
-
-/* Returns the offset at and above which tombstones must be kept for other replicas. Below
- * ESK_LEVEL_REPAIR there is no such limit, because replicas neither read from each other nor report
- * all passes. */
-static uint64_t tombstones_stay_from(const struct esk_partition *partition) {
-    bool waits_for_replicas = partition->replica != NULL &&
-                              esk_log_shard_has_level(partition->shard, ESK_LEVEL_REPAIR) &&
-                              !ESK_MUTATED(TOMBSTONE_GOES_EARLY);
-    return waits_for_replicas ? partition->replica->all_cleaned_offset : UINT64_MAX;
-}
-
-static bool has_expired_tombstones(const struct esk_partition *partition,
-                                   const struct esk_compaction_input *input, int64_t now_ms) {
-    return input->horizon_ms != ESK_HORIZON_NONE && input->horizon_ms <= now_ms &&
-           input->end_offset <= partition->cleaned.offset;
-}
-
-static bool is_due(const struct eski_compaction *compaction,
-                   const struct esk_compaction_input *input, int64_t now_ms) {
-    return has_expired_tombstones(compaction->partition, input, now_ms) &&
-           input->end_offset <= compaction->tombstones_stay_from;
-}
-
-/* Requests that all replicas compact past the expired tombstones. Otherwise a replica with little
- * new data might never do so. */
-static void request_compaction_of_replicas(struct eski_compaction *compaction, int64_t now_ms) {
-    struct esk_partition *partition = compaction->partition;
-    for (size_t i = 0; i < compaction->input_count; i++) {
-        const struct esk_compaction_input *input = &compaction->inputs[i];
-        if (has_expired_tombstones(partition, input, now_ms) &&
-            input->end_offset > partition->cleaned.offset_wanted) {
-            partition->cleaned.offset_wanted = input->end_offset;
-        }
-    }
-}
 
 /* Returns how many input segments from inputs[at] on fit into one rewritten segment. */
 static size_t group_size(const struct eski_compaction *compaction, size_t at) {
@@ -188,7 +170,8 @@ static bool keep_clean_inputs(struct eski_compaction *compaction, int64_t now_ms
     compaction->input_count = count;
     compaction->map_end = compaction->from = count == 0 ? 0 : inputs[count - 1].end_offset;
     for (size_t i = 0; i < count; i++) {
-        if (is_due(compaction, &inputs[i], now_ms) || group_size(compaction, i) > 1) {
+        if (eski_tombstones_are_due(compaction, &inputs[i], now_ms) ||
+            group_size(compaction, i) > 1) {
             return true;
         }
     }
@@ -202,8 +185,7 @@ static bool choose_range(struct eski_compaction *compaction, int64_t now_ms) {
     if (compaction->input_count == 0) {
         return false;
     }
-    compaction->tombstones_stay_from = tombstones_stay_from(compaction->partition);
-    request_compaction_of_replicas(compaction, now_ms);
+    eski_tombstones_plan(compaction, now_ms);
     if (!is_dirty(compaction, now_ms)) {
         return keep_clean_inputs(compaction, now_ms);
     }
@@ -220,7 +202,7 @@ void eski_compact_plan(struct eski_compaction *compaction) {
     compaction->again = compaction->is_short_of_space = compaction->has_skipped = false;
     eski_compaction_count_backlog(compaction->partition);
     if (!choose_range(compaction, now_ms)) {
-        eski_compact_partition_done(compaction);
+        finish_partition(compaction);
         return;
     }
     compaction->now_ms = now_ms;
@@ -278,7 +260,8 @@ static void next_group(struct eski_compaction *compaction) {
         }
         compaction->group_count = group_size(compaction, compaction->at);
         bool wanted = compaction->group_count > 1 || mapped ||
-                      is_due(compaction, &compaction->inputs[compaction->at], compaction->now_ms);
+                      eski_tombstones_are_due(compaction, &compaction->inputs[compaction->at],
+                                              compaction->now_ms);
         if (wanted && find_group(compaction, &first)) {
             struct eski_segment *const *segments = compaction->partition->segments;
             mark_group(compaction, first, true);
@@ -294,6 +277,17 @@ static void next_group(struct eski_compaction *compaction) {
     finish_round(compaction, !compaction->has_skipped);
 }
 
+/* Skips the current input. If it keeps aborted records, nothing may be removed between them and
+ * their marker (note_removal_below in rebuild.c), so the inputs up to there are skipped too. */
+static void skip_input(struct eski_compaction *compaction) {
+    uint64_t end;
+    do {
+        end = compaction->inputs[compaction->at++].end_offset;
+    } while (compaction->at < compaction->input_count &&
+             end > compaction->partition->cleaned.offset &&
+             esk_aborted_spans(&compaction->aborted, end));
+}
+
 /* Continues after a rewrite ran out of disk space. Input segments that were being merged are
  * retried one by one. A single input is skipped, because later inputs may free the space that it
  * needs. */
@@ -303,7 +297,7 @@ static void continue_without_space(struct eski_compaction *compaction) {
         compaction->freed_at_skip =
             compaction->has_skipped ? compaction->freed_at_skip : compaction->bytes_freed;
         compaction->has_skipped = true;
-        compaction->at++;
+        skip_input(compaction);
     }
     next_group(compaction);
 }

@@ -96,6 +96,7 @@ void eski_partition_destroy(struct esk_partition *partition) {
     forget_pending(partition);
     eski_producers_fini(&partition->producers);
     free(partition->segments);
+    free(partition->cleaned.history);
     esk_timeline_fini(&partition->times.timeline);
     esk_list_remove(&partition->times.search);
     ESK_ASSERT(partition->recovery == NULL);

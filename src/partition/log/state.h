@@ -78,6 +78,10 @@ struct eski_cleaned_state {
      * wait. */
     uint64_t paused_bytes;
     uint64_t backlog_bytes; /* The partition's part of the shard's compaction_backlog_bytes. */
+    /* The state of cleaning/compact_tombstones.c. The history is allocated by the first pass. */
+    struct esk_cleaned_history *history;
+    bool is_history_unsaved;
+    uint64_t swept_offset; /* The tombstones_stay_from of the last complete round. */
     /* The state of cleaning/compact_backoff.c. */
     uint64_t reported_sum;
     uint32_t quiet_passes;

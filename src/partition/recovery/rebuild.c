@@ -73,7 +73,8 @@ static void take_sequence(struct scan *scan, const struct esk_batch_header *head
 }
 
 /* Compaction removes commit markers. It works from the log's start and removes all aborted records
- * on its way, so the transactions whose records precede a removed batch have committed. */
+ * on its way, so the transactions whose records precede a removed batch have committed. A
+ * catch-up and a round that skips segments preserve this (see esk_aborted_spans). */
 static void note_removal_below(struct scan *scan, uint64_t offset) {
     if (offset >= scan->known_offset && !eski_segment_is_gap(scan->segment)) {
         drop_open_below(&scan->partition->producers, offset);

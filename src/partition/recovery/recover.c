@@ -268,9 +268,9 @@ static enum esk_err lower_cleaned_offset(const struct esk_partition *partition,
     const struct esk_storage *storage = partition->shard->options.storage;
     uint64_t sealed_end = eski_active_segment(partition)->base_offset;
     uint64_t cleaned;
-    enum esk_err err = esk_cleaned_load(storage, partition->group_id, &cleaned, error);
+    enum esk_err err = esk_cleaned_load(storage, partition->group_id, &cleaned, NULL, error);
     return err == ESK_OK && cleaned > sealed_end
-               ? esk_cleaned_store(storage, partition->group_id, sealed_end, error)
+               ? esk_cleaned_store(storage, partition->group_id, sealed_end, NULL, error)
                : err;
 }
 

@@ -327,7 +327,8 @@ static enum esk_err open_segment(struct eski_repair_attempt *attempt) {
             attempt->storage, file->group_id, file->number, file->revision, &attempt->error));
     }
     if (attempt->has_other_copy) {
-        (void)esk_cleaned_load(attempt->storage, file->group_id, &attempt->cleaned_offset, NULL);
+        (void)esk_cleaned_load(attempt->storage, file->group_id, &attempt->cleaned_offset, NULL,
+                               NULL);
         err = esk_segment_patch_header(attempt->storage, file->group_id, file->number,
                                        file->revision, &attempt->had_bad_header, &attempt->error);
     }

@@ -8,7 +8,10 @@
  * safe if the reason for each removal reaches it. A newer record of the key does. A tombstone and
  * an aborted transaction do too, because the leader keeps them until every member has compacted
  * past them (cleaned_offsets.c). Commit markers may be gone, but the snapshot's producer state
- * closes those transactions. */
+ * closes those transactions.
+ *
+ * A log that ends within an aborted transaction is not continued with compacted segments. Without
+ * its snapshot, such a transaction would look committed (note_removal_below in rebuild.c). */
 #include "partition/replication/snapshot_plan.h"
 
 /* Returns the position in the snapshot's list of the last segment that begins at or below
@@ -54,7 +57,8 @@ const struct eski_segment *eski_snapshot_plan(const struct esk_partition *partit
     bool accepts_compacted =
         pull->kind == ESKI_REPLICA_SNAPSHOT_PULL_FROM &&
         esk_log_shard_has_level(partition->shard, ESK_LEVEL_PARTIAL_CATCH_UP) &&
-        pull->offset >= partition->replica->all_cleaned_offset;
+        pull->offset >= partition->replica->all_cleaned_offset &&
+        !esk_aborted_spans(&partition->producers.transactions.aborted, pull->offset);
     size_t at = find_segment(snapshot, pull->segment_offset);
     const struct esk_segment_summary *segment = &snapshot->segments[at];
     /* The segment is shorter than the follower's if a continuation has sealed it early. */

@@ -4,6 +4,7 @@
 #include "support/partition/shard_fixture.h"
 
 #include "partition/cleaning/cleaning.h"
+#include "partition/log/log.h"
 
 #define KEYS 7
 #define RECORDS 120
@@ -383,6 +384,20 @@ static void a_segment_that_does_not_fit_is_compacted_after_later_ones(void **sta
     esk_read_release(&reading.read);
 }
 
+static void nothing_is_removed_between_skipped_aborted_records_and_their_marker(void **state) {
+    struct world *world = *state;
+    struct pass pass;
+    assert_int_equal(world_start(world), ESK_OK);
+    write_segment_that_does_not_fit(world);
+    struct esk_partition *partition = world->partitions[0];
+    const struct esk_aborted_range range = {7, 3, partition->next_offset - 1,
+                                            partition->next_offset};
+    esk_aborted_add(&partition->producers.transactions.aborted, &range);
+    fill_disk(world, ESK_SEGMENT_HEADER_BYTES + 700);
+    run_pass(world, &pass);
+    assert_int_equal(pass.pass.records_removed, 0);
+}
+
 static void a_full_disk_leaves_the_partition_as_it_is(void **state) {
     struct world *world = *state;
     struct pass pass;
@@ -622,6 +637,7 @@ int main(void) {
         TEST(a_removed_partitions_files_are_deleted_after_the_job),
         TEST(reads_go_on_over_a_segment_that_is_replaced),
         TEST(a_stop_ends_a_pass),
+        TEST(nothing_is_removed_between_skipped_aborted_records_and_their_marker),
         TEST(tombstones_go_when_their_time_is_over),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

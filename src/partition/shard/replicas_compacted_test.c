@@ -73,16 +73,38 @@ static void a_follower_copies_only_what_it_lacks_wherever_its_log_ends(void **st
     }
 }
 
-static void the_follower_removes_a_record_whose_tombstone_it_missed(void **state) {
-    (void)state;
-    compact_without_node_3(36);
-    catch_up(3);
+static void expect_compacted_to(uint64_t offsets) {
     for (unsigned turn = 0; turn < 3 * NODES; turn++) {
         compact(1 + turn % NODES);
     }
     for (uint32_t node = 1; node <= NODES; node++) {
-        assert_int_equal(offsets_at(node), survivors() - (UINT64_C(1) << LATE_TOMBSTONE));
+        assert_int_equal(offsets_at(node), offsets);
     }
+}
+
+static void the_follower_removes_a_record_whose_tombstone_it_missed(void **state) {
+    (void)state;
+    compact_without_node_3(36);
+    catch_up(3);
+    expect_compacted_to(survivors() - (UINT64_C(1) << LATE_TOMBSTONE));
+}
+
+static void a_tombstone_stays_for_its_time_after_the_last_replica_lost_the_value(void **state) {
+    (void)state;
+    for (uint32_t node = 1; node <= NODES; node++) {
+        on_node(node)->tombstone_retention_ms = records_at(node)->settings.tombstone_retention_ms =
+            30000;
+    }
+    compact_without_node_3(36);
+    pass_ms(31000); /* The delete horizon passes. */
+    catch_up(3);
+    assert_true(offsets_at(3) & UINT64_C(1) << DELETED);
+    expect_compacted_to(survivors());
+    pass_ms(18000);
+    crash(3); /* A restart neither ends the wait nor begins it again. */
+    expect_compacted_to(survivors());
+    pass_ms(12000);
+    expect_compacted_to(survivors() - (UINT64_C(1) << LATE_TOMBSTONE));
 }
 
 static void a_crash_at_any_step_of_the_installation_loses_nothing(void **state) {
@@ -192,6 +214,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_follower_copies_only_what_it_lacks_wherever_its_log_ends),
         ON_THREE(the_follower_removes_a_record_whose_tombstone_it_missed),
+        ON_THREE(a_tombstone_stays_for_its_time_after_the_last_replica_lost_the_value),
         cmocka_unit_test(a_crash_at_any_step_of_the_installation_loses_nothing),
         ON_THREE(a_follower_without_room_for_what_it_lacks_discards_its_files),
         ON_THREE(replicas_with_different_segments_repair_each_other),

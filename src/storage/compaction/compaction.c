@@ -51,7 +51,9 @@ static enum esk_err probe(struct rewrite *rewrite, bool *needed, struct esk_erro
             break;
         }
         err = esk_compaction_filter_batch(rewrite->filter, batch, &header, &outcome, error);
-        *needed = outcome.changed;
+        /* A mirror copies delete horizons, and only a rewrite puts them into the summary. */
+        *needed = outcome.changed ||
+                  (outcome.horizon_ms != ESK_HORIZON_NONE && input->horizon_ms == ESK_HORIZON_NONE);
     }
     eski_scan_end(&rewrite->scan);
     return err;

@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "base/min_max.h"
+#include "storage/compaction/cleaned_history.h"
 #include "storage/compaction/compaction_private.h"
 
 #include <setjmp.h>
@@ -553,20 +554,41 @@ static void the_cleaned_offset_is_reloaded_and_is_zero_if_damaged(void **state) 
     (void)state;
     struct fixture *fixture = fixture_create(0);
     uint64_t offset = 9;
-    assert_int_equal(esk_cleaned_load(&fixture->storage, GROUP, &offset, NULL), ESK_OK);
+    assert_int_equal(esk_cleaned_load(&fixture->storage, GROUP, &offset, NULL, NULL), ESK_OK);
     assert_int_equal(offset, 0);
-    assert_int_equal(esk_cleaned_store(&fixture->storage, GROUP, 12345, NULL), ESK_OK);
-    assert_int_equal(esk_cleaned_load(&fixture->storage, GROUP, &offset, NULL), ESK_OK);
+    assert_int_equal(esk_cleaned_store(&fixture->storage, GROUP, 12345, NULL, NULL), ESK_OK);
+    assert_int_equal(esk_cleaned_load(&fixture->storage, GROUP, &offset, NULL, NULL), ESK_OK);
     assert_int_equal(offset, 12345);
     struct fake_node *node = fake_find(&fixture->disk, "/data/groups/0000000000000005/cleaned");
     for (size_t bit = 0; bit < node->size * 8; bit++) {
         node->bytes[bit / 8] ^= (uint8_t)(1u << bit % 8);
-        assert_int_equal(esk_cleaned_load(&fixture->storage, GROUP, &offset, NULL), ESK_OK);
+        assert_int_equal(esk_cleaned_load(&fixture->storage, GROUP, &offset, NULL, NULL), ESK_OK);
         assert_int_equal(offset, 0);
         node->bytes[bit / 8] ^= (uint8_t)(1u << bit % 8);
     }
     assert_int_equal(esk_raft_group_files_remove(&fixture->storage, GROUP, NULL), ESK_OK);
     assert_false(fake_disk_has(&fixture->disk, "/data/groups/0000000000000005"));
+    fixture_destroy(fixture);
+}
+
+static void the_cleaned_history_is_stored_as_in_the_golden_file(void **state) {
+    (void)state;
+    struct fixture *fixture = fixture_create(0);
+    struct esk_cleaned_history loaded, stored = {2, {{100, 1700000000000}, {12000, 1700000090000}}};
+    uint8_t golden[100];
+    uint64_t offset;
+    assert_int_equal(esk_cleaned_store(&fixture->storage, GROUP, 12345, &stored, NULL), ESK_OK);
+    struct fake_node *node = fake_find(&fixture->disk, "/data/groups/0000000000000005/cleaned");
+    FILE *file = fopen("tests/golden/cleaned-v2.bin", "rb");
+    assert_non_null(file);
+    assert_int_equal(fread(golden, 1, sizeof(golden), file), node->size);
+    fclose(file);
+    assert_memory_equal(node->bytes, golden, node->size);
+    assert_int_equal(esk_cleaned_load(&fixture->storage, GROUP, &offset, &loaded, NULL), ESK_OK);
+    assert_memory_equal(&loaded, &stored, sizeof(stored));
+    node->bytes[node->size - 1] ^= 1;
+    assert_int_equal(esk_cleaned_load(&fixture->storage, GROUP, &offset, &loaded, NULL), ESK_OK);
+    assert_int_equal(loaded.count, 0);
     fixture_destroy(fixture);
 }
 
@@ -578,6 +600,7 @@ int main(void) {
         cmocka_unit_test(a_damaged_batch_is_not_copied),
         cmocka_unit_test(compaction_stops_on_request),
         cmocka_unit_test(the_cleaned_offset_is_reloaded_and_is_zero_if_damaged),
+        cmocka_unit_test(the_cleaned_history_is_stored_as_in_the_golden_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -167,13 +167,16 @@ enum esk_err esk_raft_group_files_set_aside(const struct esk_storage *storage, u
 
 /* --- Storing and loading the offset below which a log is compacted --- */
 
+struct esk_cleaned_history;
 /* These two functions store and load the offset below which every key occurs once. Store it after
  * the rewrite is complete. A missing or damaged file loads as 0, which costs a pass over the whole
- * log. */
+ * log. `history` may be NULL, and must be NULL in a store below feature level 5. */
 enum esk_err esk_cleaned_store(const struct esk_storage *storage, uint64_t group_id,
-                               uint64_t offset, struct esk_error *error);
+                               uint64_t offset, const struct esk_cleaned_history *history,
+                               struct esk_error *error);
 enum esk_err esk_cleaned_load(const struct esk_storage *storage, uint64_t group_id,
-                              uint64_t *offset, struct esk_error *error);
+                              uint64_t *offset, struct esk_cleaned_history *history,
+                              struct esk_error *error);
 
 /* --- Snapshot files, for state machines and for producer state --- */
 

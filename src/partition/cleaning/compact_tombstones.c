@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides which tombstones a compaction round may remove. A tombstone stays for
+ * tombstone_retention_ms after every replica has removed the older records of its key. A consumer
+ * that reads the log within that time therefore gets the tombstone of each value that it has seen,
+ * whichever replicas serve it. */
+#include "partition/cleaning/compact_private.h"
+
+#include "base/min_max.h"
+#include "base/mutation.h"
+
+/* Returns the offset up to which the other replicas are compacted. Below ESK_LEVEL_REPAIR there is
+ * no such limit, because replicas neither read from each other nor report all passes. */
+static uint64_t others_cleaned_offset(const struct esk_partition *partition) {
+    bool waits_for_replicas = partition->replica != NULL &&
+                              esk_log_shard_has_level(partition->shard, ESK_LEVEL_REPAIR) &&
+                              !ESK_MUTATED(TOMBSTONE_GOES_EARLY);
+    return waits_for_replicas ? partition->replica->all_cleaned_offset : UINT64_MAX;
+}
+
+static bool has_tombstones_in(const struct eski_compaction *compaction, uint64_t from,
+                              uint64_t to) {
+    for (size_t i = 0; from < to && i < compaction->input_count; i++) {
+        const struct esk_compaction_input *input = &compaction->inputs[i];
+        if (input->horizon_ms != ESK_HORIZON_NONE && input->end_offset > from &&
+            input->base_offset < to) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_passed_horizon(const struct esk_partition *partition,
+                               const struct esk_compaction_input *input, int64_t now_ms) {
+    return input->horizon_ms != ESK_HORIZON_NONE && input->horizon_ms <= now_ms &&
+           input->end_offset <= partition->cleaned.offset;
+}
+
+/* Requests that all replicas compact past the tombstones whose delete horizon has passed. Otherwise
+ * a replica with little new data might never do so. */
+static void request_compaction_of_replicas(struct eski_compaction *compaction, int64_t now_ms) {
+    struct esk_partition *partition = compaction->partition;
+    for (size_t i = 0; i < compaction->input_count; i++) {
+        const struct esk_compaction_input *input = &compaction->inputs[i];
+        if (has_passed_horizon(partition, input, now_ms) &&
+            input->end_offset > partition->cleaned.offset_wanted) {
+            partition->cleaned.offset_wanted = input->end_offset;
+        }
+    }
+}
+
+void eski_tombstones_plan(struct eski_compaction *compaction, int64_t now_ms) {
+    struct eski_cleaned_state *cleaned = &compaction->partition->cleaned;
+    int64_t retention_ms = compaction->partition->settings.tombstone_retention_ms;
+    uint64_t others = others_cleaned_offset(compaction->partition);
+    request_compaction_of_replicas(compaction, now_ms);
+    if (retention_ms == 0) {
+        compaction->tombstones_stay_from = others;
+        return;
+    }
+    const struct esk_cleaned_step step = {ESK_MIN(others, cleaned->offset), now_ms};
+    uint64_t end = esk_cleaned_history_end(cleaned->history);
+    if (step.offset > end) {
+        esk_cleaned_history_add(cleaned->history, step, retention_ms);
+        cleaned->is_history_unsaved |= has_tombstones_in(compaction, end, step.offset);
+    }
+    uint64_t expired = esk_cleaned_history_expired(cleaned->history, now_ms, retention_ms);
+    compaction->tombstones_stay_from = ESK_MIN(expired, others);
+}
+
+bool eski_tombstones_are_due(const struct eski_compaction *compaction,
+                             const struct esk_compaction_input *input, int64_t now_ms) {
+    uint64_t stay_from = compaction->tombstones_stay_from;
+    /* A merged segment may reach beyond stay_from. It gets one round each time that offset rises.
+     */
+    bool is_partly_due =
+        input->base_offset < stay_from && compaction->partition->cleaned.swept_offset < stay_from;
+    return has_passed_horizon(compaction->partition, input, now_ms) &&
+           (input->end_offset <= stay_from || is_partly_due);
+}
+
+const struct esk_cleaned_history *
+eski_tombstones_storable_history(const struct esk_partition *partition) {
+    return esk_log_shard_has_level(partition->shard, ESK_LEVEL_CLEANED_HISTORY)
+               ? partition->cleaned.history
+               : NULL;
+}
