@@ -176,24 +176,22 @@ def test_a_record_is_repeated_as_it_was_by_the_page_and_by_its_curl_command(make
     assert admin.key not in tab.run("JSON.stringify([localStorage, location, document.cookie])")
 
 
-def test_8_mib_of_json_block_input_for_under_100_ms(broker, client, visit, browser, tmp_path):
+def record_response_sizes(tab):
+    return tab.run("performance.getEntriesByType('resource')"
+                   ".filter(each => each.name.includes('/t/records'))"
+                   ".map(each => each.decodedBodySize)")
+
+
+def test_only_the_start_of_8_mib_of_json_is_loaded(broker, client, visit, browser, tmp_path):
     value = json.dumps([{"measurement_number": n, "of": [n, 1.5]} for n in range(160_000)])
     client.create_topic("t")
     client.produce("t", value.ljust(8 << 20))
     tab = visit(broker, "/topics/t")
     tab.rows("Records", 1)
-    # The CPU time of the longest task, so that a busy machine does not count.
-    tab.call("Tracing.start", categories="-*,disabled-by-default-devtools.timeline")
     tab.go("/topics/t/0/0")
     tab.wait("front().textContent.includes('The first 64 KiB of 8 MiB')")
-    tab.run("new Promise(go => requestAnimationFrame(() => requestAnimationFrame(go)))")
-    tab.call("Tracing.end")
-    while not tab.events("Tracing.tracingComplete"):
-        browser.read()
-    longest_ms = max(event.get("tdur", 0) for part in tab.events("Tracing.dataCollected")
-                     for event in part["value"] if event["name"] == "RunTask") / 1000
-    print(f"longest task: {longest_ms} ms")
-    assert 0 < longest_ms < 100
+    assert 64 << 10 < sum(record_response_sizes(tab)) < 128 << 10
+    assert tab.run("document.querySelectorAll('*').length") < 2000
     browser.call("Browser.setDownloadBehavior", behavior="allow", downloadPath=str(tmp_path))
     tab.click("Download")
     while not any(each["state"] == "completed" for each in tab.events("Page.downloadProgress")):
@@ -201,7 +199,12 @@ def test_8_mib_of_json_block_input_for_under_100_ms(broker, client, visit, brows
     assert (tmp_path / "t-0-0.bin").read_text() == value.ljust(8 << 20)
 
 
-def test_a_million_gaps_open_within_a_second_and_a_link_into_them_says_so(broker, client, visit):
+def count_reads(client):
+    lines = client.get("/metrics").body.decode().splitlines()
+    return sum(int(line.split()[1]) for line in lines if line.startswith("esker_storage_reads_"))
+
+
+def test_a_million_gaps_open_with_few_reads_and_a_link_into_them_says_so(broker, client, visit):
     client.create_topic("t", cleanup_policy="compact", segment_bytes=4096)
     client.produce("t", {"key": "first", "value": "1"})
     body = json.dumps({"records": [{"key": "k", "value": "v"}] * 100_000})
@@ -211,12 +214,12 @@ def test_a_million_gaps_open_within_a_second_and_a_link_into_them_says_so(broker
     assert client.post("/admin/run-compaction").json["records_removed"] == 999_999
     tab = visit(broker, "/topics")
     tab.wait("named('t')")
-    took_ms = tab.run("var began = performance.now(); named('t').click();"
-                      "until(() => rows('Records').length).then(() => performance.now() - began)")
-    print(f"opened in {took_ms} ms")
-    assert took_ms < 1000
+    before = count_reads(client)
+    tab.click("t")
     assert tab.rows("Records", 4)[2] == \
         ["partition 0: offsets 1–999999 removed, aborted or transaction markers"]
+    assert len(record_response_sizes(tab)) == 1
+    assert 0 < count_reads(client) - before < 60
     tab.go("/topics/t/0/12")
     tab.see("Offset 12 was removed")
     tab.click("The next is at 1000000.")

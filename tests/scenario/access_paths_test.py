@@ -6,12 +6,12 @@ from concurrent.futures import ThreadPoolExecutor
 
 from access_rules_test import differs
 from acl_subjects_test import register
+from costs_test import largest_step
 from password_rules_test import add_user, header
 from registry_tenants_test import admin, record  # noqa: F401
 
 from harness import oidc
 from harness.access import log_in
-from harness.broker import is_sanitized
 from harness.waiting import until
 
 CLUSTER_AUTHORIZATION_FAILED = 31
@@ -95,15 +95,6 @@ def test_the_references_of_a_request_share_their_searches(admin):  # noqa: F811
         for i in range(first, 600, 10):
             assert http.post(f"/subjects/s{i}/versions", body(1)).status == 200
 
-    def cpu_ticks(user):
-        def used():
-            with open(f"/proc/{admin.broker.process.pid}/stat") as file:
-                return sum(map(int, file.read().rpartition(")")[2].split()[11:13]))
-
-        before = used()
-        assert user.http.post(path, body(1000)).status == 200
-        return used() - before
-
     for subject in ("base", "hidden"):
         register(admin, subject, {"schema": '{"type":"fixed","name":"F","size":1}'})
     with ThreadPoolExecutor(10) as pool:
@@ -112,9 +103,9 @@ def test_the_references_of_a_request_share_their_searches(admin):  # noqa: F811
     path = "/compatibility/subjects/orders-value/versions/1"
     app = admin.add_user("app", "read:orders")
     admin.allow("other", "Read", "topic", "x")
-    # An admin needs no search, so its request shows what everything else costs. With the thread
-    # sanitizer, the shared search takes up to five times as long as that.
-    assert cpu_ticks(app) <= (10 if is_sanitized() else 3) * cpu_ticks(admin) + 15
+    assert app.http.post(path, body(1000)).status == 200
+    # One search visits the 600 referrers, and each further reference costs one step.
+    assert 1000 <= largest_step(admin.http) < 2000
     hidden = {"name": "H", "subject": "hidden", "version": 1}
     assert app.http.post(path, body(2, hidden)).status == 403
 
@@ -129,8 +120,8 @@ def test_nodes_compare_the_protocol_of_an_open_listener(make_cluster):
 
 def test_if_not_exists_warns_of_an_expired_key(broker, client):
     key = {"name": "svc", "acls": [{"action": "read", "topic_prefix": "x"}]}
-    expiry = {"expires_ms": int(time.time() * 1000) + 1500}
-    assert client.post("/admin/keys", {**key, **expiry}).status == 201
+    until(lambda: client.post("/admin/keys", {
+        **key, "expires_ms": int(time.time() * 1000) + 300}).status == 201)
     until(lambda: "warning" in client.post("/admin/keys", {**key, "if_not_exists": True}).json)
     assert "has expired" in broker.esk("user", "create", "svc", "--if-not-exists", stdin="x").stderr
 

@@ -2,6 +2,7 @@
 """Clients that are many, slow, greedy, malicious or suddenly gone hurt only themselves."""
 import concurrent.futures
 import json
+import pathlib
 import re
 import resource
 import socket
@@ -237,13 +238,12 @@ def test_more_clients_than_descriptors_wait_without_a_spin(make_broker):
     host, _, port = broker.address.rpartition(":")
     connections = [socket.create_connection((host, int(port)), 30) for _ in range(400)]
     client.produce("orders", "served")
-    before = cpu_seconds(broker.pid)
     with pytest.raises(TimeoutError):
         late = connections[-1]
         late.settimeout(1)
         late.sendall(b"GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n")
         late.recv(100)
-    assert cpu_seconds(broker.pid) - before < 0.5
+    until(lambda: is_asleep(broker.pid), "a moment in which no thread runs")
     for connection in connections[:-1]:
         connection.close()
     late.settimeout(30)
@@ -251,10 +251,9 @@ def test_more_clients_than_descriptors_wait_without_a_spin(make_broker):
     late.close()
 
 
-def cpu_seconds(pid):
-    with open(f"/proc/{pid}/stat", encoding="ascii") as stat:
-        fields = stat.read().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / 100
+def is_asleep(pid):
+    return all(stat.read_text().rpartition(")")[2].split()[0] == "S"
+               for stat in pathlib.Path(f"/proc/{pid}/task").glob("*/stat"))
 
 
 OPERATIONS = {

@@ -83,7 +83,10 @@ def test_no_bucket_is_empty(client):
     assert timed == {"readyz", "topic_create"}
 
 
-def test_the_process_is_as_the_system_sees_it(broker, client):
+def test_the_process_is_as_the_system_sees_it(make_broker):
+    before = time.time() - 2  # The system counts its boot time in whole seconds.
+    broker = make_broker()
+    client = broker.client()
     found = {name: values.get(frozenset()) for name, values in scrape(client).items()}
     process = pathlib.Path(f"/proc/{broker.pid}")
     resident = int(re.search(r"VmRSS:\s*(\d+)", (process / "status").read_text())[1]) * 1024
@@ -92,8 +95,8 @@ def test_the_process_is_as_the_system_sees_it(broker, client):
     assert abs(found["process_threads"] - len(list((process / "task").iterdir()))) <= 4
     limit = re.search(r"Max open files\s*(\d+)", (process / "limits").read_text())[1]
     assert found["process_max_fds"] == int(limit)
-    assert 0 < time.time() - found["process_start_time_seconds"] < 120
-    assert 0 < found["process_cpu_seconds_total"] < 120
+    assert before < found["process_start_time_seconds"] < time.time()
+    assert 0 < found["process_cpu_seconds_total"] / found["process_threads"] < time.time() - before
 
 
 @pytest.mark.slow

@@ -142,7 +142,7 @@ static bool may_be_inlined(const struct esk_schema_operation *operation,
  * those that the caller may not read, because they would hide a readable match. */
 static void collect_own(struct esk_schema_operation *operation, const struct esk_subject *subject) {
     const struct esk_schemas *schemas = &operation->shard->catalogue.schemas;
-    struct esk_u64_map known = {0};
+    struct eski_readable_cache known = {0};
     bool newest_only =
         operation->act == ESK_SCHEMA_REGISTER && !operation->any_version && !is_import(operation);
     for (uint32_t i = subject != NULL ? subject->count : 0; i-- > 0;) {
@@ -166,7 +166,7 @@ static void collect_own(struct esk_schema_operation *operation, const struct esk
             break;
         }
     }
-    esk_u64_map_fini(&known);
+    eski_readable_cache_fini(&known, operation->shard);
 }
 
 enum esk_err eski_schema_collect(struct esk_schema_operation *operation) {

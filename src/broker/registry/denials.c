@@ -73,7 +73,7 @@ enum esk_err eski_schema_check_references(struct esk_schema_operation *operation
         return err;
     }
     const struct esk_schemas *schemas = &operation->shard->catalogue.schemas;
-    struct esk_u64_map known = {0};
+    struct eski_readable_cache known = {0};
     struct esk_slice links = operation->links;
     struct esk_schema_link link;
     while (err == ESK_OK && esk_schema_link_next(&links, &link)) {
@@ -86,6 +86,6 @@ enum esk_err eski_schema_check_references(struct esk_schema_operation *operation
                            (int)link.subject.size, (const char *)link.subject.data);
         }
     }
-    esk_u64_map_fini(&known);
+    eski_readable_cache_fini(&known, operation->shard);
     return err;
 }

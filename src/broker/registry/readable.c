@@ -5,6 +5,7 @@
 #include "broker/registry/schemas_private.h"
 
 #include "broker/access/authorizer.h"
+#include "broker/core/steps.h"
 
 struct step {
     const struct esk_schema *at;
@@ -18,6 +19,7 @@ struct search {
     struct esk_u64_map seen;
     struct esk_u64_map *known; /* Maps versions to &readable_mark or &hidden_mark; may be NULL. */
     const struct esk_schema *found;
+    size_t visit_count;
 };
 
 static char readable_mark, hidden_mark;
@@ -31,6 +33,7 @@ static void remember(struct search *search, const struct esk_schema *schema) {
 
 static void visit(struct search *search, struct step step) {
     const struct esk_subject *subject = step.at->subject;
+    search->visit_count++;
     if (search->found != NULL || esk_u64_map_get(&search->seen, (uintptr_t)step.at) != NULL) {
         return;
     }
@@ -99,10 +102,20 @@ const struct esk_schema *eski_schema_find_readable_id(const struct esk_schemas *
 }
 
 bool eski_schema_is_readable(const struct esk_schemas *schemas, const struct esk_caller *caller,
-                             const struct esk_schema *schema, struct esk_u64_map *known) {
-    struct search search = {.schemas = schemas, .caller = caller, .known = known};
+                             const struct esk_schema *schema, struct eski_readable_cache *known) {
+    struct search search = {
+        .schemas = schemas, .caller = caller, .known = known != NULL ? &known->marks : NULL};
     add_candidate(&search, schema);
-    return finish(&search) != NULL;
+    bool is_readable = finish(&search) != NULL;
+    if (known != NULL) {
+        known->visit_count += search.visit_count;
+    }
+    return is_readable;
+}
+
+void eski_readable_cache_fini(struct eski_readable_cache *known, struct esk_broker_shard *shard) {
+    esk_step_record(shard, known->visit_count);
+    esk_u64_map_fini(&known->marks);
 }
 
 bool esk_broker_schema_may_read_version(const struct esk_broker_shard *shard,

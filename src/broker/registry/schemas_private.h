@@ -36,10 +36,16 @@ enum esk_err eski_schema_check_denials(struct esk_schema_operation *operation,
 
 void eski_schema_view(const struct esk_schema *schema, const struct esk_schemas *schemas,
                       struct esk_schema_view *view);
-/* Returns whether the caller may read the version (readable.c). `known` starts empty and keeps what
- * the searches have found, for further calls with this caller in the same turn of the loop. */
+/* What the searches for one caller have found in one turn of the loop. It starts zeroed. */
+struct eski_readable_cache {
+    struct esk_u64_map marks;
+    size_t visit_count;
+};
+/* Frees the cache, and records the searches' work as a step of the shard. */
+void eski_readable_cache_fini(struct eski_readable_cache *known, struct esk_broker_shard *shard);
+/* Returns whether the caller may read the version (readable.c). `known` may be NULL. */
 bool eski_schema_is_readable(const struct esk_schemas *schemas, const struct esk_caller *caller,
-                             const struct esk_schema *schema, struct esk_u64_map *known);
+                             const struct esk_schema *schema, struct eski_readable_cache *known);
 /* Returns a version with this id that the caller may read, or NULL (readable.c). Unless `subject`
  * is NULL, only its versions count. */
 const struct esk_schema *eski_schema_find_readable_id(const struct esk_schemas *schemas,
