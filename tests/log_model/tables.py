@@ -37,6 +37,8 @@ def return_as_leader(run, log, absent, value):
     that has passed, and still has the deleted value."""
     until(lambda: all(got.offset > value.offset
                       for got in compact_and_read(run, log, value.offset)))
+    run.await_replicas()
+    upkeep.run_pass(run, "compaction")  # A follower has sealed the segment only now.
     horizon = time.monotonic() + RETENTION_S
     upkeep.restart(run, run.site.running, kills=False)  # They forget the entries that it lacks.
     until(lambda: time.monotonic() > horizon)

@@ -9,7 +9,7 @@ import os
 
 import pytest
 
-from log_model import readers
+from log_model import readers, tables
 from log_model.run import Run
 
 QUICK_SEEDS = [33, 64]
@@ -54,6 +54,14 @@ def run_seed(make_broker, make_cluster, data_root):
 @pytest.mark.parametrize("seed", CHOSEN_SEEDS or cases(QUICK_SEEDS, SLOW_SEEDS))
 def test_every_reader_agrees_with_the_model(run_seed, seed):
     run_seed(seed)
+
+
+@pytest.mark.slow
+def test_a_slow_reader_of_a_returned_replica_gets_its_table(make_broker, make_cluster, data_root):
+    run = Run(10, make_broker, make_cluster, data_root, collections.Counter())
+    run.operations = [(0, tables.rebuild_table)]
+    run.run()
+    assert (run.nodes, run.paths["slow_tables"]) == (3, 1)
 
 
 @pytest.mark.parametrize("is_quick", cases([True], [False]))
