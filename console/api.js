@@ -6,10 +6,20 @@ import { parse, stringify } from './json.js';
 
 const ANSWER_WAIT_MS = 20000; // for a read's head; then the broker counts as away
 
-/** Tells of 'away', 'back' and 'unauthorised'. `identity` is the answer of /whoami. */
+/** Tells of 'away', 'back', 'unauthorised' and 'confirmation'. `identity` is the answer of
+ * /whoami. */
 export const session = Object.assign(new EventTarget(), { identity: null, isAway: false });
 
 export const isAdmin = () => session.identity.admin;
+
+/** The paths on this page whose last response no leader has confirmed. */
+export const unconfirmed = new Set();
+
+/** "oak (node 2)". Ids follow the order of joining, so an id alone can mislead. */
+export function nodeLabel(id) {
+  const { name, address } = session.identity?.nodes?.find(each => each.node === id) ?? {};
+  return name || address ? `${name || address} (node ${id})` : `node ${id}`;
+}
 
 /** Decides only which buttons appear. Only an admin can read ACLs, so everyone gets the buttons
  * while ACLs exist, and the broker decides. */
@@ -85,6 +95,8 @@ export async function send(request, signal) {
   signal?.throwIfAborted();
   setAway(!response || response.status === 502 || response.status === 504); // a proxy's
   if (session.isAway) throw new ApiError(0, 'The broker does not answer.');
+  unconfirmed[response.headers.has('X-Es-Unconfirmed') ? 'add' : 'delete'](request.path);
+  session.dispatchEvent(new Event('confirmation'));
   if (response.ok) return response;
   const answer = await response.json().catch(() => ({}));
   signal?.throwIfAborted();

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // #/cluster: the nodes, their disks, tiered storage, and the Raft groups that /raft reports.
+import { nodeLabel } from './api.js';
 import { coldDialog, coldPanel } from './cold.js';
 import { disksPanel } from './disks.js';
 import { h } from './dom.js';
@@ -15,7 +16,7 @@ const holdsRecords = ({ topic }) => topic !== null && !topic.startsWith('$');
 function replicasOf({ replicas, role, commit_index }) {
   return replicas.toSorted((a, b) => a.node - b.node).map(({ node, voter, match_index }) => {
     const isBehind = role === 'leader' && match_index < commit_index;
-    return `${node}${voter ? '' : ' (learner)'}${isBehind ? ` (at ${match_index})` : ''}`;
+    return nodeLabel(node) + (voter ? '' : ' as learner') + (isBehind ? ` at ${match_index}` : '');
   }).join(', ');
 }
 
@@ -31,8 +32,8 @@ export function clusterPage(page) {
     rowsOf: ({ partitions }) => partitions.toSorted((a, b) => holdsRecords(b) - holdsRecords(a)),
     columns: [
       { title: 'Group', kind: 'main', cell: nameOf },
-      { title: 'Leader', width: 7, cell: ({ leader }) =>
-        leader ? `node ${leader}` : badge('bad', 'none') },
+      { title: 'Leader', cell: ({ leader }) =>
+        leader ? nodeLabel(leader) : badge('bad', 'none') },
       index('Term', 'term'), index('Committed', 'commit_index'), index('Applied', 'applied_index'),
       { title: 'On nodes', cell: replicasOf },
       { title: 'Tiered storage', width: 9, cell: group =>

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // #/connections: the client connections of all nodes, the busiest first.
+import { nodeLabel } from './api.js';
 import { h, update } from './dom.js';
 import { count, duration, rate, size } from './format.js';
 import { listPanel } from './list.js';
@@ -15,7 +16,8 @@ const omissions = ({ connections, total, nodes_missed }) => [
   total > connections.length && h('p.notice.warn',
     `These are the busiest ${count(connections.length)} of ${count(total)} connections.`),
   nodes_missed.map(node => h('p.notice.warn',
-    `The connections of node ${node} are missing: it is down, or the cluster is being upgraded.`)),
+    `The connections of ${nodeLabel(node)} are missing: `,
+    'it is down, or the cluster is being upgraded.')),
 ];
 
 export function connectionsPage(page) {
@@ -34,7 +36,7 @@ export function connectionsPage(page) {
       { title: 'Client id', sort: 'client_id', cell: row => row.client_id ?? soft('–') },
       { title: 'Software', kind: 'minor', cell: row => row.software ?? soft('–') },
       { title: 'Listener', kind: 'minor', sort: 'listener', width: 6, cell: row => row.listener },
-      { title: 'Node', kind: 'number minor', sort: 'node', width: 4, cell: row => row.node },
+      { title: 'Node', kind: 'minor', sort: 'node', cell: row => nodeLabel(row.node) },
       { title: 'Open for', kind: 'number minor', sort: 'open_ms', width: 6,
         cell: row => duration(row.open_ms) },
       { title: 'Requests', kind: 'number', sort: 'requests_per_sec', width: 6,

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The disk use of each node, for the cluster's page.
+import { nodeLabel } from './api.js';
 import { h } from './dom.js';
 import { size } from './format.js';
 import { panel } from './panel.js';
@@ -14,7 +15,7 @@ export function disksPanel(page) {
     label: 'Disk use',
     keyOf: row => String(row.node),
     columns: [
-      { title: 'Node', kind: 'main', width: 6, cell: row => `node ${row.node}` },
+      { title: 'Node', kind: 'main', cell: row => nodeLabel(row.node) },
       { title: 'Records', kind: 'number', width: 9, cell: row => size(row.records_bytes) },
       { title: 'Free', kind: 'number', width: 9,
         cell: ({ free_bytes }) => free_bytes === null ? soft('unknown') : size(free_bytes) },

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Saves the records that were found as JSON lines or CSV. Records are saved whole, or not at all.
-import { call, path } from './api.js';
+import { call, path, unconfirmed } from './api.js';
 import { DECODED, WHOLE_BYTES, bytesOf, partOf } from './bytes.js';
 import { fill, h } from './dom.js';
 import { count, counted, size } from './format.js';
@@ -74,7 +74,8 @@ export function downloadDialog(topic, listed, rest) {
       fill(state, soft(`${counted(lines.length, 'record')} so far…`));
     }
     signal.throwIfAborted();
-    saveBlob(new Blob([head()].concat(lines)), `${topic}.${extension}`);
+    const mark = unconfirmed.size ? '.unconfirmed' : '';
+    saveBlob(new Blob([head()].concat(lines)), `${topic}${mark}.${extension}`);
     announce(`Downloaded ${counted(lines.length, 'record')}.`);
     node.close();
   }

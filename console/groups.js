@@ -30,7 +30,7 @@ function lagOf({ lag, unavailable_partitions }) {
 
 function trendOf({ lag, trend, unavailable_partitions }) {
   if (lag === null) return soft('no topics');
-  if (unavailable_partitions) return badge('warn', `${count(unavailable_partitions)} unavailable`);
+  if (unavailable_partitions) return badge('warn', `${count(unavailable_partitions)} unreadable`);
   if (lag === 0) return badge('good', 'no lag');
   if (trend.perSecond === null) return soft('measuring…');
   return [sparkline(trend.values), ' ', trend.perSecond > 0 ? badge('warn', 'growing')

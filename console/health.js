@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// What pages say about an unhealthy cluster and about unavailable partitions.
-import { call, isAdmin, session } from './api.js';
+// What pages say about an unhealthy cluster and about results that are incomplete.
+import { call, session, unconfirmed } from './api.js';
 import { h, update } from './dom.js';
 import { ranges } from './format.js';
 import { POLL_MS } from './panel.js';
@@ -8,21 +8,40 @@ import { button, link } from './widgets.js';
 
 export const unavailableNotice = (numbers, retry) => numbers?.length > 0 && h('p.notice.warn',
   h('span', numbers.length > 1 ? `Partitions ${ranges(numbers)} are` : `Partition ${numbers} is`,
-    ' unavailable, and left out of the records and totals on this page.'),
+    ' unreadable, and left out of the records and totals on this page.'),
   retry && button('Try again', retry, 'small'));
 
-const banner = ({ verdict, reasons }) => verdict !== 'healthy' &&
-  h(verdict === 'degraded' ? 'p.notice.warn' : 'p.notice.bad',
-    h('span', h('b', verdict === 'degraded' ? 'The cluster is degraded: '
-      : 'Some partitions refuse writes: '), reasons.map(reason => reason.text).join('; '), '.'),
-    session.identity && isAdmin() && link('/cluster', 'Details'));
+const toneOf = ({ severity }) => severity === 'unavailable' ? 'bad' : 'warn';
+const withCode = text => text.split('`').map((part, index) => index % 2 ? h('code', part) : part);
 
-/** Keeps the cluster's verdict in `node`, unless it is healthy. The route needs no key. */
-export async function watchHealth(node) {
-  if (!session.isAway) {
-    const request = { path: '/cluster/health', headers: {} };
-    const health = await call(request).catch(error => error.answer);
-    if (health?.verdict) update(node, banner(health));
+export const problemNotice = problem => h(`div.notice.diagnosis.${toneOf(problem)}`,
+  h('b', problem.cause), h('p', withCode(problem.effect)), h('p', withCode(problem.remedy)));
+
+const banner = ([worst, ...others]) => worst && h(`p.notice.summary.${toneOf(worst)}`,
+  h('span', h('b', worst.cause), ' ', withCode(worst.effect)),
+  session.identity && link('/', others.length ? 'All problems' : 'What to do'));
+
+const unconfirmedNotice = () => unconfirmed.size > 0 && h('p.notice.warn',
+  'This page is unconfirmed: no leader with a majority could be reached, so records and changes ' +
+  'may be missing.');
+
+/** The public route is cheap, but names neither topics nor addresses. */
+async function currentHealth() {
+  const health = await call({ path: '/cluster/health', headers: {} }).catch(error => error.answer);
+  if (!health?.problems || !session.identity) return health;
+  return call({ path: '/status' }).then(status => status.health, () => health);
+}
+
+/** Keeps the cluster's worst problem in `node`, and the notice about unconfirmed results. */
+export function watchHealth(node) {
+  let problems = [];
+  const show = () => update(node, banner(problems), unconfirmedNotice());
+  async function poll() {
+    const health = !session.isAway && await currentHealth();
+    if (health?.verdict) problems = health.problems ?? [];
+    show();
+    setTimeout(poll, POLL_MS);
   }
-  setTimeout(watchHealth, POLL_MS, node);
+  session.addEventListener('confirmation', show);
+  poll();
 }

@@ -5,7 +5,7 @@
 // the signal ends its requests and timers. One that sets `onaddress` stays while only `rest` and
 // `query` change.
 import { aclsPage } from './acls.js';
-import { call, isAdmin, queryText, session } from './api.js';
+import { call, isAdmin, queryText, session, unconfirmed } from './api.js';
 import { clusterPage } from './cluster.js';
 import { connectionsPage } from './connections.js';
 import { consumersPage } from './consumers.js';
@@ -73,6 +73,7 @@ function readAddress() {
 }
 
 function leavePage() {
+  unconfirmed.clear();
   current?.life.abort();
   current = null;
   document.querySelectorAll('dialog').forEach(node => node.remove());

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The nodes of a cluster, and their problems, as /cluster reports them.
+import { nodeLabel, session } from './api.js';
 import { h, update } from './dom.js';
 import { count, counted, size } from './format.js';
 import { panel } from './panel.js';
@@ -24,7 +25,7 @@ const toneOf = ({ health }) => ({ alive: 'good', dead: 'bad' })[health] ?? 'warn
 function verdicts({ nodes, partitions }) {
   const found = [
     ...nodes.filter(each => each.health !== 'alive').map(each =>
-      badge(toneOf(each), `Node ${each.node}: ${each.health}`)),
+      badge(toneOf(each), `${nodeLabel(each.node)}: ${each.health}`)),
     ...TROUBLES.filter(([name]) => partitions[name]).map(([name, tone, words]) =>
       badge(tone, `${counted(partitions[name], 'partition')} ${words}`)),
   ];
@@ -36,8 +37,9 @@ export function clusterLine(page) {
   const body = h('div.stack');
   const show = view => {
     line.hidden = view.nodes.length === 1;
-    update(body, h('p.row', link('/cluster', `Cluster of ${view.nodes.length}`), verdicts(view)),
-      h('h2', `This is node ${view.node}`));
+    session.identity.nodes = view.nodes;
+    update(body, h('p.row', link('/cluster', `Cluster of ${view.nodes.length}`),
+      `This is ${nodeLabel(view.node)}.`));
   };
   const line = panel(page, { request: CLUSTER, show, polls: true }, body);
   return line;
@@ -69,8 +71,8 @@ export function nodesPanel(page) {
     keyOf: nameOf,
     columns: [
       { title: 'Moving', kind: 'main', cell: nameOf },
-      { title: 'From', width: 7, cell: ({ leaving }) => leaving.join(', ') || '–' },
-      { title: 'To', width: 7, cell: ({ adding }) => adding.join(', ') || '–' },
+      { title: 'From', cell: ({ leaving }) => leaving.map(nodeLabel).join(', ') || '–' },
+      { title: 'To', cell: ({ adding }) => adding.map(nodeLabel).join(', ') || '–' },
       { title: 'Size', kind: 'number', width: 8, cell: row => size(row.size_bytes) },
       { title: 'Reason', cell: ({ reason }) => reason?.replace('_', ' ') ?? '–' },
     ],
@@ -78,16 +80,18 @@ export function nodesPanel(page) {
   const moving = h('div', moves.node);
 
   function show(view) {
+    session.identity.nodes = view.nodes;
     update(summary, facts({
-      'This node': view.node,
+      'This node': nodeLabel(view.node),
       Nodes: view.nodes.length === 1 ? '1, so nothing is replicated' : view.nodes.length,
-      Partitions: count(view.partitions.total),
+      Partitions: `${count(view.partitions.total)} (${view.internal_partitions} internal)`,
       State: h('div.row', verdicts(view)),
     }));
     table.show(view.nodes);
     const blocked = view.nodes.filter(each => each.disk_advice);
     update(blockers, blocked.map(({ node, disk_advice }) => h('p',
-      `The disk of node ${node} stays above ${view.balance_disk_percent} %: ${disk_advice}.`)));
+      `The disk of ${nodeLabel(node)} stays above ${view.balance_disk_percent} %: `,
+      disk_advice, '.')));
     blockers.hidden = blocked.length === 0;
     moves.show(view.moves);
     moving.hidden = view.moves.length === 0;

@@ -4,6 +4,7 @@ import { isAdmin } from './api.js';
 import { h, update } from './dom.js';
 import { counted, duration, rate, size } from './format.js';
 import { GROUPS, NO_GROUPS, groupColumns, withTrends } from './groups.js';
+import { problemNotice } from './health.js';
 import { CLUSTER, clusterLine } from './nodes.js';
 import { panel } from './panel.js';
 import { bar, plot } from './plot.js';
@@ -12,7 +13,7 @@ import { second } from './time.js';
 import { TOPICS, noTopics, topicColumns, withRates } from './topics.js';
 import { badge, curlBox, heading, soft } from './widgets.js';
 
-const STATUS = { path: '/status' };
+const STATUS = { path: '/status', query: { stuck_after_ms: 300000 } };
 const HISTORY = { path: '/history' };
 const TOP_ROWS = 5;
 
@@ -20,13 +21,12 @@ const VERDICTS = {
   healthy: ['good', 'Healthy'], degraded: ['warn', 'Degraded'], unavailable: ['bad', 'Unavailable'],
 };
 
-/** The cluster's verdict and its reasons, followed by warnings about this node. */
+/** The cluster's verdict, followed by warnings about this node. */
 function verdicts({ health, accepts_produces, disk, memory, time_ms }) {
   const skew = Math.abs(time_ms - Date.now());
   return [
-    badge(...VERDICTS[health.verdict]),
-    ...health.reasons.map(reason => badge(VERDICTS[reason.verdict][0], reason.text)),
-    !accepts_produces && badge('bad', 'The disk is full: produce requests are refused'),
+    health.verdict === 'healthy' && health.problems ? badge('warn', 'Healthy, with warnings')
+      : badge(...VERDICTS[health.verdict]),
     accepts_produces && disk && disk.free_bytes + disk.pool_bytes < disk.total_bytes / 10 &&
       badge('warn', 'The disk is nearly full'),
     memory && memory.used_bytes > memory.budget_bytes * 0.7 && badge('warn', 'Memory is low'),
@@ -60,8 +60,9 @@ function cards({ disk, memory, topics, partitions, shards }) {
 function statusPanel(page) {
   const body = h('div.stack');
   const show = status => update(body,
-    h('p.row', verdicts(status),
+    h('p.row.verdict', verdicts(status),
       soft(`Esker ${status.version}, up since ${second(status.time_ms - status.uptime_ms)}`)),
+    status.health.problems?.map(problemNotice),
     status.disk && cards(status));
   return panel(page, { request: STATUS, show, polls: true }, body);
 }
@@ -90,6 +91,10 @@ function topPanel(page, { label, request, columns, keyOf, rowsOf, empty }) {
   return panel(page, { request, show, polls: true }, h('h2', label), table.node);
 }
 
+// The diagnosis above the table says which topics refuse writes.
+const topicName = { ...topicColumns.name,
+  cell: topic => topicColumns.name.cell({ ...topic, unwritable_partitions: null }) };
+
 export const overviewPage = page => [
   heading('Overview'),
   isAdmin() && clusterLine(page),
@@ -98,7 +103,7 @@ export const overviewPage = page => [
     topPanel(page, {
       label: 'Busiest topics',
       request: TOPICS,
-      columns: [topicColumns.name, topicColumns.in, topicColumns.size],
+      columns: [topicName, topicColumns.in, topicColumns.size],
       keyOf: topic => topic.name,
       rowsOf: ({ topics }) => sorted(sorted(withRates(topics), '-records_in'), '-in'),
       empty: () => noTopics(page),

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // #/topics/T: the records. The address holds the question, in the words of the API.
-import { call, path, queryText } from './api.js';
+import { call, path, queryText, unconfirmed } from './api.js';
 import { glimpse, partOf, visible } from './bytes.js';
 import { fill, h, update } from './dom.js';
 import { downloadDialog } from './download.js';
@@ -234,7 +234,8 @@ class RecordsView {
       return [h('p', 'No record contains this text.'),
         button('Compare the field instead', () => this.ask({ ...others, where: contains }))];
     }
-    if (this.feed.unavailable.length) return 'Nothing found in the available partitions.';
+    if (this.feed.unavailable.length) return 'Nothing found in the readable partitions.';
+    if (unconfirmed.size) return 'Nothing found, but no leader has confirmed that.';
     if (others.where) return 'Nothing found. Names and values are case-sensitive.';
     if (this.isBlocked && !this.isSearch) return 'There are no committed records here.';
     if (this.isSearch && others.ignore_case) return 'Nothing found. Try a shorter text.';

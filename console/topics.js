@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // #/topics, #/topics/T/partitions, and the head of every page of a topic.
-import { isAdmin, mayWrite, path } from './api.js';
+import { isAdmin, mayWrite, nodeLabel, path } from './api.js';
 import { h, update } from './dom.js';
 import { count, counted, rate, readDuration, size } from './format.js';
 import { actionDialog, dialog } from './forms.js';
@@ -40,8 +40,8 @@ export const topicColumns = {
   name: { title: 'Topic', kind: 'main', sort: 'name',
     cell: topic => [link(path`/topics/${topic.name}`, topic.name),
       topic.mirrored && [' ', mirroredBadge()],
-      trouble('bad', topic.unavailable_partitions, ' unavailable'),
-      trouble('warn', topic.leaderless_partitions, ' without a leader')] },
+      trouble('bad', topic.unavailable_partitions, ' unreadable'),
+      trouble('bad', topic.unwritable_partitions, ' unwritable')] },
   policy: { title: 'Cleanup', kind: 'minor', width: 9, cell: topic => topic.cleanup_policy },
   partitions: figure('Partitions', 'partitions', count),
   records: { ...figure('Records, at most', 'records_max', count, 'minor'), width: 11 },
@@ -145,8 +145,9 @@ export function partitionsPage(page) {
     columns: [
       { title: 'Partition', kind: 'main', sort: 'partition', cell: row =>
         [link(path`/topics/${page.name}?partition=${row.partition}`, `Partition ${row.partition}`),
-          row.isUnavailable && [' ', badge('bad', 'unavailable')]] },
-      figure('Leader', 'leader', node => node ? `node ${node}` : 'none', 'minor'),
+          row.isUnavailable && [' ', badge('bad', 'unreadable')],
+          row.isUnwritable && [' ', badge('bad', 'unwritable')]] },
+      { ...figure('Leader', 'leader', id => id ? nodeLabel(id) : 'none', 'minor'), width: 14 },
       figure('Start', 'start_offset', String),
       figure('End', 'high_watermark', String),
       topicColumns.records,
@@ -165,6 +166,7 @@ export function partitionsPage(page) {
       update(notice, unavailableNotice(topic.unavailable_partitions));
       for (const row of partitions) {
         row.isUnavailable = topic.unavailable_partitions?.includes(row.partition);
+        row.isUnwritable = topic.unwritable_partitions?.includes(row.partition);
       }
       table.show(partitions, { from: asked.query.from, total: topic.partitions });
       curl.show(asked);

@@ -87,12 +87,12 @@ groups:
     annotations:
       summary: "The cluster serves requests, but is degraded. Run esk status for the reasons."
   - alert: EskerNodeImpaired
-    expr: "esker_cluster_node_fault{reason=~\"disk_stalled|disk_slow|link_slow|large_packets_lost|commits_stuck\"} > 0"
+    expr: "(esker_cluster_node_fault{reason=~\"disk_stalled|disk_slow|link_slow|large_packets_lost|commits_stuck\"} > 0) * on (job, instance, node_id) group_left (node_name) esker_cluster_node_info or ignoring (node_name) esker_cluster_node_fault{reason=~\"disk_stalled|disk_slow|link_slow|large_packets_lost|commits_stuck\"} > 0"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The node in the label node_id makes little or no progress, and the label reason gives the cause. Check its disk and its network."
+      summary: "{{ $labels.node_name }} (node {{ $labels.node_id }}) makes little or no progress, because of {{ $labels.reason }}. Run esk status for the remedy."
   - alert: EskerLeaderless
     expr: "esker_cluster_partitions_leaderless > 0"
     for: 1m

@@ -10,6 +10,7 @@
 #include "base/time_units.h"
 #include "base/version.h"
 #include "broker/broker.h"
+#include "broker/cluster/health/conditions.h"
 #include "esker/initial_topics.h"
 #include "esker/listeners.h"
 #include "esker/log_output.h"
@@ -557,6 +558,11 @@ static enum esk_err begin_serving(struct startup *startup, struct esk_error *err
 static void record_expiry(struct startup *startup) {
     uint64_t until_ms = (uint64_t)esk_tls_until_ms(&startup->tls);
     esk_counter_set(&startup->certificate_expiry_ns, until_ms * ESK_NS_PER_MS);
+    if (startup->broker != NULL) {
+        esk_broker_set_condition(startup->broker, ESK_CONDITION_CERTIFICATE_EXPIRED,
+                                 until_ms != 0 &&
+                                     (int64_t)until_ms <= esk_wall_ms(startup->platform));
+    }
 }
 
 static enum esk_err start_program(struct startup *startup, struct esk_error *error) {

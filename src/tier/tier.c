@@ -14,6 +14,7 @@
 /* A clock skew up to this counts as none, to allow for the Date header's whole seconds and for
  * latency. */
 #define DATE_MS_ERROR 2000
+#define FAILING_CALLS 3 /* This many failures in a row are reported in the cluster's health. */
 #define TRIES_MAX 3
 
 struct esk_tier *esk_tier_create(const struct esk_tier_options *options,
@@ -109,6 +110,21 @@ struct esk_tier_failure esk_tier_last_failure(struct esk_tier *tier) {
     return copy;
 }
 
+static void count_outcome(atomic_uint *failures, bool has_failed) {
+    if (has_failed) {
+        atomic_fetch_add(failures, 1);
+    } else {
+        atomic_store(failures, 0);
+    }
+}
+
+bool esk_tier_is_failing(const struct esk_tier *tier) {
+    enum esk_tier_claim_state claim_state = atomic_load(&tier->claim_state);
+    return atomic_load(&tier->failed_calls) >= FAILING_CALLS ||
+           atomic_load(&tier->failed_puts) >= FAILING_CALLS || claim_state == ESK_TIER_CONTESTED ||
+           claim_state == ESK_TIER_MISSING;
+}
+
 /* --- Calling the object store, with backoff --- */
 
 /* Starts a backoff of twice the previous pause, minus a jitter of up to half. Calls that are
@@ -139,6 +155,10 @@ enum esk_err esk_tier_call(struct esk_tier *tier, struct esk_store_call *call,
     atomic_fetch_add(&tier->calls_out, 1);
     enum esk_err err = tier->options.store->call(tier->options.store, call, error);
     atomic_fetch_sub(&tier->calls_out, 1);
+    count_outcome(&tier->failed_calls, err != ESK_OK && err != ESK_ERR_NOT_FOUND);
+    if (call->method == ESK_STORE_PUT) {
+        count_outcome(&tier->failed_puts, err != ESK_OK);
+    }
     /* A long GET's Date header may be stale. */
     if (call->date_ms > 0 && call->method != ESK_STORE_GET) {
         atomic_store(&tier->clock_ms, call->date_ms - steady_ms(tier));

@@ -73,6 +73,7 @@ struct esk_tier {
     atomic_bool wants_claim;
     /* Private to tier.c: */
     atomic_uint calls_out;
+    atomic_uint failed_calls, failed_puts; /* Since the last one that succeeded. */
     _Atomic uint64_t pause_ns, paused_until_ns;
     _Atomic int64_t clock_ms; /* The store's clock minus the monotonic clock; 0 if unknown. */
     /* Added to the monotonic clock, this gives a lower bound on the current time that a majority of
@@ -127,6 +128,9 @@ int64_t esk_tier_horizon_ms(const struct esk_tier *tier, uint64_t age_ms);
 /* Counts a failure and keeps it for the status. Logs at most one failure per interval_ms. */
 void esk_tier_report_failure(struct esk_tier *tier, const struct esk_error *error);
 struct esk_tier_failure esk_tier_last_failure(struct esk_tier *tier);
+/* Returns whether the latest calls or uploads have all failed, or the store's claim forbids
+ * uploads. */
+bool esk_tier_is_failing(const struct esk_tier *tier);
 
 /* Calls the object store from a worker, after waiting out any throttling backoff. An error names
  * the object. */

@@ -101,6 +101,7 @@ void esk_transport_close(struct esk_transport *transport);
 struct esk_cluster_member {
     uint32_t node;
     const char *address; /* Used until the node itself reports another address. */
+    const char *name;    /* For the log; may be NULL. */
 };
 /* Sets the member list, in shard 0's loop. Unlisted ids below next_node count as removed. A node
  * with a later id is accepted, because this node's catalogue may be out of date. */

@@ -6,6 +6,7 @@
 
 #include "base/list.h"
 #include "base/map.h"
+#include "model/limits.h"
 #include "transport/frames_private.h"
 
 #define ESKI_PEERS_MAX 32 /* Room for the members of both an old and a new catalogue. */
@@ -82,6 +83,7 @@ struct eski_monitored_node {
     struct eski_endpoint endpoint;
     struct eski_peer_info peer_info;
     struct esk_heartbeat_stats stats;
+    char name[ESK_ID_BYTES_MAX + 1]; /* Empty if the node has none. */
     /* Heartbeat intervals since the last ack. They are counted rather than timed, so that a node
      * that was paused does not declare all others dead. */
     uint32_t silent_beats;

@@ -54,10 +54,10 @@ static void set_status(struct esk_cluster *cluster, struct eski_monitored_node *
             : status.liveness == ESK_NODE_STALLED || monitored->stats.is_slow;
     status.is_on_probation = eski_probation_update(&monitored->probation, has_fault);
     if (is_news || (status.drops_large_packets && !before.drops_large_packets)) {
-        ESK_LOG(cluster->options.log,
-                status.liveness == ESK_NODE_ALIVE ? ESK_LOG_INFO : ESK_LOG_WARN,
-                events[status.liveness], why, esk_field_u64("node", peer_info->node),
-                esk_field_text("address", peer_info->address));
+        ESK_LOG(
+            cluster->options.log, status.liveness == ESK_NODE_ALIVE ? ESK_LOG_INFO : ESK_LOG_WARN,
+            events[status.liveness], why, esk_field_u64("node", peer_info->node),
+            esk_field_text("name", monitored->name), esk_field_text("address", peer_info->address));
     }
     if (is_news || before.can_lead != status.can_lead || before.is_full != status.is_full ||
         before.conditions != status.conditions || before.is_absent != status.is_absent ||
@@ -71,9 +71,14 @@ static void set_status(struct esk_cluster *cluster, struct eski_monitored_node *
 static void declare_dead(struct esk_cluster *cluster, struct eski_monitored_node *monitored,
                          const char *why) {
     monitored->grace_ms = 0;
+    const struct esk_node_status *before = &monitored->peer_info.status;
+    uint64_t now_ns = esk_loop_now_ns(cluster->transports[0].loop);
+    uint64_t silent_ns = (uint64_t)monitored->silent_beats * ESK_HEARTBEAT_MS * ESK_NS_PER_MS;
     const struct esk_node_status dead = {
         .liveness = ESK_NODE_DEAD,
         .start = monitored->peer_info.status.start,
+        .silent_since_ns = before->liveness == ESK_NODE_DEAD ? before->silent_since_ns
+                                                             : now_ns - ESK_MIN(silent_ns, now_ns),
         .is_absent = monitored->absent_beats > ABSENT_BEATS,
         .drops_large_packets = monitored->padded_acks_left > 0 && monitored->loss_ms < LOSSY_MS &&
                                monitored->silent_beats > SILENT_BEATS};
@@ -345,6 +350,9 @@ void esk_cluster_set_members(struct esk_cluster *cluster, const struct esk_clust
         struct eski_monitored_node *monitored = members[i].node != cluster->options.node
                                                     ? monitor_node(cluster, members[i].node)
                                                     : NULL;
+        if (monitored != NULL && members[i].name != NULL) {
+            snprintf(monitored->name, sizeof(monitored->name), "%s", members[i].name);
+        }
         if (monitored != NULL &&
             (!monitored->has_connected || monitored->peer_info.status.liveness == ESK_NODE_DEAD)) {
             set_address(cluster, monitored, esk_slice_text(members[i].address));

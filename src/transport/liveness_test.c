@@ -193,7 +193,7 @@ static int setup(void **state) {
                                       QUEUE_BYTES, &events, NULL, &world.level});
     world.transport = esk_cluster_transport(world.cluster, 0);
     esk_transport_open(world.transport, NULL);
-    esk_cluster_set_members(world.cluster, &(struct esk_cluster_member){2, "two:1"}, 1, 4);
+    esk_cluster_set_members(world.cluster, &(struct esk_cluster_member){2, "two:1", NULL}, 1, 4);
     assert_int_equal(verdict(), ESK_NODE_UNKNOWN);
     /* A channel opened before the first ack could lead to an unknown run. */
     assert_null(world.data);

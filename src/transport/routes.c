@@ -111,6 +111,8 @@ void eski_probe_received(struct esk_cluster *cluster, struct eski_monitored_node
                              "check the network between the two nodes"
                            : "a node can be reached directly again",
                 esk_field_u64("node", monitored->peer_info.node),
+                esk_field_text("name", monitored->name[0] != '\0' ? monitored->name
+                                                                  : monitored->peer_info.address),
                 esk_field_u64("relay", probe->route.relay));
         monitored->silent_beats = 0;
         eski_route_set(cluster, monitored, &probe->route);

@@ -49,6 +49,8 @@ struct esk_node_status {
     bool is_on_probation;
     /* The node counts as dead because small heartbeats reached it and large ones do not. */
     bool drops_large_packets;
+    /* If the node is dead: when it last responded, or when this node began to wait for it. */
+    uint64_t silent_since_ns;
 };
 /* Returns the status of another node. */
 struct esk_node_status esk_transport_status(const struct esk_transport *transport, uint32_t node);

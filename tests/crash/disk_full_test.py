@@ -360,7 +360,7 @@ def test_esk_produce_waits_for_room(small_disk, make_broker):
         assert b"trying again" in process.stderr.readline()
         status = broker.esk("status", check=False)
         assert status.returncode == 1 and re.search("produces +refused", status.stdout)
-        assert re.search("verdict +unavailable\n.*room on disk\n.*node 1 with a full disk",
+        assert re.search("verdict +unavailable\n.*the broker is full.\n.*refuses? writes",
                          status.stdout)
         assert client.delete("/topics/large").status == 200
         assert process.communicate()[0] == b"300 records written\n"

@@ -67,6 +67,9 @@ CASES = {
     "jobs were deleted long ago": ([], {REMOVED: "3+0x40"}),
     "a consumer group is before the log start": ([], {
         OFFSET: ZERO, f"esker_partition_start_offset {PARTITION}": ONE}),
+    "a node with a name is slow": (["NodeImpaired"], {
+        'esker_cluster_node_fault node_id="2",reason="disk_slow"': ONE,
+        'esker_cluster_node_info node_id="2",node_name="n3"': ONE}),
     "the disk fills": (["DiskFillsUp", "DiskNearlyFull"], {
         "esker_disk_free_bytes": "90-1x40", "esker_disk_size_bytes": "1000+0x40"}),
     "compaction falls behind": (["CompactionFallsBehind"], {

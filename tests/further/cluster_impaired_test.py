@@ -54,7 +54,7 @@ def write_until_replaced(observer, victim, reason, size):
         leader = client.get("/cluster/topics/t").json["partitions"][0]["leader"]
         sample = f'esker_cluster_node_fault{{node_id="{victim.node}",reason="{reason}"}} 1'
         if (status == 200 and leader not in (None, victim.node)
-                and reasons(client).get(reason, "").startswith(f"node {victim.node} ")
+                and f"(node {victim.node}) " in reasons(client).get(reason, "")
                 and sample in client.get("/metrics").body.decode()):
             return
 

@@ -65,7 +65,7 @@ def test_nodes_come_drain_and_go(make_cluster):
     refused = client.delete("/cluster/nodes/3")
     assert refused.status == 409 and "cheap" in refused.error
     refused = client.delete("/cluster/nodes/4")
-    assert refused.status == 409 and "node 3 is dead" in refused.error
+    assert refused.status == 409 and "(node 3) is dead" in refused.error
     assert client.delete("/topics/cheap").status == 200
     cluster[2].esk("cluster", "remove", "3", "--wait")
     assert members(cluster.settle(), "replicas") == {2: 23, 4: 23, 5: 23}
@@ -177,7 +177,7 @@ def test_a_revocation_names_who_has_not_heard_of_it(make_cluster):
     with concurrent.futures.ThreadPoolExecutor() as pool:
         tool = pool.submit(cluster[1].esk, "--key", admin.key, "key", "revoke", third["key_id"])
         answer = admin.delete(f"/admin/keys/{second['key_id']}")
-    assert "node 3 has not confirmed" in tool.result().stderr
+    assert "(node 3) has not confirmed" in tool.result().stderr
     assert (answer.status, answer.json) == (202, {"missing_nodes": [3]})
     for node in (1, 2):  # their entries leave memory: node 3 gets a snapshot
         cluster[node].restart()
@@ -274,6 +274,6 @@ def test_the_example_makes_three_nodes_that_survive_one(data_root):
                           stderr=subprocess.PIPE, env=environment) as sh:
         try:
             line = sh.stderr.readline()
-            assert "waiting: node 1 dead" in line and "start or remove node 1" in line
+            assert "(node 1) dead" in line and "start or remove 127.0.0.1:" in line
         finally:
             sh.terminate()

@@ -2,6 +2,7 @@
 """Nodes with different security settings, the rescue of admin access, and keys across nodes."""
 import hmac
 import json
+import re
 import time
 
 import pytest
@@ -17,7 +18,7 @@ ADMIN_KEY = {"name": "root", "acls": [{"action": "admin", "topic_prefix": "*"}]}
 
 def differing(broker):
     reasons = broker.client().get("/cluster/health").json["reasons"]
-    return [reason["text"].partition(" with")[0] for reason in reasons
+    return [", ".join(re.findall(r"node \d", reason["text"])) for reason in reasons
             if reason["reason"] == "security_differs"]
 
 
@@ -50,7 +51,7 @@ def test_authentication_is_turned_on_and_off_node_by_node(make_cluster):
                         ("DELETE", "/cluster/nodes/1"), ("POST", "/admin/tier/restore", {}),
                         ("POST", "/admin/acls", {}), ("POST", "/admin/acls/delete", {})]:
             response = client.request(*request)
-            assert response.status == 403 and "node 1 requires" in response.error, request
+            assert response.status == 403 and "(node 1) requires" in response.error, request
     assert create_acl(kafka) == Errors.CLUSTER_AUTHORIZATION_FAILED
     (result,) = kafka.call("DeleteAcls", 3, Filters=[{
         "ResourceTypeFilter": 1, "PatternTypeFilter": 1, "Operation": 1, "PermissionType": 1,

@@ -34,8 +34,9 @@ def test_replicas_and_disks_show_a_dead_node(cluster, visit):
     tab = visit(cluster[1], "/topics/t", hurry=True)
     tab.click("Replicas")
     tab.rows("Replicas", 2)
+    one, two, three = (f"{node.cluster_address} (node {node.node})" for node in cluster)
     tab.wait("rows('Replicas').every(row => [row[1], row[3], row[4]].join('|')"
-             " === 'in sync|1, 2, 3|1, 2, 3')")
+             f" === 'in sync|{one}, {two}, {three}|{one}, {two}, {three}')")
     tab.go("/cluster")
     tab.rows("Disk use", 3)
     tab.wait("rows('Disk use').every(row => row[1] === '293 KiB' && row[2].endsWith('iB'))")
@@ -44,7 +45,8 @@ def test_replicas_and_disks_show_a_dead_node(cluster, visit):
     tab.wait("rows('Disk use').map(row => row[2] === 'unknown').join() === 'false,false,true'")
     tab.go("/topics/t/replicas")
     tab.rows("Replicas", 2)
-    tab.wait("rows('Replicas').every(row => row[1] + '|' + row[4] === 'out of sync: node 3|1, 2')")
+    tab.wait("rows('Replicas').every(row => row[1] + '|' + row[4]"
+             f" === 'out of sync: {three}|{one}, {two}')")
 
 
 @pytest.mark.root
@@ -153,15 +155,15 @@ def test_a_topic_is_created_and_purged_and_stays_readable_without_a_node(cluster
     client.produce("t", *records)
     lost = next(number for number in range(3) if cluster.leader("t", number) is cluster[3])
     cluster[3].kill9()
-    for address, text in [("/topics", f"partition {lost} unavailable"), ("/schemas", "Schemas"),
-                          ("/topics/t/partitions", f"Partition {lost} unavailable"),
-                          ("/topics/t", f"Partition {lost} is unavailable")]:
+    for address, text in [("/topics", f"partition {lost} unreadable"), ("/schemas", "Schemas"),
+                          ("/topics/t/partitions", f"Partition {lost} unreadable"),
+                          ("/topics/t", f"Partition {lost} is unreadable")]:
         tab.go(address)
         tab.see(text)
-        tab.see("node 3 not answering")
+        tab.see("(node 3) has not answered")
     tab.rows("Records", 2)
     tab.click("Follow")
     tab.see("Live")
     cluster[3].start()
     tab.rows("Records", 3)
-    tab.wait("!/unavailable|not answering/.test(front().innerText)")
+    tab.wait("!/unreadable|not answered/.test(front().innerText)")

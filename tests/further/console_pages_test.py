@@ -322,9 +322,9 @@ def stock(client):
 
 def test_a_dead_node_is_shown(cluster, visit):
     tab = visit(cluster[1], "/", hurry=True)
-    tab.see("All replicas in sync")
+    tab.see("Healthy")
     cluster[3].kill9()
-    tab.see("Node 3: dead")
+    tab.see("(node 3) has not answered")
     tab.go("/cluster")
     tab.see(cluster[3].door("http"))
     tab.see("17 partitions under-replicated")
@@ -332,7 +332,7 @@ def test_a_dead_node_is_shown(cluster, visit):
     tab.see("Degraded")
     cluster[2].kill9()
     tab.see("Unavailable")
-    tab.see("nodes 2, 3 not answering")
+    tab.see("(node 3) have not answered")
     assert "Healthy" not in tab.text
 
 

@@ -37,7 +37,7 @@ def test_a_node_without_authentication_lets_only_an_admin_key_administer(make_cl
     until(lambda: differs(node))
     for request in administrative_requests():
         response = node.client().request(*request)
-        assert response.status == 403 and "node 1 requires" in response.error, request
+        assert response.status == 403 and "(node 1) requires" in response.error, request
     admin = node.client(key=cluster.admin_key)
     assert admin.put("/admin/log-level", {"level": "error"}).status == 200
     assert admin.post("/admin/run-retention").status == 200

@@ -50,7 +50,8 @@ def test_downtime_counts_only_as_far_as_a_majority_of_clocks_confirms_it(make_cl
     def reasons():
         return [r["text"] for r in cluster.get(cluster[3], "/cluster/health")["reasons"]]
 
-    expected = ["node 1 with a clock that differs from the others by over a minute"]
+    node = f"{cluster[1].cluster_address} (node 1)"
+    expected = [f"{node} with a clock that differs from the others by over a minute"]
     cluster.until(lambda: reasons() == expected and skew_seconds(cluster[3]) < 60, reasons)
 
     reboot(cluster, [8, 8, 0])

@@ -35,7 +35,7 @@ def check_everywhere(broker, verdict):
     assert {name: int(count) for name, count in counted} == reasons_of(health)
     shown = broker.esk("status").stdout
     assert re.search(f"verdict +{verdict}\n", shown)
-    assert all(reason["text"] in shown for reason in health["reasons"])
+    assert all(problem["effect"] in shown for problem in health.get("problems", []))
     assert ("accepted" in shown) == (severity < 2)
     for require, worst in ("available", 1), ("healthy", 0):
         done = broker.esk("status", "--require", require, check=False)
@@ -52,7 +52,7 @@ def test_the_verdict_follows_the_nodes_that_die_and_return(cluster):
     await_verdict(cluster, first, "unavailable",
                   {"no_majority": 17, "node_down": 2, "under_replicated": 17})
     check_everywhere(first, "unavailable")
-    assert "nodes 2, 3 not answering" in first.esk("status").stdout
+    assert "(node 3) have not answered" in first.esk("status").stdout
     assert first.client().get("/cluster/health").error == "the cluster is unavailable"
     cluster[2].start()
     cluster[3].start()

@@ -93,7 +93,7 @@ def test_any_node_lists_the_connections_of_all(cluster):
     cluster.until(lambda: nodes_listed() == ([1, 1, 2, 2, 3, 3], []), nodes_listed)
     cluster[3].kill9()
     cluster.until(lambda: nodes_listed() == ([1, 1, 2, 2], [3]), nodes_listed)
-    assert "node 3 are missing" in cluster[1].esk("connections").stderr
+    assert "(node 3) are missing" in cluster[1].esk("connections").stderr
 
 
 @pytest.mark.hooks

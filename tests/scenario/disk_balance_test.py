@@ -47,7 +47,7 @@ def test_a_node_above_the_threshold_is_relieved_as_soon_as_another_has_room(make
     assert node_row(cluster[2], 1)["disk_total_bytes"] == 200 * MIB
     until(lambda: 60 < node_row(cluster[2], 1)["disk_used_percent"] < 80)
     listing = cluster[2].esk("cluster", "nodes", "--wait").stdout
-    assert "DISK%" in listing and "The disk of node 1 stays above 60 %: no other node" in listing
+    assert "DISK%" in listing and "(node 1) stays above 60 %: no other node" in listing
 
     throttle(cluster[2], "large", MIB)
     add_nodes(cluster, make_disk, 400)

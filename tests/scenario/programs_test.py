@@ -24,6 +24,10 @@ RAISED_DEFAULTS = {  # whatever the old default allowed is still allowed
     "--tier-region NAME (default: AWS_REGION, else us-east-1)":
     "--tier-region NAME (default: AWS_REGION, else the profile's region, else us-east-1)",
 }
+WIDENED = {  # The option takes a name as well as every number that it took.
+    "debug log-level --node N (1 to 2147483647; default: all nodes)":
+    "debug log-level --node NODE (default: all nodes)",
+}
 GRANTS = {"key": {"action": "read", "topic_prefix": "elsewhere"},
           "read": {"action": "read", "topic_prefix": "orders"},
           "write": {"action": "write", "topic_prefix": "orders"},
@@ -54,7 +58,8 @@ def test_options_are_there_with_their_ranges_and_defaults(file):
 
 @held_to("commands.txt")
 def test_commands_are_there_with_their_options(file):
-    assert missing(lines_of(file), tool_commands(esk_binary())) == []
+    then = [WIDENED.get(line, line) for line in lines_of(file)]
+    assert missing(then, tool_commands(esk_binary())) == []
 
 
 @held_to("chart.txt")

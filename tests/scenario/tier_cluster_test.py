@@ -71,7 +71,7 @@ def test_a_node_without_a_store_is_named(make_cluster, data_root):
     cluster.add().wait_for_event("tier-off")
     cluster.settle()
     client.create_topic("wide", 4, **COLD)
-    until(lambda: "node 2 runs without --tier" in first.esk("tier", "status").stdout)
+    until(lambda: "(node 2) runs without --tier" in first.esk("tier", "status").stdout)
     assert len(cluster[2].events("tier-off")) == 1
 
 

@@ -42,7 +42,7 @@ def test_the_other_partitions_are_shown_and_a_cursor_waits_for_the_missing_one(c
         assert browse("partition=1") == ("741", None, None)
         unread = browse("max_records=1")[2]
 
-        warning = "t: partition 0 is unavailable"
+        warning = "t: partition 0 is unreadable"
         described = survivor.esk("topic", "describe", "t", check=False)
         assert [line.split()[:3] for line in described.stdout.splitlines()[1:4]] == [
             ["1", "0", "3"], ["2", "0", "3"], []]
@@ -50,7 +50,7 @@ def test_the_other_partitions_are_shown_and_a_cursor_waits_for_the_missing_one(c
         assert consumed.stdout.split() == list("147258")
         assert all(run.returncode == 1 and warning in run.stderr for run in (described, consumed))
         assert warning in survivor.esk("topic", "list").stderr
-        assert "leaves out 1 partition" in survivor.esk("group", "offsets", "g").stderr
+        assert "leaves out 1 unreadable" in survivor.esk("group", "offsets", "g").stderr
         survivor.esk("produce", "t", "-p", "2", "--batch", "1", stdin="a\nb\n")
         assert [next(events)["value"] for _ in "ab"] == ["a", "b"]
 
@@ -63,4 +63,4 @@ def test_the_other_partitions_are_shown_and_a_cursor_waits_for_the_missing_one(c
     for node in cluster:
         if node is not survivor:
             node.kill9()
-    until(lambda: "whole: partition 0 is without a leader" in survivor.esk("topic", "list").stderr)
+    until(lambda: "whole: partition 0 is unwritable" in survivor.esk("topic", "list").stderr)

@@ -146,7 +146,7 @@ def test_a_lag_that_lacks_a_partition_says_so(cluster):
     lost.kill9()
     cluster.until(lambda: broker.client().get("/groups?totals=1").status == 200)
     for command in ["list"], ["describe", "g"]:
-        assert f"lag of g leaves out {count} partition" in broker.esk("group", *command).stderr
+        assert f"lag of g leaves out {count} unreadable" in broker.esk("group", *command).stderr
 
 
 def test_a_retention_pass_tells_of_segments_that_are_still_open(broker, client):

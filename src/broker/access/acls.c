@@ -28,7 +28,8 @@ static void note_missing(struct esk_acl_change *change, const struct esk_change 
             ESK_LOG(change->shard->broker->options.log, ESK_LOG_WARN, "acls-not-confirmed",
                     "a node has not confirmed a change of ACLs, and applies the old ACLs until it "
                     "reconnects",
-                    esk_field_u64("node", node));
+                    esk_field_u64("node", node),
+                    esk_field_text("name", esk_broker_node_name(change->shard, node)));
         }
     }
 }

@@ -4,6 +4,7 @@
  * others. */
 #include "broker/access/needs.h"
 #include "broker/core/broker_private.h"
+#include "broker/metadata/replica_set.h"
 #include "catalogue/nodes/node_security.h"
 
 enum esk_err esk_need_check_login(const struct esk_need *need, const struct esk_broker_shard *shard,
@@ -29,8 +30,8 @@ enum esk_err esk_caller_check_login(const struct esk_broker_shard *shard,
     for (uint32_t i = 0; i < nodes->count; i++) {
         if (nodes->all[i].id != broker->node && esk_node_requires_auth(&nodes->all[i])) {
             return esk_fail(error, ESK_ERR_FORBIDDEN,
-                            "node %u requires authentication, so this request needs an admin key",
-                            nodes->all[i].id);
+                            "%s requires authentication, so this request needs an admin key",
+                            esk_broker_node_label(shard, nodes->all[i].id).text);
         }
     }
     return ESK_OK;

@@ -3,6 +3,7 @@
 #include "broker/backup/rpc_private.h"
 
 #include "broker/core/visits_private.h"
+#include "broker/metadata/replica_set.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -46,8 +47,8 @@ static void on_node_checked(struct eski_visits *visits) {
         esk_buffer_append(&all, check->damaged.data, check->damaged.size);
         esk_buffer_fini(&check->damaged);
         if (!check->is_complete) {
-            err = esk_fail(&call->rpc.error, ESK_ERR_UNAVAILABLE,
-                           "node %" PRIu32 " is shutting down", broker->node);
+            err = esk_fail(&call->rpc.error, ESK_ERR_UNAVAILABLE, "%s is shutting down",
+                           esk_broker_node_label(call->rpc.server, broker->node).text);
         } else if (check->journal_error.code != ESK_OK) {
             err = esk_fail(&call->rpc.error, ESK_ERR_UNAVAILABLE,
                            "a journal failed its check, so a backup might not be restorable: %s",

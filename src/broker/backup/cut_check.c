@@ -3,6 +3,7 @@
  * are delayed, because it may wait for repairs. It covers all nodes, because leaders may change
  * until the files are frozen. */
 #include "broker/backup/cut_private.h"
+#include "broker/metadata/replica_set.h"
 
 static struct eski_cut_job *cut_of(struct esk_rpc_round *round) {
     return ESK_CONTAINER(round, struct eski_cut_job, round);
@@ -72,8 +73,9 @@ void eski_cut_judge_sources(struct eski_cut_job *cut) {
         source->replica = condition == UNLOADABLE ? 0 : source->replica;
     }
     if (unchecked_node != 0) {
-        cut->err = esk_fail(&cut->error, ESK_ERR_UNAVAILABLE,
-                            "node %u did not finish the check of its files", unchecked_node);
+        cut->err =
+            esk_fail(&cut->error, ESK_ERR_UNAVAILABLE, "%s did not finish the check of its files",
+                     esk_broker_node_label(cut->home, unchecked_node).text);
     } else if (catalogue != SOUND) {
         cut->err = eski_refuse_damaged_catalogue(&cut->error);
     } else if (cut->missing.size > 0 && !cut->is_partial) {

@@ -5,6 +5,7 @@
 
 #include "base/min_max.h"
 #include "base/time_units.h"
+#include "broker/metadata/replica_set.h"
 #include "broker/transactions/hold.h"
 
 #include <inttypes.h>
@@ -89,8 +90,8 @@ static enum esk_err fetch_piece(struct eski_cut_rpc *call) {
         esk_u64_map_get(&shard->owned->backup->snapshots, call->rpc.group_id);
     if (snapshot == NULL || snapshot->token != call->token ||
         call->position >= snapshot->bytes.size) {
-        return esk_fail(&call->rpc.error, ESK_ERR_UNAVAILABLE,
-                        "node %" PRIu32 " no longer has the snapshot", shard->broker->node);
+        return esk_fail(&call->rpc.error, ESK_ERR_UNAVAILABLE, "%s no longer has the snapshot",
+                        esk_broker_node_label(shard, shard->broker->node).text);
     }
     size_t left = snapshot->bytes.size - call->position;
     call->bytes = esk_arena_copy(call->rpc.arena, esk_slice(snapshot->bytes.data + call->position,
@@ -139,9 +140,10 @@ static void serve_cut(struct esk_rpc *rpc, struct esk_partition *partition) {
         partition != NULL ? partition : esk_log_shard_find(rpc->server->owned->log, rpc->group_id);
     call->is_current = false;
     if (partition == NULL || rpc->server->stopping) {
-        esk_rpc_respond(rpc, esk_fail(&rpc->error, ESK_ERR_UNAVAILABLE,
-                                      "node %" PRIu32 " is stopping, or has removed the replica",
-                                      rpc->server->broker->node));
+        esk_rpc_respond(
+            rpc,
+            esk_fail(&rpc->error, ESK_ERR_UNAVAILABLE, "%s is stopping, or has removed the replica",
+                     esk_broker_node_label(rpc->server, rpc->server->broker->node).text));
         return;
     }
     call->replica = esk_partition_replica(partition);

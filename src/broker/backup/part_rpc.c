@@ -4,6 +4,7 @@
  * ESKI_BACKUP_IDLE_MS without an RPC. */
 #include "base/time_units.h"
 #include "broker/backup/rpc_private.h"
+#include "broker/metadata/replica_set.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -71,7 +72,8 @@ static enum esk_err check_replicas_stayed(const struct esk_broker_shard *shard0,
         if (wanted->replica != 0 && placement.count > 0 &&
             (own == NULL || esk_replica_id(own->node, own->serial) != wanted->replica)) {
             return esk_fail(&call->rpc.error, ESK_ERR_UNAVAILABLE,
-                            "a replica has moved away from node %" PRIu32, shard0->broker->node);
+                            "a replica has moved away from %s",
+                            esk_broker_node_label(shard0, shard0->broker->node).text);
         }
     }
     return ESK_OK;
@@ -121,8 +123,8 @@ static enum esk_err check_step(const struct esk_broker_shard *shard0, struct esk
         return ESK_ERR_INVALID;
     }
     if (shard0->stopping) {
-        return esk_fail(&call->rpc.error, ESK_ERR_UNAVAILABLE, "node %" PRIu32 " is shutting down",
-                        node);
+        return esk_fail(&call->rpc.error, ESK_ERR_UNAVAILABLE, "%s is shutting down",
+                        esk_broker_node_label(shard0, node).text);
     }
     if (call->step == ESKI_PART_CHECK) {
         return ESK_OK;
@@ -136,7 +138,8 @@ static enum esk_err check_step(const struct esk_broker_shard *shard0, struct esk
     if (state->part == NULL || state->part_token != call->token ||
         (call->step == ESKI_PART_READ && state->part_request != NULL)) {
         return esk_fail(&call->rpc.error, ESK_ERR_UNAVAILABLE,
-                        "node %" PRIu32 " has restarted, or has aborted the backup", node);
+                        "%s has restarted, or has aborted the backup",
+                        esk_broker_node_label(shard0, node).text);
     }
     return ESK_OK;
 }

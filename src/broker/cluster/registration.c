@@ -39,7 +39,7 @@ struct esk_heartbeat_stats eski_own_heartbeat_stats(const struct esk_broker_shar
         .wall_ms = esk_broker_has_level(broker, ESK_LEVEL_REPAIR)
                        ? esk_broker_clock_reading_ms(broker)
                        : 0,
-        .conditions = esk_broker_conditions(broker),
+        .conditions = esk_broker_sent_conditions(broker),
         .is_full = !esk_broker_has_room(broker),
         .free_bytes = atomic_load(&broker->registration->free_bytes),
         .total_bytes = esk_broker_has_level(broker, ESK_LEVEL_DISK_BALANCE)
@@ -338,7 +338,8 @@ void eski_registration_notify(struct esk_broker_shard *shard0) {
     const struct esk_nodes *nodes = &shard0->catalogue.nodes;
     struct esk_cluster_member members[ESK_NODES_MAX];
     for (uint32_t i = 0; i < nodes->count; i++) {
-        members[i] = (struct esk_cluster_member){nodes->all[i].id, nodes->all[i].address};
+        members[i] = (struct esk_cluster_member){nodes->all[i].id, nodes->all[i].address,
+                                                 nodes->all[i].name};
     }
     esk_cluster_set_members(shard0->broker->cluster, members, nodes->count, nodes->next_id);
     shard0->broker->registration->plan_ns = 0;

@@ -141,7 +141,8 @@ struct esk_broker {
     /* The catalogue's clock minus the monotonic clock. Shard 0 writes it. */
     atomic_int_fast64_t catalogue_clock_ms;
     atomic_bool serving;
-    atomic_bool disk_fills_up; /* The disk will be full within hours. Shard 0 writes it. */
+    atomic_bool disk_fills_up;     /* The disk will be full within hours. Shard 0 writes it. */
+    atomic_uint raised_conditions; /* See esk_broker_set_condition. */
     atomic_bool is_failing, failed;
     struct esk_error failure; /* Written after is_failing is set and before `failed` is set. */
     atomic_uint waiting;    /* Shards that have not finished the current step of a start or stop. */

@@ -108,6 +108,47 @@ bool esk_broker_has_majority(const struct esk_broker_shard *shard, uint64_t grou
     return margin > 0;
 }
 
+static bool has_dead_node(const struct esk_broker_shard *shard) {
+    const struct esk_nodes *nodes = &shard->catalogue.nodes;
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        if (esk_broker_status(shard, nodes->all[i].id).liveness == ESK_NODE_DEAD) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool esk_broker_is_unconfirmed(const struct esk_broker_shard *shard, uint64_t group_id) {
+    if (!has_dead_node(shard)) {
+        return false;
+    }
+    const struct esk_placement placement = esk_catalogue_placement(&shard->catalogue, group_id);
+    uint32_t living = 0;
+    for (uint32_t i = 0; i < placement.count; i++) {
+        living += esk_broker_status(shard, placement.replicas[i].node).liveness != ESK_NODE_DEAD;
+    }
+    /* An RPC with allows_follower counts all replicas, including those that do not vote. */
+    bool reads_follower = esk_broker_leader(shard, group_id) == 0 && 2 * living <= placement.count;
+    return living > 0 && (reads_follower || !esk_broker_has_majority(shard, group_id));
+}
+
+bool esk_broker_topic_is_unconfirmed(const struct esk_broker_shard *shard, struct esk_slice topic,
+                                     int64_t partition) {
+    const struct esk_topic *known = has_dead_node(shard) ? eski_serving_topic(shard, topic) : NULL;
+    for (uint32_t p = partition < 0 ? 0 : (uint32_t)partition;
+         known != NULL && p < known->partition_count && (partition < 0 || p == partition); p++) {
+        if (esk_broker_is_unconfirmed(shard, esk_partition_group(&known->groups, p))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+const char *esk_broker_node_name(const struct esk_broker_shard *shard, uint32_t node) {
+    const struct esk_node *member = esk_nodes_find(&shard->catalogue.nodes, node);
+    return member == NULL ? "" : member->name != NULL ? member->name : member->address;
+}
+
 bool esk_broker_is_isolated(const struct esk_broker_shard *shard) {
     return !esk_broker_is_standalone(shard) && !esk_broker_has_majority(shard, ESK_CATALOGUE_GROUP);
 }

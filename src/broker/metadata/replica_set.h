@@ -7,6 +7,7 @@
 
 #include "base/list.h"
 #include "model/limits.h"
+#include "model/node_label.h"
 #include "transport/transport.h"
 
 /* The topic name of the offset partitions, which hold the consumer groups' commits. It is not a
@@ -48,6 +49,14 @@ uint32_t esk_broker_leader(const struct esk_broker_shard *shard, uint64_t group_
 bool esk_broker_has_majority(const struct esk_broker_shard *shard, uint64_t group_id);
 struct esk_node_set esk_broker_voters(const struct esk_broker_shard *shard, uint64_t group_id);
 
+/* Returns whether reads of the group come from a replica that no majority stands behind, and that
+ * may therefore lack acknowledged entries. A group without any live replica is not read at all. */
+bool esk_broker_is_unconfirmed(const struct esk_broker_shard *shard, uint64_t group_id);
+/* The same for a topic's partition, or for any of its partitions if `partition` is -1. It is cheap
+ * while all nodes are alive, and false for an unknown topic. */
+bool esk_broker_topic_is_unconfirmed(const struct esk_broker_shard *shard, struct esk_slice topic,
+                                     int64_t partition);
+
 /* Returns whether this node is in a cluster and cannot reach a majority of the catalogue's
  * voters. */
 bool esk_broker_is_isolated(const struct esk_broker_shard *shard);
@@ -62,6 +71,14 @@ bool esk_broker_has_raft_group(const struct esk_broker_shard *shard, uint64_t gr
 
 /* Returns the status of any node. This node itself is never reported as stalled or full. */
 struct esk_node_status esk_broker_status(const struct esk_broker_shard *shard, uint32_t node);
+
+/* Returns the node's name, or else its address, or else "". It is borrowed for this loop iteration.
+ */
+const char *esk_broker_node_name(const struct esk_broker_shard *shard, uint32_t node);
+static inline struct esk_node_label esk_broker_node_label(const struct esk_broker_shard *shard,
+                                                          uint32_t node) {
+    return esk_node_label(node, esk_broker_node_name(shard, node));
+}
 
 /* One node of the cluster. The strings are borrowed for this loop iteration, and are empty if
  * unset. In a standalone broker all strings are empty. */

@@ -9,6 +9,9 @@
 
 #include <stdlib.h>
 
+/* The rate of a consumer that keeps committing one offset only approaches 0. */
+#define IDLE_OFFSETS_PER_S 0.01
+
 struct lag_job {
     struct eski_log_bounds bounds;
     struct esk_offload offload; /* For the totals: runs the passes over all groups' views. */
@@ -140,7 +143,7 @@ static int64_t uncommitted_age_ms(const struct eski_log_bounds *bounds,
 static struct esk_group_lag group_lag(const struct eski_log_bounds *bounds,
                                       const struct baseline *baseline,
                                       const struct esk_group_view *view) {
-    struct esk_group_lag sum = {0};
+    struct esk_group_lag sum = {.is_unconfirmed = bounds->is_unconfirmed};
     struct esk_lag *total = &sum.total;
     for (uint32_t t = 0; t < view->topic_count; t++) {
         const struct esk_offset_query *ends =
@@ -167,6 +170,11 @@ static struct esk_group_lag group_lag(const struct eski_log_bounds *bounds,
             total->consumed_per_s += lag.consumed_per_s;
             total->age_ms = ESK_MAX(total->age_ms, lag.age_ms);
             total->retention_percent = ESK_MAX(total->retention_percent, lag.retention_percent);
+            if (view->has_rates && commit->offsets_per_s < IDLE_OFFSETS_PER_S && lag.records > 0 &&
+                commit->offset < ends->stable_offset && lag.age_ms > sum.idle_age_ms) {
+                sum.idle_commit = commit;
+                sum.idle_age_ms = lag.age_ms;
+            }
         }
     }
     return sum;

@@ -3,6 +3,7 @@
 #include "broker/progress/log_bounds_private.h"
 
 #include "broker/core/broker_private.h"
+#include "broker/metadata/replica_set.h"
 
 #include <stdlib.h>
 
@@ -11,6 +12,7 @@ void eski_log_bounds_add(struct eski_log_bounds *bounds, struct esk_slice topic)
     if (known == NULL || esk_map_get(&bounds->firsts, topic) != NULL) {
         return;
     }
+    bounds->is_unconfirmed |= esk_broker_topic_is_unconfirmed(bounds->shard, topic, -1);
     esk_map_put(&bounds->firsts, topic, (void *)(uintptr_t)(bounds->queries.count + 1));
     for (uint32_t p = 0; p < known->partition_count; p++) {
         const struct esk_offset_query query = {

@@ -7,6 +7,7 @@
 #include "broker/progress/progress.h"
 
 struct eski_log_bounds {
+    bool is_unconfirmed; /* See esk_broker_is_unconfirmed. */
     struct esk_broker_shard *shard;
     struct esk_offset_queries queries; /* Ordered by topic as added, then by partition. */
     struct esk_buffer items;

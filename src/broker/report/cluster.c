@@ -33,17 +33,36 @@ static void write_node_reasons(const struct esk_cluster_overview *overview,
                                const struct esk_health *health, struct esk_buffer *out) {
     struct esk_buffer labels = {0};
     esk_metrics_family(out, ESK_METRIC_CLUSTER_NODE_FAULT);
-    for (uint32_t i = 0; i < health->reason_count; i++) {
+    for (uint32_t i = 0; i < ESK_REASON_COUNT; i++) {
         const struct esk_health_reason *reason = &health->reasons[i];
-        for (uint32_t n = 0; reason->is_about_nodes && n < overview->node_count; n++) {
+        const struct esk_reason_description *row = &esk_reason_table[i];
+        bool is_fault = row->nodes != 0 && row->status != ESK_HEALTH_HEALTHY;
+        for (uint32_t n = 0; is_fault && n < overview->node_count; n++) {
             char node[sizeof("4294967295")];
             snprintf(node, sizeof(node), "%u", overview->nodes[n].id);
-            const struct esk_slice values[] = {esk_slice_text(node), esk_slice_text(reason->name)};
+            const struct esk_slice values[] = {esk_slice_text(node), esk_slice_text(row->name)};
             labels.size = 0;
             esk_metrics_labels(&labels, ESK_METRIC_CLUSTER_NODE_FAULT, values);
             esk_metrics_sample(out, ESK_METRIC_CLUSTER_NODE_FAULT, esk_buffer_slice(&labels),
                                esk_node_set_has(&reason->nodes, overview->nodes[n].id));
         }
+    }
+    esk_buffer_fini(&labels);
+}
+
+static void write_node_names(const struct esk_broker_shard *shard,
+                             const struct esk_cluster_overview *overview, struct esk_buffer *out) {
+    struct esk_buffer labels = {0};
+    esk_metrics_family(out, ESK_METRIC_CLUSTER_NODE_INFO);
+    for (uint32_t n = 0; n < overview->node_count; n++) {
+        char node[sizeof("4294967295")];
+        snprintf(node, sizeof(node), "%u", overview->nodes[n].id);
+        const struct esk_slice values[] = {
+            esk_slice_text(node),
+            esk_slice_text(esk_broker_node_name(shard, overview->nodes[n].id))};
+        labels.size = 0;
+        esk_metrics_labels(&labels, ESK_METRIC_CLUSTER_NODE_INFO, values);
+        esk_metrics_sample(out, ESK_METRIC_CLUSTER_NODE_INFO, esk_buffer_slice(&labels), 1);
     }
     esk_buffer_fini(&labels);
 }
@@ -56,8 +75,11 @@ static void write_health(const struct esk_broker_shard *shard,
     write_series(out, ESK_METRIC_CLUSTER_HEALTH, health.status);
     esk_buffer_init(&labels);
     esk_metrics_family(out, ESK_METRIC_CLUSTER_HEALTH_REASON);
-    for (uint32_t i = 0; i < health.reason_count; i++) {
-        const struct esk_slice name = esk_slice_text(health.reasons[i].name);
+    for (uint32_t i = 0; i < ESK_REASON_COUNT; i++) {
+        if (esk_reason_table[i].status == ESK_HEALTH_HEALTHY) {
+            continue;
+        }
+        const struct esk_slice name = esk_slice_text(esk_reason_table[i].name);
         labels.size = 0;
         esk_metrics_labels(&labels, ESK_METRIC_CLUSTER_HEALTH_REASON, &name);
         esk_metrics_sample(out, ESK_METRIC_CLUSTER_HEALTH_REASON, esk_buffer_slice(&labels),
@@ -65,6 +87,7 @@ static void write_health(const struct esk_broker_shard *shard,
     }
     esk_buffer_fini(&labels);
     write_node_reasons(overview, &health, out);
+    write_node_names(shard, overview, out);
     uint64_t skew_ns;
     if (__builtin_mul_overflow(esk_broker_clock_skew_ms(shard->broker), ESK_NS_PER_MS, &skew_ns)) {
         skew_ns = UINT64_MAX;

@@ -6,9 +6,7 @@
 #define ESK_BROKER_REPORT_HEALTH_H
 
 #include "broker/cluster/health/overview.h"
-
-#define ESK_HEALTH_REASONS_MAX 24
-#define ESK_HEALTH_TEXT_BYTES 512
+#include "broker/report/health_table.h"
 
 /* Ordered by severity. The numbers are the values of the metric cluster_health. */
 enum esk_health_status {
@@ -17,32 +15,30 @@ enum esk_health_status {
     ESK_HEALTH_UNAVAILABLE = 2, /* At least one partition refuses writes. */
 };
 
+/* A row of definitions/health.toml, which explains the fields. */
+struct esk_reason_description {
+    const char *name;
+    enum esk_health_status status; /* ESK_HEALTH_HEALTHY for a warning. */
+    enum esk_partition_condition partitions;
+    uint32_t nodes;
+    bool follows[ESK_REASON_COUNT];
+    const char *text, *cause, *effect, *remedy, *outage_remedy;
+};
+extern const struct esk_reason_description esk_reason_table[ESK_REASON_COUNT];
+
 struct esk_health_reason {
-    const char *name; /* A machine-readable name, such as "node_down". */
-    enum esk_health_status status;
     uint32_t count; /* The affected nodes or partitions; 0 if the reason does not apply. */
-    bool is_about_nodes;
-    struct esk_node_set nodes;        /* The affected nodes. */
-    char text[ESK_HEALTH_TEXT_BYTES]; /* Readable text that names nodes, but never topics. */
+    struct esk_node_set nodes; /* The affected nodes. */
 };
 
 struct esk_health {
     enum esk_health_status status; /* The worst status among the reasons that apply. */
-    uint32_t reason_count;
-    /* Every defined reason, whether or not it applies, worst first. */
-    struct esk_health_reason reasons[ESK_HEALTH_REASONS_MAX];
+    struct esk_health_reason reasons[ESK_REASON_COUNT];
 };
 
 const char *esk_health_status_name(enum esk_health_status status);
-
-struct esk_health_query {
-    bool has_room; /* The value of esk_node_stats.accepts_produces. */
-    void (*done)(struct esk_health_query *query);
-    struct esk_health health; /* Output. */
-};
-/* Computes the health status in steps, without RPCs. This is an operation as described in broker.h,
- * and cannot fail. */
-void esk_broker_collect_health(struct esk_broker_shard *shard, struct esk_health_query *query);
+/* Returns the name of the condition's reason, or "healthy". */
+const char *esk_partition_condition_name(enum esk_partition_condition condition);
 
 /* Computes the health status from an overview that the caller made in this event loop iteration. */
 void esk_health_of(const struct esk_cluster_overview *overview, struct esk_health *health);

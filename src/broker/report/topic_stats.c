@@ -37,6 +37,9 @@ static enum eski_visited count_some(struct eski_visits *visits, struct esk_broke
             esk_partition_stats(partition, &row->stats);
             row->leader = esk_partition_leader(partition);
             row->is_here = true;
+            if (job->topic_stats->spans_cluster) {
+                row->condition = esk_broker_partition_condition(shard, row->group_id);
+            }
         }
     }
     esk_step_record(shard, job->next - first);
@@ -89,6 +92,9 @@ static void on_leader_stats(struct esk_stats_query *query) {
         struct esk_topic_stats_partition *row = &job->topic_stats->partitions[i];
         row->stats = query->rows[i].stats;
         row->is_unreached = query->rows[i].is_unreached;
+        row->is_unconfirmed = query->rows[i].is_unconfirmed;
+        row->condition = query->rows[i].condition;
+        job->topic_stats->has_unconfirmed |= row->is_unconfirmed;
         row->leader = esk_broker_leader(job->visits.home, row->group_id);
     }
     free(query->rows);

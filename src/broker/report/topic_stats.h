@@ -4,6 +4,7 @@
 #ifndef ESK_BROKER_REPORT_TOPIC_STATS_H
 #define ESK_BROKER_REPORT_TOPIC_STATS_H
 
+#include "broker/cluster/health/partition_condition.h"
 #include "model/topic_config.h"
 #include "model/topic_groups.h"
 #include "partition/partition.h"
@@ -24,6 +25,9 @@ struct esk_topic_stats_partition {
     uint32_t leader;   /* A node id; 0 if unknown. */
     bool is_here;      /* The stats come from a replica on this node. */
     bool is_unreached; /* No replica responded. */
+    /* These two fields are set only with spans_cluster. */
+    bool is_unconfirmed;
+    enum esk_partition_condition condition;
     struct esk_partition_stats stats;
 };
 
@@ -46,6 +50,7 @@ struct esk_topic_stats {
     struct esk_topic_stats_entry *topics; /* Sorted by name. */
     size_t topic_count;
     struct esk_topic_stats_partition *partitions; /* The partitions of all topics. */
+    bool has_unconfirmed;
     struct esk_stats_totals totals;
 };
 void esk_broker_collect_topic_stats(struct esk_broker_shard *shard,

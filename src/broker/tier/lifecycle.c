@@ -5,6 +5,7 @@
 #include "broker/tier/tier_manager_private.h"
 
 #include "base/time_units.h"
+#include "broker/cluster/health/conditions.h"
 #include "observe/exposition.h"
 
 #include <stdlib.h>
@@ -151,6 +152,8 @@ static void begin_tick(struct esk_timer *timer) {
     struct eski_tier_shard *tier_shard = ESK_CONTAINER(timer, struct eski_tier_shard, timer);
     struct esk_broker_shard *shard = tier_shard->shard;
     struct eski_tier_manager *tier_manager = shard->broker->tier_manager;
+    esk_broker_set_condition(shard->broker, ESK_CONDITION_STORE_FAILING,
+                             esk_tier_is_failing(tier_manager->tier));
     if (shard == tier_manager->shard0 && !tier_manager->is_round_out &&
         !esk_uuid_is_none(shard->catalogue.uuid.bytes)) {
         tier_manager->is_round_out = true;

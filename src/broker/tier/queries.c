@@ -38,6 +38,11 @@ static void name_partitions(struct esk_broker_shard *shard0, void *context) {
     free(topics);
 }
 
+struct esk_tier_failure esk_broker_tier_failure(const struct esk_broker *broker) {
+    return broker->tier_manager != NULL ? esk_tier_last_failure(broker->tier_manager->tier)
+                                        : (struct esk_tier_failure){0};
+}
+
 enum esk_err eski_tier_status(struct eski_tier_manager *tier_manager,
                               struct esk_tier_operation *operation) {
     struct esk_tier_status *status = &operation->status;

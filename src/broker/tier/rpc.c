@@ -96,10 +96,11 @@ static void serve_request(struct esk_rpc *rpc, struct esk_partition *partition) 
          esk_manifest_entry_decode(asked->bytes, &entry, NULL))) {
         esk_rpc_respond(rpc, ESK_ERR_INVALID);
     } else if (asked->request == ESKI_TIER_RPC_STATS && rpc->server->broker->tier_manager == NULL) {
-        esk_rpc_respond(rpc, esk_fail(&rpc->error, ESK_ERR_CONFLICT,
-                                      "node %" PRIu32 " runs without --tier: the partitions that "
-                                      "it leads cannot upload or read remote data",
-                                      esk_broker_node(rpc->server)));
+        esk_rpc_respond(
+            rpc, esk_fail(&rpc->error, ESK_ERR_CONFLICT,
+                          "%s runs without --tier: the partitions that "
+                          "it leads cannot upload or read remote data",
+                          esk_broker_node_label(rpc->server, esk_broker_node(rpc->server)).text));
     } else if (asked->request == ESKI_TIER_RPC_SUBMIT) {
         esk_partition_submit_manifest_entry(partition, &entry, &asked->submit);
     } else if (asked->request == ESKI_TIER_RPC_FORGET) {

@@ -93,6 +93,9 @@ struct esk_tier_operation {
 
 void esk_broker_tier(struct esk_broker_shard *shard, struct esk_tier_operation *operation);
 
+/* Returns this node's last failure of tiered storage, or zeros. Any thread may call it. */
+struct esk_tier_failure esk_broker_tier_failure(const struct esk_broker *broker);
+
 static inline void esk_tier_operation_fini(struct esk_tier_operation *operation) {
     esk_buffer_fini(&operation->rows);
     esk_buffer_fini(&operation->abandoned);

@@ -87,6 +87,8 @@ static void end_description(struct esk_stats_query *query) {
             .segments = stats->segments,
             .gaps = stats->gaps,
             .is_unavailable = is_unavailable,
+            .is_unconfirmed = query->rows[i].is_unconfirmed,
+            .condition = query->rows[i].condition,
         };
     }
     free(description);

@@ -31,6 +31,7 @@ static enum eski_visited collect_local_rows(struct eski_visits *visits,
         row->is_found = partition != NULL;
         if (partition != NULL) {
             esk_partition_stats(partition, &row->stats);
+            row->condition = esk_broker_partition_condition(shard, row->group_id);
         }
     }
     job->next[shard->index] = next;
@@ -109,6 +110,8 @@ const struct esk_rpc_kind esk_stats_rpc = {
 
 static bool prepare_row(struct esk_rpc_round *round, size_t index, struct esk_rpc *rpc) {
     rpc->group_id = query_of(round)->rows[index].group_id;
+    query_of(round)->rows[index].is_unconfirmed =
+        esk_broker_is_unconfirmed(round->home, rpc->group_id);
     return true;
 }
 
@@ -118,6 +121,8 @@ static void collect_row(struct esk_rpc_round *round, size_t index, struct esk_rp
     row->is_found = err == ESK_OK;
     row->is_unreached = err != ESK_OK && err != ESK_ERR_NOT_FOUND;
     row->stats = *stats_of(rpc);
+    row->condition = esk_broker_partition_condition(round->home, row->group_id);
+    row->is_unconfirmed |= esk_broker_is_unconfirmed(round->home, row->group_id);
 }
 
 static void end_leaders(struct esk_rpc_round *round) {

@@ -4,6 +4,7 @@
 #ifndef ESK_BROKER_TOPICS_PARTITION_STATS_H
 #define ESK_BROKER_TOPICS_PARTITION_STATS_H
 
+#include "broker/cluster/health/partition_condition.h"
 #include "partition/partition.h"
 
 struct esk_broker_shard;
@@ -14,6 +15,8 @@ struct esk_stats_row {
     bool is_found;
     bool is_unreached;                /* Output: is_found is false because no replica responded. */
     struct esk_partition_stats stats; /* Output. */
+    enum esk_partition_condition condition; /* Output. */
+    bool is_unconfirmed;                    /* Output; see esk_broker_is_unconfirmed. */
 };
 
 struct esk_stats_query {

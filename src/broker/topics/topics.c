@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/time_units.h"
 #include "broker/cluster/placement/balancer_private.h"
+#include "broker/metadata/replica_set.h"
 #include "broker/topics/mirrored.h"
 #include "model/limits.h"
 #include "model/names.h"
@@ -73,9 +74,10 @@ static enum esk_err check_node_load(const struct topic_job *job, uint32_t node, 
     }
     esk_limit_refuse(ESK_LIMIT_PARTITIONS);
     return esk_fail(error, ESK_ERR_POLICY,
-                    "too many partitions: node %u would hold %llu, and --memory allows %llu; "
+                    "too many partitions: %s would hold %llu, and --memory allows %llu; "
                     "delete topics, add nodes or raise --memory",
-                    node, (unsigned long long)held, (unsigned long long)held_max);
+                    esk_broker_node_label(job->shard0, node).text, (unsigned long long)held,
+                    (unsigned long long)held_max);
 }
 
 /* Checks the nodes that were assigned to one new partition. */
@@ -86,7 +88,8 @@ static enum esk_err check_assigned_nodes(const struct topic_job *job, const uint
         const struct esk_node *node = esk_nodes_find(&job->shard0->catalogue.nodes, nodes[i]);
         if (node == NULL || node->state != ESK_NODE_ACTIVE) {
             return esk_fail(error, ESK_ERR_INVALID,
-                            "node %u cannot receive replicas, because it is not active", nodes[i]);
+                            "%s cannot receive replicas, because it is not active",
+                            esk_broker_node_label(job->shard0, nodes[i]).text);
         }
         has_live_node |= esk_broker_status(job->shard0, nodes[i]).liveness != ESK_NODE_DEAD;
     }

@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/error.h"
+#include "broker/cluster/health/partition_condition.h"
 #include "model/offset_gaps.h"
 #include "model/topic_config.h"
 #include "model/topic_groups.h"
@@ -93,6 +94,8 @@ struct esk_partition_view {
     uint32_t segments;
     struct esk_offset_gaps gaps;
     bool is_unavailable; /* No replica responded, so the offsets and sizes are unknown. */
+    bool is_unconfirmed;
+    enum esk_partition_condition condition;
 };
 struct esk_topic_description {
     struct esk_slice name;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sends HTTP requests with readable error reporting, and writes a command's output. */
 #include "esk/cli/interrupt.h"
+#include "esk/cli/nodes.h"
 #include "esk/commands/commands.h"
 #include "esk/output/progress.h"
 #include "esk/output/sanitize.h"
@@ -83,6 +84,12 @@ int esk_session_read(struct esk_session *session, const struct esk_http_answer *
         esk_json_document_parse(session->document, esk_buffer_slice(&answer->body), root, &error);
     bool is_object = err == ESK_OK && root->type == ESK_JSON_OBJECT;
     session->is_unreachable = answer->status == 503 || answer->status == 504;
+    if (answer->is_unconfirmed && !session->is_unconfirmed && !session->is_unreachable) {
+        session->is_unconfirmed = true;
+        esk_print_error(ESK_EXIT_DONE,
+                        "this result is unconfirmed: no leader with a majority could be reached, "
+                        "so records and changes may be missing; esk status shows why");
+    }
     if (answer->status / 100 != 2) {
         struct esk_slice text = esk_slice(NULL, 0);
         if (is_object) {
@@ -100,9 +107,9 @@ int esk_session_read(struct esk_session *session, const struct esk_http_answer *
     struct esk_json_iterator missing = esk_json_field_elements(root, "missing_nodes");
     for (struct esk_json_value node; esk_json_next_element(&missing, &node);) {
         esk_print_error(
-            ESK_EXIT_DONE,
-            "node %lld has not confirmed this change, and will apply it when it reconnects",
-            node.type == ESK_JSON_INT64 ? (long long)node.int64 : 0);
+            ESK_EXIT_DONE, "%s has not confirmed this change, and will apply it when it reconnects",
+            esk_session_node_label(session, node.type == ESK_JSON_INT64 ? (uint64_t)node.int64 : 0)
+                .text);
     }
     return ESK_EXIT_DONE;
 }

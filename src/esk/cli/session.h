@@ -33,6 +33,8 @@ struct esk_session {
     bool was_reached;    /* The broker has responded at least once. */
     /* The last call got no response, or a response that asks for a later retry. */
     bool is_unreachable;
+    bool is_unconfirmed; /* No leader has confirmed some response, and the user has been told. */
+    struct esk_node_names *node_names; /* See nodes.h; NULL until it is needed. One allocation. */
 };
 
 /* Returns a hint to append to an error about a missing or wrong API key. */

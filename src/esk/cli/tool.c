@@ -153,6 +153,7 @@ static int run_command(struct esk_session *session, esk_command_function *functi
                              (uint32_t)session->settings.timeout_ms);
         session->document = esk_json_document_create();
         code = function(session);
+        free(session->node_names);
         esk_json_document_destroy(session->document);
         esk_http_client_fini(&session->client);
     }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements `esk producer`, `esk raft`, most of `esk admin`, and `esk group list` and `delete`. */
+#include "esk/cli/nodes.h"
 #include "esk/commands/commands.h"
 #include "esk/output/listing.h"
 #include "esk/output/terminal.h"
@@ -64,7 +65,8 @@ int esk_raft_list(struct esk_session *session) {
         {"REPLICAS", "replicas", false},
         {0},
     };
-    return esk_listing_get(session, "/raft", "partitions", columns);
+    return esk_session_explain_nodes(session,
+                                     esk_listing_get(session, "/raft", "partitions", columns));
 }
 
 static int run_pass(struct esk_session *session, const char *path, struct esk_json_value *root) {

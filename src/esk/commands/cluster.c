@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements `esk cluster key`, `nodes`, `topic`, `drain`, `resume`, `remove` and `move`. */
+#include "esk/cli/nodes.h"
 #include "esk/commands/commands.h"
 #include "esk/output/listing.h"
 #include "esk/output/terminal.h"
@@ -73,6 +74,10 @@ static bool is_stable(const struct esk_json_value *root) {
 
 static void print_partitions(struct esk_buffer *out, const struct esk_json_value *root) {
     esk_buffer_format(out, "%" PRIu64 " partitions", partitions_that_are(root, "total"));
+    uint64_t internal = esk_json_field_number(root, "internal_partitions");
+    if (internal > 0) {
+        esk_buffer_format(out, " (%" PRIu64 " internal)", internal);
+    }
     for (size_t i = 0; problems[i][0] != NULL; i++) {
         uint64_t count = partitions_that_are(root, problems[i][0]);
         if (count > 0) {
@@ -82,14 +87,14 @@ static void print_partitions(struct esk_buffer *out, const struct esk_json_value
     esk_buffer_append_text(out, is_stable(root) ? ", all in place" : "");
 }
 
-/* Appends a summary such as "node 3 dead; 20 partitions, 20 under-replicated". */
+/* Appends a summary such as "oak (node 3) dead; 20 partitions, 20 under-replicated". */
 static void print_summary(struct esk_buffer *out, const struct esk_json_value *root) {
     struct esk_json_iterator nodes = esk_json_field_elements(root, "nodes");
     for (struct esk_json_value node; esk_json_next_element(&nodes, &node);) {
         struct esk_slice health = esk_json_field_text(&node, "health");
         if (health.size > 0 && !esk_slice_equal(health, esk_slice_text("alive"))) {
-            esk_buffer_format(out, "node %" PRIu64 " %.*s; ", esk_json_field_number(&node, "node"),
-                              (int)health.size, (const char *)health.data);
+            esk_buffer_format(out, "%s %.*s; ", esk_json_node_label(&node).text, (int)health.size,
+                              (const char *)health.data);
         }
     }
     print_partitions(out, root);
@@ -108,17 +113,18 @@ void esk_cluster_print_status(struct esk_session *session) {
         return;
     }
     uint32_t count = count_nodes(&root);
-    if (count > 1) {
-        esk_buffer_format(&session->out, "cluster       %" PRIu32 " nodes; ", count);
-        print_summary(&session->out, &root);
-        esk_buffer_u8(&session->out, '\n');
+    struct esk_json_iterator nodes = esk_json_field_elements(&root, "nodes");
+    for (struct esk_json_value node; count > 1 && esk_json_next_element(&nodes, &node);) {
+        if (esk_json_field_number(&node, "node") == esk_json_field_number(&root, "node")) {
+            esk_buffer_format(&session->out, "cluster       %" PRIu32 " nodes; this is %s\n", count,
+                              esk_json_node_label(&node).text);
+        }
     }
-    if (count > 1 && has_outage(&root)) {
-        esk_buffer_append_text(&session->out, "outage        ");
-        esk_session_colour(session, ESK_COLOUR_BAD);
-        esk_buffer_append_text(&session->out, "partitions refuse produces");
-        esk_session_colour(session, ESK_COLOUR_END);
-        esk_buffer_append_text(&session->out, "; esk cluster nodes lists them\n");
+    uint64_t moving = partitions_that_are(&root, "moving");
+    uint64_t waiting = partitions_that_are(&root, "to_move");
+    if (moving + waiting > 0) {
+        esk_buffer_format(&session->out, "  moves       %" PRIu64 " running, %" PRIu64 " waiting\n",
+                          moving, waiting);
     }
 }
 
@@ -130,8 +136,7 @@ static void print_pending(const struct esk_json_value *root) {
     for (struct esk_json_value node; esk_json_next_element(&nodes, &node);) {
         if (esk_slice_equal(esk_json_field_text(&node, "health"), esk_slice_text("dead")) &&
             !has_state(&node, "removing")) {
-            esk_buffer_format(&text, "; start or remove node %" PRIu64,
-                              esk_json_field_number(&node, "node"));
+            esk_buffer_format(&text, "; start or remove %s", esk_json_node_label(&node).text);
         }
     }
     esk_print_error(ESK_EXIT_DONE, "waiting: %.*s", (int)text.size, (const char *)text.data);
@@ -142,9 +147,9 @@ static void print_blockers(struct esk_buffer *out, const struct esk_json_value *
     struct esk_json_iterator nodes = esk_json_field_elements(root, "nodes");
     for (struct esk_json_value node, advice; esk_json_next_element(&nodes, &node);) {
         if (esk_json_find(&node, "disk_advice", &advice)) {
-            esk_buffer_format(out, "The disk of node %" PRIu64 " stays above %" PRIu64 " %%: ",
-                              esk_json_field_number(&node, "node"),
-                              esk_json_field_number(root, "balance_disk_percent"));
+            esk_buffer_format(
+                out, "The disk of %s stays above %" PRIu64 " %%: ", esk_json_node_label(&node).text,
+                esk_json_field_number(root, "balance_disk_percent"));
             esk_listing_value(out, &advice);
             esk_buffer_append_text(out, ".\n");
         }
@@ -178,9 +183,10 @@ static void print_overview(struct esk_buffer *out, const struct esk_json_value *
         {"CATCHING UP", "topic", false},          {">PARTITION", "partition", false},
         {">SIZE", "size_bytes", false},           {">REMAINING", "remaining_bytes", false},
         {">SECONDS", "remaining_seconds", false}, {0}};
-    static const struct esk_column outages[] = {{"UNAVAILABLE", "topic", false},
+    static const struct esk_column outages[] = {{"UNWRITABLE", "topic", false},
                                                 {">PARTITION", "partition", false},
                                                 {"REPLICAS", "replicas", false},
+                                                {"CONDITION", "condition", false},
                                                 {0}};
     esk_listing_table(out, root, "nodes", nodes);
     esk_buffer_u8(out, '\n');
@@ -238,14 +244,18 @@ int esk_cluster_nodes(struct esk_session *session) {
 
 int esk_cluster_topic(struct esk_session *session) {
     static const struct esk_column columns[] = {
-        {">PARTITION", "partition", false}, {">LEADER", "leader", false},
-        {"REPLICAS", "replicas", false},    {"IN SYNC", "in_sync", false},
-        {"PINNED", "pinned", false},        {0},
+        {">PARTITION", "partition", false},
+        {">LEADER", "leader", false},
+        {"REPLICAS", "replicas", false},
+        {"IN SYNC", "in_sync", false},
+        {"PINNED", "pinned", false},
+        {"CONDITION", "condition", false},
+        {0},
     };
     char *path = esk_path("/cluster/topics/", session->arguments->arguments[0], "");
     int code = esk_listing_get(session, path, "partitions", columns);
     free(path);
-    return code;
+    return esk_session_explain_nodes(session, code);
 }
 
 /* --- Commands that change the cluster and then print the overview --- */
@@ -270,10 +280,11 @@ static int send_change(struct esk_session *session, const char *method, const ch
 
 static int change_node(struct esk_session *session, const char *method, bool is_for_good) {
     uint64_t node = 0;
-    char text[96];
-    int code = read_number("NODE", session->arguments->arguments[0], &node);
+    char text[256];
+    int code = esk_session_find_node(session, session->arguments->arguments[0], &node);
     if (code == ESK_EXIT_DONE && is_for_good) {
-        snprintf(text, sizeof(text), "Remove node %" PRIu64 " from the cluster for good?", node);
+        snprintf(text, sizeof(text), "Remove %s from the cluster for good?",
+                 esk_session_node_label(session, node).text);
         code = esk_confirm(session, text);
     }
     snprintf(text, sizeof(text), "/cluster/nodes/%" PRIu64 "%s", node, is_for_good ? "" : "/drain");
@@ -307,7 +318,7 @@ int esk_cluster_move(struct esk_session *session) {
     esk_json_write_key(&writer, "nodes");
     esk_json_open_array(&writer);
     for (uint32_t i = 2; i < arguments->count && code == ESK_EXIT_DONE; i++) {
-        code = read_number("NODE", arguments->arguments[i], &number);
+        code = esk_session_find_node(session, arguments->arguments[i], &number);
         esk_json_write_uint64(&writer, number);
     }
     esk_json_close_array(&writer);

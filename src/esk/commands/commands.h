@@ -120,8 +120,8 @@ int esk_commit(struct esk_session *session, const char *group, const char *topic
  * if retention is about to overtake the group or has done so. */
 void esk_warn_of_lag(const struct esk_json_value *group);
 
-/* Warns of the unavailable and leaderless partitions in a topic's description or totals. Returns
- * whether any partition is unavailable. */
+/* Warns of the unwritable and unreadable partitions in a topic's description or totals. Returns
+ * whether any partition is unreadable. */
 bool esk_warn_of_partitions(const struct esk_json_value *topic);
 
 /* Returns the value of --key-separator, with `\t` translated to a tab, or NULL if it was not

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements `esk connections`. */
+#include "esk/cli/nodes.h"
 #include "esk/commands/commands.h"
 #include "esk/output/listing.h"
 
@@ -28,7 +29,8 @@ static char *path_of(const struct esk_arguments *arguments) {
 }
 
 /* Says on standard error what the table lacks. */
-static void print_omissions(const struct esk_json_value *root, uint64_t limit) {
+static void print_omissions(struct esk_session *session, const struct esk_json_value *root,
+                            uint64_t limit) {
     uint64_t total = esk_json_field_number(root, "total");
     if (total > limit) {
         (void)esk_print_error(ESK_EXIT_DONE,
@@ -37,14 +39,13 @@ static void print_omissions(const struct esk_json_value *root, uint64_t limit) {
                               limit, total);
     }
     struct esk_json_iterator each = esk_json_field_elements(root, "nodes_missed");
-    for (struct esk_json_value node; esk_json_next_element(&each, &node);) {
-        struct esk_buffer id = {0};
-        esk_listing_value(&id, &node);
-        (void)esk_print_error(ESK_EXIT_DONE,
-                              "the connections of node %.*s are missing: it is down, or the "
-                              "cluster is being upgraded",
-                              (int)id.size, (const char *)id.data);
-        esk_buffer_fini(&id);
+    uint64_t id;
+    for (struct esk_json_value node;
+         esk_json_next_element(&each, &node) && esk_json_uint64(&node, &id);) {
+        (void)esk_print_error(
+            ESK_EXIT_DONE,
+            "the connections of %s are missing: it is down, or the cluster is being upgraded",
+            esk_session_node_label(session, id).text);
     }
 }
 
@@ -73,7 +74,7 @@ int esk_connections(struct esk_session *session) {
         return esk_session_print_answer(session);
     }
     esk_listing_table(&session->out, &root, "connections", columns);
-    code = esk_session_flush(session);
-    print_omissions(&root, esk_arguments_number(session->arguments, "limit"));
+    code = esk_session_explain_nodes(session, esk_session_flush(session));
+    print_omissions(session, &root, esk_arguments_number(session->arguments, "limit"));
     return code;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements `esk debug bundle` and `esk debug log-level`. A bundle is needed most when the cluster
  * is unhealthy, so a failed request only leaves out its own part. */
+#include "esk/cli/nodes.h"
 #include "esk/commands/commands.h"
 #include "esk/output/file.h"
 #include "esk/output/listing.h"
@@ -136,14 +137,15 @@ static int print_levels(struct esk_session *session, const struct esk_json_value
         esk_listing_table(&session->out, root, "nodes", columns);
     }
     int code = session->is_json ? esk_session_print_answer(session) : esk_session_flush(session);
+    code = esk_session_explain_nodes(session, code);
     struct esk_json_iterator each = esk_json_field_elements(root, "nodes_missed");
     uint64_t id;
     for (struct esk_json_value node;
          esk_json_next_element(&each, &node) && esk_json_uint64(&node, &id);) {
         code = esk_print_error(ESK_EXIT_FAILED,
-                               "node %" PRIu64 " is unreachable, or the cluster is being upgraded; "
+                               "%s is unreachable, or the cluster is being upgraded; "
                                "name that node with --server and --node",
-                               id);
+                               esk_session_node_label(session, id).text);
     }
     return code;
 }
@@ -161,6 +163,13 @@ static bool is_level(const char *name) {
 int esk_debug_log_level(struct esk_session *session) {
     const struct esk_arguments *arguments = session->arguments;
     struct esk_buffer body = {0};
+    uint64_t node = 0;
+    int code = esk_arguments_given(arguments, "node")
+                   ? esk_session_find_node(session, esk_arguments_text(arguments, "node"), &node)
+                   : ESK_EXIT_DONE;
+    if (code != ESK_EXIT_DONE) {
+        return code;
+    }
     if (arguments->count > 0) {
         const char *level = arguments->arguments[0];
         if (!is_level(level)) {
@@ -169,13 +178,11 @@ int esk_debug_log_level(struct esk_session *session) {
         }
         esk_buffer_format(&body, "{\"level\":\"%s\"}", level);
     }
-    char *path = esk_arguments_given(arguments, "node")
-                     ? esk_text_format("/admin/log-level?node=%" PRIu64,
-                                       esk_arguments_number(arguments, "node"))
-                     : esk_text_copy("/admin/log-level");
+    char *path = node != 0 ? esk_text_format("/admin/log-level?node=%" PRIu64, node)
+                           : esk_text_copy("/admin/log-level");
     struct esk_json_value root;
-    int code = esk_session_call(session, body.size > 0 ? "PUT" : "GET", path,
-                                esk_slice(body.data, body.size), &root);
+    code = esk_session_call(session, body.size > 0 ? "PUT" : "GET", path,
+                            esk_slice(body.data, body.size), &root);
     free(path);
     esk_buffer_fini(&body);
     return code == ESK_EXIT_DONE ? print_levels(session, &root) : code;

@@ -19,6 +19,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 /* A larger record is exported as base64 even if it is text, since JSON escapes can take six bytes
  * per byte. */
@@ -46,8 +47,10 @@ struct exporter {
     size_t range_count;
     struct esk_buffer blocked; /* the partitions whose range ends at an open transaction */
     uint64_t records;
-    uint64_t done;  /* The number of offsets exported. */
-    uint64_t bytes; /* Bytes written by this run. */
+    uint64_t done;       /* The number of offsets exported. */
+    uint64_t bytes;      /* Bytes written by this run. */
+    bool is_unconfirmed; /* No leader has confirmed the end offsets in the first line. */
+    char *stale_path;    /* NULL unless the export gets this name instead of FILE. */
 };
 
 /* Sets each partition's range of offsets to export from a topic's description. Returns false if a
@@ -86,7 +89,9 @@ static int describe(struct exporter *exporter) {
                           ESKI_EXPORT_VERSION, esk_random_id());
         struct esk_json_writer writer = esk_json_writer(&exporter->lines);
         esk_json_copy(&writer, &root, ESK_JSON_AS_READ);
-        esk_buffer_append_text(&exporter->lines, "}\n");
+        exporter->is_unconfirmed = exporter->session->client.answer.is_unconfirmed;
+        esk_buffer_append_text(&exporter->lines,
+                               exporter->is_unconfirmed ? ",\"unconfirmed\":true}\n" : "}\n");
     }
     return code;
 }
@@ -107,6 +112,7 @@ static int consume(struct exporter *exporter, uint64_t partition, uint64_t offse
 
 static bool take_old_head(struct exporter *exporter, const struct esk_json_value *head) {
     struct esk_json_value topic;
+    exporter->is_unconfirmed = esk_json_find(head, "unconfirmed", &topic);
     return esk_json_field_number(head, ESKI_EXPORT_HEAD) == ESKI_EXPORT_VERSION &&
            esk_json_find(head, "topic", &topic) &&
            esk_slice_equal(esk_json_field_text(&topic, "name"), esk_slice_text(exporter->topic)) &&
@@ -126,6 +132,12 @@ static bool take_old_record(struct exporter *exporter, const struct esk_json_val
 }
 
 static int refuse_part(const struct exporter *exporter) {
+    if (exporter->session->is_unconfirmed) {
+        return esk_print_error(ESK_EXIT_FAILED,
+                               "%s may hold records that this replica lacks; keep it, and resume "
+                               "when a majority of the replicas is up",
+                               exporter->file.part_path);
+    }
     return esk_print_error(
         ESK_EXIT_FAILED,
         "%s is not the beginning of an export of this topic; remove it, or name another file",
@@ -201,9 +213,10 @@ static int take_answer(struct exporter *exporter, struct range *range,
     struct esk_json_value element;
     uint64_t next = esk_json_field_number(root, "next_offset");
     if (next <= range->next) {
-        return esk_print_error(ESK_EXIT_FAILED,
-                               "%s ends earlier than it did: the topic was recreated",
-                               exporter->topic);
+        return esk_print_error(ESK_EXIT_FAILED, "%s ends earlier than it did: %s", exporter->topic,
+                               exporter->session->client.answer.is_unconfirmed
+                                   ? "the remaining replica lacks records"
+                                   : "the topic was recreated");
     }
     esk_arena_reset(&exporter->arena);
     while (esk_json_next_element(&each, &element)) {
@@ -239,6 +252,20 @@ static int copy_partition(struct exporter *exporter, size_t partition) {
     return code;
 }
 
+static bool is_unwanted(const struct exporter *exporter) {
+    return exporter->is_unconfirmed &&
+           !esk_arguments_number(exporter->session->arguments, "allow-stale");
+}
+
+/* A stale copy that nobody asked for must not replace an earlier export, which may have more. */
+static int finish_file(struct exporter *exporter) {
+    struct esk_output_file *file = &exporter->file;
+    if (is_unwanted(exporter) && file->part_path != NULL && access(file->path, F_OK) == 0) {
+        file->path = exporter->stale_path = esk_text_format("%s.stale", file->path);
+    }
+    return esk_output_file_finish(file);
+}
+
 static int copy_all(struct exporter *exporter) {
     struct esk_session *session = exporter->session;
     uint64_t total = 0;
@@ -255,7 +282,7 @@ static int copy_all(struct exporter *exporter) {
     esk_buffer_format(&exporter->lines, "{\"" ESKI_EXPORT_END "\":%" PRIu64 "}\n",
                       exporter->records);
     code = code == ESK_EXIT_DONE ? write_lines(exporter) : code;
-    code = code == ESK_EXIT_DONE ? esk_output_file_finish(&exporter->file) : code;
+    code = code == ESK_EXIT_DONE ? finish_file(exporter) : code;
     if (code != ESK_EXIT_DONE) {
         return esk_print_error(code, "the export is incomplete%s",
                                exporter->file.part_path ? "; run the same command again to resume"
@@ -268,12 +295,23 @@ static int copy_all(struct exporter *exporter) {
         if (left_out > 0) {
             esk_buffer_format(&session->out, ",\"offsets_behind_transactions\":%" PRIu64, left_out);
         }
-        esk_buffer_append_text(&session->out, "}\n");
+        esk_buffer_append_text(&session->out,
+                               exporter->is_unconfirmed ? ",\"unconfirmed\":true}\n" : "}\n");
     } else {
-        esk_buffer_format(&session->out, "%" PRIu64 " record%s exported\n", exporter->records,
-                          exporter->records == 1 ? "" : "s");
+        esk_buffer_format(&session->out, "%" PRIu64 " record%s exported%s\n", exporter->records,
+                          exporter->records == 1 ? "" : "s",
+                          exporter->is_unconfirmed ? ", up to an unconfirmed end" : "");
     }
-    return esk_output_file_report(&exporter->file, session);
+    code = esk_output_file_report(&exporter->file, session);
+    if (code == ESK_EXIT_DONE && is_unwanted(exporter)) {
+        return esk_print_error(
+            ESK_EXIT_FAILED,
+            "the export in '%s' may lack acknowledged records; repeat it when a majority of the "
+            "replicas is up, or accept it with --allow-stale. If the other nodes are lost, "
+            "docs/guides/recovery.md can rescue more",
+            exporter->file.path);
+    }
+    return code;
 }
 
 int esk_topic_export(struct esk_session *session) {
@@ -296,5 +334,6 @@ int esk_topic_export(struct esk_session *session) {
     esk_buffer_fini(&exporter.lines);
     esk_buffer_fini(&exporter.blocked);
     free(exporter.ranges);
+    free(exporter.stale_path);
     return code;
 }

@@ -34,9 +34,9 @@ void esk_warn_of_lag(const struct esk_json_value *group) {
     struct esk_slice name = esk_json_field_text(group, "group");
     uint64_t count = esk_json_field_number(group, "unavailable_partitions");
     if (count > 0) {
-        (void)esk_print_error(
-            0, "the lag of %.*s leaves out %" PRIu64 " partition%s without a leader",
-            (int)name.size, (const char *)name.data, count, count == 1 ? "" : "s");
+        (void)esk_print_error(0, "the lag of %.*s leaves out %" PRIu64 " unreadable partition%s",
+                              (int)name.size, (const char *)name.data, count,
+                              count == 1 ? "" : "s");
     }
     uint64_t percent = esk_json_field_number(group, "retention_percent");
     if (percent >= RETENTION_WARNING_PERCENT) {

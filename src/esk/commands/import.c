@@ -115,6 +115,11 @@ static int take_head(struct importer *importer, const struct esk_json_value *hea
     if (!importer->is_checked) {
         return ESK_EXIT_DONE;
     }
+    struct esk_json_value mark;
+    if (esk_json_find(head, "unconfirmed", &mark)) {
+        (void)esk_print_error(ESK_EXIT_DONE,
+                              "this export may lack records: no leader had confirmed its end");
+    }
     struct esk_slice name = esk_json_field_text(&topic, "name");
     importer->own_topic = esk_text_format("%.*s", (int)name.size, (const char *)name.data);
     producer->topic = *producer->topic ? producer->topic : importer->own_topic;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements `esk cluster accept-loss`, and `esk admin read-segment`, which prints segment files
  * that a node has set aside. */
+#include "esk/cli/nodes.h"
 #include "esk/commands/commands.h"
 #include "esk/output/listing.h"
 #include "esk/output/record_print.h"
@@ -23,18 +24,18 @@ static int print_acceptance(struct esk_session *session, const struct esk_json_v
     if (session->is_json) {
         return esk_session_print_answer(session);
     }
+    const struct esk_node_label node =
+        esk_session_node_label(session, esk_json_field_number(root, "node"));
     if (esk_arguments_given(session->arguments, "empty")) {
         esk_buffer_format(&session->out,
-                          "The partition starts again on node %" PRIu64 ", at offset %" PRIu64
+                          "The partition starts again on %s, at offset %" PRIu64
                           ". It keeps %" PRIu64 " offsets from tiered storage.\n",
-                          esk_json_field_number(root, "node"),
-                          esk_json_field_number(root, "end_offset"),
+                          node.text, esk_json_field_number(root, "end_offset"),
                           esk_json_field_number(root, "kept_offsets"));
         return esk_session_flush(session);
     }
-    esk_buffer_format(
-        &session->out, "The partition continues from node %" PRIu64 ", at offset %" PRIu64 ".\n",
-        esk_json_field_number(root, "node"), esk_json_field_number(root, "end_offset"));
+    esk_buffer_format(&session->out, "The partition continues from %s, at offset %" PRIu64 ".\n",
+                      node.text, esk_json_field_number(root, "end_offset"));
     return esk_session_flush(session);
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements `esk cluster ready` and `esk cluster may-stop`. Both ask a node a question, repeat it
  * with --wait, and exit with code 0 only if the answer is yes. */
+#include "esk/cli/nodes.h"
 #include "esk/cli/timestamp.h"
 #include "esk/commands/commands.h"
 #include "esk/output/listing.h"
@@ -116,7 +117,9 @@ static int print_answer(struct esk_session *session, const struct question *ques
         print_partitions(&session->out, question, &answer->root, "unavoidable",
                          "partitions that waiting cannot help (see --ignore-unavoidable)");
     }
-    return esk_session_flush(session);
+    int code = esk_session_flush(session);
+    return answer->has_partitions && !answer->is_yes ? esk_session_explain_nodes(session, code)
+                                                     : code;
 }
 
 static void print_waiting(const struct question *question, const struct answer *answer) {
@@ -189,11 +192,8 @@ int esk_cluster_may_stop(struct esk_session *session) {
         code = require_one_server(session);
     } else if (esk_arguments_given(arguments, "brief")) {
         code = esk_print_error(ESK_EXIT_USAGE, "--brief takes no NODE; name the node in --server");
-    } else if (!esk_number_read(arguments->arguments[0], ESK_TOOL_INTEGER, &question.node) ||
-               question.node == 0) {
-        code = esk_print_error(ESK_EXIT_USAGE,
-                               "NODE '%s' is not a node id; esk cluster nodes lists the ids",
-                               arguments->arguments[0]);
+    } else {
+        code = esk_session_find_node(session, arguments->arguments[0], &question.node);
     }
     return code == ESK_EXIT_DONE ? ask(session, &question) : code;
 }

@@ -7,6 +7,7 @@
 #include "esk/output/terminal.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #define PING_PAUSE_MS 1000
 #define WAIT_PAUSE_MS 20
@@ -43,6 +44,13 @@ static bool has_text(const struct esk_json_value *object, const char *field, con
     return esk_slice_equal(esk_json_field_text(object, field), esk_slice_text(text));
 }
 
+static void print_field(struct esk_buffer *out, const struct esk_json_value *object,
+                        const char *field, const char *heading) {
+    esk_buffer_format(out, "  %-12s", heading);
+    esk_sanitize_append(out, esk_json_field_text(object, field), ESK_SANITIZE_CELL);
+    esk_buffer_u8(out, '\n');
+}
+
 static void print_health(struct esk_session *session, const struct esk_json_value *health) {
     struct esk_buffer *out = &session->out;
     esk_buffer_append_text(out, "verdict       ");
@@ -51,12 +59,21 @@ static void print_health(struct esk_session *session, const struct esk_json_valu
                                                                           : ESK_COLOUR_BAD);
     esk_sanitize_append(out, esk_json_field_text(health, "verdict"), ESK_SANITIZE_CELL);
     esk_session_colour(session, ESK_COLOUR_END);
-    esk_buffer_u8(out, '\n');
-    struct esk_json_iterator reasons = esk_json_field_elements(health, "reasons");
-    for (struct esk_json_value reason; esk_json_next_element(&reasons, &reason);) {
-        esk_buffer_append_text(out, "  reason      ");
-        esk_sanitize_append(out, esk_json_field_text(&reason, "text"), ESK_SANITIZE_CELL);
+    struct esk_json_value item;
+    bool has_problems = esk_json_find(health, "problems", &item);
+    esk_buffer_append_text(
+        out, has_problems && has_text(health, "verdict", "healthy") ? ", with warnings\n" : "\n");
+    struct esk_json_iterator each = esk_json_field_elements(health, "problems");
+    while (esk_json_next_element(&each, &item)) {
+        print_field(out, &item, "cause",
+                    has_text(&item, "severity", "warning") ? "warning" : "cause");
+        print_field(out, &item, "effect", "effect");
+        print_field(out, &item, "remedy", "remedy");
         esk_buffer_u8(out, '\n');
+    }
+    each = esk_json_field_elements(health, "reasons"); /* Brokers before 0.6 report only these. */
+    while (!has_problems && esk_json_next_element(&each, &item)) {
+        print_field(out, &item, "text", "reason");
     }
 }
 
@@ -94,7 +111,7 @@ static void print_status(struct esk_session *session, const struct esk_json_valu
     esk_buffer_append_text(out, "produces      ");
     esk_session_colour(session, is_ready && !has_outage ? ESK_COLOUR_GOOD : ESK_COLOUR_BAD);
     esk_buffer_append_text(out, !is_ready    ? "refused"
-                                : has_outage ? "refused by the unavailable partitions"
+                                : has_outage ? "refused by the unwritable partitions"
                                              : "accepted");
     esk_session_colour(session, ESK_COLOUR_END);
     esk_buffer_u8(out, '\n');
@@ -119,7 +136,10 @@ static void print_status(struct esk_session *session, const struct esk_json_valu
 int esk_status_command(struct esk_session *session) {
     struct esk_json_value root;
     struct esk_json_value accepts;
-    int code = esk_session_get(session, "/status", &root);
+    char path[64];
+    snprintf(path, sizeof(path), "/status?stuck_after_ms=%" PRIu64,
+             esk_arguments_number(session->arguments, "stuck-after"));
+    int code = esk_session_get(session, path, &root);
     if (code != ESK_EXIT_DONE) {
         return code;
     }

@@ -87,8 +87,16 @@ static bool warn_of_list(const struct esk_json_value *topic, const char *field, 
 }
 
 bool esk_warn_of_partitions(const struct esk_json_value *topic) {
-    (void)warn_of_list(topic, "leaderless_partitions", "without a leader and cannot be written");
-    return warn_of_list(topic, "unavailable_partitions", "unavailable and left out");
+    struct esk_slice condition = esk_json_field_text(topic, "condition");
+    if (condition.size > 0) {
+        char *state =
+            esk_text_format("unwritable (%.*s)", (int)condition.size, (const char *)condition.data);
+        (void)warn_of_list(topic, "unwritable_partitions", state);
+        free(state);
+    } else { /* Brokers before 0.6 report no condition. */
+        (void)warn_of_list(topic, "leaderless_partitions", "unwritable (no_leader)");
+    }
+    return warn_of_list(topic, "unavailable_partitions", "unreadable and left out");
 }
 
 int esk_topic_list(struct esk_session *session) {

@@ -26,6 +26,7 @@ void esk_http_answer_fini(struct esk_http_answer *answer) {
 void esk_http_answer_begin(struct esk_http_answer *answer) {
     answer->state = ESK_HTTP_ANSWER_HEAD;
     answer->status = 0;
+    answer->is_unconfirmed = false;
     answer->body_bytes = answer->retry_after_s = 0;
     answer->text.size = answer->body.size = answer->tail_size = 0;
 }
@@ -90,6 +91,8 @@ static int on_header_value(llhttp_t *parser, const char *at, size_t size) {
     struct esk_slice value = esk_slice(at, size);
     if (is_text(answer->name, "retry-after")) {
         answer->retry_after_s = read_seconds(value);
+    } else if (is_text(answer->name, "x-es-unconfirmed")) {
+        answer->is_unconfirmed = true;
     } else if (is_text(answer->name, "transfer-encoding") && !is_text(value, "chunked")) {
         return stop(answer, "its Transfer-Encoding");
     }

@@ -30,6 +30,7 @@ struct esk_http_answer {
     int status;
     uint64_t retry_after_s; /* 0 without a Retry-After header */
     bool keeps_alive;
+    bool is_unconfirmed; /* The response has the header X-Es-Unconfirmed. */
     bool keeps_body;     /* Collect the body in `body`; otherwise only `tail` is kept. */
     uint64_t body_bytes; /* The body bytes received so far. */
     struct esk_buffer body;

@@ -34,6 +34,9 @@ static void explain(struct esk_http_stream *stream, int result) {
         unsigned status = gnutls_session_get_verify_cert_status(stream->session->gnutls);
         if (status & (GNUTLS_CERT_SIGNER_NOT_FOUND | GNUTLS_CERT_SIGNER_NOT_CA)) {
             hint = "; use --ca to name the authority that signed it";
+        } else if (status & GNUTLS_CERT_EXPIRED) {
+            hint = "; clients that verify it cannot connect. Replace the broker's certificate file "
+                   "and key file; no restart is needed";
         }
     } else if (result == GNUTLS_E_FATAL_ALERT_RECEIVED) {
         gnutls_alert_description_t alert = gnutls_alert_get(stream->session->gnutls);

@@ -30,7 +30,7 @@ struct esk_http_stream {
     int fd;                         /* -1: not connected */
     struct esk_tls_client *session; /* Owned; NULL without TLS. */
     size_t encrypted_bytes; /* Plaintext in the session's output, not yet reported as sent. */
-    char problem[256];      /* A description of the last TLS failure, or empty. */
+    char problem[384];      /* A description of the last TLS failure, or empty. */
 };
 #define ESK_HTTP_STREAM_NONE ((struct esk_http_stream){.fd = -1})
 

@@ -70,6 +70,7 @@ static uint8_t *put_cors(uint8_t *at, const struct esk_http_response *response) 
     at = put(at, response->cors_origin);
     if (!response->is_preflight) {
         at = put(at, "\r\nAccess-Control-Expose-Headers: Retry-After");
+        at = response->is_unconfirmed ? put(at, ", X-Es-Unconfirmed") : at;
         return response->warning ? put(at, ", X-Es-Warning") : at;
     }
     at = put(at, "\r\nAccess-Control-Allow-Methods: GET, POST, PUT, DELETE");
@@ -136,6 +137,9 @@ size_t esk_http_response_head(const struct esk_http_response *response,
     }
     if (response->no_store) {
         at = put(at, "\r\nCache-Control: no-store");
+    }
+    if (response->is_unconfirmed) {
+        at = put(at, "\r\nX-Es-Unconfirmed: true");
     }
     if (response->asks_for_key) {
         at = put_challenges(at, response);

@@ -78,6 +78,19 @@ const struct esk_broker_options *esk_broker_shard_options(const struct esk_broke
     (void)shard;
     return &fake.options;
 }
+bool esk_broker_is_standalone(const struct esk_broker_shard *shard) {
+    (void)shard;
+    return true;
+}
+bool esk_broker_is_isolated(const struct esk_broker_shard *shard) {
+    (void)shard;
+    return false;
+}
+bool esk_broker_topic_is_unconfirmed(const struct esk_broker_shard *shard, struct esk_slice topic,
+                                     int64_t partition) {
+    (void)shard, (void)topic, (void)partition;
+    return false;
+}
 bool esk_broker_has_room(const struct esk_broker *broker) {
     (void)broker;
     return true;

@@ -11,7 +11,7 @@
 #include "broker/cluster/placement/admin.h"
 #include "broker/report/connections.h"
 #include "broker/report/diagnostics.h"
-#include "broker/report/health.h"
+#include "broker/report/health_query.h"
 #include "broker/report/history.h"
 #include "broker/report/node_stats.h"
 #include "broker/report/topic_stats.h"

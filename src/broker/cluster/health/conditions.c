@@ -51,5 +51,21 @@ uint32_t esk_broker_conditions(const struct esk_broker *broker) {
     if (broker->cluster != NULL && esk_cluster_uses_relay(broker->cluster)) {
         conditions |= ESK_CONDITION_RELAYED;
     }
-    return conditions;
+    return conditions | atomic_load(&broker->raised_conditions);
+}
+
+uint32_t esk_broker_sent_conditions(const struct esk_broker *broker) {
+    const uint32_t newest = ESK_CONDITION_CERTIFICATE_EXPIRED | ESK_CONDITION_STORE_FAILING;
+    uint32_t conditions = esk_broker_conditions(broker);
+    return esk_broker_has_level(broker, ESK_LEVEL_SERVICE_HEALTH) ? conditions
+                                                                  : conditions & ~newest;
+}
+
+void esk_broker_set_condition(struct esk_broker *broker, enum esk_node_condition condition,
+                              bool holds) {
+    if (holds) {
+        atomic_fetch_or(&broker->raised_conditions, (unsigned)condition);
+    } else {
+        atomic_fetch_and(&broker->raised_conditions, ~(unsigned)condition);
+    }
 }

@@ -3,11 +3,12 @@
  * sends its conditions with every heartbeat response, so that all nodes report the same health
  * status.
  *
- * To add one: give it a bit here, test for it in conditions.c, and add a row to the table in
- * broker/report/health.c and to the list in docs/guides/monitoring.md. */
+ * To add one: give it a bit here, test for it in conditions.c or call esk_broker_set_condition, and
+ * add a row to definitions/health.toml. */
 #ifndef ESK_BROKER_CLUSTER_CONDITIONS_H
 #define ESK_BROKER_CLUSTER_CONDITIONS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct esk_broker;
@@ -29,6 +30,14 @@ enum esk_node_condition {
     ESK_CONDITION_CATCHING_UP = 1 << 21,
     ESK_CONDITION_CHECKPOINTS_LATE = 1 << 26, /* From ESK_LEVEL_CHECKPOINT_HEALTH on. */
     ESK_CONDITION_DISK_FILLING = 1 << 24,
+    ESK_CONDITION_CERTIFICATE_EXPIRED = 1 << 27,
+    ESK_CONDITION_STORE_FAILING = 1 << 29,
+    /* The bits below are not sent. The overview derives them from each node's status and address.
+     */
+    ESK_CONDITION_DOWN = 1 << 1,
+    ESK_CONDITION_DROPS_LARGE_PACKETS = 1 << 2,
+    ESK_CONDITION_DISK_FULL = 1 << 4,
+    ESK_CONDITION_KAFKA_ADDRESS_SHARED = 1 << 5,
 };
 
 #define ESK_CONDITIONS_SLOW (ESK_CONDITION_DISK_SLOW | ESK_CONDITION_LINK_SLOW)
@@ -36,5 +45,10 @@ enum esk_node_condition {
 
 /* Returns the conditions that hold for this node now. Any thread may call it; it does not block. */
 uint32_t esk_broker_conditions(const struct esk_broker *broker);
+/* Returns those of them that all nodes of the cluster understand. */
+uint32_t esk_broker_sent_conditions(const struct esk_broker *broker);
+/* Raises or clears a condition that another component detects. Any thread may call it. */
+void esk_broker_set_condition(struct esk_broker *broker, enum esk_node_condition condition,
+                              bool holds);
 
 #endif

@@ -9,7 +9,43 @@
 #include "broker/cluster/registration_private.h"
 #include "broker/core/steps.h"
 #include "broker/metadata/leaders_private.h"
+#include "catalogue/nodes/node_listeners.h"
 #include "catalogue/nodes/node_security.h"
+
+/* Returns a Kafka address that both nodes advertise for the same listener, or an empty slice. */
+static struct esk_slice common_address(const struct esk_node *one, const struct esk_node *other) {
+    struct esk_node_listener own, theirs;
+    for (const char *list = one->listeners; esk_node_listeners_next(&list, &own);) {
+        for (const char *rest = other->listeners; esk_node_listeners_next(&rest, &theirs);) {
+            if (esk_slice_equal(own.protocol, esk_slice_text("kafka")) &&
+                esk_slice_equal(own.name, theirs.name) &&
+                esk_slice_equal(own.address, theirs.address)) {
+                return own.address;
+            }
+        }
+    }
+    return esk_slice_text(strcmp(one->kafka, other->kafka) == 0 ? one->kafka : "");
+}
+
+/* Sets the conditions that a node does not report itself. A dead node shares no address, because
+ * its replacement may have taken that address. */
+static void derive_conditions(const struct esk_cluster_overview *overview,
+                              struct esk_node_overview *node) {
+    bool is_down = node->liveness <= ESK_NODE_UNKNOWN;
+    for (uint32_t i = 0; i < overview->node_count && !is_down && node->shared_address.size == 0;
+         i++) {
+        const struct esk_node_overview *other = &overview->nodes[i];
+        if (other != node && other->liveness > ESK_NODE_UNKNOWN) {
+            node->shared_address = common_address(node->member, other->member);
+        }
+    }
+    uint32_t *conditions = &node->status.conditions;
+    *conditions |= is_down ? ESK_CONDITION_DOWN : 0;
+    *conditions |= node->liveness == ESK_NODE_STALLED ? ESK_CONDITION_DISK_STALLED : 0;
+    *conditions |= node->status.is_full ? ESK_CONDITION_DISK_FULL : 0;
+    *conditions |= node->status.drops_large_packets ? ESK_CONDITION_DROPS_LARGE_PACKETS : 0;
+    *conditions |= node->shared_address.size > 0 ? ESK_CONDITION_KAFKA_ADDRESS_SHARED : 0;
+}
 
 static void list_nodes(const struct esk_broker_shard *shard, bool has_room,
                        struct esk_cluster_overview *overview) {
@@ -48,6 +84,9 @@ static void list_nodes(const struct esk_broker_shard *shard, bool has_room,
             node->status.conditions |= ESK_CONDITION_SECURITY_DIFFERS;
         }
     }
+    for (uint32_t i = 0; i < overview->node_count; i++) {
+        derive_conditions(overview, &overview->nodes[i]);
+    }
 }
 
 static uint64_t remaining_s(const struct eski_leader_info *leadership, uint64_t now_ns) {
@@ -65,6 +104,7 @@ struct esk_raft_group_overview esk_broker_raft_group_overview(const struct esk_b
                                             .replica_set = esk_broker_replica_set(shard, group_id),
                                             .partition =
                                                 (uint32_t)(group_id - ESK_FIRST_OFFSET_GROUP)};
+    group.condition = esk_broker_partition_condition(shard, group_id);
     if (group.replica_set.adding.count + group.replica_set.leaving.count > 0) {
         group.reason =
             esk_move_reason_name(esk_catalogue_placement(&shard->catalogue, group_id).reason);
@@ -81,75 +121,25 @@ struct esk_raft_group_overview esk_broker_raft_group_overview(const struct esk_b
     return group;
 }
 
-static bool has_free_space(const struct esk_node_status *status) {
-    return !status->is_full;
-}
-
-static bool has_working_disk(const struct esk_node_status *status) {
-    return status->liveness != ESK_NODE_STALLED;
-}
-
-/* Returns whether a majority of the group's voters is on live nodes that pass the test. */
-static bool majority_passes(const struct esk_broker_shard *shard, uint64_t group_id,
-                            const struct esk_cluster_overview *overview,
-                            bool (*test)(const struct esk_node_status *status)) {
-    const struct esk_node_set voters = esk_broker_voters(shard, group_id);
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < overview->node_count; i++) {
-        const struct esk_node_overview *node = &overview->nodes[i];
-        count += esk_node_set_has(&voters, node->member->id) && node->liveness != ESK_NODE_DEAD &&
-                 test(&node->status);
-    }
-    return 2 * count > voters.count;
-}
-
-static bool awaits_first_leader(const struct esk_broker_shard *shard, uint64_t group_id) {
-    const struct eski_registration *registration = shard->broker->registration;
-    return registration != NULL && group_id >= atomic_load(&registration->first_new_group) &&
-           eski_leader_info_of(shard, group_id) == NULL;
-}
-
-static bool is_below_min_in_sync(const struct esk_broker_shard *shard, uint64_t group_id,
-                                 const struct esk_replica_set *replica_set) {
-    const struct esk_topic *topic = esk_catalogue_topic_of(&shard->catalogue, group_id);
-    if (topic == NULL || !esk_broker_has_level(shard->broker, ESK_LEVEL_REPAIR)) {
-        return false;
-    }
-    const struct esk_node_set voters = esk_broker_voters(shard, group_id);
-    uint32_t in_sync = 0;
-    for (uint32_t i = 0; i < voters.count; i++) {
-        in_sync += esk_node_set_has(&replica_set->in_sync, voters.nodes[i]);
-    }
-    return in_sync < esk_min_in_sync_above_majority(&topic->config, voters.count);
-}
-
-/* A replica that a move adds is an extra copy until it votes. A replica that is being rebuilt is
- * added too, but its node is already a voter, so the group lacks one of its copies meanwhile. */
-static bool is_voter(const struct esk_broker_shard *shard, uint64_t group_id, uint32_t node) {
-    const struct esk_node_set voters = esk_broker_voters(shard, group_id);
-    return esk_node_set_has(&voters, node);
-}
-
-static void count_group(const struct esk_broker_shard *shard, uint64_t group_id,
+static void count_group(const struct esk_broker_shard *shard, uint64_t group_id, bool has_room,
                         struct esk_cluster_overview *overview) {
     const struct esk_replica_set replica_set = esk_broker_replica_set(shard, group_id);
-    bool lacks_one = false;
+    const struct esk_partition_faults faults =
+        esk_broker_partition_faults(shard, group_id, has_room);
     for (uint32_t i = 0; i < overview->node_count; i++) {
         struct esk_node_overview *node = &overview->nodes[i];
         uint32_t id = node->member->id;
-        bool has_it = esk_node_set_has(&replica_set.replicas, id);
-        node->replicas += has_it;
+        node->replicas += esk_node_set_has(&replica_set.replicas, id);
         node->leaders += replica_set.leader == id;
-        lacks_one |= has_it && !esk_node_set_has(&replica_set.in_sync, id) &&
-                     (!esk_node_set_has(&replica_set.adding, id) || is_voter(shard, group_id, id));
     }
     overview->groups++;
+    overview->internal += group_id < shard->catalogue.first_topic_group;
     overview->leaderless += replica_set.leader == 0;
     overview->displaced +=
         replica_set.leader != 0 && replica_set.leader != replica_set.replicas.nodes[0];
-    overview->under_replicated += lacks_one;
+    overview->under_replicated += faults.lacks_replica;
     bool is_moving = esk_catalogue_placement(&shard->catalogue, group_id).is_moving;
-    if (lacks_one && !is_moving && replica_set.leader != 0) {
+    if (faults.lacks_replica && !is_moving && replica_set.leader != 0) {
         const struct esk_raft_group_overview row = esk_broker_raft_group_overview(shard, group_id);
         if (row.behind_bytes > 0 && overview->catching_up++ < ESK_OVERVIEW_ROWS_MAX) {
             overview->copies[overview->catching_up - 1] = row;
@@ -158,18 +148,14 @@ static void count_group(const struct esk_broker_shard *shard, uint64_t group_id,
     if (is_moving && overview->moving++ < ESK_OVERVIEW_ROWS_MAX) {
         overview->moves[overview->moving - 1] = esk_broker_raft_group_overview(shard, group_id);
     }
-    bool has_majority = esk_broker_has_majority(shard, group_id);
-    bool lacks_room = has_majority && !majority_passes(shard, group_id, overview, has_free_space);
-    bool is_new = awaits_first_leader(shard, group_id);
-    overview->lacking_replica += lacks_one && !is_new;
-    overview->stalled +=
-        has_majority && !majority_passes(shard, group_id, overview, has_working_disk);
-    overview->without_majority += !has_majority;
-    overview->without_room += lacks_room;
-    overview->below_min_in_sync += lacks_one && has_majority && replica_set.leader != 0 &&
-                                   is_below_min_in_sync(shard, group_id, &replica_set);
-    overview->electing += has_majority && !lacks_room && replica_set.leader == 0 && !is_new;
-    if ((replica_set.leader == 0 || !has_majority || lacks_room) &&
+    for (size_t i = 0; i < ESK_PARTITION_CONDITIONS; i++) {
+        overview->faults[i] += faults.has[i];
+    }
+    if (faults.worst != ESK_PARTITION_HEALTHY && overview->on_fault != NULL) {
+        overview->on_fault(overview, group_id, faults.worst);
+    }
+    if ((replica_set.leader == 0 || faults.has[ESK_PARTITION_NO_MAJORITY] ||
+         faults.has[ESK_PARTITION_NO_ROOM]) &&
         overview->unavailable++ < ESK_OVERVIEW_ROWS_MAX) {
         overview->outages[overview->unavailable - 1] =
             esk_broker_raft_group_overview(shard, group_id);
@@ -180,10 +166,11 @@ void esk_broker_overview(const struct esk_broker_shard *shard,
                          struct esk_cluster_overview *overview) {
     *overview = (struct esk_cluster_overview){.id = shard->catalogue.uuid_text,
                                               .node = shard->broker->node};
-    list_nodes(shard, esk_broker_has_room(shard->broker), overview);
+    bool has_room = esk_broker_has_room(shard->broker);
+    list_nodes(shard, has_room, overview);
     for (uint64_t id = 0; id != ESK_NO_GROUP;
          id = esk_catalogue_next_group(&shard->catalogue, id)) {
-        count_group(shard, id, overview);
+        count_group(shard, id, has_room, overview);
     }
 }
 
@@ -216,7 +203,7 @@ bool esk_broker_overview_step(struct esk_broker_shard *shard, bool has_room, uin
     for (; *next_group != ESK_NO_GROUP && partitions < ESK_STEP_ENTRIES;
          *next_group = esk_catalogue_next_group(catalogue, *next_group)) {
         if (esk_catalogue_has_raft_group(catalogue, *next_group)) {
-            count_group(shard, *next_group, overview);
+            count_group(shard, *next_group, has_room, overview);
             partitions += *next_group >= catalogue->first_topic_group;
         }
     }

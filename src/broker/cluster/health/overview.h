@@ -3,6 +3,7 @@
 #ifndef ESK_BROKER_CLUSTER_OVERVIEW_H
 #define ESK_BROKER_CLUSTER_OVERVIEW_H
 
+#include "broker/cluster/health/partition_condition.h"
 #include "broker/cluster/placement/disk_use.h"
 #include "broker/metadata/replica_set.h"
 #include "catalogue/nodes/nodes.h"
@@ -30,6 +31,7 @@ struct esk_node_overview {
     struct esk_node_status status; /* is_full and conditions are filled in for this node too. */
     uint32_t replicas, leaders;
     struct esk_disk_use disk;
+    struct esk_slice shared_address; /* A Kafka address that another live node advertises too. */
 };
 
 struct esk_raft_group_overview {
@@ -37,6 +39,7 @@ struct esk_raft_group_overview {
     const char *topic; /* NULL for the catalogue and for offset partitions. */
     uint32_t partition;
     struct esk_replica_set replica_set;
+    enum esk_partition_condition condition;
     /* The log's size and the bytes that replicas still have to copy; both are approximate. */
     uint64_t size_bytes, behind_bytes;
     uint64_t remaining_s; /* How long that takes at the rate so far; 0 if this is unknown. */
@@ -46,6 +49,9 @@ struct esk_raft_group_overview {
 /* The pointers are borrowed for this loop iteration. The fields from `groups` on count Raft
  * groups. */
 struct esk_cluster_overview {
+    /* An input of esk_broker_overview_step, called for each group with a fault. May be NULL. */
+    void (*on_fault)(struct esk_cluster_overview *overview, uint64_t group_id,
+                     enum esk_partition_condition worst);
     const char *id;
     uint32_t node; /* The id of this node. */
     uint32_t level;
@@ -54,18 +60,12 @@ struct esk_cluster_overview {
     uint32_t node_count;
     struct esk_node_overview nodes[ESK_NODES_MAX];
     uint32_t groups;
+    uint32_t internal; /* The catalogue and the offset partitions. */
     uint32_t leaderless;
     /* Groups with an out-of-sync replica, other than one that a move is adding. */
     uint32_t under_replicated;
     uint32_t displaced; /* Groups whose leader is not the preferred leader. */
-    /* The under-replicated groups, except new ones that are electing their first leader. These do
-     * not count in `electing` either. */
-    uint32_t lacking_replica;
-    uint32_t without_majority;
-    uint32_t stalled;           /* Groups with a live majority, but too many stalled disks. */
-    uint32_t without_room;      /* Groups with a live majority, but too many full disks. */
-    uint32_t electing;          /* Groups with a live majority and disk space, but no leader. */
-    uint32_t below_min_in_sync; /* Groups that have a leader and a majority, but refuse acks=all. */
+    uint32_t faults[ESK_PARTITION_CONDITIONS]; /* A group counts for each fault that it has. */
     uint32_t moving;
     uint32_t unavailable; /* Groups that lack a leader or a majority. */
     /* The first ESK_OVERVIEW_ROWS_MAX Raft groups that are counted in `moving` and in

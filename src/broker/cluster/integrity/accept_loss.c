@@ -6,6 +6,7 @@
 
 #include "broker/cluster/integrity/integrity_private.h"
 #include "broker/cluster/integrity/replica_inventory.h"
+#include "broker/metadata/replica_set.h"
 #include "partition/replicas.h"
 
 #include <stdlib.h>
@@ -134,19 +135,18 @@ static void all_inspected(struct esk_rpc_round *round) {
     struct esk_error *error = &acceptance->error;
     acceptance->node = job->inventory.best_node;
     if (job->silent_node != 0) {
-        finish(job,
-               esk_fail(error, ESK_ERR_UNAVAILABLE,
-                        "node %u is alive but has not reported the state of its replica; try again",
-                        job->silent_node));
+        finish(job, esk_fail(error, ESK_ERR_UNAVAILABLE,
+                             "%s is alive but has not reported the state of its replica; try again",
+                             esk_broker_node_label(job->home, job->silent_node).text));
     } else if (acceptance->is_empty) {
         /* An interrupted restart has left a replica without the gap, and is completed. */
         bool awaits_gap = job->placement.restart_epoch > 0 && job->inventory.best.end == 0;
         finish(job, acceptance->node == 0 || awaits_gap
                         ? ESK_OK
                         : esk_fail(error, ESK_ERR_CONFLICT,
-                                   "node %u has a replica of the partition, so it need not start "
+                                   "%s has a replica of the partition, so it need not start "
                                    "empty; leave out --empty",
-                                   acceptance->node));
+                                   esk_broker_node_label(job->home, acceptance->node).text));
     } else if (eski_replica_inventory_has_sound_majority(&job->inventory)) {
         finish(job,
                esk_fail(error, ESK_ERR_CONFLICT,

@@ -6,6 +6,7 @@
 #include "broker/cluster/placement/balancer_private.h"
 #include "broker/cluster/registration_private.h"
 #include "broker/metadata/leaders_private.h"
+#include "broker/metadata/replica_set.h"
 #include "broker/offsets/offsets_view.h"
 #include "broker/rpc/rpc.h"
 
@@ -41,17 +42,17 @@ static enum esk_err check_dispensable(const struct esk_broker_shard *shard0, uin
         }
         if (topic == NULL) {
             return esk_fail(error, ESK_ERR_CONFLICT,
-                            "node %u is dead, and a partition of the consumer groups has no "
+                            "%s is dead, and a partition of the consumer groups has no "
                             "majority without it: start a dead node; if all of them are gone for "
                             "good, see --new-cluster-from",
-                            node);
+                            esk_broker_node_label(shard0, node).text);
         }
         return esk_fail(error, ESK_ERR_CONFLICT,
-                        "node %u is dead, and a partition of topic '%s' has no majority "
+                        "%s is dead, and a partition of topic '%s' has no majority "
                         "without it: start the node. If it is gone for good, see "
                         "--new-cluster-from, which keeps what another node has a copy of, or "
                         "delete the topic",
-                        node, topic->name);
+                        esk_broker_node_label(shard0, node).text, topic->name);
     }
     return ESK_OK;
 }
@@ -74,8 +75,9 @@ static enum esk_err check_survivors(const struct esk_broker_shard *shard0, uint3
     }
     if (dead_node != 0 && survivors < SURVIVORS_MIN) {
         return esk_fail(error, ESK_ERR_CONFLICT,
-                        "node %u is alive and node %u is dead: start or remove node %u first",
-                        leaving, dead_node, dead_node);
+                        "%s is alive and %s is dead: start or remove the dead node first",
+                        esk_broker_node_label(shard0, leaving).text,
+                        esk_broker_node_label(shard0, dead_node).text);
     }
     return ESK_OK;
 }
@@ -93,10 +95,12 @@ static enum esk_err decide_state(struct esk_change *change, const struct esk_cat
     }
     if (node == NULL || (asked->state != ESK_NODE_ACTIVE && esk_node_is_eligible(node) &&
                          esk_nodes_eligible_count(&catalogue->nodes) == 1)) {
-        return esk_fail(error, ESK_ERR_CONFLICT, "node %u is the cluster's only node", asked->node);
+        return esk_fail(error, ESK_ERR_CONFLICT, "%s is the cluster's only node",
+                        esk_broker_node_label(shard0, asked->node).text);
     }
     if (!esk_node_is_eligible(node) && asked->state != ESK_NODE_REMOVING) {
-        return esk_fail(error, ESK_ERR_CONFLICT, "node %u is %s", node->id,
+        return esk_fail(error, ESK_ERR_CONFLICT, "%s is %s",
+                        esk_broker_node_label(shard0, node->id).text,
                         node->state == ESK_NODE_JOINING ? "still joining" : "being removed");
     }
     *entry = esk_node_description(node);
@@ -132,12 +136,13 @@ static enum esk_err check_target(const struct esk_broker_shard *shard0,
         return ESK_OK;
     }
     if (node == NULL || node->state != ESK_NODE_ACTIVE) {
-        return esk_fail(error, ESK_ERR_INVALID, "node %u %s", id,
+        return esk_fail(error, ESK_ERR_INVALID, "%s %s", esk_broker_node_label(shard0, id).text,
                         node == NULL ? "does not exist"
                                      : "cannot receive replicas, because it is not active");
     }
     if (is_dead(shard0, id)) {
-        return esk_fail(error, ESK_ERR_CONFLICT, "node %u is dead", id);
+        return esk_fail(error, ESK_ERR_CONFLICT, "%s is dead",
+                        esk_broker_node_label(shard0, id).text);
     }
     uint64_t size = leadership != NULL ? leadership->size_bytes : 0;
     const struct esk_heartbeat_stats stats =
@@ -145,8 +150,8 @@ static enum esk_err check_target(const struct esk_broker_shard *shard0,
                                    : esk_cluster_heartbeat_stats(shard0->broker->cluster, id);
     if (stats.free_bytes < size + size / 5) {
         return esk_fail(error, ESK_ERR_CONFLICT,
-                        "node %u has no room for the partition's %llu bytes plus a margin of 20%%",
-                        id, (unsigned long long)size);
+                        "%s has no room for the partition's %llu bytes plus a margin of 20%%",
+                        esk_broker_node_label(shard0, id).text, (unsigned long long)size);
     }
     return ESK_OK;
 }

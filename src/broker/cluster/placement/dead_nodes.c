@@ -147,6 +147,7 @@ bool eski_dead_nodes_tick(const struct esk_broker_shard *shard0, struct eski_dea
     }
     ESK_LOG(log, ESK_LOG_WARN, "node-overdue",
             "a node has been dead for --rebuild-after; spare nodes take over its replicas",
-            esk_field_u64("node", only_dead));
+            esk_field_u64("node", only_dead),
+            esk_field_text("name", esk_broker_node_name(shard0, only_dead)));
     return true;
 }

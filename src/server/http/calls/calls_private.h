@@ -3,6 +3,7 @@
 #ifndef ESK_SERVER_HTTP_CALLS_PRIVATE_H
 #define ESK_SERVER_HTTP_CALLS_PRIVATE_H
 
+#include "broker/cluster/health/partition_condition.h"
 #include "server/http/calls/handlers_private.h"
 #include "server/http/protocol/fields.h"
 #include "server/http/protocol/request.h"
@@ -32,9 +33,9 @@ void eski_write_nodes(struct esk_json_writer *writer, const char *name,
 struct esk_raft_group_overview;
 void eski_write_placement(struct esk_json_writer *writer,
                           const struct esk_raft_group_overview *group);
-/* cluster_health.c: writes the member "health". */
-struct esk_health;
-void eski_write_health(struct esk_json_writer *writer, const struct esk_health *health);
+/* cluster_health.c: writes the member "health", and frees the query's outputs. */
+struct esk_health_query;
+void eski_write_health(struct esk_json_writer *writer, struct esk_health_query *query);
 
 /* partial.c: interprets the query parameter `partial`. */
 enum esk_err eski_partial_read(const struct esk_query_parameter *given, bool *is_partial,
@@ -42,6 +43,22 @@ enum esk_err eski_partial_read(const struct esk_query_parameter *given, bool *is
 /* Writes partition numbers, given as an array of uint32_t, as an array member. */
 void eski_write_partitions(struct esk_json_writer *writer, const char *name,
                            const struct esk_buffer *numbers);
+
+/* What is wrong with a topic's partitions. It starts zeroed. The lists are arrays of uint32_t. */
+struct eski_topic_faults {
+    struct esk_buffer unreadable, unconfirmed, unwritable;
+    enum esk_partition_condition worst;
+};
+void eski_topic_faults_add(struct eski_topic_faults *faults, uint32_t partition,
+                           enum esk_partition_condition condition, bool is_unreadable,
+                           bool is_unconfirmed);
+/* Writes the faults as members of an open object, and nothing for a healthy topic. */
+void eski_topic_faults_write(struct esk_json_writer *writer,
+                             const struct eski_topic_faults *faults);
+void eski_topic_faults_fini(struct eski_topic_faults *faults);
+/* Marks the response if no leader confirms the partition, or any partition if that is -1. Call it
+ * both before and after the read, since a majority may be lost or regained in between. */
+void eski_note_unconfirmed(struct esk_request *request, struct esk_slice topic, int64_t partition);
 
 /* settings.c: writes the settings whose ESK_SETTING_BIT is in `wanted` as an object. */
 void eski_write_settings(struct esk_json_writer *writer, const struct esk_topic_config *config,

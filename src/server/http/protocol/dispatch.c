@@ -7,6 +7,7 @@
 #include "server/http/protocol/decompress_private.h"
 #include "server/http/protocol/reservation_private.h"
 
+#include "broker/metadata/replica_set.h"
 #include "model/limits.h"
 #include "observe/limits.h"
 #include "server/connection/description.h"
@@ -149,6 +150,28 @@ void eski_request_route_after_login(struct esk_request *request) {
 
 /* --- Parsing and running the request, once the body has arrived --- */
 
+/* Returns whether the route reports what this node's copy of the catalogue holds or lacks. The
+ * exceptions describe the node's own state, which needs no leader to confirm it. */
+static bool reads_catalogue(const struct esk_route *route) {
+    static const bool is_about_node[ESK_OPERATION_COUNT] = {
+        [ESK_OPERATION_STATUS] = true,
+        [ESK_OPERATION_HISTORY] = true,
+        [ESK_OPERATION_METRICS] = true,
+        [ESK_OPERATION_WHOAMI] = true,
+        [ESK_OPERATION_CLUSTER] = true,
+        [ESK_OPERATION_CLUSTER_TOPIC] = true,
+        [ESK_OPERATION_RAFT] = true,
+        [ESK_OPERATION_READY_PARTITIONS] = true,
+        [ESK_OPERATION_MAY_STOP_PARTITIONS] = true,
+        [ESK_OPERATION_CONNECTION_LIST] = true,
+        [ESK_OPERATION_DIAGNOSTICS] = true,
+        [ESK_OPERATION_LOG_LEVEL_GET] = true,
+        [ESK_OPERATION_TRACE] = true,
+    };
+    return (route->method == ESK_HTTP_GET || route->access == ESK_ACCESS_READ) &&
+           route->access != ESK_ACCESS_NONE && !is_about_node[route->operation];
+}
+
 static void run(struct esk_request *request, enum esk_err err, const struct esk_error *error) {
     struct esk_error refusal;
     eski_request_note(request);
@@ -163,6 +186,8 @@ static void run(struct esk_request *request, enum esk_err err, const struct esk_
         return;
     }
     request->state = ESK_REQUEST_RUNNING;
+    request->response.is_unconfirmed =
+        reads_catalogue(request->route) && esk_broker_is_isolated(request->broker);
     request->route->run(request);
 }
 

@@ -4,6 +4,7 @@
 #include "base/version.h"
 #include "broker/cluster/health/overview.h"
 #include "broker/cluster/placement/admin.h"
+#include "broker/report/health.h"
 #include "broker/report/node_disks.h"
 #include "broker/report/raft.h"
 #include "catalogue/nodes/node_listeners.h"
@@ -112,6 +113,7 @@ void eski_write_placement(struct esk_json_writer *writer,
     } else {
         esk_json_write_null(writer);
     }
+    eski_write_text(writer, "condition", esk_partition_condition_name(group->condition));
     eski_write_nodes(writer, "replicas", &group->replica_set.replicas);
     eski_write_nodes(writer, "in_sync", &group->replica_set.in_sync);
     eski_write_nodes(writer, "adding", &group->replica_set.adding);
@@ -188,12 +190,13 @@ static void respond_overview(struct esk_request *request, const struct esk_node_
         write_node(&writer, &overview.nodes[i], overview.nodes[i].id == overview.node, blockers[i]);
     }
     esk_json_close_array(&writer);
+    eski_write_number(&writer, "internal_partitions", overview.internal);
     esk_json_write_key(&writer, "partitions");
     esk_json_open_object(&writer);
     eski_write_number(&writer, "total", overview.groups);
     eski_write_number(&writer, "leaderless", overview.leaderless);
-    eski_write_number(&writer, "without_majority", overview.without_majority);
-    eski_write_number(&writer, "without_room", overview.without_room);
+    eski_write_number(&writer, "without_majority", overview.faults[ESK_PARTITION_NO_MAJORITY]);
+    eski_write_number(&writer, "without_room", overview.faults[ESK_PARTITION_NO_ROOM]);
     eski_write_number(&writer, "under_replicated", overview.under_replicated);
     eski_write_number(&writer, "displaced_leaders", overview.displaced);
     eski_write_number(&writer, "moving", overview.moving);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* GET /cluster/health reports the cluster's health, with a status code that monitors can act on. */
-#include "broker/report/health.h"
+#include "broker/report/health_query.h"
 #include "broker/report/node_stats.h"
 #include "server/http/calls/calls_private.h"
 
@@ -11,29 +11,65 @@ struct health_call {
     enum esk_health_status worst_accepted;
 };
 
-/* Writes the members "verdict" and "reasons" of an open object. */
-static void write_members(struct esk_json_writer *writer, const struct esk_health *health) {
-    eski_write_text(writer, "verdict", esk_health_status_name(health->status));
+static void write_problem(struct esk_json_writer *writer, enum esk_reason reason,
+                          struct esk_problem *problem) {
+    esk_json_open_object(writer);
+    eski_write_text(writer, "reason", esk_reason_table[reason].name);
+    eski_write_text(writer, "severity",
+                    problem->status == ESK_HEALTH_HEALTHY
+                        ? "warning"
+                        : esk_health_status_name(problem->status));
+    eski_write_text(writer, "cause", esk_problem_text(&problem->cause));
+    eski_write_text(writer, "effect", esk_problem_text(&problem->effect));
+    eski_write_text(writer, "remedy", esk_problem_text(&problem->remedy));
+    esk_json_close_object(writer);
+}
+
+/* Writes the member "problems", worst first, unless there is none. */
+static void write_problems(struct esk_json_writer *writer, struct esk_problems *problems) {
+    size_t count = 0;
+    for (int status = ESK_HEALTH_UNAVAILABLE; status >= ESK_HEALTH_HEALTHY; status--) {
+        for (enum esk_reason reason = 0; reason < ESK_REASON_COUNT; reason++) {
+            struct esk_problem *problem = &problems->by_reason[reason];
+            if (problem->cause.size == 0 || (int)problem->status != status) {
+                continue;
+            }
+            if (count++ == 0) {
+                esk_json_write_key(writer, "problems");
+                esk_json_open_array(writer);
+            }
+            write_problem(writer, reason, problem);
+        }
+    }
+    if (count > 0) {
+        esk_json_close_array(writer);
+    }
+}
+
+/* Writes the health as members of an open object, and frees the query's outputs. */
+static void write_members(struct esk_json_writer *writer, struct esk_health_query *query) {
+    eski_write_text(writer, "verdict", esk_health_status_name(query->health.status));
     esk_json_write_key(writer, "reasons");
     esk_json_open_array(writer);
-    for (uint32_t i = 0; i < health->reason_count; i++) {
-        const struct esk_health_reason *reason = &health->reasons[i];
-        if (reason->count > 0) {
+    for (uint32_t i = 0; i < ESK_REASON_COUNT; i++) {
+        if (query->texts[i].size > 0) {
             esk_json_open_object(writer);
-            eski_write_text(writer, "reason", reason->name);
-            eski_write_text(writer, "verdict", esk_health_status_name(reason->status));
-            eski_write_number(writer, "count", reason->count);
-            eski_write_text(writer, "text", reason->text);
+            eski_write_text(writer, "reason", esk_reason_table[i].name);
+            eski_write_text(writer, "verdict", esk_health_status_name(esk_reason_table[i].status));
+            eski_write_number(writer, "count", query->health.reasons[i].count);
+            eski_write_text(writer, "text", esk_problem_text(&query->texts[i]));
             esk_json_close_object(writer);
         }
     }
     esk_json_close_array(writer);
+    write_problems(writer, &query->problems);
+    esk_health_query_fini(query);
 }
 
-void eski_write_health(struct esk_json_writer *writer, const struct esk_health *health) {
+void eski_write_health(struct esk_json_writer *writer, struct esk_health_query *query) {
     esk_json_write_key(writer, "health");
     esk_json_open_object(writer);
-    write_members(writer, health);
+    write_members(writer, query);
     esk_json_close_object(writer);
 }
 
@@ -57,7 +93,7 @@ enum esk_err eski_cluster_health_read(struct esk_request *request,
 }
 
 static void respond_with_verdict(struct esk_health_query *query) {
-    const struct health_call *call = ESK_CONTAINER(query, struct health_call, query);
+    struct health_call *call = ESK_CONTAINER(query, struct health_call, query);
     const struct esk_health *health = &query->health;
     bool fails = health->status > call->worst_accepted;
     struct esk_json_writer writer = esk_respond_begin(call->request);
@@ -67,7 +103,7 @@ static void respond_with_verdict(struct esk_health_query *query) {
                         health->status == ESK_HEALTH_DEGRADED ? "the cluster is degraded"
                                                               : "the cluster is unavailable");
     }
-    write_members(&writer, health);
+    write_members(&writer, query);
     esk_json_close_object(&writer);
     esk_respond(call->request, fails ? 503 : 200);
 }
@@ -75,6 +111,7 @@ static void respond_with_verdict(struct esk_health_query *query) {
 static void on_node_stats(struct esk_node_stats *node_stats) {
     struct health_call *call = ESK_CONTAINER(node_stats, struct health_call, node_stats);
     call->query.has_room = node_stats->accepts_produces;
+    call->query.hides_addresses = esk_broker_auth_required(call->request->broker);
     call->query.done = respond_with_verdict;
     esk_broker_collect_health(call->request->broker, &call->query);
 }

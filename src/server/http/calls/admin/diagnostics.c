@@ -2,6 +2,7 @@
 /* The routes for a node's diagnostics and for the log level. */
 #include "broker/report/diagnostics.h"
 #include "base/min_max.h"
+#include "broker/metadata/replica_set.h"
 #include "observe/log_control.h"
 #include "server/http/calls/calls_private.h"
 
@@ -81,8 +82,8 @@ static void on_done(struct esk_diagnostics_query *query) {
     } else if (query->missed.count > 0) {
         esk_respond_error_text(
             request, ESK_ERR_UNAVAILABLE,
-            "node %u is unreachable, or the cluster is being upgraded; ask that node directly",
-            query->node);
+            "%s is unreachable, or the cluster is being upgraded; ask that node directly",
+            esk_broker_node_label(request->broker, query->node).text);
     } else {
         esk_respond_fill(request, fill_report);
     }

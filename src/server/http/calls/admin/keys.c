@@ -423,6 +423,21 @@ static void write_user(struct esk_json_writer *writer, const struct esk_caller *
     esk_json_close_array(writer);
 }
 
+/* The console shows these names beside the ids, also to users who may not read /cluster. */
+static void write_node_names(struct esk_json_writer *writer, const struct esk_broker_shard *shard) {
+    struct esk_node_view nodes[ESK_NODES_MAX];
+    uint32_t count = esk_broker_nodes(shard, nodes);
+    esk_json_write_key(writer, "nodes");
+    esk_json_open_array(writer);
+    for (uint32_t i = 0; i < count; i++) {
+        esk_json_open_object(writer);
+        eski_write_number(writer, "node", nodes[i].id);
+        eski_write_text(writer, "name", esk_broker_node_name(shard, nodes[i].id));
+        esk_json_close_object(writer);
+    }
+    esk_json_close_array(writer);
+}
+
 void eski_whoami_run(struct esk_request *request) {
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
@@ -433,6 +448,9 @@ void eski_whoami_run(struct esk_request *request) {
     if (!request->caller.admin && esk_acl_table_count(request->caller.acls) > 0) {
         esk_json_write_key(&writer, "acls_apply");
         esk_json_write_bool(&writer, true);
+    }
+    if (!esk_broker_is_standalone(request->broker)) {
+        write_node_names(&writer, request->broker);
     }
     if (request->caller.keyless_name != NULL) {
         write_user(&writer, &request->caller);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The routes for the broker's current status and for its history of the last hour. */
 #include "base/version.h"
-#include "broker/report/health.h"
+#include "broker/report/health_query.h"
 #include "broker/report/history.h"
 #include "broker/report/node_stats.h"
 #include "broker/report/topic_stats.h"
@@ -52,7 +52,7 @@ static void respond_with_status(struct esk_health_query *query) {
     eski_write_number(&writer, "uptime_ms", node_stats->uptime_ms);
     esk_json_write_key(&writer, "accepts_produces");
     esk_json_write_bool(&writer, node_stats->accepts_produces);
-    eski_write_health(&writer, &query->health);
+    eski_write_health(&writer, query);
     if (!node_stats->only_room) {
         write_resources(&writer, call);
     }
@@ -63,6 +63,7 @@ static void respond_with_status(struct esk_health_query *query) {
 static void measured(struct esk_node_stats *node_stats) {
     struct status_call *call = ESK_CONTAINER(node_stats, struct status_call, node_stats);
     call->health_query.has_room = node_stats->accepts_produces;
+    call->health_query.caller = &call->request->caller;
     call->health_query.done = respond_with_status;
     esk_broker_collect_health(call->request->broker, &call->health_query);
 }
@@ -73,6 +74,16 @@ static void counted(struct esk_topic_stats *topic_stats) {
     call->totals = topic_stats->totals;
     esk_topic_stats_fini(topic_stats);
     esk_broker_collect_node_stats(call->request->broker, &call->node_stats);
+}
+
+enum esk_err eski_status_read(struct esk_request *request, const struct esk_json_value *body,
+                              struct esk_error *error) {
+    struct status_call *call = esk_request_call(request, sizeof *call);
+    struct esk_query_parameter stuck = {.name = "stuck_after_ms", .high = INT64_MAX};
+    (void)body;
+    enum esk_err err = esk_query_read(request, &stuck, 1, error);
+    call->health_query.stuck_after_ms = request->caller.admin ? (uint64_t)stuck.number : 0;
+    return err;
 }
 
 void eski_status_run(struct esk_request *request) {

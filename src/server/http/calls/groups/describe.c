@@ -142,6 +142,8 @@ static void listed(struct esk_group_totals *totals, enum esk_err err) {
     if (err) {
         esk_respond_error(request, err, &totals->listing.error);
     } else {
+        request->response.is_unconfirmed |=
+            totals->with_lags && totals->listing.count > 0 && totals->lags[0].is_unconfirmed;
         esk_respond_fill(request, fill_list);
     }
 }
@@ -289,6 +291,7 @@ static void described(struct esk_group_progress *progress, enum esk_err err) {
     if (err) {
         esk_respond_error(request, err, &progress->description.request.error);
     } else {
+        request->response.is_unconfirmed |= progress->lag.is_unconfirmed;
         esk_respond_fill(request, fill_group);
     }
 }

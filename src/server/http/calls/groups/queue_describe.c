@@ -121,6 +121,7 @@ static void on_progress(struct esk_group_progress *progress, enum esk_err err) {
         esk_respond_error(request, err, &progress->description.request.error);
         return;
     }
+    request->response.is_unconfirmed |= progress->lag.is_unconfirmed;
     call->queue_call = (struct esk_queue_call){
         .rpc = {.arena = arena, .done = on_counted},
         .request = {progress->group, request->group_access.owner,

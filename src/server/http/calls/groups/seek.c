@@ -232,6 +232,9 @@ static void moved(struct esk_group_seek *seek, enum esk_err err) {
     if (err) {
         esk_respond_error(request, err, &seek->error);
     } else {
+        for (size_t i = 0; i < seek->move_count; i++) {
+            eski_note_unconfirmed(request, seek->moves[i].topic, seek->moves[i].partition);
+        }
         esk_respond_fill(request, fill_moves);
     }
 }

@@ -135,6 +135,7 @@ static bool fill_records(struct esk_request *request, struct esk_buffer *out) {
 static void consumed(struct esk_consume *consume, enum esk_err err) {
     struct esk_request *request = request_of(consume);
     struct consume_call *call = esk_request_call(request, sizeof *call);
+    eski_note_unconfirmed(request, consume->topic, consume->partition);
     if (err) {
         request->response.retry_after_s = consume->retry_after_s;
         esk_respond_error(request, err, &consume->error);
@@ -151,6 +152,7 @@ static void consumed(struct esk_consume *consume, enum esk_err err) {
     }
     eski_consume_encoder_init(&call->encoder, consume, call->is_base64);
     call->encoder.has_topic_id = call->has_topic_id;
+    call->encoder.is_unconfirmed = request->response.is_unconfirmed;
     if (call->decodes) {
         eski_consume_encoder_use(&call->encoder, &call->decoder.rendered);
     }
@@ -168,6 +170,7 @@ static void cancel(struct esk_request *request) {
 
 static void start_consume(struct esk_request *request) {
     struct consume_call *call = esk_request_call(request, sizeof *call);
+    eski_note_unconfirmed(request, call->consume.topic, call->consume.partition);
     call->consume.done = consumed;
     call->consume.caller = &request->caller;
     if (call->consume.wait_ms) {

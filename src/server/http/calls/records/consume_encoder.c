@@ -378,7 +378,8 @@ static void step_tail(struct eski_consume_encoder *encoder) {
     if (encoder->has_topic_id) {
         at = put_number(put_text(at, ",\"topic_id\":"), encoder->walk.consume->topic_id);
     }
-    set_built_literal(encoder, put_text(at, "}"));
+    set_built_literal(encoder,
+                      put_text(at, encoder->is_unconfirmed ? ",\"unconfirmed\":true}" : "}"));
 }
 
 /* Advances the state machine by one step, which may set the next token. */

@@ -38,6 +38,7 @@ static void start_browse(struct records_call *call) {
     const struct esk_broker_options *options = esk_broker_shard_options(call->request->broker);
     uint64_t most = options->memory_bytes / options->shard_count / MEMORY_PARTS;
     call->request->clean = clean_browse;
+    eski_note_unconfirmed(call->request, call->view.browse.topic, call->view.browse.partition);
     if (esk_request_charge(call->request, ESK_MIN(most, ESK_BROWSE_BYTES))) {
         esk_broker_browse(call->request->broker, &call->view.browse);
     }
@@ -87,6 +88,7 @@ static void render_element(const struct esk_browse *browse, const struct esk_con
 
 static void page_found(struct esk_browse *browse, enum esk_err err) {
     struct records_call *call = call_of(browse);
+    eski_note_unconfirmed(call->request, browse->topic, browse->partition);
     if (err) {
         eski_record_view_refuse(call->request, &call->view, err);
         return;
@@ -106,6 +108,10 @@ static void page_found(struct esk_browse *browse, enum esk_err err) {
     esk_json_write_string(&writer, is_done ? esk_slice(NULL, 0) : esk_buffer_slice(&browse->next));
     esk_json_write_key(&writer, "done");
     esk_json_write_bool(&writer, is_done);
+    if (call->request->response.is_unconfirmed) {
+        esk_json_write_key(&writer, "unconfirmed");
+        esk_json_write_bool(&writer, true);
+    }
     if (browse->unavailable.size > 0) {
         eski_write_partitions(&writer, "unavailable_partitions", &browse->unavailable);
     }
@@ -161,6 +167,7 @@ static void render_value(const struct esk_browse *browse, const struct esk_consu
 
 static void value_found(struct esk_browse *browse, enum esk_err err) {
     struct records_call *call = call_of(browse);
+    eski_note_unconfirmed(call->request, browse->topic, browse->partition);
     if (err) {
         eski_record_view_refuse(call->request, &call->view, err);
         return;

@@ -159,7 +159,7 @@ bool eski_topic_find_or_refuse(struct esk_request *request, struct esk_slice nam
 struct describe_call {
     struct esk_request *request;
     struct esk_topic_description description;
-    struct esk_buffer unavailable; /* The partitions that were left out so far, as uint32_t. */
+    struct eski_topic_faults faults; /* Of the partitions that have been written so far. */
 };
 
 enum esk_err eski_topic_describe_read(struct esk_request *request,
@@ -174,7 +174,7 @@ enum esk_err eski_topic_describe_read(struct esk_request *request,
 static void free_description(struct esk_request *request) {
     struct describe_call *call = esk_request_call(request, sizeof *call);
     free(call->description.partitions);
-    esk_buffer_fini(&call->unavailable);
+    eski_topic_faults_fini(&call->faults);
 }
 
 static void write_gaps(struct esk_json_writer *writer, const struct esk_offset_gaps *gaps) {
@@ -224,22 +224,20 @@ static bool fill_description(struct esk_request *request, struct esk_buffer *out
         esk_json_write_key(&writer, "partitions");
         esk_json_open_array(&writer);
     }
-    writer.comma = request->position > call->unavailable.size / sizeof(uint32_t);
+    writer.comma = request->position > call->faults.unreadable.size / sizeof(uint32_t);
     while (request->position < description->partition_count) {
         if (out->size + 256 > ESK_FILL_BYTES) {
             return false;
         }
         const struct esk_partition_view *view = &description->partitions[request->position++];
-        if (view->is_unavailable) {
-            esk_buffer_append(&call->unavailable, &view->partition, sizeof view->partition);
-        } else {
+        eski_topic_faults_add(&call->faults, view->partition, view->condition, view->is_unavailable,
+                              view->is_unconfirmed);
+        if (!view->is_unavailable) {
             write_partition(&writer, view);
         }
     }
     esk_json_close_array(&writer);
-    if (call->unavailable.size > 0) {
-        eski_write_partitions(&writer, "unavailable_partitions", &call->unavailable);
-    }
+    eski_topic_faults_write(&writer, &call->faults);
     esk_json_write_key(&writer, "config");
     write_config(request, &writer, &description->config);
     esk_json_close_object(&writer);
@@ -252,6 +250,9 @@ static void described(struct esk_topic_description *description, enum esk_err er
     if (err) {
         esk_respond_error(request, err, &description->error);
         return;
+    }
+    for (uint32_t i = 0; i < description->partition_count; i++) {
+        request->response.is_unconfirmed |= description->partitions[i].is_unconfirmed;
     }
     request->clean = free_description;
     esk_respond_fill(request, fill_description);

@@ -40,20 +40,24 @@ static void count(struct totals_call *call, void (*done)(struct esk_topic_stats 
     }
 }
 
-/* Names the partitions that the totals lack, or else those that are readable but have no leader. */
-static void write_troubled(struct esk_json_writer *writer, const char *name,
-                           const struct esk_topic_stats_entry *topic, bool is_unreached) {
-    struct esk_buffer numbers = {0};
+static void write_faults(struct esk_json_writer *writer,
+                         const struct esk_topic_stats_entry *topic) {
+    struct eski_topic_faults faults = {0};
+    struct esk_buffer leaderless = {0};
     for (uint64_t i = 0; i < topic->totals.partitions; i++) {
         const struct esk_topic_stats_partition *row = &topic->partitions[i];
-        if (row->is_unreached == is_unreached && (is_unreached || row->leader == 0)) {
-            esk_buffer_append(&numbers, &row->partition, sizeof row->partition);
+        eski_topic_faults_add(&faults, row->partition, row->condition, row->is_unreached,
+                              row->is_unconfirmed);
+        if (!row->is_unreached && row->leader == 0) {
+            esk_buffer_append(&leaderless, &row->partition, sizeof row->partition);
         }
     }
-    if (numbers.size > 0) {
-        eski_write_partitions(writer, name, &numbers);
+    eski_topic_faults_write(writer, &faults);
+    if (leaderless.size > 0) {
+        eski_write_partitions(writer, "leaderless_partitions", &leaderless);
     }
-    esk_buffer_fini(&numbers);
+    eski_topic_faults_fini(&faults);
+    esk_buffer_fini(&leaderless);
 }
 
 static void write_totals(const struct esk_caller *caller, struct esk_json_writer *writer,
@@ -80,8 +84,7 @@ static void write_totals(const struct esk_caller *caller, struct esk_json_writer
         esk_json_write_key(writer, "mirrored");
         esk_json_write_bool(writer, true);
     }
-    write_troubled(writer, "unavailable_partitions", topic, true);
-    write_troubled(writer, "leaderless_partitions", topic, false);
+    write_faults(writer, topic);
     esk_json_close_object(writer);
 }
 
@@ -115,8 +118,10 @@ static bool fill_topics(struct esk_request *request, struct esk_buffer *out) {
 }
 
 static void topics_counted(struct esk_topic_stats *topic_stats) {
-    esk_respond_fill(ESK_CONTAINER(topic_stats, struct totals_call, topic_stats)->request,
-                     fill_topics);
+    struct esk_request *request =
+        ESK_CONTAINER(topic_stats, struct totals_call, topic_stats)->request;
+    request->response.is_unconfirmed |= topic_stats->has_unconfirmed;
+    esk_respond_fill(request, fill_topics);
 }
 
 void eski_topic_list_run(struct esk_request *request) {
@@ -256,6 +261,7 @@ static void partitions_counted(struct esk_topic_stats *topic_stats) {
                                (int)topic_stats->topic.size, (const char *)topic_stats->topic.data);
         return;
     }
+    request->response.is_unconfirmed |= topic_stats->has_unconfirmed;
     request->mail.run = write_slice;
     esk_request_to_helper(request, &request->mail);
 }

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The parts of a health query. They run in the loop of the shard where the query began. */
+#ifndef ESK_BROKER_REPORT_HEALTH_PRIVATE_H
+#define ESK_BROKER_REPORT_HEALTH_PRIVATE_H
+
+#include "base/map.h"
+#include "broker/report/health_query.h"
+
+#define ESKI_NAMED_TOPICS_MAX 3
+
+/* The partitions that have one condition as their worst. */
+struct eski_affected {
+    struct esk_u64_map topics;             /* The set of their topics' ids. */
+    uint32_t partitions, topic_partitions; /* These topics' affected partitions, and all of them. */
+    char *names[ESKI_NAMED_TOPICS_MAX];
+    size_t name_count;
+    bool has_catalogue, has_offsets;
+};
+
+struct eski_health_job {
+    struct esk_mail mail;
+    struct esk_broker_shard *home;
+    struct esk_health_query *query;
+    uint64_t next_group;
+    struct esk_cluster_overview overview;
+    struct eski_affected affected[ESK_PARTITION_CONDITIONS];
+    /* Some partition does not regain its majority from just any one of the nodes that are down. */
+    bool needs_certain_nodes;
+};
+
+/* diagnosis.c: sets the query's texts and problems from its health and the finished overview. */
+void eski_diagnose(const struct eski_health_job *job);
+/* warnings.c: adds the problems that stuck_after_ms asks for, and then calls the query's `done`. */
+void eski_warnings_collect(struct esk_broker_shard *home, struct esk_health_query *query,
+                           bool asks_coordinators);
+
+#endif

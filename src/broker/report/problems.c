@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Fills in the sentences of definitions/health.toml, whose syntax the generator has checked. */
+#include "broker/report/problems.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define SHELL_SAFE "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-:/@"
+
+/* Clients choose these names, and operators paste a remedy's command into a shell. A name that
+ * would be read as an option, or as the end of the command, is left for the operator to fill in. */
+static void append_argument(struct esk_buffer *out, const char *name,
+                            struct esk_slice placeholder) {
+    if (name[0] == '-' || strchr(name, '`') != NULL) {
+        esk_buffer_append(out, placeholder.data, placeholder.size);
+        return;
+    }
+    const char *quote = name[strspn(name, SHELL_SAFE)] != '\0' ? "'" : "";
+    esk_buffer_append_text(out, quote);
+    for (; *name != '\0'; name++) {
+        esk_buffer_u8(out, (uint8_t)*name);
+        esk_buffer_append_text(out, *name == '\'' ? "\\''" : "");
+    }
+    esk_buffer_append_text(out, quote);
+}
+
+/* Appends what the braces around `field` stand for. Returns false if the value is unknown. */
+static bool append_field(struct esk_buffer *out, const char *field,
+                         const struct esk_problem_values *values) {
+    const struct esk_slice first = esk_slice(field, strcspn(field, "=|}"));
+    const char *rest = field + first.size + (field[first.size] != '}');
+    const struct esk_slice second = esk_slice(rest, strcspn(rest, "}"));
+    struct esk_slice text = values->is_plural ? second : first;
+    if (field[first.size] != '|') {
+        if (esk_slice_equal(first, esk_slice_text("count"))) {
+            esk_buffer_format(out, "%" PRIu64, values->count);
+            return values->count > 1;
+        }
+        if (esk_slice_equal(first, esk_slice_text("argument"))) {
+            append_argument(out, values->subject, second);
+            return true;
+        }
+        const char *value = esk_slice_equal(first, esk_slice_text("subject")) ? values->subject
+                            : esk_slice_equal(first, esk_slice_text("time"))  ? values->time
+                                                                              : values->detail;
+        text = value != NULL && *value != '\0' ? esk_slice_text(value) : second;
+    }
+    esk_buffer_append(out, text.data, text.size);
+    return text.size > 0;
+}
+
+void esk_sentences_append(struct esk_buffer *out, const char *sentences,
+                          const struct esk_problem_values *values) {
+    size_t bracket_position = 0;
+    bool is_known = true;
+    esk_buffer_append_text(out, out->size > 0 ? " " : "");
+    for (const char *at = sentences; *at != '\0'; at++) {
+        if (*at == '{') {
+            is_known &= append_field(out, at + 1, values);
+            at += strcspn(at, "}");
+        } else if (*at == '[') {
+            bracket_position = out->size;
+            is_known = true;
+        } else if (*at == ']') {
+            out->size = is_known ? out->size : bracket_position;
+        } else {
+            esk_buffer_u8(out, (uint8_t)*at);
+        }
+    }
+}
+
+void esk_problems_add(struct esk_problems *problems, enum esk_reason reason,
+                      const struct esk_problem_values *values) {
+    const struct esk_reason_description *row = &esk_reason_table[reason];
+    struct esk_problem *problem = &problems->by_reason[reason];
+    if (problem->cause.size == 0) {
+        problem->status = row->status;
+        esk_sentences_append(&problem->cause, row->cause, values);
+        esk_sentences_append(&problem->effect, row->effect, values);
+        esk_sentences_append(&problem->remedy, row->remedy, values);
+    }
+}
+
+void esk_problems_fini(struct esk_problems *problems) {
+    for (size_t i = 0; i < ESK_REASON_COUNT; i++) {
+        esk_buffer_fini(&problems->by_reason[i].cause);
+        esk_buffer_fini(&problems->by_reason[i].effect);
+        esk_buffer_fini(&problems->by_reason[i].remedy);
+    }
+}
+
+void esk_enumeration_append(struct esk_buffer *out, size_t index, size_t count, const char *item) {
+    esk_buffer_append_text(out, index == 0 ? "" : index + 1 == count ? " and " : ", ");
+    esk_buffer_append_text(out, item);
+}
+
+const char *esk_problem_text(struct esk_buffer *buffer) {
+    esk_buffer_u8(buffer, 0);
+    buffer->size--;
+    return (const char *)buffer->data;
+}
+
+struct esk_time_in_words esk_time_in_words(uint64_t ms) {
+    static const struct {
+        uint64_t ms;
+        const char *name;
+    } units[] = {
+        {86400000, "days"}, {3600000, "hours"}, {60000, "minutes"}, {1000, "seconds"}, {1, "ms"}};
+    struct esk_time_in_words words;
+    size_t i = 0;
+    while (units[i].ms > 1 && ms < 2 * units[i].ms) {
+        i++;
+    }
+    snprintf(words.text, sizeof(words.text), "%" PRIu64 " %.7s", ms / units[i].ms, units[i].name);
+    return words;
+}

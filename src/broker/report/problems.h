@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A problem is one cause with its effect and its remedy, in the sentences of
+ * definitions/health.toml. Any thread may call these functions. */
+#ifndef ESK_BROKER_REPORT_PROBLEMS_H
+#define ESK_BROKER_REPORT_PROBLEMS_H
+
+#include "broker/report/health.h"
+
+/* The values for a reason's sentences. A text that is NULL or empty is unknown, as is a count
+ * below 2. */
+struct esk_problem_values {
+    const char *subject, *time, *detail;
+    uint64_t count;
+    bool is_plural; /* The subject is plural. */
+};
+
+struct esk_problem {
+    enum esk_health_status status;           /* The worst of the reason and its effects. */
+    struct esk_buffer cause, effect, remedy; /* Empty if there is no such problem. */
+};
+
+/* A zeroed struct is valid and empty. */
+struct esk_problems {
+    struct esk_problem by_reason[ESK_REASON_COUNT];
+};
+
+/* Adds the reason's problem, unless it is there already. */
+void esk_problems_add(struct esk_problems *problems, enum esk_reason reason,
+                      const struct esk_problem_values *values);
+void esk_problems_fini(struct esk_problems *problems);
+
+/* Appends sentences with their values filled in, after a space unless `out` is empty. */
+void esk_sentences_append(struct esk_buffer *out, const char *sentences,
+                          const struct esk_problem_values *values);
+/* Appends item number `index` of a list such as "a, b and c". */
+void esk_enumeration_append(struct esk_buffer *out, size_t index, size_t count, const char *item);
+/* Returns the buffer's contents as a string, which is valid until the buffer changes. */
+const char *esk_problem_text(struct esk_buffer *buffer);
+
+struct esk_time_in_words {
+    char text[32];
+};
+/* Rounds down to one unit, as in "4 minutes". */
+struct esk_time_in_words esk_time_in_words(uint64_t ms);
+
+#endif

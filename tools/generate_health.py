@@ -1,0 +1,104 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Makes broker/report/health_table.h, .c and docs/reference/health.md from
+definitions/health.toml."""
+import json
+import pathlib
+import re
+import tomllib
+from typing import Any
+
+Row = dict[str, Any]
+
+REQUIRED = {"name", "severity", "cause", "effect", "remedy"}
+OPTIONAL = {"partitions", "nodes", "text", "follows", "outage_remedy"}
+SENTENCES = ("cause", "effect", "remedy", "outage_remedy")
+STATUSES = {"warning": "HEALTHY", "degraded": "DEGRADED", "unavailable": "UNAVAILABLE"}
+WORDS = r"[^][{}|]*"
+VALUE = re.compile(rf"\{{(?:subject|argument|time|detail|count)(?:=({WORDS}))?\}}")
+NUMBER = re.compile(rf"\{{({WORDS})\|{WORDS}\}}")
+BRACKETS = re.compile(r"\[[^][]*\]")
+
+HEADER = """/* SPDX-License-Identifier: Apache-2.0 */
+/* Generated from definitions/health.toml; do not edit. */
+#ifndef ESK_BROKER_REPORT_HEALTH_TABLE_H
+#define ESK_BROKER_REPORT_HEALTH_TABLE_H
+
+enum esk_reason {{
+{codes}    ESK_REASON_COUNT
+}};
+
+#endif
+"""
+
+SOURCE = """/* SPDX-License-Identifier: Apache-2.0 */
+/* Generated from definitions/health.toml; do not edit. */
+#include "broker/cluster/health/conditions.h"
+#include "broker/report/health.h"
+
+const struct esk_reason_description esk_reason_table[ESK_REASON_COUNT] = {{
+{rows}}};
+"""
+
+DOCUMENT = """<!-- Made from definitions/health.toml by tools/generate_health.py; do not edit. -->
+# Health reasons and their remedies
+
+`esk status` and the console report these problems. The worst severity is the cluster's verdict.
+A warning changes neither the verdict nor readiness.
+[Troubleshooting](../guides/troubleshooting.md) has an example.
+
+| reason | severity | cause | effect | remedy |
+|---|---|---|---|---|
+{rows}"""
+
+
+def check(row: Row, rows: list[Row]) -> None:
+    name = row.get("name", "?")
+    if not REQUIRED <= set(row) <= REQUIRED | OPTIONAL or row["severity"] not in STATUSES:
+        raise ValueError(f"{name}: a field is missing or unknown, or the severity is unknown")
+    if row["severity"] != "warning" and not ("text" in row and {"nodes", "partitions"} & set(row)):
+        raise ValueError(f"{name}: only a warning may lack text, or both nodes and partitions")
+    causes = {other.get("name") for other in rows if "nodes" in other and "follows" not in other}
+    if not set(row.get("follows", [])) <= causes:
+        raise ValueError(f"{name}: it may follow only reasons about nodes that follow no other")
+    for field in SENTENCES:
+        rest = NUMBER.sub("", VALUE.sub("", row.get(field, "")))
+        if re.search(r"[{}|]", rest) or re.search(r"[][]", BRACKETS.sub("", rest)):
+            raise ValueError(f"{name}: {field} has an unknown value or an unbalanced bracket")
+
+
+def source_row(row: Row) -> str:
+    fields = {field: json.dumps(row[field]) for field in ("name", "text", *SENTENCES)
+              if field in row}
+    fields["status"] = f"ESK_HEALTH_{STATUSES[row['severity']]}"
+    if "partitions" in row:
+        fields["partitions"] = f"ESK_PARTITION_{row['name'].upper()}"
+    if "nodes" in row:
+        fields["nodes"] = f"ESK_CONDITION_{row['nodes']}"
+    for cause in row.get("follows", []):
+        fields[f"follows[ESK_REASON_{cause.upper()}]"] = "true"
+    return "    {" + ", ".join(f".{name} = {value}" for name, value in fields.items()) + "},\n"
+
+
+def page_text(row: Row, field: str) -> str:
+    subject = "a topic" if "partitions" in row else "a node"
+    text = NUMBER.sub(r"\1", BRACKETS.sub("", row[field]))
+    text = VALUE.sub(lambda value: value[1] or subject, text)
+    text = re.sub(r"docs/(\w+/([\w-]+)\.md)", r"[\2](../\1)", text)
+    return text[0].upper() + text[1:]
+
+
+def page_row(row: Row) -> str:
+    cause, effect, remedy = (page_text(row, field) for field in SENTENCES[:3])
+    if "outage_remedy" in row:
+        remedy += f" **If writes fail:** {page_text(row, 'outage_remedy')}"
+    return f"| `{row['name']}` | {row['severity']} | {cause} | {effect} | {remedy} |\n"
+
+
+def generate(root: pathlib.Path) -> dict[str, str]:
+    rows = tomllib.loads((root / "definitions/health.toml").read_text("utf-8"))["reason"]
+    for row in rows:
+        check(row, rows)
+    codes = "".join(f"    ESK_REASON_{row['name'].upper()},\n" for row in rows)
+    return {"broker/report/health_table.h": HEADER.format(codes=codes),
+            "broker/report/health_table.c": SOURCE.format(rows="".join(map(source_row, rows))),
+            "docs/reference/health.md": DOCUMENT.format(rows="".join(map(page_row, rows)))}
