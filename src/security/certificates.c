@@ -10,6 +10,7 @@
 
 #include "base/memory.h"
 #include "base/utf16.h"
+#include "client/x509/paths.h"
 #include "identity/subject.h"
 #include "identity/user_rules.h"
 
@@ -303,19 +304,19 @@ unsigned esk_certificates_session_flags(const struct esk_certificates *certifica
     return GNUTLS_SERVER | GNUTLS_NONBLOCK | (certificates->ask_clients ? GNUTLS_NO_TICKETS : 0);
 }
 
-/* This is static because a session keeps the pointer. Sessions only read the data. */
-static gnutls_typed_vdata_st client_purpose = {.type = GNUTLS_DT_KEY_PURPOSE_OID,
-                                               .data = (unsigned char *)GNUTLS_KP_TLS_WWW_CLIENT};
+static int verify_client(gnutls_session_t session) {
+    gnutls_typed_vdata_st purpose = {.type = GNUTLS_DT_KEY_PURPOSE_OID,
+                                     .data = (unsigned char *)GNUTLS_KP_TLS_WWW_CLIENT};
+    return esk_x509_verify_peer(session, &purpose) == 0 ? 0
+                                                        : GNUTLS_E_CERTIFICATE_VERIFICATION_ERROR;
+}
 
 /* Lets the handshake continue if the client has a valid certificate, or has none. */
 static int verify_if_present(gnutls_session_t session) {
-    unsigned count = 0, status = 0;
-    if (gnutls_certificate_get_peers(session, &count) == NULL || count == 0) {
-        return 0;
-    }
-    bool is_valid =
-        gnutls_certificate_verify_peers(session, &client_purpose, 1, &status) == 0 && status == 0;
-    return is_valid ? 0 : GNUTLS_E_CERTIFICATE_VERIFICATION_ERROR;
+    unsigned count = 0;
+    return gnutls_certificate_get_peers(session, &count) == NULL || count == 0
+               ? 0
+               : verify_client(session);
 }
 
 bool esk_certificates_apply(const struct esk_certificates *certificates, bool may_lack_certificate,
@@ -332,7 +333,7 @@ bool esk_certificates_apply(const struct esk_certificates *certificates, bool ma
         gnutls_session_set_verify_function(session, verify_if_present);
     } else {
         gnutls_certificate_server_set_request(session, GNUTLS_CERT_REQUIRE);
-        gnutls_session_set_verify_cert2(session, &client_purpose, 1, 0);
+        gnutls_session_set_verify_function(session, verify_client);
     }
     return true;
 }

@@ -2,6 +2,8 @@
 /* Sets up a GnuTLS client session that reads from the socket and writes into a buffer. */
 #include "client/tls/session.h"
 
+#include "client/x509/paths.h"
+
 #include <arpa/inet.h>
 #include <errno.h>
 #include <stdio.h>
@@ -21,6 +23,14 @@ static bool is_numeric(const char *host) {
     return inet_pton(AF_INET, host, &number) == 1 || inet_pton(AF_INET6, host, &number) == 1;
 }
 
+static int verify_server(gnutls_session_t gnutls) {
+    struct esk_tls_client *tls = gnutls_session_get_ptr(gnutls);
+    gnutls_typed_vdata_st host = {.type = GNUTLS_DT_DNS_HOSTNAME,
+                                  .data = (unsigned char *)(uintptr_t)tls->checked_name};
+    tls->certificate_status = esk_x509_verify_peer(gnutls, host.data != NULL ? &host : NULL);
+    return tls->certificate_status == 0 ? 0 : GNUTLS_E_CERTIFICATE_VERIFICATION_ERROR;
+}
+
 static int configure(gnutls_session_t gnutls, const struct esk_tls_client_options *options) {
     const char *name = options->server_name;
     int result = gnutls_set_default_priority(gnutls);
@@ -31,7 +41,7 @@ static int configure(gnutls_session_t gnutls, const struct esk_tls_client_option
         result = gnutls_server_name_set(gnutls, GNUTLS_NAME_DNS, name, strlen(name));
     }
     if (result >= 0 && !options->is_insecure) {
-        gnutls_session_set_verify_cert(gnutls, name, 0);
+        gnutls_session_set_verify_function(gnutls, verify_server);
     }
     return result;
 }
@@ -53,7 +63,11 @@ int esk_tls_client_create(int fd, const struct esk_tls_client_options *options,
         return result;
     }
     *tls = esk_alloc(sizeof(**tls));
-    **tls = (struct esk_tls_client){.gnutls = gnutls, .fd = fd};
+    **tls = (struct esk_tls_client){.gnutls = gnutls,
+                                    .fd = fd,
+                                    .checked_name =
+                                        options->accepts_any_host ? NULL : options->server_name};
+    gnutls_session_set_ptr(gnutls, *tls);
     esk_buffer_init(&(*tls)->output);
     gnutls_transport_set_int(gnutls, fd);
     gnutls_transport_set_ptr2(gnutls, (gnutls_transport_ptr_t)(intptr_t)fd, *tls);
@@ -111,7 +125,7 @@ void esk_tls_client_describe(const struct esk_tls_client *tls, int result, char 
                              size_t size) {
     gnutls_datum_t reason = {0};
     if (result == GNUTLS_E_CERTIFICATE_VERIFICATION_ERROR) {
-        unsigned status = gnutls_session_get_verify_cert_status(tls->gnutls);
+        unsigned status = tls->certificate_status;
         (void)gnutls_certificate_verification_status_print(status, GNUTLS_CRT_X509, &reason, 0);
     }
     (void)snprintf(text, size, "%s",

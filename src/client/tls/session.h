@@ -17,6 +17,7 @@ struct esk_tls_client_options {
     gnutls_certificate_credentials_t credentials;
     const char *server_name; /* The DNS name or IP address that the certificate must have. */
     bool is_insecure;        /* Accept any certificate. */
+    bool accepts_any_host;   /* Accept a trusted certificate of another server. */
     bool declines_tickets;   /* Do not ask the server for session tickets. */
 };
 
@@ -26,6 +27,8 @@ struct esk_tls_client {
     int fd;                   /* Borrowed. */
     struct esk_buffer output; /* Encrypted records; empty once all of them are sent. */
     size_t output_sent;
+    const char *checked_name;    /* Borrowed; NULL if any name is accepted. */
+    unsigned certificate_status; /* Why the server's certificate was rejected, or 0. */
 };
 
 /* Returns 0 and an owned session in *tls, or a GnuTLS error. The connected socket, the credentials

@@ -31,7 +31,7 @@ static void explain(struct esk_http_stream *stream, int result) {
     const char *text = reason;
     const char *hint = "";
     if (result == GNUTLS_E_CERTIFICATE_VERIFICATION_ERROR) {
-        unsigned status = gnutls_session_get_verify_cert_status(stream->session->gnutls);
+        unsigned status = stream->session->certificate_status;
         if (status & (GNUTLS_CERT_SIGNER_NOT_FOUND | GNUTLS_CERT_SIGNER_NOT_CA)) {
             hint = "; use --ca to name the authority that signed it";
         } else if (status & GNUTLS_CERT_EXPIRED) {

@@ -103,11 +103,9 @@ int eski_trust_begin(struct esk_stream_tls *tls, int fd, const char *host,
                      struct esk_tls_client **session) {
     const struct esk_tls_client_options options = {.credentials = tls->credentials,
                                                    .server_name = host,
+                                                   .accepts_any_host = tls->accepts_any_host,
                                                    .is_insecure = tls->accepts_any_certificate};
     int code = esk_tls_client_create(fd, &options, session);
-    if (code == 0 && tls->accepts_any_host && !tls->accepts_any_certificate) {
-        gnutls_session_set_verify_cert((*session)->gnutls, NULL, 0);
-    }
     return code != 0 ? code : gnutls_priority_set_direct((*session)->gnutls, PRIORITIES, NULL);
 }
 
