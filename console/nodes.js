@@ -16,6 +16,7 @@ const TROUBLES = [
   ['under_replicated', 'warn', 'under-replicated'],
   ['moving', 'plain', 'moving'],
   ['to_move', 'plain', 'still to move'],
+  ['held_back', 'plain', 'held back by disk use'],
   ['displaced_leaders', 'plain', 'not on the preferred leader'],
 ];
 

@@ -186,7 +186,11 @@ enum esk_err esk_path_rename(struct esk_platform *platform, const char *from, co
                              struct esk_error *error);
 enum esk_err esk_path_remove(struct esk_platform *platform, const char *path,
                              struct esk_error *error); /* Removes a file or an empty folder. */
-/* Gets the size of the path's file system, and the free bytes available to this process. */
+/* Gets the free bytes that are available to an ordinary user, and their sum with the used bytes. As
+ * in df's percentage, the blocks that the file system reserves count as neither. If the file system
+ * reports no size, the total is 0, and the free bytes are ESK_SPACE_UNKNOWN, which is never short.
+ */
+#define ESK_SPACE_UNKNOWN ((uint64_t)1 << 60)
 enum esk_err esk_path_space(struct esk_platform *platform, const char *path, uint64_t *free_bytes,
                             uint64_t *total_bytes, struct esk_error *error);
 /* Calls syncfs on the path's file system. This stalls all I/O, so use it only at a clean stop. */

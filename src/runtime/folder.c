@@ -167,7 +167,10 @@ enum esk_err eski_runtime_path_space(struct esk_platform *platform, const char *
     if (failed) {
         return fail("space of", path, errno, error);
     }
-    *free_bytes = (uint64_t)status.f_bavail * status.f_frsize;
-    *total_bytes = (uint64_t)status.f_blocks * status.f_frsize;
+    const uint64_t reserved =
+        status.f_bfree > status.f_bavail ? status.f_bfree - status.f_bavail : 0;
+    *total_bytes = status.f_blocks > reserved ? (status.f_blocks - reserved) * status.f_frsize : 0;
+    *free_bytes =
+        status.f_blocks > 0 ? (uint64_t)status.f_bavail * status.f_frsize : ESK_SPACE_UNKNOWN;
     return ESK_OK;
 }

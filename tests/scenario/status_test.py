@@ -56,7 +56,7 @@ def test_status_says_where_the_room_went(broker, client):
     disk, system = status["disk"], os.statvfs(broker.data_dir)
     assert (status["topics"], status["partitions"], status["accepts_produces"]) == (1, 2, True)
     assert abs(status["time_ms"] / 1000 - time.time()) < 60
-    assert 0 < disk["free_bytes"] < disk["total_bytes"] == system.f_blocks * system.f_frsize
+    assert 0 < disk["free_bytes"] < disk["total_bytes"] <= system.f_blocks * system.f_frsize
     assert 100_000 < disk["records_bytes"] < 100_200
     assert disk["pool_bytes"] == (broker.data_dir / "pool" / "file").stat().st_blocks * 512
     assert disk["journal_bytes"] > 0

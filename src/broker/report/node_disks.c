@@ -6,6 +6,7 @@
 
 #include "broker/core/broker_private.h"
 #include "broker/metadata/replica_set.h"
+#include "platform/file.h"
 #include "transport/cluster.h"
 
 static void on_measured(struct esk_node_stats *node_stats) {
@@ -37,7 +38,8 @@ static void read_heartbeats(struct esk_mail *mail) {
             const struct esk_heartbeat_stats stats =
                 esk_cluster_heartbeat_stats(broker->cluster, disk->node);
             disk->free_bytes = stats.free_bytes;
-            disk->has_free_bytes = stats.free_bytes > 0 || stats.is_full;
+            disk->has_free_bytes =
+                (stats.free_bytes > 0 || stats.is_full) && stats.free_bytes != ESK_SPACE_UNKNOWN;
         }
     }
     eski_post(disks->home, mail, measure_own_disk);

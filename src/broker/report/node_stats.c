@@ -54,7 +54,8 @@ static void measure(struct esk_mail *mail) {
     struct esk_disk_stats *disk = &node_stats->disk;
     struct esk_error ignored;
     if (esk_path_space(broker->options.platform, broker->data_folder, &disk->free_bytes,
-                       &disk->total_bytes, &ignored) != ESK_OK) {
+                       &disk->total_bytes, &ignored) != ESK_OK ||
+        disk->total_bytes == 0) {
         disk->free_bytes = disk->total_bytes = 0;
     }
     if (broker->options.probe != NULL && (!node_stats->only_room || is_short(disk))) {

@@ -135,6 +135,7 @@ static uint64_t cost_of_node(const struct choice *choice, const struct esk_plan_
         held != NULL && !held->is_leaving && (held->votes || choice->count >= choice->voter_count);
     bool is_tight =
         held == NULL && !eski_plan_stays_below(choice->plan, node, choice->size_bytes, false);
+    choice->plan->has_excluded_target |= is_tight;
     bool can = held != NULL ? node->is_available
                             : can_take(choice, node) && !(is_tight && choice->is_optional);
     if (!esk_node_is_eligible(node->member) || is_chosen(choice, node) ||
@@ -222,12 +223,17 @@ static bool are_all_alive(const struct choice *choice) {
     return true;
 }
 
+static bool disk_use_allows_balance(const struct choice *choice, const struct esk_plan_node *to) {
+    bool allows = eski_plan_stays_below(choice->plan, to, choice->size_bytes, true) &&
+                  (to->accepts_returns || !esk_placement_has_left(choice->old, to->member->id));
+    choice->plan->has_excluded_target |= !allows;
+    return allows;
+}
+
 static bool can_replace(const struct choice *choice, const struct esk_plan_node *from,
                         const struct esk_plan_node *to) {
     return evens_out(choice, from->replicas, to->replicas) && eski_plan_is_open(to) &&
-           can_take(choice, to) && !is_chosen(choice, to) &&
-           eski_plan_stays_below(choice->plan, to, choice->size_bytes, true) &&
-           !esk_placement_has_left(choice->old, to->member->id) &&
+           can_take(choice, to) && !is_chosen(choice, to) && disk_use_allows_balance(choice, to) &&
            (eski_plan_share_rack(from, to) ||
             chosen_in_rack(choice, to) < chosen_in_rack(choice, from));
 }

@@ -10,7 +10,7 @@
  *
  * Before any balancing, replicas leave the nodes whose disk use is above a threshold. No move that
  * is merely an improvement takes a node above that threshold. A move for balance stops an eighth
- * below it, and never returns a partition to a node that the partition has left. */
+ * below it, and returns a partition to a node that it has left only if the node accepts returns. */
 #ifndef ESK_CATALOGUE_PLAN_H
 #define ESK_CATALOGUE_PLAN_H
 
@@ -27,7 +27,8 @@ enum esk_plan_blocker {
     ESK_BLOCKER_RACKS,
     ESK_BLOCKER_PINNED,
     ESK_BLOCKER_REPLICA_DOWN,
-    ESK_BLOCKER_OTHER_FILES, /* The node holds no records. */
+    ESK_BLOCKER_OTHER_FILES,   /* The node holds no records. */
+    ESK_BLOCKER_RECENTLY_LEFT, /* Only nodes that accept no returns yet have room. */
     ESK_BLOCKER_COUNT,
 };
 
@@ -39,7 +40,8 @@ struct esk_plan_node {
     uint32_t held;       /* All replicas, including those that are leaving. */
     struct esk_plan_load replicas, leaders;
     /* The caller may set the fields from here to departed_bytes. */
-    bool is_full; /* The node is not available, but only because its disk is full. */
+    bool is_full;         /* The node is not available, but only because its disk is full. */
+    bool accepts_returns; /* The node may get back the partitions that have left it. */
     uint64_t total_bytes, used_bytes; /* Of its disk; a total of 0 means that they are unknown. */
     /* What used_bytes may not show yet: the replicas that the node is getting, and those that have
      * just left it. The plan itself counts the replicas that are still leaving. */
@@ -60,7 +62,8 @@ struct esk_plan {
     /* The threshold of disk use, which is off at its initial value of 100, and the number of
      * journals that each node is assumed to have, initially 1. The caller may set both. */
     uint32_t disk_percent, journal_count;
-    uint32_t accepted; /* The number of proposals that `accept` has adopted. */
+    uint32_t accepted;        /* The number of proposals that `accept` has adopted. */
+    bool has_excluded_target; /* Disk use has ruled out a node, so a move may be held back. */
     /* Callbacks for esk_plan_rebalance. size_bytes returns a group's size, and may be NULL.
      * `accept` returns whether a proposal is adopted. */
     uint64_t (*size_bytes)(struct esk_plan *plan, uint64_t group_id);

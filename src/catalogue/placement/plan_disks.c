@@ -68,7 +68,9 @@ static void add_candidate(struct relief *relief, uint64_t group_id, struct esk_b
             relief->leaving_bytes[i] += candidate.size_bytes;
         }
         candidate.nodes |= (uint16_t)((replica != NULL) << i);
-        candidate.former_nodes |= (uint16_t)(esk_placement_has_left(&placement, node) << i);
+        bool is_former =
+            !plan->nodes[i].accepts_returns && esk_placement_has_left(&placement, node);
+        candidate.former_nodes |= (uint16_t)(is_former << i);
     }
     if ((candidate.nodes & relief->sources) != 0 && candidate.size_bytes > 0) {
         esk_buffer_append(found, &candidate, sizeof(candidate));
@@ -125,7 +127,6 @@ static enum esk_plan_blocker find_target(const struct relief *relief,
             return ESK_BLOCKER_REPLICA_DOWN;
         }
         if (has_bit(candidate->nodes, i) || !eski_plan_is_open(node) || node->total_bytes == 0 ||
-            (has_bit(candidate->former_nodes, i) && !relief->may_return) ||
             node->free_bytes < candidate->size_bytes + candidate->size_bytes / 5 ||
             !eski_plan_stays_below(plan, node, candidate->size_bytes, false)) {
             continue;
@@ -133,6 +134,8 @@ static enum esk_plan_blocker find_target(const struct relief *relief,
         double cost = has_bit(candidate->former_nodes, i) + share_used(node, candidate->size_bytes);
         if (count_in_rack(plan, staying, i) > count_in_rack(plan, staying, source)) {
             blocker = blocker == ESK_BLOCKER_NONE ? blocker : ESK_BLOCKER_RACKS;
+        } else if (has_bit(candidate->former_nodes, i) && !relief->may_return) {
+            blocker = blocker == ESK_BLOCKER_NONE ? blocker : ESK_BLOCKER_RECENTLY_LEFT;
         } else if (blocker != ESK_BLOCKER_NONE || cost < best_cost) {
             blocker = ESK_BLOCKER_NONE;
             best_cost = cost;

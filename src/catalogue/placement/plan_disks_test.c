@@ -263,6 +263,12 @@ static void a_partition_returns_to_a_node_only_if_that_is_needed(void **state) {
         world.other_bytes[4] = cases[i].percent * PERCENT;
         plan = plan_now();
         assert_int_equal(esk_plan_relieve(&plan), cases[i].returns);
+        if (!cases[i].returns) {
+            assert_int_equal(blocker_of(4), ESK_BLOCKER_RECENTLY_LEFT);
+            plan = plan_now();
+            esk_plan_node(&plan, 1)->accepts_returns = true;
+            assert_true(esk_plan_relieve(&plan));
+        }
     }
 }
 

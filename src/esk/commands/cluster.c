@@ -84,7 +84,12 @@ static void print_partitions(struct esk_buffer *out, const struct esk_json_value
             esk_buffer_format(out, ", %" PRIu64 " %s", count, problems[i][1]);
         }
     }
-    esk_buffer_append_text(out, is_stable(root) ? ", all in place" : "");
+    uint64_t held_back = partitions_that_are(root, "held_back");
+    if (held_back > 0) {
+        esk_buffer_format(out, ", %" PRIu64 " held back by disk use", held_back);
+    } else if (is_stable(root)) {
+        esk_buffer_append_text(out, ", all in place");
+    }
 }
 
 /* Appends a summary such as "oak (node 3) dead; 20 partitions, 20 under-replicated". */
@@ -144,6 +149,13 @@ static void print_pending(const struct esk_json_value *root) {
 }
 
 static void print_blockers(struct esk_buffer *out, const struct esk_json_value *root) {
+    if (partitions_that_are(root, "held_back") > 0) {
+        esk_buffer_format(
+            out,
+            "The replicas stay uneven, because a disk that should get more is near %" PRIu64
+            " %%, or was recently above that. Free space there, or raise --balance-disk-percent.\n",
+            esk_json_field_number(root, "balance_disk_percent"));
+    }
     struct esk_json_iterator nodes = esk_json_field_elements(root, "nodes");
     for (struct esk_json_value node, advice; esk_json_next_element(&nodes, &node);) {
         if (esk_json_find(&node, "disk_advice", &advice)) {

@@ -27,8 +27,11 @@ static void print_disk(struct esk_session *session, const struct esk_json_value 
                                            {"reserve", "reserve_bytes"}};
     struct esk_buffer *out = &session->out;
     double total = (double)esk_json_field_number(disk, "total_bytes");
-    double percent =
-        total > 0 ? 100 - 100 * (double)esk_json_field_number(disk, "free_bytes") / total : 0;
+    if (total <= 0) {
+        esk_buffer_append_text(out, "disk          the file system reports no size\n");
+        return;
+    }
+    double percent = 100 - 100 * (double)esk_json_field_number(disk, "free_bytes") / total;
     esk_buffer_append_text(out, "disk          ");
     esk_session_colour(session, percent < FULL_PERCENT ? ESK_COLOUR_GOOD : ESK_COLOUR_WARNING);
     esk_buffer_format(out, "%.0f%% full", percent);

@@ -137,7 +137,8 @@ const char *esk_broker_orphan_topic(const struct esk_broker_shard *shard, uint64
     return NULL;
 }
 
-uint32_t esk_broker_moves_due(const struct esk_broker_shard *shard) {
+uint32_t esk_broker_moves_due(const struct esk_broker_shard *shard, uint32_t *held_back) {
+    *held_back = 0;
     (void)shard;
     return 0;
 }

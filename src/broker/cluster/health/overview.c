@@ -230,14 +230,26 @@ static bool accept_any(struct esk_plan *plan, const struct esk_placement *old,
     return true;
 }
 
-uint32_t esk_broker_moves_due(const struct esk_broker_shard *shard) {
+static uint32_t count_moves(struct forecast *forecast, bool heeds_disks) {
+    struct esk_plan *plan = &forecast->plan;
+    esk_plan_init(plan, &forecast->shard->catalogue);
+    for (uint32_t i = 0; i < plan->count; i++) {
+        plan->nodes[i].accepts_returns = true;
+    }
+    if (heeds_disks) {
+        eski_plan_set_disks(plan, forecast->shard->broker);
+    }
+    plan->size_bytes = announced_size;
+    plan->accept = accept_any;
+    esk_plan_rebalance(plan);
+    return plan->accepted;
+}
+
+uint32_t esk_broker_moves_due(const struct esk_broker_shard *shard, uint32_t *held_back) {
     struct forecast forecast = {.shard = shard};
-    esk_plan_init(&forecast.plan, &shard->catalogue);
-    eski_plan_set_disks(&forecast.plan, shard->broker);
-    forecast.plan.size_bytes = announced_size;
-    forecast.plan.accept = accept_any;
-    esk_plan_rebalance(&forecast.plan);
-    return forecast.plan.accepted;
+    uint32_t due = count_moves(&forecast, true);
+    *held_back = due == 0 && forecast.plan.has_excluded_target ? count_moves(&forecast, false) : 0;
+    return due;
 }
 
 void esk_broker_disk_blockers(const struct esk_broker_shard *shard,

@@ -90,8 +90,9 @@ void esk_broker_overview(const struct esk_broker_shard *shard,
 bool esk_broker_overview_step(struct esk_broker_shard *shard, bool has_room, uint64_t *next_group,
                               struct esk_cluster_overview *overview);
 /* Returns the number of groups whose placement would change if all nodes were alive and had room.
- * A move that the threshold of disk use rules out is not due. */
-uint32_t esk_broker_moves_due(const struct esk_broker_shard *shard);
+ * A move that the threshold of disk use rules out is not due. Once no move is due,
+ * *held_back counts those. */
+uint32_t esk_broker_moves_due(const struct esk_broker_shard *shard, uint32_t *held_back);
 /* Finds out why each node stays above the threshold of disk use, in the order of the overview. */
 void esk_broker_disk_blockers(const struct esk_broker_shard *shard,
                               enum esk_plan_blocker blockers[ESK_NODES_MAX]);

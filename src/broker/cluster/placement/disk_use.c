@@ -2,11 +2,15 @@
 /* The table of disk use; see disk_use.h. */
 #include "broker/cluster/placement/disk_use.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "broker/cluster/registration_private.h"
 
 /* How long a finished move still counts. A source that is still deleting it extends the time. */
 #define SETTLE_NS (3 * ESK_NS_PER_S)
+#define RETURN_WAIT_NS_MIN (30 * ESK_NS_PER_S)
+#define RETURN_WAIT_NS_MAX (86400 * ESK_NS_PER_S)
+#define RETURN_WAIT_FACTOR 8
 
 static struct esk_disk_use reported_use(const struct esk_broker_shard *shard0, uint32_t node) {
     const struct esk_broker *broker = shard0->broker;
@@ -25,6 +29,18 @@ static uint64_t decrease(uint64_t before, uint64_t now) {
     return before > now ? before - now : 0;
 }
 
+static void time_returns(struct eski_disk_row *row, bool is_above, uint64_t now_ns) {
+    if (now_ns - row->above_ns > 2 * RETURN_WAIT_NS_MAX) {
+        row->return_wait_ns = 0;
+    }
+    if (is_above && !atomic_load(&row->refuses_returns)) {
+        uint64_t longer_ns = ESK_MIN(RETURN_WAIT_FACTOR * row->return_wait_ns, RETURN_WAIT_NS_MAX);
+        row->return_wait_ns = ESK_MAX(longer_ns, RETURN_WAIT_NS_MIN);
+    }
+    row->above_ns = is_above ? now_ns : row->above_ns;
+    atomic_store(&row->refuses_returns, now_ns - row->above_ns < row->return_wait_ns);
+}
+
 bool eski_disk_table_tick(struct esk_broker_shard *shard0, struct eski_disk_table *table) {
     const struct esk_nodes *nodes = &shard0->catalogue.nodes;
     uint64_t now_ns = esk_loop_now_ns(shard0->loop);
@@ -38,7 +54,9 @@ bool eski_disk_table_tick(struct esk_broker_shard *shard0, struct eski_disk_tabl
             use.used_bytes > use.total_bytes / 100 * shard0->broker->options.balance_disk_percent;
         if (atomic_exchange(&row->node, node) != node) {
             row->moving = row->finished = (struct eski_disk_flow){0};
+            row->return_wait_ns = 0;
         }
+        time_returns(row, is_above && shard0->broker->options.balance_disk_percent < 100, now_ns);
         atomic_store(&row->unallocated_bytes, use.unallocated_bytes);
         has_news |= atomic_exchange(&row->total_bytes, use.total_bytes) == 0 && use.total_bytes > 0;
         uint64_t freed =
@@ -110,6 +128,8 @@ void eski_plan_set_disks(struct esk_plan *plan, const struct esk_broker *broker)
     plan->disk_percent = broker->options.balance_disk_percent;
     for (uint32_t i = 0; i < plan->count; i++) {
         const struct esk_disk_use use = esk_broker_disk_use(broker, plan->nodes[i].member->id);
+        const struct eski_disk_row *row = row_of(broker, plan->nodes[i].member->id);
+        plan->nodes[i].accepts_returns = row == NULL || !atomic_load(&row->refuses_returns);
         plan->nodes[i].total_bytes = use.total_bytes;
         plan->nodes[i].used_bytes = use.used_bytes;
         plan->nodes[i].arriving_bytes = use.unallocated_bytes;

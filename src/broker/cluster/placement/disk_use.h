@@ -4,7 +4,11 @@
  *
  * A node's report lags behind its moves: the target measures its disk only once a second, and the
  * source takes time to delete the files. The balancer therefore counts a finished move for a while
- * longer. It would otherwise overfill the target, or take too much from the source. */
+ * longer. It would otherwise overfill the target, or take too much from the source.
+ *
+ * Partitions do not return to a node until its disk has stayed below the threshold for a while.
+ * That wait grows each time the disk passes the threshold again, so that a file which comes and
+ * goes does not keep the replicas moving. */
 #ifndef ESK_BROKER_CLUSTER_DISK_USE_H
 #define ESK_BROKER_CLUSTER_DISK_USE_H
 
@@ -29,11 +33,14 @@ struct eski_disk_flow {
 struct eski_disk_row {
     atomic_uint node;
     atomic_uint_fast64_t total_bytes, used_bytes, unallocated_bytes;
+    atomic_bool refuses_returns;
     /* Only shard 0 uses the other fields. */
     bool is_above_threshold;
     struct eski_disk_flow moving;   /* After the balancer's last pass. */
     struct eski_disk_flow finished; /* Counts until settled_ns. */
     uint64_t settled_ns;
+    uint64_t above_ns;       /* When the disk was last above the threshold. */
+    uint64_t return_wait_ns; /* 0 if it has not been above the threshold lately. */
 };
 
 /* Row i belongs to member i of shard 0's catalogue. */

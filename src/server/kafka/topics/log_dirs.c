@@ -74,7 +74,8 @@ static void measure_disk(struct esk_kafka_call *call) {
     uint64_t free_bytes, total_bytes;
     struct esk_error error;
     if (esk_path_space(call->options->platform, data_folder(call), &free_bytes, &total_bytes,
-                       &error) == ESK_OK) {
+                       &error) == ESK_OK &&
+        total_bytes > 0) {
         folder->total_bytes = (int64_t)total_bytes;
         folder->usable_bytes = (int64_t)free_bytes;
     }

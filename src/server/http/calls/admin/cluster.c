@@ -56,6 +56,9 @@ static void write_disk_use(struct esk_json_writer *writer, struct esk_disk_use d
                                           "esk cluster move"},
         [ESK_BLOCKER_REPLICA_DOWN] = {"replica_down", "its partitions have a replica on a node "
                                                       "that is down; start or remove that node"},
+        [ESK_BLOCKER_RECENTLY_LEFT] = {"recently_left",
+                                       "the nodes with room were above the threshold a short while "
+                                       "ago; wait, or use esk cluster move"},
         [ESK_BLOCKER_OTHER_FILES] = {"other_files", "it holds no records that could move; look "
                                                     "for other files on its disk"},
     };
@@ -200,7 +203,9 @@ static void respond_overview(struct esk_request *request, const struct esk_node_
     eski_write_number(&writer, "under_replicated", overview.under_replicated);
     eski_write_number(&writer, "displaced_leaders", overview.displaced);
     eski_write_number(&writer, "moving", overview.moving);
-    eski_write_number(&writer, "to_move", esk_broker_moves_due(request->broker));
+    uint32_t held_back;
+    eski_write_number(&writer, "to_move", esk_broker_moves_due(request->broker, &held_back));
+    eski_write_number(&writer, "held_back", held_back);
     esk_json_close_object(&writer);
     write_groups(&request->caller, &writer, "unavailable", overview.outages, overview.unavailable);
     write_groups(&request->caller, &writer, "moves", overview.moves, overview.moving);
