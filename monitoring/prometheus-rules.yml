@@ -316,7 +316,7 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: "The limit group_owners is over 80 % used, or refuses work. Delete unused groups, or raise --memory."
+      summary: "The limit group_owners is over 80 % used, or refuses work. Delete the unused groups that esk admin group-names lists, or raise --memory."
   - alert: EskerLimitMemberMemory
     expr: "increase(esker_limit_refusals_total{limit='member_memory'}[10m]) > 0 or esker_limit_used{limit='member_memory'} / (esker_limit_max{limit='member_memory'} > 0) > 0.8"
     for: 1m

@@ -10,7 +10,7 @@ from generate_metrics import Invalid
 
 Row = dict[str, Any]
 
-REQUIRED = {"name", "counts", "bound", "refusal", "remedy"}
+REQUIRED = {"name", "counts", "bound", "refusal", "remedy", "shown_by"}
 
 HEADER = """/* SPDX-License-Identifier: Apache-2.0 */
 /* Generated from definitions/limits.toml; do not edit. */
@@ -72,8 +72,8 @@ the option or the resource that the table names. Some limits apply to each
 separately, and the metric then shows the fullest shard. In the column *at the limit*, a number is
 an HTTP status and a name in capitals is a Kafka error.
 
-| limit | what is counted | maximum | at the limit | what to do | alert |
-|---|---|---|---|---|---|
+| limit | what is counted | shown by | maximum | at the limit | what to do | alert |
+|---|---|---|---|---|---|---|
 {rows}
 The [HTTP API](http-api.md) and the [options](options.md) describe the limits on a single request,
 such as the maximum length of a name. Large listings have
@@ -111,8 +111,8 @@ def alert(limit: Row) -> Row:
 
 def page_row(limit: Row) -> str:
     early = f", from {limit['warn_percent']} %" if "warn_percent" in limit else ""
-    cells = [f"`{limit['name']}`", limit["counts"], limit["bound"], limit["refusal"],
-             re.sub(r"--[a-z-]*[a-z]", r"`\g<0>`", limit["remedy"]),
+    cells = [f"`{limit['name']}`", limit["counts"], limit["shown_by"], limit["bound"],
+             limit["refusal"], re.sub(r"--[a-z-]*[a-z]", r"`\g<0>`", limit["remedy"]),
              f"`Esker{alert(limit)['name']}`{early}"]
     return f"| {' | '.join(cells)} |\n"
 

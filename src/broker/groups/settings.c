@@ -3,6 +3,7 @@
  * catalogue's change queue. */
 #include "broker/groups/settings.h"
 
+#include "broker/access/authorizer.h"
 #include "broker/access/stored_caller.h"
 #include "broker/groups/membership_private.h"
 #include "model/names.h"
@@ -25,6 +26,10 @@ const struct esk_group_settings *esk_broker_group_settings(const struct esk_brok
     return &shard->catalogue.group_settings;
 }
 
+const struct esk_owners *esk_broker_group_owners(const struct esk_broker_shard *shard) {
+    return &shard->catalogue.owners;
+}
+
 uint64_t esk_broker_group_owner(const struct esk_broker_shard *shard, struct esk_slice group) {
     return esk_owners_find(&shard->catalogue.owners, group);
 }
@@ -35,6 +40,12 @@ struct esk_slice esk_broker_dead_letter_topic(const struct esk_broker_shard *sha
     return esk_group_settings_line(settings, group, ESK_GROUP_DEAD_LETTER_CALLER).data != NULL
                ? esk_group_setting_text(settings, group, TOPIC_NAME)
                : esk_slice(NULL, 0);
+}
+
+bool esk_dead_letter_topic_is_hidden(const struct esk_caller *caller, struct esk_slice group,
+                                     struct esk_slice topic) {
+    return esk_caller_is_denied(caller, ESK_ACL_DESCRIBE_CONFIGS, ESK_RESOURCE_GROUP, group) ||
+           esk_caller_is_denied(caller, ESK_ACL_DESCRIBE, ESK_RESOURCE_TOPIC, topic);
 }
 
 enum esk_err esk_broker_dead_letter_topic_check(const struct esk_broker_shard *shard,

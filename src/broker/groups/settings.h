@@ -9,6 +9,8 @@
 
 /* Returns this shard's copy of the group settings. */
 const struct esk_group_settings *esk_broker_group_settings(const struct esk_broker_shard *shard);
+/* Returns this shard's copy of the owners of groups. */
+const struct esk_owners *esk_broker_group_owners(const struct esk_broker_shard *shard);
 /* Returns the group's owner according to this shard's catalogue, or 0 if it has none. */
 uint64_t esk_broker_group_owner(const struct esk_broker_shard *shard, struct esk_slice group);
 
@@ -33,6 +35,10 @@ void esk_broker_group_configure(struct esk_broker_shard *shard,
  * The name is borrowed until the next catalogue entry is applied. */
 struct esk_slice esk_broker_dead_letter_topic(const struct esk_broker_shard *shard,
                                               struct esk_slice group);
+/* Returns whether a DENY keeps the caller from learning that `topic` is the group's dead-letter
+ * topic, which is a setting of the group. */
+bool esk_dead_letter_topic_is_hidden(const struct esk_caller *caller, struct esk_slice group,
+                                     struct esk_slice topic);
 /* Checks the safeguards of KIP-1191: the topic has the prefix of dead-letter topics, exists, and
  * has errors.deadletterqueue.group.enable. Returns ESK_ERR_INVALID otherwise. */
 enum esk_err esk_broker_dead_letter_topic_check(const struct esk_broker_shard *shard,

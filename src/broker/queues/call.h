@@ -93,13 +93,15 @@ extern const struct esk_rpc_kind esk_queue_rpc;
 enum esk_err esk_queues_require_delays(const struct esk_broker_shard *shard, const char *feature,
                                        struct esk_error *error);
 
+struct esk_caller;
 struct esk_consumer_group_state;
 struct esk_queue_totals {
     uint64_t held, delayed, archiving, dead, removed;
 };
-/* Adds up a share group's counts in all partitions. Call it in the coordinator's loop, during its
- * term. */
+/* Adds up a share group's counts in the topics that the caller sees, or in all if `caller` is NULL.
+ * Call it in the coordinator's loop, during its term. */
 struct esk_queue_totals esk_queue_totals_of(const struct esk_broker_shard *shard,
+                                            const struct esk_caller *caller,
                                             const struct esk_consumer_group_state *state);
 
 /* Call the first before the loops run. Call the second in each shard's loop, possibly several

@@ -3,6 +3,7 @@
  * the present time, and its totals. */
 #include "broker/queues/queue_private.h"
 
+#include "broker/access/authorizer.h"
 #include "broker/groups/settings.h"
 #include "groups/offsets/queue_rows.h"
 
@@ -66,12 +67,25 @@ struct esk_committed eski_queue_totals_row(const struct esk_consumer_group_state
     };
 }
 
+static bool is_hidden(const struct esk_broker_shard *shard, const struct esk_caller *caller,
+                      const struct esk_committed *row) {
+    if (caller == NULL || caller->admin) {
+        return false;
+    }
+    const struct esk_topic *topic = esk_catalogue_topic(&shard->catalogue, row->topic);
+    return topic == NULL || !esk_caller_sees_topic(caller, esk_slice_text(topic->name));
+}
+
 struct esk_queue_totals esk_queue_totals_of(const struct esk_broker_shard *shard,
+                                            const struct esk_caller *caller,
                                             const struct esk_consumer_group_state *state) {
     const struct esk_queue_limits rules = eski_queue_rules(shard, esk_consumer_group_name(state));
     struct esk_queue_totals totals = {0};
     for (size_t i = 0; i < state->windows.count; i++) {
         const struct esk_committed *row = &state->windows.items[i];
+        if (is_hidden(shard, caller, row)) {
+            continue;
+        }
         struct esk_queue_window window = {0};
         (void)eski_queue_window_load(state, row->topic, row->partition, &rules, &window);
         const struct esk_queue_counts counts = esk_queue_window_counts(&window);
@@ -81,6 +95,9 @@ struct esk_queue_totals esk_queue_totals_of(const struct esk_broker_shard *shard
         esk_queue_window_fini(&window);
     }
     for (size_t i = 0; i < state->queue_totals.count; i++) {
+        if (is_hidden(shard, caller, &state->queue_totals.items[i])) {
+            continue;
+        }
         totals.dead += state->queue_totals.items[i].offset;
         totals.removed += (uint64_t)state->queue_totals.items[i].time_ms;
     }

@@ -348,6 +348,12 @@ static enum esk_err find_letter_topic(struct eski_redrive *redrive, struct esk_e
     if (redrive->share_group.view.kind != ESK_GROUP_SHARE) {
         return esk_fail(error, ESK_ERR_GROUP_KIND, "the group is not a share group");
     }
+    if (request->from.size == 0 &&
+        esk_dead_letter_topic_is_hidden(request->caller, request->group, name)) {
+        return esk_fail(error, ESK_ERR_FORBIDDEN,
+                        "an ACL hides the group's dead-letter topic from the caller; name the "
+                        "topic with the option 'from'");
+    }
     if (name.size == 0) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "the group has no dead-letter topic; name one with the option 'from'");

@@ -12,13 +12,13 @@ static const enum esk_metric families[ESKI_QUEUE_FAMILIES] = {
 };
 
 size_t eski_queue_metrics_add(struct eski_queue_metrics *metrics,
-                              const struct esk_broker_shard *shard,
+                              const struct esk_broker_shard *shard, const struct esk_caller *caller,
                               const struct esk_consumer_group_state *state) {
     if (!state->is_queue) {
         return 0;
     }
     const struct esk_slice group = esk_consumer_group_name(state);
-    const struct esk_queue_totals totals = esk_queue_totals_of(shard, state);
+    const struct esk_queue_totals totals = esk_queue_totals_of(shard, caller, state);
     const uint64_t values[ESKI_QUEUE_FAMILIES] = {totals.held, totals.delayed, totals.archiving,
                                                   totals.dead, totals.removed};
     struct esk_buffer labels = {0};

@@ -514,7 +514,7 @@ static void add_group(void *context, void *value) {
     }
     job->group_name = esk_arena_copy(&job->arena, group);
     add_counters(job, state);
-    job->step_count += eski_queue_metrics_add(&job->queues, job->shard, state);
+    job->step_count += eski_queue_metrics_add(&job->queues, job->shard, job->scrape->caller, state);
     eski_limits_measure_group(job->shard, state, job->limits);
     for (size_t next = 0; next < state->commits.count;) {
         next = add_committed_topic(job, state, next);

@@ -2,6 +2,7 @@
 /* Applies and snapshots the owners of consumer groups; see owners.h. */
 #include "catalogue/access/owners.h"
 
+#include "base/map_scan.h"
 #include "model/names.h"
 
 #include <stdlib.h>
@@ -30,15 +31,20 @@ uint64_t esk_owners_find(const struct esk_owners *owners, struct esk_slice group
     return row == NULL || row->owner == ESK_OWNER_AWAITED ? 0 : row->owner;
 }
 
-void esk_owners_each(const struct esk_owners *owners,
-                     void (*visit)(void *context, struct esk_slice group, uint64_t owner),
+struct scan {
+    esk_owner_visit *visit;
+    void *context;
+};
+
+static void visit_row(void *context, void *value) {
+    const struct scan *scan = context;
+    const struct row *row = value;
+    scan->visit(scan->context, esk_slice(row->name, row->name_size), row->owner);
+}
+
+bool esk_owners_scan(const struct esk_owners *owners, uint64_t *cursor, esk_owner_visit *visit,
                      void *context) {
-    size_t position = 0;
-    void *value;
-    while (esk_map_next(&owners->groups, &position, NULL, &value)) {
-        const struct row *row = value;
-        visit(context, esk_slice(row->name, row->name_size), row->owner);
-    }
+    return esk_map_scan(&owners->groups, cursor, visit_row, &(struct scan){visit, context});
 }
 
 static enum esk_err fail_inconsistent(struct esk_error *error, const char *what) {

@@ -23,9 +23,9 @@ uint64_t esk_owners_find(const struct esk_owners *owners, struct esk_slice group
 static inline bool esk_owners_has_row(const struct esk_owners *owners, struct esk_slice group) {
     return esk_map_get(&owners->groups, group) != NULL;
 }
-/* Visits every group that has an owner, in no particular order. */
-void esk_owners_each(const struct esk_owners *owners,
-                     void (*visit)(void *context, struct esk_slice group, uint64_t owner),
+typedef void esk_owner_visit(void *context, struct esk_slice group, uint64_t owner);
+/* Visits the next few rows, as esk_map_scan does. Returns false after the last. */
+bool esk_owners_scan(const struct esk_owners *owners, uint64_t *cursor, esk_owner_visit *visit,
                      void *context);
 
 /* These return ESK_ERR_CORRUPT if the entry is invalid or inconsistent with the state. */

@@ -35,6 +35,21 @@ int esk_group_delete(struct esk_session *session) {
     return esk_listing_delete_each(session, "/groups/", "deleted");
 }
 
+int esk_group_names(struct esk_session *session) {
+    static const struct esk_column owned[] = {
+        {"GROUP", "group", false}, {"OWNER", "owner", false}, {0}};
+    static const struct esk_column configured[] = {{"WITH SETTINGS", "group", false}, {0}};
+    struct esk_json_value root;
+    int code = esk_session_get(session, "/admin/groups", &root);
+    if (code != ESK_EXIT_DONE || session->is_json) {
+        return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
+    }
+    esk_listing_table(&session->out, &root, "owned", owned);
+    esk_buffer_u8(&session->out, '\n');
+    esk_listing_table(&session->out, &root, "configured", configured);
+    return esk_session_flush(session);
+}
+
 int esk_producer_list(struct esk_session *session) {
     static const struct esk_column columns[] = {
         {"PRODUCER", "producer_id", false},

@@ -74,6 +74,7 @@ esk_command_function esk_debug_log_level;
 esk_command_function esk_txn_list;
 esk_command_function esk_txn_describe;
 esk_command_function esk_txn_abort;
+esk_command_function esk_group_names;
 esk_command_function esk_producer_list;
 esk_command_function esk_producer_forget;
 esk_command_function esk_raft_list;

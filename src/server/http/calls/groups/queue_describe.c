@@ -5,6 +5,7 @@
 #include "server/http/calls/groups/queue_private.h"
 
 #include "base/min_max.h"
+#include "broker/groups/settings.h"
 #include "broker/progress/progress.h"
 #include "broker/queues/call.h"
 
@@ -89,10 +90,7 @@ static bool fill_counts(struct esk_request *request, struct esk_buffer *out) {
 static void hide_denied(struct describe_call *call) {
     const struct esk_caller *caller = &call->request->caller;
     struct esk_queue_call *counted = &call->queue_call;
-    if (esk_caller_is_denied(caller, ESK_ACL_DESCRIBE_CONFIGS, ESK_RESOURCE_GROUP,
-                             call->progress.group) ||
-        esk_caller_is_denied(caller, ESK_ACL_DESCRIBE, ESK_RESOURCE_TOPIC,
-                             counted->dead_letter_topic)) {
+    if (esk_dead_letter_topic_is_hidden(caller, call->progress.group, counted->dead_letter_topic)) {
         counted->dead_letter_topic.size = counted->dead_letter_error.size = 0;
     }
 }
