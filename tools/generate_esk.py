@@ -107,6 +107,7 @@ and errors, for example as `\\u001b`. A pipe or a file receives the original byt
 | 0 | The command succeeded. |
 | 1 | The broker was unreachable or returned an error, or a file could not be read. |
 | 2 | The command line is invalid. |
+| 3 | `esk search` failed or is incomplete. For that command, 1 means that no record matches. |
 | 130 | The command was interrupted by Ctrl-C (SIGINT). |
 | 141 | The reader of the output, such as `head`, closed the pipe (SIGPIPE). |
 | 143 | The command was ended by SIGTERM. |

@@ -6,6 +6,7 @@ import pytest
 
 from harness.access import Admin
 from harness.kafka import batch
+from harness.recovery import restored
 from harness.transactions import Producer
 
 ORDERS = [
@@ -41,6 +42,8 @@ def test_all_conditions_must_hold(orders):
         ("--contains phone", [1]),
         ("--record-key b", [2]),
         ("--record-key b -i", [1, 2]),
+        ("--record-key a --record-key b --record-key c", [0, 2]),
+        ("--record-key a --record-key b --header via", [0]),
         ("--header via", [0, 1, 3]),
         ("--header via=", [3]),
         ("--header via=shop", []),
@@ -64,8 +67,8 @@ def test_mistakes_are_named(orders):
     for arguments, code, words in [
         (["search", "t"], 2, "needs a condition"),
         (["search", "t", "--contains", "absent"], 1, "no record matches in 4 offsets"),
-        (["search", "t", "--where", "total"], 1, "where"),
-        (["search", "t", *["--contains", "x"] * 17], 1, "at most 16 conditions"),
+        (["search", "t", "--where", "total"], 3, "where"),
+        (["search", "t", *["--contains", "x"] * 17], 3, "at most 16 conditions"),
         (["consume", "t", "--until", "soon"], 2, "--until 'soon'"),
         (["consume", "t", "--until", "1", "-f"], 2, "cannot be used with"),
     ]:
@@ -103,4 +106,34 @@ def test_a_search_needs_the_right_to_read(make_broker):
     admin.http.produce("t", "secret")
     result = admin.broker.esk("--key", admin.add_user("eve").secret, "search", "t", "--contains",
                               "secret", check=False)
-    assert (result.returncode, result.stdout) == (1, "")
+    assert (result.returncode, result.stdout) == (3, "")
+
+
+def test_a_failed_search_has_its_own_exit_code(orders):
+    assert orders.esk("search", "missing", "--contains", "x", check=False).returncode == 3
+    assert orders.esk("search", "t", "--contains", "x", "--ca", "/missing", "--server",
+                      f"https://{orders.address}", check=False).returncode not in (0, 1)
+
+
+def test_a_topic_with_a_schema_gets_a_hint_at_decode(orders, client):
+    assert orders.esk("search", "t", "--contains", "total").stderr == ""
+    schema = {"type": "record", "name": "P", "fields": [{"name": "id", "type": "long"}]}
+    assert client.post("/subjects/t-value/versions", {"schema": json.dumps(schema)}).status == 200
+    client.produce("t", "\0\0\0\0\1\x7e")
+    for condition in ["--contains", "63"], ["--where", "id=63"]:
+        assert "add --decode" in orders.esk("search", "t", *condition, check=False).stderr
+        decoded = orders.esk("search", "t", *condition, "--decode")
+        assert (decoded.stdout, decoded.stderr) == ('{"id":63}\n', "")
+
+
+def test_the_offsets_that_a_recovery_skipped_are_not_counted(orders, make_broker):
+    broker = restored(make_broker, orders)
+    broker.client().produce("t", "later")
+    assert "in 5 offsets" in broker.esk("search", "t", "--contains", "nowhere", check=False).stderr
+    answer = broker.client().get("/topics/t/records?contains=nowhere").json
+    assert (answer["scanned"], answer["remaining"]) == (5, 0)
+
+
+def test_consume_warns_that_key_is_no_filter(orders):
+    assert "esk search --record-key" in orders.esk("consume", "t", "--key", "a").stderr
+    assert orders.esk("consume", "t", "--key", "esk_secret").stderr == ""

@@ -54,15 +54,22 @@ static void list_unavailable(const struct job *job) {
     }
 }
 
+/* Returns the unread offsets as the response counts them: without those that a recovery skipped,
+ * but never 0 while the scan goes on. */
+static uint64_t count_unread(const struct eski_partition_cursor *cursor) {
+    const uint64_t count = esk_offset_distance(&cursor->gaps, cursor->low, cursor->high);
+    return eski_partition_cursor_unread(cursor) > 0 ? ESK_MAX(count, (uint64_t)1) : 0;
+}
+
 static void finish_browse(struct job *job, enum esk_err err) {
     struct esk_browse *browse = job->browse;
     browse->remaining = 0;
     for (uint32_t i = 0; i < job->cursor_count; i++) {
         eski_partition_cursor_clear(&job->cursors[i]);
-        browse->remaining += eski_partition_cursor_unread(&job->cursors[i]);
+        browse->remaining += count_unread(&job->cursors[i]);
     }
     if (err == ESK_OK) {
-        browse->scanned = job->unread_at_first - browse->remaining;
+        browse->scanned = job->unread_at_first - ESK_MIN(browse->remaining, job->unread_at_first);
         browse->position = eski_partition_cursor_position(&job->cursors[0]);
         list_unavailable(job);
         browse->next.size = 0;
@@ -173,7 +180,7 @@ static void consumed(struct esk_consume *consume, enum esk_err err) {
         err = eski_no_leader(&consume->error); /* A stale replica has served this read. */
     }
     if (err == ESK_ERR_UNAVAILABLE && job->browse->is_partial) {
-        job->unread_at_first -= eski_partition_cursor_unread(job->heap[0]);
+        job->unread_at_first -= count_unread(job->heap[0]);
         job->heap[0]->is_unavailable = true;
         emit_matches(job);
         eski_post(job->home, &job->mail, read_or_finish);
@@ -213,7 +220,7 @@ static void merge(struct job *job) {
         }
         uint64_t unread = eski_partition_cursor_unread(cursor);
         if (unread > 0) {
-            job->unread_at_first += unread;
+            job->unread_at_first += count_unread(cursor);
             job->heap[job->heap_count++] = &job->cursors[i];
         }
     }
@@ -263,6 +270,7 @@ static enum esk_err make_cursors(struct job *job, const struct esk_topic_stats_e
             .partition = first + i,
             .is_backward = browse->newest_first,
             .is_preferred = (int32_t)(first + i) == preferred,
+            .gaps = stats->gaps,
             .low = stats->start_offset,
             .high = browse->shows_uncommitted ? stats->high_watermark : stats->stable_offset,
             .log_end = stats->high_watermark,

@@ -8,6 +8,7 @@
 
 #include "base/list.h"
 #include "broker/browse/browse.h"
+#include "model/offset_gaps.h"
 
 /* A cursor's timestamp while it is unknown. Such a partition is read before any record is
  * returned. */
@@ -35,6 +36,7 @@ struct eski_partition_cursor {
     struct esk_link matches; /* In ascending offset order. */
     uint32_t match_count;
     uint64_t match_bytes;
+    struct esk_offset_gaps gaps;
 };
 
 /* --- Operations on a partition cursor (partition_cursor.c) --- */

@@ -221,3 +221,13 @@ const char *esk_isolation_query(const struct esk_session *session) {
         strcmp(esk_arguments_text(session->arguments, "isolation"), "read_committed") == 0;
     return is_default ? "" : "&isolation=read_uncommitted";
 }
+
+/* The value is not printed, because it may be a proxy's secret. */
+void esk_hint_at_key_option(const struct esk_arguments *arguments, const char *purpose) {
+    static const char prefix[] = "esk_";
+    const char *key = esk_arguments_text(arguments, "key");
+    if (key != NULL && *key != '\0' && strncmp(key, prefix, strlen(prefix)) != 0) {
+        (void)esk_print_error(0, "--key is the secret of an API key (esk_...), and does not %s",
+                              purpose);
+    }
+}

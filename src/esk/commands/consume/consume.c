@@ -123,11 +123,11 @@ int eski_consume_commit(struct eski_consume_state *consumer, struct eski_cursor 
 
 void eski_consume_stop(struct eski_consume_state *consumer, struct eski_cursor *cursor) {
     cursor->is_stopped = consumer->has_stopped = true;
-    (void)esk_print_error(
-        ESK_EXIT_FAILED,
-        "partition %" PRIu32 " is read up to offset %" PRIu64
-        ": the next record is not UTF-8; use --encoding raw or --encoding base64 to print it",
-        cursor->partition, cursor->offset);
+    (void)esk_print_error(ESK_EXIT_FAILED,
+                          "partition %" PRIu32 " is read up to offset %" PRIu64
+                          ": the next record is not UTF-8; use --encoding raw or --encoding base64 "
+                          "to print it, or --decode if it has a schema",
+                          cursor->partition, cursor->offset);
 }
 
 static int check_topic_id(struct eski_consume_state *consumer, const struct esk_json_value *root) {

@@ -11,6 +11,8 @@
 
 #define ANSWER_RECORDS_MAX 1000
 #define HTTP_THROTTLED 429
+#define EXIT_NO_MATCH 1
+#define EXIT_SEARCH_FAILED 3
 
 struct search {
     struct eski_consume_state consumer;
@@ -87,12 +89,33 @@ static int search_partition(struct search *search, struct eski_cursor *cursor) {
         if (esk_json_field_number(&root, "remaining") == 0) {
             cursor->offset = cursor->until;
         }
-        search->scanned += cursor->offset - before;
+        search->scanned += esk_offset_distance(&cursor->gaps, before, cursor->offset);
         search->scanned_bytes += esk_json_field_number(&root, "scanned_bytes");
         esk_progress_show(&search->progress, search->scanned, consumer->printed,
                           search->scanned_bytes);
     }
     return ESK_EXIT_DONE;
+}
+
+/* The fields of a record with a schema are not text, so a search of its bytes may miss them. */
+static void hint_at_decoding(const struct eski_consume_state *consumer) {
+    struct esk_session *session = consumer->session;
+    if (esk_arguments_given(session->arguments, "decode")) {
+        return;
+    }
+    char *path = esk_path("/topics/", consumer->topic, "/schemas");
+    struct esk_json_value root, part;
+    if (esk_session_exchange(session, "GET", path, esk_slice(NULL, 0)) == ESK_EXIT_DONE &&
+        session->client.answer.status == 200 &&
+        esk_session_read(session, &session->client.answer, &root) == ESK_EXIT_DONE &&
+        ((esk_json_find(&root, "value", &part) && part.type == ESK_JSON_OBJECT) ||
+         (esk_json_find(&root, "key", &part) && part.type == ESK_JSON_OBJECT))) {
+        (void)esk_print_error(0,
+                              "%s has a schema; add --decode to search and print the fields of its "
+                              "records instead of their bytes",
+                              consumer->topic);
+    }
+    free(path);
 }
 
 int esk_search(struct esk_session *session) {
@@ -103,12 +126,15 @@ int esk_search(struct esk_session *session) {
         return code;
     }
     code = eski_consume_init(consumer, session, NULL);
+    if (code == ESK_EXIT_DONE) {
+        hint_at_decoding(consumer);
+    }
     uint64_t total = 0;
     for (size_t i = 0; i < consumer->cursor_count; i++) {
         struct eski_cursor *cursor = &consumer->cursors[i];
         cursor->until = ESK_MIN(cursor->until, cursor->end);
         cursor->offset = ESK_MAX(cursor->offset, cursor->start);
-        total += cursor->offset < cursor->until ? cursor->until - cursor->offset : 0;
+        total += esk_offset_distance(&cursor->gaps, cursor->offset, cursor->until);
     }
     search.progress = esk_progress_begin(session->shows_progress, 0, total);
     for (size_t i = 0; code == ESK_EXIT_DONE && i < consumer->cursor_count; i++) {
@@ -118,10 +144,11 @@ int esk_search(struct esk_session *session) {
     if (code == ESK_EXIT_DONE && consumer->left > 0) {
         eski_consume_warn_of_transactions(consumer);
     }
-    if (code == ESK_EXIT_DONE && consumer->printed == 0 && !consumer->has_stopped) {
-        code = esk_print_error(ESK_EXIT_FAILED, "no record matches in %" PRIu64 " offsets of %s",
+    esk_buffer_fini(&search.conditions);
+    code = eski_consume_fini(consumer, code);
+    if (code == ESK_EXIT_DONE && consumer->printed == 0) {
+        return esk_print_error(EXIT_NO_MATCH, "no record matches in %" PRIu64 " offsets of %s",
                                search.scanned, consumer->topic);
     }
-    esk_buffer_fini(&search.conditions);
-    return eski_consume_fini(consumer, code);
+    return code == ESK_EXIT_FAILED ? EXIT_SEARCH_FAILED : code;
 }

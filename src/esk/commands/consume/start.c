@@ -270,6 +270,8 @@ int eski_consume_init(struct eski_consume_state *consumer, struct esk_session *s
         .counted_ms = esk_steady_ms(),
         .left = most->count ? most->number : UINT64_MAX,
     };
+    esk_hint_at_key_option(session->arguments,
+                           "select records; for that use esk search --record-key");
     int code = esk_printer_init(&consumer->printer, session);
     code = code == ESK_EXIT_DONE ? esk_printer_set_decoding(&consumer->printer) : code;
     return code == ESK_EXIT_DONE ? find_starts(consumer) : code;

@@ -8,7 +8,6 @@
 
 #include <inttypes.h>
 
-#define SECRET_PREFIX "esk_"
 #define LINES_EXAMINED_MAX 100 /* Only this many plain lines are examined. */
 
 static const char *const record_fields[] = {"key",
@@ -29,18 +28,6 @@ static const char *const record_fields[] = {"key",
                                             "headers_encoding",
                                             "headers_error",
                                             NULL};
-
-/* Warns if --key looks like a record key. The value is not printed, because it may be a proxy's
- * secret. */
-void eski_hint_at_key_option(const struct esk_arguments *arguments) {
-    const char *key = esk_arguments_text(arguments, "key");
-    if (key != NULL && *key != '\0' && strncmp(key, SECRET_PREFIX, strlen(SECRET_PREFIX)) != 0) {
-        (void)esk_print_error(0,
-                              "--key is the secret of an API key (esk_...), and does not set the "
-                              "records' key; for that use --record-key, --key-separator or "
-                              "--key-field");
-    }
-}
 
 static bool is_record_field(struct esk_slice name) {
     const char *const *field = record_fields;

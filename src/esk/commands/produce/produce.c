@@ -269,7 +269,9 @@ int esk_produce(struct esk_session *session) {
     if (code != ESK_EXIT_DONE) {
         return code;
     }
-    eski_hint_at_key_option(arguments);
+    esk_hint_at_key_option(
+        arguments,
+        "set the records' key; for that use --record-key, --key-separator or --key-field");
     struct esk_error error;
     bool keeps_bytes = esk_arguments_number(arguments, "raw") != 0;
     if (esk_lines_check(arguments->arguments + 1, arguments->count - 1, keeps_bytes, &error) !=

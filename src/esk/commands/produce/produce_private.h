@@ -104,7 +104,6 @@ struct eski_produce_hints {
     unsigned line_count; /* The non-blank lines examined. */
     bool has_warned;
 };
-void eski_hint_at_key_option(const struct esk_arguments *arguments);
 /* Warns if a line that is stored verbatim, without a key, looks like JSON records. Overwrites
  * producer->document. */
 void eski_hint_at_plain_line(struct eski_produce_hints *hints, struct eski_produce_state *producer,

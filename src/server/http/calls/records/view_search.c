@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Filters a browse by its conditions, all of which must hold. The loop collects the schemas of each
- * read, and a helper thread decides on each record. */
+/* Filters a browse by its conditions. All must hold, except that one of several keys is enough.
+ * The loop collects the schemas of each read, and a helper thread decides on each record. */
 #include "server/http/calls/records/records_private.h"
 
 #include "schema/search_text.h"
@@ -142,10 +142,16 @@ static bool accepts(const struct esk_browse *browse, const struct esk_record *re
                     uint64_t *work_bytes) {
     struct eski_record_view *view = ESK_CONTAINER(browse, struct eski_record_view, browse);
     const struct esk_schema_workspace *workspace = &view->decoder.schemas.workspace;
-    bool is_accepted = true;
+    bool is_accepted = true, has_key = false;
     for (size_t i = 0; is_accepted && i < view->condition_count; i++) {
         *work_bytes += i > 0 ? esk_record_size(record) : 0;
-        is_accepted = holds(view, &view->conditions[i], record);
+        struct eski_condition *condition = &view->conditions[i];
+        if (condition->kind == KEY) {
+            has_key = has_key || holds(view, condition, record);
+            is_accepted = has_key || (i + 1 < view->condition_count && condition[1].kind == KEY);
+        } else {
+            is_accepted = holds(view, condition, record);
+        }
     }
     /* This includes the work of rendering the previous record. */
     *work_bytes += (workspace->steps - view->counted_steps) * STEP_WORK_BYTES;
