@@ -10,6 +10,13 @@ import { curlBox, soft } from './widgets.js';
 
 const DISKS = { path: '/cluster', query: { disks: 1 } };
 
+function useOf({ records_bytes, disk_total_bytes, disk_used_percent }) {
+  if (!disk_total_bytes) return null;
+  const used = disk_used_percent / 100;
+  const records = Math.min(Number(records_bytes) / Number(disk_total_bytes), used);
+  return bar(['own', records], ['others', used - records]);
+}
+
 export function disksPanel(page) {
   const table = new Table(page, {
     label: 'Disk use',
@@ -19,11 +26,11 @@ export function disksPanel(page) {
       { title: 'Records', kind: 'number', width: 9, cell: row => size(row.records_bytes) },
       { title: 'Free', kind: 'number', width: 9,
         cell: ({ free_bytes }) => free_bytes === null ? soft('unknown') : size(free_bytes) },
-      { title: 'Records as a share of records and free space', kind: 'minor',
-        cell: ({ records_bytes, free_bytes }) => free_bytes !== null &&
-          bar(['own', records_bytes / (records_bytes + Number(free_bytes) || 1)]) },
+      { title: 'Used by records and by other files', kind: 'minor', cell: useOf },
     ],
   });
-  return panel(page, { request: DISKS, show: ({ disks }) => table.show(disks), polls: true },
+  const show = ({ disks, nodes }) =>
+    table.show(disks.map(disk => ({ ...nodes.find(({ node }) => node === disk.node), ...disk })));
+  return panel(page, { request: DISKS, show, polls: true },
     h('h2', 'Disk use'), table.node, curlBox({}, DISKS));
 }

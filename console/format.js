@@ -16,8 +16,17 @@ function scaled(amount, units) {
 export const count = amount => whole.format(amount);
 export const counted = (amount, noun) => `${count(amount)} ${noun}${amount === 1 ? '' : 's'}`;
 export const size = bytes => scaled(bytes, SIZES);
-export const duration = ms => scaled(ms, DURATIONS);
 export const rate = perSecond => perSecond == null ? '–' : `${rough.format(perSecond)}/s`;
+
+/** From a minute on, in two whole units: "1 min 16 s". */
+export function duration(amount) {
+  const ms = Number(amount);
+  if (ms < DURATIONS.min) return scaled(ms, DURATIONS);
+  const [[minor, step], [major, factor]] =
+    Object.entries(DURATIONS).filter(([, least]) => ms >= least).slice(-2);
+  const rest = Math.floor(ms % factor / step);
+  return `${count(Math.floor(ms / factor))} ${major}${rest ? ` ${rest} ${minor}` : ''}`;
+}
 
 /** "1.5 GiB" or "4096" as an exact BigInt; null when it is neither. */
 function readAmount(text, units) {

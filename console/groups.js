@@ -17,6 +17,7 @@ export const NO_GROUPS =
   'There are no groups yet. A group appears when a consumer joins it or commits an offset.';
 
 const RETENTION_WARNING_PERCENT = 80; // as in the alert EskerGroupNearRetention
+const STEADY_SHARE = 0.2; // Rates that differ by less count as equal.
 const lags = new Trends(13); // a minute of polls
 
 export const withTrends = groups => groups.map(group =>
@@ -28,13 +29,15 @@ function lagOf({ lag, unavailable_partitions }) {
   return unavailable_partitions ? `≥ ${count(lag)}` : count(lag);
 }
 
-function trendOf({ lag, trend, unavailable_partitions }) {
+/** The broker's rates decide, because the lag rises and falls between a group's commits. */
+function trendOf({ lag, trend, unavailable_partitions, produced_per_s, consumed_per_s }) {
   if (lag === null) return soft('no topics');
   if (unavailable_partitions) return badge('warn', `${count(unavailable_partitions)} unreadable`);
   if (lag === 0) return badge('good', 'no lag');
-  if (trend.perSecond === null) return soft('measuring…');
-  return [sparkline(trend.values), ' ', trend.perSecond > 0 ? badge('warn', 'growing')
-    : trend.perSecond < 0 ? badge('good', 'shrinking') : badge('plain', 'steady')];
+  if (consumed_per_s == null) return soft('measuring…');
+  const growth = (produced_per_s - consumed_per_s) / Math.max(produced_per_s, consumed_per_s);
+  return [sparkline(trend.values), ' ', growth > STEADY_SHARE ? badge('warn', 'growing')
+    : growth < -STEADY_SHARE ? badge('good', 'shrinking') : badge('plain', 'steady')];
 }
 
 /** The age of the oldest unread record, marked if retention is about to delete that record. */
@@ -63,7 +66,7 @@ export const groupColumns = {
     cell: ({ group }) => link(path`/groups/${group}`, group) },
   lag: { title: 'Lag', kind: 'number', sort: 'lag', width: 9, cell: lagOf },
   trend: { title: 'Trend', kind: 'bare', width: 11, cell: trendOf },
-  age: { title: 'Age', kind: 'number', sort: 'lag_ms', width: 7, cell: ageOf },
+  age: { title: 'Age', kind: 'number', sort: 'lag_ms', width: 8, cell: ageOf },
   members: { title: 'Members', kind: 'number', sort: 'members', width: 7,
     cell: group => count(group.members) },
   state: { title: 'State', kind: 'minor', width: 7, cell: stateOf },

@@ -46,3 +46,11 @@ export function indent(text) {
   }
   return out;
 }
+
+/** Unescapes letters and symbols. Controls and invisible characters stay escaped. */
+export const withLetters = text => text.replace(
+  /\\ud[89ab][\da-f]{2}\\ud[c-f][\da-f]{2}|\\u[\da-f]{4}|\\./gi, sequence => {
+    const letter = String.fromCharCode(
+      ...sequence.split('\\u').slice(1).map(digits => Number.parseInt(digits, 16)));
+    return /^[^\p{C}\p{Z}\p{Default_Ignorable_Code_Point}"\\]$/u.test(letter) ? letter : sequence;
+  });

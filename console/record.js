@@ -5,7 +5,7 @@ import { DECODED, WHOLE_BYTES, bytesOf, glimpse, hexDump, listing, partOf } from
 import { fill, h } from './dom.js';
 import { counted, size } from './format.js';
 import { dialog } from './forms.js';
-import { indent, isJson } from './json.js';
+import { indent, isJson, withLetters } from './json.js';
 import { panel } from './panel.js';
 import { produceDialog, unlessMirrored } from './produce.js';
 import { moment, zone } from './time.js';
@@ -26,7 +26,7 @@ function partView(title, record, whole, ...actions) {
   const isCut = part.size > SHOWN_BYTES;
   const forms = Object.entries({
     JSON: part.isText && isJson(part.data, isCut) &&
-      (() => listing(indent(part.data), { isJson: true })),
+      (() => listing(withLetters(indent(part.data)), { isJson: true })),
     Text: part.isText && (() => listing(part.data)),
     Hex: !part.schemaId && (() => listing(hexDump(bytesOf(part), innerWidth < 760 ? 6 : 16))),
   }).filter(([, make]) => make);

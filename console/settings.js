@@ -14,7 +14,7 @@ const UNITS = {
   size: { read: readSize, format: size, example: '1 GiB' },
 };
 
-function setting({ name, type, unlimited, fixed, about, ...row }, config, reset) {
+function setting({ name, type, unlimited, fixed, about, ...row }, config, defaults, reset) {
   const old = name in config ? String(config[name] ?? 'unlimited') : row.default;
   const unit = UNITS[type];
   const state = h('span');
@@ -41,7 +41,9 @@ function setting({ name, type, unlimited, fixed, about, ...row }, config, reset)
   }
 
   explain();
-  const resetter = isAdmin() && !fixed && name in config &&
+  const preset = name in defaults ? String(defaults[name] ?? 'unlimited') : row.default;
+  // The response has the settings with `shown` always, and the others only if they were set.
+  const resetter = isAdmin() && !fixed && name in config && (!row.shown || old !== preset) &&
     [' ', writeButton('Reset to default', () => reset(name), 'link')];
   return { name, read, isChanged, node: field(h('code', name), control, [state, about, resetter]) };
 }
@@ -63,6 +65,13 @@ const purgeDialog = page => removalDialog({
 export function settingsPage(page) {
   const request = { path: path`/topics/${page.name}/config` };
   const body = h('div.card');
+  let defaults = {}; // The cluster's. If they cannot be read, the built-in ones apply.
+
+  async function expand(config, signal) {
+    const answer = isAdmin() && await call({ path: '/cluster/defaults' }, signal).catch(() => null);
+    defaults = answer?.config ?? {};
+    return config;
+  }
 
   const reset = name => call({ method: 'DELETE', path: `${request.path}/${name}` }).then(saved => {
     show(saved);
@@ -71,7 +80,7 @@ export function settingsPage(page) {
   }, error => announce(error.message));
 
   function show(config) {
-    const settings = SETTINGS.map(row => setting(row, config, reset));
+    const settings = SETTINGS.map(row => setting(row, config, defaults, reset));
     const grid = isNamed => h('div.settings',
       settings.filter(({ name }) => name in config === isNamed).map(each => each.node));
     const fields = h('div.stack', grid(true),
@@ -104,7 +113,7 @@ export function settingsPage(page) {
   });
   return [
     topicHead(page, '/config', {}),
-    panel(page, { request, show }, body,
+    panel(page, { request, expand, show }, body,
       isAdmin() && h('div.row', writeButton('Purge records…', () => purgeDialog(page), 'danger'),
         writeButton('Delete topic…', remove, 'danger'))),
   ];

@@ -8,7 +8,7 @@ import pathlib
 import tomllib
 
 TYPES = {".html": "text/html", ".css": "text/css", ".js": "text/javascript"}
-SETTING_FIELDS = ("name", "type", "choices", "unlimited", "fixed", "about")
+SETTING_FIELDS = ("name", "type", "choices", "unlimited", "fixed", "shown", "about")
 
 
 def literal(line: bytes) -> str:

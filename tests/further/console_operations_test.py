@@ -63,6 +63,8 @@ def test_the_cluster_page_explains_a_tight_disk_and_its_move(make_disk, make_clu
     disks[0].leave(150 << 20)
     tab = visit(cluster[1], "/cluster", hurry=True)
     tab.wait("document.body.innerText.includes('node 1 stays above 80 %: no other node has room')")
+    tab.wait("""[...document.querySelectorAll('[aria-label="Disk use"] path.others')]
+                .some(part => part.getBBox().width > 75)""")
     cluster.add(data_dir=make_disk(1000).data_dir)
     tab.wait("rows('Moves').some(row => row[0] + '|' + row.at(-1) === 't / 0|disk use')")
 

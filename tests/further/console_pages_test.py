@@ -86,7 +86,7 @@ def test_the_worst_group_is_first_and_polls_move_neither_focus_nor_scroll(broker
     assert [row[1] for row in tab.rows("Groups", 40)] == [str(90 - n) for n in range(40)]
     top = tab.run("named('g30').focus(); scrollY")
     commit(client, "g30", 0)
-    tab.wait("rows('Groups')[0].slice(0, 3).join() === 'g30,100,growing'")
+    tab.wait("rows('Groups')[0].slice(0, 2).join() === 'g30,100'")
     assert top > 0 and tab.run("[document.activeElement.textContent, scrollY]") == ["g30", top]
 
 
@@ -419,3 +419,34 @@ def test_every_page_is_accessible_light_dark_and_on_a_phone(make_broker, visit):
     points = broker.admin().get("/history").json["points"]
     assert sum(point["records_in"] for point in points) == 923
     assert points[1]["span_ms"] >= 9990 and points[1]["flushes"] and points[1]["flush_p99_us"]
+
+
+def test_the_trend_follows_the_brokers_rates_and_ages_have_whole_units(broker, visit):
+    tab = visit(broker, "/groups")
+    assert tab.run("""import('/console/groups.js').then(({ groupColumns }) =>
+      [50, 90, 110, 200].map(consumed_per_s => groupColumns.trend.cell({
+        lag: 500, trend: { values: [1, 500], perSecond: 99 }, produced_per_s: 100, consumed_per_s,
+      }).at(-1).textContent))""") == ["growing", "steady", "steady", "shrinking"]
+    assert tab.run("""import('/console/format.js').then(({ duration }) =>
+      [1500, 76000, 600000, 5400000, 604800000n].map(duration))""") == [
+        "1.5 s", "1 min 16 s", "10 min", "1 h 30 min", "7 d"]
+
+
+def test_only_changed_settings_can_be_reset(broker, client, visit):
+    assert client.put("/cluster/defaults", {"config": {"retention_ms": 60000}}).status == 200
+    client.create_topic("t", segment_bytes=1 << 20)
+    tab = visit(broker, "/topics/t/config")
+    tab.see("Reset to default")
+    assert tab.text.count("Reset to default") == 1
+    tab.click("Reset to default")
+    tab.see("segment_bytes has its default again")
+    assert "Reset to default" not in tab.text
+
+
+def test_the_json_view_shows_letters_and_keeps_controls_and_digits(broker, client, visit):
+    client.create_topic("t")
+    kept = r"\u001b\u202e\u200b\u0022\ud83d \\u00fc\n"
+    client.produce("t", rf'{{"a":"M\u00fcller \ud83d\ude00 {kept}","n":9007199254740993.0}}')
+    tab = visit(broker, "/topics/t/0/0")
+    tab.see("Müller 😀 ")
+    assert f"Müller 😀 {kept}" in tab.text and '"n": 9007199254740993.0' in tab.text
