@@ -34,10 +34,21 @@
 #define ESK_NO_GROUP UINT64_MAX
 #define ESK_DELETED_NAMES_MAX 1024 /* How many of the latest topic deletions are remembered. */
 
-/* A topic's round-robin position over its partitions, shared by the copies in all shards. */
+/* What this node has seen of a topic's keys (broker/metadata/split_keys.h). It is not stored. */
+struct esk_key_samples {
+    atomic_uint partition_count; /* At the last sample. */
+    /* The other members are the minutes of the monotonic clock until which each holds. */
+    atomic_uint kafka_elsewhere; /* Kafka clients do not follow the topic's partitioner. */
+    atomic_uint by_partitioner;  /* HTTP or ES01 clients follow it. */
+    atomic_uint own_elsewhere;   /* HTTP or ES01 clients choose partitions in their own way. */
+    atomic_uint paused, warned;
+};
+
+/* A topic's round-robin position and key samples, shared by the copies in all shards. */
 struct esk_topic_cursor {
     atomic_uint references;
     atomic_uint next;
+    struct esk_key_samples key_samples;
 };
 
 void esk_topic_cursor_retain(struct esk_topic_cursor *cursor);

@@ -2,6 +2,7 @@
 /* Produce in a cluster. Each partition's batch is sent as an ordered RPC, even if this node is the
  * leader, because leadership may move. The leader validates the sequences. The RPC keeps the batch
  * for retries. A conditional append has its own kind of RPC, which older nodes do not know. */
+#include "broker/metadata/split_keys.h"
 #include "broker/produce/produce_private.h"
 #include "broker/rpc/rpc.h"
 #include "partition/replicas.h"
@@ -132,6 +133,10 @@ static void serve_batch(struct esk_rpc *rpc, struct esk_partition *partition) {
                                         .expected_offset = batch->expected_offset,
                                         .strict = rpc->kind == &esk_strict_produce_rpc,
                                         .done = batch_written};
+    if (batch->part == NULL) { /* The requesting node has taken its own sample. */
+        esk_split_keys_sample(rpc->server, rpc->group_id, batch->partition,
+                              esk_slice(batch->block->data, batch->size));
+    }
     if (sequences->count == 0) {
         batch->submit.block = block_to_submit(batch);
         batch->submit.record_count = esk_load_u32(batch->block->data + ESK_BATCH_AT_RECORD_COUNT);

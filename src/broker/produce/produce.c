@@ -12,6 +12,7 @@
  * - If one partition fails after others were written, the result is an error and the written
  *   records remain. */
 #include "broker/access/quotas.h"
+#include "broker/metadata/split_keys.h"
 #include "broker/produce/produce_private.h"
 #include "platform/fair_queue.h"
 
@@ -226,6 +227,12 @@ static void part_run(struct esk_mail *mail) {
 
 static void send(struct eski_produce_job *job) {
     job->is_sent = true;
+    if (job->part_count > 0 && job->partition_count > 1) {
+        const struct eski_produce_part *first = job->parts;
+        esk_split_keys_sample(job->home, esk_partition_group(&job->groups, first->partition),
+                              first->partition,
+                              esk_slice(first->submit.block->data, first->submit.block->size));
+    }
     if (job->sequenced != NULL) {
         eski_sequenced_start(job);
         return;

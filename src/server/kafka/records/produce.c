@@ -12,6 +12,7 @@
 #include "base/min_max.h"
 #include "base/time_units.h"
 #include "broker/access/quotas.h"
+#include "broker/metadata/split_keys.h"
 #include "broker/produce/append.h"
 #include "server/connection/connection.h"
 #include "server/kafka/protocol/nodes.h"
@@ -179,6 +180,9 @@ static void append_parts(struct esk_kafka_call *call) {
         if (part->validation.batch == NULL) {
             produce->has_failure = true;
             continue;
+        }
+        if (part->validation.key_routing == ESK_KEYS_ELSEWHERE) {
+            esk_split_keys_note_kafka(call->broker, part->append.group_id);
         }
         part->append.batch = part->validation.batch;
         part->append.owner = call->caller->owner;
@@ -355,6 +359,7 @@ static int16_t add_part(const struct eski_batch_validation *validation,
     struct part *part = esk_kafka_alloc(call, 1, sizeof *part);
     part->validation = *validation;
     part->order = order;
+    part->validation.partition_count = topic->partition_count;
     part->validation.schemas =
         esk_schema_validator_acquire(call->broker, topic->name, &topic->config);
     part->append.group_id = esk_partition_group(&topic->groups, partition);

@@ -331,6 +331,9 @@ static bool take_records(struct eski_batch_validation *validation, struct candid
     if (err == ESK_OK && is_decided &&
         check_decompressed_sizes(validation, batch, was_compressed) &&
         check_records(validation, batch) && check_schemas(validation, batch)) {
+        validation->key_routing = esk_key_routing_sample(
+            batch->records, batch->header.record_count, validation->config->partitioner,
+            (uint32_t)validation->result->index, validation->partition_count);
         pack_and_store(validation, batch);
     } else if (err != ESK_OK && is_decided) {
         (void)reject(validation,

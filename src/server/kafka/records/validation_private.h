@@ -6,6 +6,7 @@
 #define ESK_SERVER_KAFKA_RECORDS_VALIDATION_PRIVATE_H
 
 #include "broker/registry/records.h"
+#include "model/key_routing.h"
 #include "model/topic_config.h"
 #include "server/kafka/protocol/call.h"
 
@@ -21,12 +22,14 @@ struct eski_batch_validation {
     struct esk_kafka_call *call;
     const struct esk_topic_config *config; /* Only the numeric fields are read. */
     struct esk_schema_validator *schemas;  /* NULL if schema_validation is off. */
+    uint32_t partition_count;
     int64_t now_ms;
     struct esk_slice records;
     int32_t checked_count; /* The records that passed schema validation in earlier turns. */
     /* Output: either `result` has an error, or `batch` is ready for esk_broker_append. */
     struct esk_kafka_produce_response_partition_produce_response *result;
     struct esk_block *batch;
+    enum esk_key_routing key_routing;
 };
 
 /* Validates one batch. *effort is roughly the number of bytes that may still be examined, and is

@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Each observation is a deadline in minutes in struct esk_key_samples. A deadline changes once a
+ * minute at most, so the shards rarely write to the memory that they share. */
+#include "broker/metadata/split_keys.h"
+
+#include "base/time_units.h"
+#include "broker/core/broker_private.h"
+#include "model/record_batch.h"
+
+#define REMEMBERED_MINUTES 60
+/* Kafka's clients learn of added partitions within metadata.max.age.ms, 5 minutes by default. */
+#define GROWTH_MINUTES 10
+
+static unsigned minute_of(const struct esk_broker_shard *shard) {
+    return (unsigned)(esk_loop_now_ns(shard->loop) / (60 * ESK_NS_PER_S));
+}
+
+bool esk_topic_splits_keys(const struct esk_broker_shard *shard, const struct esk_topic *topic) {
+    const struct esk_key_samples *samples = &topic->cursor->key_samples;
+    const unsigned now = minute_of(shard);
+    return now < atomic_load(&samples->kafka_elsewhere) &&
+           now < atomic_load(&samples->by_partitioner) &&
+           now >= atomic_load(&samples->own_elsewhere);
+}
+
+const char *esk_split_keys_remedy(const struct esk_topic *topic) {
+    return topic->config.partitioner == ESK_PARTITIONER_MURMUR2
+               ? "Let the Kafka clients hash with murmur2 as Java does; in librdkafka, set "
+                 "partitioner=murmur2_random."
+               : "Write each key with one kind of client, or move to a topic created with "
+                 "partitioner=murmur2, which hashes as Java does.";
+}
+
+static void observe(struct esk_broker_shard *shard, const struct esk_topic *topic,
+                    atomic_uint *deadline) {
+    struct esk_key_samples *samples = &topic->cursor->key_samples;
+    const unsigned now = minute_of(shard), until = now + REMEMBERED_MINUTES;
+    const unsigned earlier_count = atomic_load(&samples->partition_count);
+    if (earlier_count != topic->partition_count) {
+        atomic_store(&samples->paused, earlier_count != 0 ? now + GROWTH_MINUTES : 0);
+        atomic_store(&samples->partition_count, topic->partition_count);
+    }
+    if (now < atomic_load(&samples->paused) || atomic_load(deadline) >= until) {
+        return;
+    }
+    atomic_store(deadline, until);
+    if (esk_topic_splits_keys(shard, topic) && now >= atomic_load(&samples->warned) &&
+        now >= atomic_exchange(&samples->warned, until)) {
+        ESK_LOG(shard->broker->options.log, ESK_LOG_WARN, "keys-split",
+                "Kafka clients put this topic's keys into other partitions than HTTP and ES01 do, "
+                "so the records of one key lose their order",
+                esk_field_text("topic", topic->name),
+                esk_field_text("remedy", esk_split_keys_remedy(topic)));
+    }
+}
+
+void esk_split_keys_sample(struct esk_broker_shard *shard, uint64_t group_id, uint32_t partition,
+                           struct esk_slice batch) {
+    const struct esk_topic *topic = esk_catalogue_topic_of(&shard->catalogue, group_id);
+    if (topic == NULL) {
+        return;
+    }
+    struct esk_key_samples *samples = &topic->cursor->key_samples;
+    const enum esk_key_routing routing = esk_key_routing_sample(
+        esk_slice(batch.data + ESK_BATCH_HEADER_BYTES, batch.size - ESK_BATCH_HEADER_BYTES),
+        (int32_t)esk_load_u32(batch.data + ESK_BATCH_AT_RECORD_COUNT), topic->config.partitioner,
+        partition, topic->partition_count);
+    if (routing != ESK_KEYS_NOT_SAMPLED) {
+        observe(shard, topic,
+                routing == ESK_KEYS_ELSEWHERE ? &samples->own_elsewhere : &samples->by_partitioner);
+    }
+}
+
+void esk_split_keys_note_kafka(struct esk_broker_shard *shard, uint64_t group_id) {
+    const struct esk_topic *topic = esk_catalogue_topic_of(&shard->catalogue, group_id);
+    if (topic != NULL) {
+        observe(shard, topic, &topic->cursor->key_samples.kafka_elsewhere);
+    }
+}

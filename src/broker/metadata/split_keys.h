@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Notices topics in which one key goes to two partitions, because Kafka's clients hash keys
+ * themselves and may use another function than the topic's partitioner. Each node judges the
+ * batches that it receives or leads. Any shard may call these functions, and none blocks. */
+#ifndef ESK_BROKER_METADATA_SPLIT_KEYS_H
+#define ESK_BROKER_METADATA_SPLIT_KEYS_H
+
+#include "model/key_routing.h"
+
+struct esk_broker_shard;
+struct esk_topic;
+
+/* Samples a batch that was produced over HTTP or ES01. Such batches are not compressed. */
+void esk_split_keys_sample(struct esk_broker_shard *shard, uint64_t group_id, uint32_t partition,
+                           struct esk_slice batch);
+/* Records that a Kafka client's batch for this Raft group had ESK_KEYS_ELSEWHERE. */
+void esk_split_keys_note_kafka(struct esk_broker_shard *shard, uint64_t group_id);
+/* Returns whether both kinds of client have written keys in the last hour, and disagree. */
+bool esk_topic_splits_keys(const struct esk_broker_shard *shard, const struct esk_topic *topic);
+/* Returns the sentence that says how to make the clients agree. */
+const char *esk_split_keys_remedy(const struct esk_topic *topic);
+
+#endif

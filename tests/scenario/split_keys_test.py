@@ -1,0 +1,47 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The broker warns if Kafka's clients and HTTP put one key into different partitions."""
+import pytest
+
+from harness.kafka import batch
+from harness.kafka_errors import Errors
+from harness.waiting import until
+
+
+def write_with_kafka(broker, topic, partition):
+    answer = broker.kafka().produce(topic, batch({"key": b"k", "value": b"v"}), partition)
+    return answer["ErrorCode"] == Errors.NONE
+
+
+def write_with_http(broker, topic, **fields):
+    return broker.client().produce(topic, {"key": "k", "value": "v", **fields})[0]["partition"]
+
+
+def test_only_topics_whose_clients_disagree_are_named(broker, client):
+    for topic in "agreed", "kafka-only", "assigned", "grown", "kafka-first", "http-first":
+        client.create_topic(topic, 2)
+    right = write_with_http(broker, "agreed")
+    write_with_http(broker, "assigned", partition=1 - right)
+    for topic in "assigned", "grown", "http-first":
+        write_with_http(broker, topic)
+    broker.esk("topic", "add-partitions", "grown", "4")
+    assert write_with_kafka(broker, "agreed", right)
+    for topic in "kafka-only", "assigned", "grown", "kafka-first", "http-first", "http-first":
+        assert write_with_kafka(broker, topic, 1 - right)
+    write_with_http(broker, "kafka-first")
+    event = broker.wait_for_event("keys-split", topic="kafka-first")
+    assert "partitioner=murmur2" in event["remedy"]
+    assert [each["topic"] for each in broker.events("keys-split")] == ["http-first", "kafka-first"]
+    assert client.get("/readyz").status == 200
+
+
+@pytest.mark.slow
+def test_a_leader_notices_the_keys_that_another_node_forwards(cluster):
+    client = cluster[1].client()
+    client.create_topic("t", 2, partitioner="murmur2")
+    rows = cluster.settle().get(cluster[1], "/cluster/topics/t")["partitions"]
+    (other,) = {1, 2, 3} - {row["leader"] for row in rows}
+    wrong = 1 - write_with_http(cluster[other], "t")
+    cluster[other].client().produce("t", *({"key": str(n), "value": "v"} for n in range(20)))
+    leader = cluster[rows[wrong]["leader"]]
+    until(lambda: write_with_kafka(leader, "t", wrong))
+    assert "murmur2_random" in leader.wait_for_event("keys-split")["remedy"]
