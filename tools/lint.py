@@ -118,7 +118,8 @@ def main() -> bool:
     install_tools()
     if sys.argv[1:] == ["--format"]:
         return run_clang_format("-i")
-    return check_python() & check_languages() & run_clang_format("-n", "-Werror") & check_tidy()
+    return (check_python() & check_languages() & run_clang_format("-n", "-Werror") &
+            passes(sys.executable, "-B", "tools/check_unused.py") & check_tidy())
 
 
 if __name__ == "__main__":

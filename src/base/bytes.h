@@ -97,9 +97,6 @@ static inline uint64_t esk_read_u64(struct esk_reader *r) {
     const uint8_t *span = esk_read_span(r, 8);
     return span ? esk_load_u64(span) : 0;
 }
-static inline int8_t esk_read_i8(struct esk_reader *r) {
-    return (int8_t)esk_read_u8(r);
-}
 static inline int16_t esk_read_i16(struct esk_reader *r) {
     return (int16_t)esk_read_u16(r);
 }

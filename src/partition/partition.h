@@ -148,8 +148,6 @@ void esk_partition_trim(struct esk_partition *partition, uint64_t offset,
 /* --- Querying leader epochs, which are the Raft terms as stored in batch headers --- */
 
 int32_t esk_partition_leader_epoch(const struct esk_partition *partition);
-/* Returns the first offset of the current leader epoch. search.h finds the end of older epochs. */
-uint64_t esk_partition_epoch_start(const struct esk_partition *partition);
 /* Compares a client's leader epoch with the current epoch; -1 always passes. Returns
  * ESK_ERR_EPOCH_FENCED for an older epoch and ESK_ERR_EPOCH_UNKNOWN for a newer one. */
 enum esk_err esk_partition_check_epoch(const struct esk_partition *partition, int32_t epoch);

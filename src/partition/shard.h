@@ -126,7 +126,6 @@ bool esk_log_shard_has_space(const struct esk_log_shard *shard);
 /* Returns the monotonic time since which journal writes have been in flight without any completing,
  * or 0 if none is in flight. Any thread may call it until the stop. */
 uint64_t esk_log_shard_unfinished_since_ns(const struct esk_log_shard *shard);
-struct esk_loop *esk_log_shard_loop(const struct esk_log_shard *shard);
 struct esk_partition *esk_log_shard_find(const struct esk_log_shard *shard, uint64_t group_id);
 /* Returns the next partition, or NULL at the end. *position starts at 0. No partition may be added
  * or removed during the iteration. */

@@ -158,11 +158,6 @@ struct esk_node_status esk_transport_status(const struct esk_transport *transpor
     return find_peer(transport, node)->peer_info.status;
 }
 
-size_t esk_transport_queued_bytes(const struct esk_transport *transport, uint32_t node) {
-    const struct esk_peer_channel *channel = find_peer(transport, node)->endpoint.channel;
-    return channel != NULL ? transport->cluster->options.network->ops->queued_bytes(channel) : 0;
-}
-
 static void send_message(struct esk_transport *transport, struct esk_peer_channel *channel,
                          enum esk_delivery_kind kind, uint64_t group_id,
                          const struct esk_message_body *body) {

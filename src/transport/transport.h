@@ -67,8 +67,6 @@ bool esk_transport_send(struct esk_transport *transport, uint32_t node, enum esk
  * Ignores the queue limit. */
 void esk_transport_announce(struct esk_transport *transport, uint32_t only_node,
                             enum esk_delivery_kind kind, struct esk_slice bytes);
-/* Returns the bytes queued for the node. Bulk data is sent only while this is small. */
-size_t esk_transport_queued_bytes(const struct esk_transport *transport, uint32_t node);
 
 /* A received message, borrowed for the handler's call. */
 struct esk_delivery {

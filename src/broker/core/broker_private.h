@@ -51,7 +51,6 @@ struct esk_broker_shard {
     struct esk_transport *transport; /* NULL in a standalone broker. */
     struct eski_leaders *leaders;
     uint64_t revision; /* The last catalogue revision whose effects are complete on this node. */
-    struct esk_link revision_waits;
 
     /* Raft group 0's state machine in shard 0, and a copy in the other shards. */
     struct esk_catalogue catalogue;

@@ -75,7 +75,6 @@ void eski_shards_create(struct esk_broker *broker, uint32_t journal_count) {
         struct esk_broker_shard *shard = &broker->shards[i];
         shard->broker = broker;
         shard->index = i;
-        esk_list_init(&shard->revision_waits);
         eski_leaders_init(shard);
         shard->loop = options->loops[i % options->shard_count];
         esk_read_queue_init(&shard->reads, shard->loop);

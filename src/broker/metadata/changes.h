@@ -48,13 +48,4 @@ struct esk_change {
 };
 void esk_change_submit(struct esk_broker_shard *shard, struct esk_change *change);
 
-/* A wait for shard->revision to reach `revision`, which must be higher when the wait begins.
- * `reached` is called once. esk_list_remove on `link` cancels the wait. */
-struct esk_revision_wait {
-    struct esk_link link;
-    uint64_t revision;
-    void (*reached)(struct esk_revision_wait *wait);
-};
-void esk_broker_await_revision(struct esk_broker_shard *shard, struct esk_revision_wait *wait);
-
 #endif

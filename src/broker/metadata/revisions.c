@@ -20,16 +20,6 @@ struct revision {
     struct eski_effect effects[]; /* Indexed by shard. */
 };
 
-void esk_broker_await_revision(struct esk_broker_shard *shard, struct esk_revision_wait *wait) {
-    ESK_ASSERT(wait->revision > shard->revision);
-    struct esk_link *before = shard->revision_waits.previous;
-    while (before != &shard->revision_waits &&
-           ESK_CONTAINER(before, struct esk_revision_wait, link)->revision > wait->revision) {
-        before = before->previous;
-    }
-    esk_list_prepend(before, &wait->link);
-}
-
 /* --- Second round: notify each shard that all shards have the revision --- */
 
 static enum eski_visited finish_in_shard(struct eski_visits *visits,
@@ -37,14 +27,6 @@ static enum eski_visited finish_in_shard(struct eski_visits *visits,
     const struct revision *revision = ESK_CONTAINER(visits, struct revision, visits);
     shard->broker->changes->effects->finish(&revision->effects[shard->index]);
     shard->revision = revision->number;
-    for (struct esk_link *link; (link = esk_list_first(&shard->revision_waits)) != NULL;) {
-        struct esk_revision_wait *wait = ESK_CONTAINER(link, struct esk_revision_wait, link);
-        if (wait->revision > shard->revision) {
-            break;
-        }
-        esk_list_remove(link);
-        wait->reached(wait);
-    }
     return ESKI_VISIT_DONE;
 }
 

@@ -333,10 +333,6 @@ int32_t esk_partition_leader_epoch(const struct esk_partition *partition) {
     return (int32_t)esk_raft_group_term(partition->group);
 }
 
-uint64_t esk_partition_epoch_start(const struct esk_partition *partition) {
-    return partition->epoch_start;
-}
-
 enum esk_err esk_partition_check_epoch(const struct esk_partition *partition, int32_t epoch) {
     int32_t current = esk_partition_leader_epoch(partition);
     if (epoch == -1 || epoch == current) {
@@ -410,10 +406,6 @@ bool esk_log_shard_is_open(const struct esk_log_shard *shard) {
 
 uint64_t esk_log_shard_unfinished_since_ns(const struct esk_log_shard *shard) {
     return shard->journal == NULL ? 0 : esk_journal_unfinished_since_ns(shard->journal);
-}
-
-struct esk_loop *esk_log_shard_loop(const struct esk_log_shard *shard) {
-    return shard->loop;
 }
 
 struct esk_partition *esk_log_shard_find(const struct esk_log_shard *shard, uint64_t group_id) {

@@ -130,9 +130,8 @@ void esk_connection_write_file(struct esk_connection *connection,
  * called inside or outside `serve`. */
 void esk_connection_flush(struct esk_connection *connection);
 /* Returns an empty block of ESK_CONNECTION_BLOCK_BYTES from the shard's pool. The caller owns it,
- * and must write it or return it with esk_connection_block_give. */
+ * and must write it or release it. */
 struct esk_block *esk_connection_block_take(struct esk_connection *connection);
-void esk_connection_block_give(struct esk_connection *connection, struct esk_block **block);
 /* Returns the number of queued bytes that are not sent yet. */
 size_t esk_connection_output_bytes(const struct esk_connection *connection);
 /* Drops the client when its socket is full and more than `bytes` are unsent. With 0, the default, a

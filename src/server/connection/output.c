@@ -74,13 +74,6 @@ struct esk_block *esk_connection_block_take(struct esk_connection *connection) {
     return pool_take(&connection->shard->large);
 }
 
-void esk_connection_block_give(struct esk_connection *connection, struct esk_block **block) {
-    if (*block) {
-        give_back(connection->shard, *block);
-        *block = NULL;
-    }
-}
-
 /* --- A connection's output queue --- */
 
 void eski_output_init(struct esk_connection *connection) {

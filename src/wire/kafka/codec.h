@@ -55,7 +55,6 @@ struct esk_kafka_pieces {
 };
 void esk_kafka_pieces_init(struct esk_kafka_pieces *pieces, size_t cut_bytes);
 void esk_kafka_pieces_fini(struct esk_kafka_pieces *pieces);
-void esk_kafka_pieces_reset(struct esk_kafka_pieces *pieces); /* Keeps the allocated memory. */
 /* Works like esk_kafka_encode, but references large records instead of copying them, for use with a
  * vectored write. */
 enum esk_err esk_kafka_encode_pieces(const struct esk_kafka_layout *layout, const void *body,

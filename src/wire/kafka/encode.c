@@ -417,10 +417,6 @@ void esk_kafka_pieces_fini(struct esk_kafka_pieces *pieces) {
     esk_buffer_fini(&pieces->pieces);
 }
 
-void esk_kafka_pieces_reset(struct esk_kafka_pieces *pieces) {
-    pieces->bytes.size = pieces->pieces.size = pieces->size = 0;
-}
-
 enum esk_err esk_kafka_encode_pieces(const struct esk_kafka_layout *layout, const void *body,
                                      struct esk_kafka_pieces *pieces, struct esk_error *error) {
     struct encoder encoder = {&pieces->bytes, pieces, pieces->bytes.size, NULL, NULL};
