@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Makes settings.tar.xz and settings.json in tests/data/VERSION/ (see stored_settings.py).
+
+usage: make_settings.py VERSION ESKER ESK, with the programs of the release whose formats are kept.
+An archive that exists is never made again.
+"""
+import pathlib
+import sys
+from typing import Any
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
+
+from data.make_cluster import main
+from data.make_folder import FOREVER_MS, call, pack
+from data.stored import ask
+from data.stored_cluster import OPTIONS
+from data.stored_mirror import SOURCE_KAFKA
+from data.stored_settings import StoredSettings
+from harness import Broker
+from harness.kafka_errors import Errors
+from harness.transactions import Producer
+from harness.waiting import until
+
+
+def write(broker: Broker, name: str) -> list[str]:
+    """Returns the paths that show what it wrote."""
+    client, kafka = broker.client(), broker.kafka()
+    client.create_topic(name, segment_bytes=4096, seal_expired=True, retention_ms=FOREVER_MS)
+    for number in range(12):
+        client.produce(name, f"{number:04000}")
+    call(client, "POST", f"/subjects/{name}/versions", {"schema": '"int"'})
+    call(client, "PUT", f"/config/{name}-alias", {"alias": name})
+    call(client, "POST", "/admin/mirrors", {"name": name, "bootstrap_servers": SOURCE_KAFKA,
+                                            "exclude_topics": ["a.*"], "exclude_groups": ["b"]})
+    answer = kafka.call("AlterClientQuotas", 1, Entries=[{
+        "Entity": [{"EntityType": "client-id", "EntityName": name}],
+        "Ops": [{"Key": "request_percentage", "Value": 12.5}]}])
+    assert answer["Entries"][0]["ErrorCode"] == Errors.NONE
+    earlier, later = Producer(kafka, f"{name}-earlier"), Producer(kafka, f"{name}-later")
+    assert {earlier.send_offset(name, name, 1), later.send_offset(name, name, 2),
+            later.end(True), earlier.end(True)} == {Errors.NONE}
+    until(lambda: ask(client, f"/groups/{name}/offsets")["offsets"] == {name: {"0": 2}})
+    return [f"/topics/{name}/config", f"/topics/{name}/consume?partition=0&offset=0",
+            f"/subjects/{name}-alias/versions", f"/groups/{name}/offsets", "/admin/quotas",
+            "/admin/mirrors"]
+
+
+def make(stored: StoredSettings, cluster: Any, folder: pathlib.Path) -> None:
+    """A clean stop moves the first round to snapshots and segments. The second round follows it."""
+    broker = cluster.make_broker(*OPTIONS, data_dir=folder / "single", start=True)
+    paths = write(broker, "first")
+    broker.restart()
+    until(lambda: list(folder.rglob("summaries")))
+    paths += write(broker, "second")
+    answers = {path: ask(broker.client(), path) for path in paths}
+    broker.kill9()
+    pack(folder, stored.archive)
+    stored.save({"answers": answers})
+
+
+if __name__ == "__main__":
+    sys.exit(main(__doc__, StoredSettings, make))

@@ -1,0 +1,16 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The stored broker of tests/data/VERSION/ with the entries and files of feature level 4.
+
+settings.tar.xz holds `single`, the data directory of a killed broker with schema aliases, quotas
+that are not enforced, `seal_expired`, offsets from transactions, mirrors with exclusions and a file
+of segment summaries. settings.json holds its `answers` before the kill.
+"""
+import pathlib
+
+from data.stored import Stored
+
+
+class StoredSettings(Stored):
+    def __init__(self, folder: pathlib.Path) -> None:
+        self.archive = folder / "settings.tar.xz"
+        self.path = folder / "settings.json"

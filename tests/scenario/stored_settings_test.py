@@ -1,0 +1,22 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The entries and files of feature level 4 keep their effect (tests/data/stored_settings.py)."""
+import pytest
+import stored_cluster_test
+from stored_cluster_test import assert_same_answers
+
+from data.stored_cluster import OPTIONS
+from data.stored_settings import StoredSettings
+from harness.broker import ROOT
+
+VERSIONS = sorted(path.parent for path in (ROOT / "tests" / "data").glob("*/settings.json"))
+addresses = stored_cluster_test.addresses
+
+
+@pytest.mark.emulated
+@pytest.mark.parametrize("version", VERSIONS, ids=lambda path: path.name)
+def test_the_broker_opens_whole(addresses, version, make_broker, data_root):
+    stored = StoredSettings(version)
+    stored.unpack(data_root)
+    broker = make_broker(*OPTIONS, data_dir=data_root / "single")
+    assert_same_answers(broker.client(), stored.load()["answers"])
+    assert_same_answers(broker.restart().client(), stored.load()["answers"])
