@@ -207,7 +207,7 @@ static enum esk_err fill(struct esk_journal *journal, struct esk_file *file, uin
     enum esk_err err = ESK_OK;
     while (err == ESK_OK && from < until) {
         if (atomic_load_explicit(&journal->abandon, memory_order_relaxed)) {
-            err = esk_fail(error, ESK_ERR_AGAIN, "closing");
+            err = esk_fail(error, ESK_ERR_AGAIN, "the journal is closing");
             break;
         }
         uint64_t pause_ns =

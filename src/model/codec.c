@@ -139,7 +139,8 @@ static enum esk_err inflate_lz4(struct esk_slice input, size_t limit_bytes,
     }
     LZ4F_dctx *context;
     if (LZ4F_isError(LZ4F_createDecompressionContext(&context, LZ4F_VERSION))) {
-        return esk_fail(error, ESK_ERR_INTERNAL, "cannot start lz4");
+        return esk_fail(error, ESK_ERR_INTERNAL,
+                        "cannot start lz4: there is no memory for its state");
     }
     const size_t start = output->size;
     const uint8_t *at = input.data;
@@ -199,7 +200,8 @@ static enum esk_err inflate_zstd(struct esk_slice input, size_t limit_bytes,
     }
     ZSTD_DCtx *context = eski_inflater_zstd_context();
     if (context == NULL) {
-        return esk_fail(error, ESK_ERR_INTERNAL, "cannot start zstd");
+        return esk_fail(error, ESK_ERR_INTERNAL,
+                        "cannot start zstd: there is no memory for its state");
     }
     size_t room = (size_t)bound;
     room = is_declared ? room : eski_inflater_first_room(output, input.size, room);

@@ -180,7 +180,7 @@ static enum esk_err stop_at_entry(void *context, uint64_t group_id, const struct
     (void)group_id;
     (void)entry;
     *found = true;
-    return esk_fail(error, ESK_ERR_CORRUPT, "an entry");
+    return esk_fail(error, ESK_ERR_CORRUPT, "the journal still has an entry");
 }
 
 static bool scan_for_entries(struct esk_journal_recovery *recovery) {

@@ -126,8 +126,10 @@ static enum esk_err read_lines(char *text, struct properties *properties, struct
             return ESK_ERR_INVALID;
         }
     }
-    return properties->count > 0 ? ESK_OK
-                                 : esk_fail(error, ESK_ERR_INVALID, "set security.protocol");
+    return properties->count > 0
+               ? ESK_OK
+               : esk_fail(error, ESK_ERR_INVALID,
+                          "the credentials file has no known property; set security.protocol");
 }
 
 /* --- Their meaning --- */
@@ -241,7 +243,9 @@ enum esk_err esk_source_credentials_parse(struct esk_slice text, const char *dir
         return esk_fail(error, ESK_ERR_INVALID, "it is UTF-16; save it as UTF-8");
     }
     if (text.size > 0 && memchr(text.data, 0, text.size) != NULL) {
-        return esk_fail(error, ESK_ERR_INVALID, "it is not a text file");
+        return esk_fail(
+            error, ESK_ERR_INVALID,
+            "the credentials file has a zero byte, so it is not a text file; save it as UTF-8");
     }
     esk_buffer_grow(&credentials->text, text.size + 1); /* A reallocation would leave a copy. */
     esk_buffer_append(&credentials->text, text.data, text.size);

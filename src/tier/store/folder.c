@@ -221,7 +221,9 @@ static enum esk_err run_visit(struct visit *visit) {
     }
     switch (method) {
     case ESK_STORE_GET:
-        return esk_fail(visit->error, ESK_ERR_NOT_FOUND, "missing");
+        return esk_fail(
+            visit->error, ESK_ERR_NOT_FOUND,
+            "the object is missing from the store; check --tier, and run esk tier verify");
     case ESK_STORE_PUT:
         return put_file(visit);
     case ESK_STORE_DELETE:

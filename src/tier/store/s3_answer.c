@@ -126,7 +126,9 @@ enum esk_err eski_s3_refusal(const struct eski_s3_head *head, struct esk_slice b
                    *head->region ? esk_slice_text(head->region) : first_element(body, "<Region>"));
     if (head->status == 404 && strcmp(code, "NoSuchKey") == 0) {
         return call->method == ESK_STORE_DELETE ? ESK_OK
-                                                : esk_fail(error, ESK_ERR_NOT_FOUND, "missing");
+                                                : esk_fail(error, ESK_ERR_NOT_FOUND,
+                                                           "the object is missing from the store; "
+                                                           "check --tier, and run esk tier verify");
     }
     /* The response to a ranged GET is the whole object, which is no sign that the object is
      * damaged. */

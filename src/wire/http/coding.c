@@ -114,7 +114,8 @@ enum esk_err esk_http_inflate(enum esk_http_coding coding, struct esk_slice inpu
                : has_zlib_header(input) ? MAX_WBITS
                                         : -MAX_WBITS;
     if (input.size > UINT32_MAX || inflateInit2(&stream, bits) != Z_OK) {
-        return esk_fail(error, ESK_ERR_INTERNAL, "cannot start zlib");
+        return esk_fail(error, ESK_ERR_INTERNAL,
+                        "cannot start zlib: there is no memory for its state");
     }
     stream.next_in = (Bytef *)(uintptr_t)input.data;
     stream.avail_in = (uInt)input.size;

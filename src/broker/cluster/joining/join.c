@@ -125,7 +125,8 @@ void eski_join_receive(struct esk_broker_shard *shard, const struct esk_delivery
     struct esk_serde serde = {.in = esk_reader(delivery->body), .arena = &admission->arena};
     if (!eski_join_params_serde(&serde, &admission->join_params)) {
         respond_to_join(change, esk_fail(&change->error, ESK_ERR_VERSION,
-                                         "that node cannot read this program's request"));
+                                         "the node at this address cannot read the request to "
+                                         "join; run the same release on both nodes"));
     } else if (shard->stopping) {
         respond_to_join(change, eski_explain(ESK_ERR_UNAVAILABLE, &change->error));
     } else {

@@ -32,7 +32,8 @@ struct joining {
 static void answer_request(void *context, struct esk_slice bytes, struct esk_buffer *out) {
     struct joining *joining = context;
     struct eski_join_params request = {0};
-    struct esk_error reason = {.text = "that node cannot read this program's request"};
+    struct esk_error reason = {.text = "the node at this address cannot read the request to join; "
+                                       "run the same release on both nodes"};
     struct esk_arena arena;
     esk_arena_init(&arena, 0);
     struct esk_serde serde = {.in = esk_reader(bytes), .arena = &arena};
@@ -85,7 +86,10 @@ static enum esk_err request_join_at(struct joining *joining, const char *address
         struct esk_serde serde = {.in = esk_reader(esk_buffer_slice(&reply)), .arena = &arena};
         err = eski_join_response_serde(&serde, &response)
                   ? adopt_response(joining, &response, error)
-                  : esk_fail(error, ESK_ERR_VERSION, "this program cannot read its answer");
+                  : esk_fail(
+                        error, ESK_ERR_VERSION,
+                        "the response to the request to join is malformed; check that the address "
+                        "is a node's cluster port, and that both nodes run the same release");
     }
     if (err != ESK_OK) {
         esk_wrap(error, "--join %s", address);

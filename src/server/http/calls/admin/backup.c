@@ -45,7 +45,8 @@ static bool fill_archive(struct esk_request *request, struct esk_buffer *out) {
     if (esk_caller_is_revoked(&request->caller)) {
         backup->err = esk_caller_ended_error(&request->caller, &backup->error);
     } else if (esk_connection_stopping(request->connection)) {
-        backup->err = esk_fail(&backup->error, ESK_ERR_UNAVAILABLE, "it is shutting down");
+        backup->err = esk_fail(&backup->error, ESK_ERR_UNAVAILABLE,
+                               "it is shutting down; repeat the backup when the broker is back");
     }
     if (backup->err) {
         write_failure(request, out);
