@@ -7,6 +7,7 @@ from typing import Any
 
 PROTOCOLS = ("kafka", "http", "es01")
 RESOURCES = ("topic", "group", "transactional_id", "subject", "cluster", "or_cluster")
+CHECKS = (*RESOURCES, "login")
 OPERATIONS = ("Read", "Write", "Create", "Delete", "Alter", "Describe", "ClusterAction",
               "DescribeConfigs", "AlterConfigs", "IdempotentWrite")
 
@@ -42,12 +43,15 @@ def load(text: str) -> list[Need]:
     seen = set()
     for need in needs:
         about = need.get("about")
-        if not about or not set(need) <= {"about", "login", "rule", *PROTOCOLS, *RESOURCES}:
+        if not about or not set(need) <= {"about", "rule", "without", *PROTOCOLS, *CHECKS}:
             raise ValueError(f"{about}: the row has an unknown column")
         operations = [need[resource] for resource in RESOURCES if resource in need]
         is_ruled = bool(operations or need.get("login")) != ("rule" in need)
         if not is_ruled or not set(operations) <= set(OPERATIONS):
             raise ValueError(f"{about}: a row needs `rule`, or some of {', '.join(OPERATIONS)}")
+        for column in CHECKS:
+            if "rule" not in need and (column in need) == (column in need.get("without", [])):
+                raise ValueError(f"{about}: give the column `{column}`, or list it in `without`")
         for request in requests_of(need):
             if request in seen:
                 raise ValueError(f"{about}: {request[1]} is in two rows")
