@@ -18,6 +18,7 @@ if(NOT CMAKE_BUILD_TYPE)
     set(CMAKE_BUILD_TYPE RelWithDebInfo)
 endif()
 set(ESK_SANITIZE "" CACHE STRING "Value of -fsanitize=, empty for none")
+option(ESK_COVERAGE "Count the lines and branches that run (clang only)" OFF)
 option(ESK_FUZZ "Build the libFuzzer targets (clang only)" OFF)
 
 find_program(CCACHE_PROGRAM ccache)

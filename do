@@ -13,6 +13,7 @@ usage: ./do COMMAND
   quick              the unit tests, the style checks and a few scenarios: under a minute
   check [PART...]    what CI runs: test, linters, and a share of the slow tests and sanitizers
   check --full       all parts of the check; check --help lists them
+  coverage [NAME]    report the lines and branches that the tests run, or those with NAME in them
   bench NAME         run one benchmark of bench/
   fuzz TARGET [ARGS] fuzz one target of tests/fuzz until it fails or is stopped
   sim [SEED]         simulate: one seed, or seeds 1 to 2,000
@@ -139,6 +140,11 @@ quick)
 check)
     command -v python3 >/dev/null || packages build
     exec python3 -B "$root/tools/check.py" "$@"
+    ;;
+coverage)
+    packages build test check
+    compile coverage
+    exec sh "$root/tools/coverage.sh" "$@"
     ;;
 bench)
     [ $# -gt 0 ] || {

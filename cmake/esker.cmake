@@ -41,6 +41,12 @@ if(ESK_SANITIZE)
     endif()
     target_link_options(esk_flags INTERFACE -fsanitize=${ESK_SANITIZE})
 endif()
+if(ESK_COVERAGE)
+    # The counters live in a mapped file, so they survive a broker that a test kills.
+    target_compile_options(esk_flags INTERFACE -fprofile-instr-generate -fcoverage-mapping
+        -fprofile-update=atomic "SHELL:-mllvm -runtime-counter-relocation")
+    target_link_options(esk_flags INTERFACE -fprofile-instr-generate)
+endif()
 if(ESK_FUZZ)
     target_compile_options(esk_flags INTERFACE -fsanitize=fuzzer-no-link)
     target_link_options(esk_flags INTERFACE -fsanitize=fuzzer-no-link)

@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Usage: run_tests.sh PRESET CTEST-ARGUMENT...
-# Runs tests of build/PRESET, and then names the twenty slowest, the skipped and the failed tests.
+# Runs tests of build/PRESET, names those that failed, and ends with one line of counts.
 set -eu
 
 root=$(CDPATH= cd -- "$(dirname -- "$0")/.." && pwd)
@@ -18,10 +18,13 @@ jobs=$((${ESKER_TESTS_PER_CORE:-2} * $(nproc)))
 
 status=0
 ESKER_CASES=$directory/cases.log ctest --test-dir "$directory" -j "$jobs" --output-on-failure \
-    --no-tests=error --output-log "$directory/tests.log" "$@" || status=$?
-printf '\nThe slowest tests:\n'
+    --no-label-summary --no-tests=error --output-log "$directory/tests.log" "$@" || status=$?
 awk '$3 ~ /^#/ && $NF == "sec" { printf "%7.1f s  %s\n", $(NF - 1), $4 }' \
-    "$directory/tests.log" | sort -rn | sed -n 1,20p
-python3 -B "$root/tools/skipped_cases.py" "$directory"
+    "$directory/tests.log" | sort -rn >"$directory/times.txt"
+python3 -B "$root/tools/skipped_cases.py" "$directory" >"$directory/skipped.txt"
+echo "The tests' times are in build/$preset/times.txt, and the skipped cases in skipped.txt."
 [ ! -f "$failed" ] || sed "s|^[0-9]*:|FAILED in build/$preset: |" "$failed" >&2
+awk '$2 == "Test" && $3 ~ /^#/ { n[/ Passed / ? "passed" : /\*Skipped/ ? "skipped" : "failed"]++ }
+    END { printf "%d passed, %d failed, %d skipped\n", n["passed"], n["failed"], n["skipped"] }' \
+    "$directory/tests.log"
 exit "$status"
