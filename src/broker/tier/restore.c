@@ -157,9 +157,9 @@ static enum esk_err restore_topic(struct eski_restore *restore, const struct esk
     }
     if (err == ESK_OK &&
         (!esk_tier_same_uuid(topic.uuid, old->uuid) || topic.groups.count != old->groups.count)) {
-        err =
-            esk_fail(restore->error, ESK_ERR_CONFLICT,
-                     "the topic was created again or got partitions since this restore began; restore into an empty cluster");
+        err = esk_fail(restore->error, ESK_ERR_CONFLICT,
+                       "the topic was created again or got partitions since this restore began; "
+                       "restore into an empty cluster");
     }
     bool has_lists = eski_restore_has_manifests(restore, old);
     if (err == ESK_OK && has_lists) {
