@@ -82,5 +82,5 @@ def test_without_a_key_a_caller_learns_only_yes_or_no(make_broker):
     assert admin.get("/cluster/may-stop/partitions").json["may_stop"] is False
     assert [admin.get(f"/cluster/may-stop/partitions?node={node}").status
             for node in ("1", "2", "0", "one")] == [200, 404, 400, 400]
-    for wrong in ["0"], ["one"], ["1", "--brief"]:
+    for wrong in ["0"], ["99999999999"], ["1", "--brief"]:
         assert broker.esk("cluster", "may-stop", *wrong, check=False).returncode == 2

@@ -39,8 +39,8 @@ static bool is_named(const struct cluster_node *viewer, const struct cluster_nod
     static struct esk_health health;
     esk_broker_overview(esk_broker_shard(viewer->broker, 0), &overview);
     esk_health_of(&overview, &health);
-    for (uint32_t i = 0; i < health.reason_count; i++) {
-        if (strcmp(health.reasons[i].name, reason) == 0) {
+    for (uint32_t i = 0; i < ESK_REASON_COUNT; i++) {
+        if (strcmp(esk_reason_table[i].name, reason) == 0) {
             return esk_node_set_has(&health.reasons[i].nodes, node->id);
         }
     }
