@@ -74,6 +74,20 @@ def test_json_is_written_and_read_with_the_topics_schema(client, kind, schema, v
     assert tombstone["value"] is None
 
 
+def test_a_built_in_type_may_be_named_relative_to_the_package(client):
+    text = ('syntax = "proto3"; package %s; import "google/protobuf/type.proto";'
+            "message Note { %s kind = 1; }")
+    for package, name in [("google.protobuf", "Syntax"), ("google.protobuf.inner", "Syntax"),
+                          ("google.api", "protobuf.Syntax")]:
+        client.create_topic(package)
+        short, full = (register(client, f"{package}-value", text % (package, spelling), "PROTOBUF")
+                       for spelling in (name, "google.protobuf.Syntax"))
+        client.produce(package, {"value": {"kind": "SYNTAX_PROTO3"}}, encoding="schema")
+        assert short == full and stored(client, package) == [framed(short, b"\0\x08\x01")]
+    unknown = {"schemaType": "PROTOBUF", "schema": text % ("google.protobufs", "Syntax")}
+    assert client.post("/subjects/other/versions", unknown).status == 422
+
+
 def test_a_produce_chooses_versions_messages_and_key_schemas(client):
     client.create_topic("t")
     old = register(client, "t-value", 'syntax = "proto3"; message A {}', "PROTOBUF")

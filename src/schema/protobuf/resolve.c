@@ -5,9 +5,12 @@
  * imports import publicly. */
 #include "schema/protobuf/build_private.h"
 
+#include "base/min_max.h"
+
 /* The most bytes of names examined to resolve a schema's types, which takes about a second. */
 #define WORK_MAX 2000000000u
 #define IMPORT_DEPTH_MAX 1000
+#define BUILTIN_PACKAGE_BYTES_MAX (sizeof("google.protobuf") - 1)
 
 struct symbol {
     enum { MESSAGE, ENUM, SERVICE, PACKAGE } kind;
@@ -187,6 +190,26 @@ static const struct symbol *look_up(const struct eski_proto_file *file, struct e
     return NULL;
 }
 
+/* Returns the full name of the built-in type that `name` denotes in the file's package or in an
+ * enclosing package, or else `name`. The data is NULL if the set's memory is used up. */
+static struct esk_slice qualify_builtin(const struct eski_proto_file *file, struct esk_slice name) {
+    struct esk_buffer *path = &file->set->scratch;
+    for (size_t size = ESK_MIN(file->package.size, BUILTIN_PACKAGE_BYTES_MAX); size > 0; size--) {
+        if (size < file->package.size && file->package.data[size] != '.') {
+            continue;
+        }
+        path->size = 0;
+        esk_buffer_append(path, file->package.data, size);
+        esk_buffer_u8(path, '.');
+        eski_append(path, name);
+        if (eski_proto_is_builtin_type(esk_buffer_slice(path)) ||
+            eski_proto_is_descriptor_type(esk_buffer_slice(path))) {
+            return join(file->set, esk_slice(file->package.data, size), name);
+        }
+    }
+    return name;
+}
+
 static enum esk_err resolve(const struct eski_proto_message *scope, struct eski_proto_type *type) {
     const struct eski_proto_file *file = scope->file;
     struct eski_proto_set *set = file->set;
@@ -214,6 +237,10 @@ static enum esk_err resolve(const struct eski_proto_message *scope, struct eski_
         return ESK_OK;
     }
     /* The type is unknown. It may be a message or an enum in a file that was not supplied. */
+    name = is_absolute ? name : qualify_builtin(file, name);
+    if (name.data == NULL) {
+        return ESK_ERR_TOO_LARGE;
+    }
     type->name = name;
     type->kind = ESKI_PROTO_NAMED;
     set->needs_descriptor = set->needs_descriptor || eski_proto_is_descriptor_type(name);
