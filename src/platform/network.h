@@ -68,6 +68,8 @@ struct esk_port {
     void (*ended)(struct esk_port *port, struct esk_peer_channel *channel, enum esk_channel_end why,
                   const char *detail);
     void (*closed)(struct esk_port *port);
+    /* If a name has several addresses, `connect` begins with this one, modulo their number. */
+    uint32_t first_address;
 };
 
 struct esk_network;

@@ -19,7 +19,7 @@ struct esk_cluster *esk_cluster_create(const struct esk_cluster_options *options
     cluster->options = *options;
     for (uint32_t i = 0; i < options->shard_count; i++) {
         struct esk_transport *transport = &cluster->transports[i];
-        transport->port = (struct esk_port){i, eski_port_received, eski_port_ended, port_closed};
+        transport->port = (struct esk_port){i, eski_port_received, eski_port_ended, port_closed, 0};
         transport->cluster = cluster;
         transport->loop = options->loops[i];
         esk_list_init(&transport->inbound_channels);

@@ -3,6 +3,7 @@
  * thread posts mails to the loop, and polls atomic flags for the results. */
 #include "transport/join_request.h"
 
+#include "base/hash.h"
 #include "base/time_units.h"
 #include "transport/cluster_private.h"
 
@@ -42,6 +43,7 @@ struct esk_join_port {
     struct esk_mail open_mail, close_mail;
     atomic_bool is_closed;
     struct attempt attempt;
+    uint32_t attempt_count;
     struct received received[RECEIVED_MAX];
 };
 
@@ -72,6 +74,12 @@ static void send_request(struct esk_mail *mail) {
     struct esk_network *network = port->options.network;
     attempt->channel = network->ops->connect(network, &port->port, attempt->address);
     attempt->channel->context = attempt;
+    /* One name may stand for all nodes, including this one and others that are empty. A plain
+     * rotation could stay in step with the list of --join or with the name server's own rotation.
+     */
+    port->attempt_count++;
+    port->port.first_address =
+        (uint32_t)esk_hash64(&port->attempt_count, sizeof(port->attempt_count));
     eski_node_frame_send(network, attempt->channel, &hello, NULL);
     send_message(port, attempt->channel, attempt->request);
     esk_timer_start(port->options.loop, &attempt->timer,
@@ -182,7 +190,7 @@ void esk_join_port_wait(struct esk_join_port *port, uint32_t duration_ms) {
 struct esk_join_port *esk_join_port_open(const struct esk_join_port_options *options) {
     struct esk_join_port *port = esk_alloc_zeroed(1, sizeof(*port));
     port->options = *options;
-    port->port = (struct esk_port){0, frame_received, channel_ended, port_closed};
+    port->port = (struct esk_port){0, frame_received, channel_ended, port_closed, 0};
     post_to_loop(port, &port->open_mail, open_port);
     return port;
 }

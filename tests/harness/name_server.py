@@ -21,7 +21,17 @@ int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints
         if (fifo >= 0) {
             close(fifo);
         }
-        host = ADDRESS;
+        static const char *const addresses[] = {ADDRESSES};
+        for (size_t i = 0; i < sizeof(addresses) / sizeof(*addresses); i++) {
+            int code = real(addresses[i], port, hints, found);
+            if (code != 0) {
+                return code;
+            }
+            while (*found != NULL) {
+                found = &(*found)->ai_next;
+            }
+        }
+        return 0;
     }
     return real(host, port, hints, found);
 }
@@ -29,11 +39,12 @@ int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints
 
 
 class NameServer:
-    """Resolves NAME to `address` in the processes that are started with .environment."""
+    """Resolves NAME to `addresses` in the processes that are started with .environment."""
 
-    def __init__(self, folder: pathlib.Path, address: str) -> None:
+    def __init__(self, folder: pathlib.Path, *addresses: str) -> None:
         self.hang_file, library = folder / "hang", folder / "name_server.so"
-        subprocess.run(["cc", "-shared", "-fPIC", f'-DNAME="{NAME}"', f'-DADDRESS="{address}"',
+        quoted = ",".join(f'"{address}"' for address in addresses)
+        subprocess.run(["cc", "-shared", "-fPIC", f'-DNAME="{NAME}"', f"-DADDRESSES={quoted}",
                         f'-DHANG_FILE="{self.hang_file}"', "-o", library, "-xc", "-"],
                        input=SOURCE, text=True, check=True)
         self.environment = {"LD_PRELOAD": str(library)}

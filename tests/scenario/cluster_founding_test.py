@@ -2,6 +2,9 @@
 """Nodes with the same --join list found one cluster, and never a second one."""
 import shutil
 
+import pytest
+
+from harness.broker import is_sanitized
 from harness.founding import (
     listed_nodes,
     lose_volume,
@@ -10,6 +13,7 @@ from harness.founding import (
     start_together,
     wait_for_refusal,
 )
+from harness.name_server import NAME, NameServer
 
 
 def test_one_list_founds_a_cluster_and_an_emptied_first_node_replaces_itself(make_cluster):
@@ -68,3 +72,12 @@ def test_a_cluster_of_one_at_a_members_address_stops_and_stays_stopped(make_clus
     assert "other.cluster" in first.log_text() and not first.events("listening")
     (first.data_dir / "other.cluster").unlink()
     first.start().client().create_topic("orders")
+
+
+@pytest.mark.skipif(is_sanitized(), reason="a sanitizer's runtime must be the first library")
+def test_a_node_joins_by_a_name_whose_first_address_is_its_own(make_cluster, data_root):
+    cluster = make_cluster(1)
+    port = cluster[1].cluster_address.split(":")[1]
+    empty = named_node(cluster, "pod", f"127.0.0.2:{port}", [f"{NAME}:{port}"])
+    empty.environment |= NameServer(data_root, "127.0.0.2", "127.0.0.1").environment
+    assert cluster.enter(empty.start()).node == 2

@@ -39,7 +39,8 @@ static void on_connected(struct esk_poll *poll, uint32_t events);
  * previous attempt, or 0. */
 static void dial_next(struct eski_peer_connection *connection, int number) {
     while (connection->tried < connection->found.count) {
-        const struct esk_host_address *to = &connection->found.items[connection->tried++];
+        size_t at = (connection->first_address + connection->tried++) % connection->found.count;
+        const struct esk_host_address *to = &connection->found.items[at];
         int fd = socket(to->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
         if (fd >= 0) {
             eski_peer_connection_attach(connection, fd);
@@ -91,6 +92,7 @@ struct eski_peer_connection *eski_peer_connection_dial(struct eski_peer_port *po
     struct eski_peer_connection *connection = eski_peer_connection_create(port);
     connection->address = esk_text_copy(address);
     connection->port_index = port_index;
+    connection->first_address = port->user->first_address;
     connection->dialled_ns = esk_loop_now_ns(port->loop);
     connection->lookup.run = await_addresses;
     esk_timer_start(port->loop, &connection->lookup, connection->dialled_ns);

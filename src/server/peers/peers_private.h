@@ -91,7 +91,8 @@ struct eski_peer_connection {
     uint64_t dialled_ns;
     uint64_t lookup_id;
     struct esk_host_addresses found;
-    size_t tried; /* How many addresses of `found` were tried. */
+    uint32_t first_address; /* See struct esk_port. */
+    size_t tried;           /* How many addresses of `found` were tried. */
     uint8_t preamble[ESKI_PREAMBLE_BYTES];
     size_t preamble_size;
 };

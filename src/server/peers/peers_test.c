@@ -76,7 +76,7 @@ static void dial(struct esk_mail *mail) {
     (void)mail;
     const struct esk_network_ops *ops = trial.networks[0]->ops;
     for (uint32_t i = 0; i < 3; i++) {
-        trial.ports[i] = (struct esk_port){i != 1, received, ended, closed};
+        trial.ports[i] = (struct esk_port){i != 1, received, ended, closed, 0};
         ops->port_open(trial.networks[i > 0], &trial.ports[i]);
     }
     struct esk_peer_channel *channel =
