@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Groups of Kafka Streams with group.protocol=streams: internal topics, tasks, standbys."""
+import random
+
 import pytest
 
 from harness.kafka_errors import Errors
@@ -84,3 +86,49 @@ def test_topologies_that_cannot_be_are_refused(member):
                   {"RepartitionSourceTopics": [{"Name": "r", "Partitions": -1}]},
                   {"SourceTopics": ["t"] * 5000}):
         assert member(READ | fault).beat() == Errors.STREAMS_INVALID_TOPOLOGY
+
+
+def offsets(tasks, offset=1000):
+    return [{"SubtopologyId": name, "Partition": partition, "Offset": offset}
+            for name, partition in tasks]
+
+
+@pytest.mark.parametrize("threads", [1, 2])
+@pytest.mark.parametrize("together", [False, True])
+def test_restarted_instances_get_the_tasks_whose_state_they_have(broker, client, threads, together):
+    client.create_topic("orders", 12)
+    tasks = [random.Random(name).sample([(name, p) for p in range(12)], 12) for name in "01"]
+    states = [set(tasks[0][i::3] + tasks[1][i::3]) for i in range(3)]
+    kafka, members = broker.kafka(), []
+    configure(kafka, "g", streams_initial_rebalance_delay_ms=600000 * together)
+    for number, state in enumerate(states):
+        outdated = offsets(states[number - 1], 5)
+        unknown = offsets([("0", 12), ("0", -1), ("9", 0)])
+        for _ in range(threads):
+            members.append(StreamsMember(
+                kafka, Topology={"Subtopologies": [READ, COUNT]}, ProcessId=f"process-{number}",
+                TaskOffsets=offsets(state) + outdated + unknown))
+            assert members[-1].beat() == Errors.NONE
+            if not together:
+                settle(*members)
+    configure(kafka, "g", streams_initial_rebalance_delay_ms=0)
+    settle(*members)
+    for number, one in enumerate(members):
+        assert len(one.tasks()) == 8 // threads and one.tasks() <= states[number // threads]
+
+
+def test_later_task_offsets_guide_only_the_tasks_that_must_move(member):
+    [one] = settle(member(TaskOffsets=offsets([("1", 2), ("1", 3)])))
+    one.beat(TaskOffsets=offsets([("1", 0), ("1", 1)], 5))  # It omits the tasks that run.
+    one, two = settle(one, member())
+    assert {("1", 2), ("1", 3)} <= one.tasks()
+    before = one.tasks()
+    two.beat(TaskOffsets=offsets(before, 9000))
+    assert settle(one, two)[0].tasks() == before
+
+    members = settle(one, two, member(), member())
+    stateful = [{task for task in each.tasks() if task[0] == "1"} for each in members]
+    for number, each in enumerate(members):
+        each.beat(TaskOffsets=offsets(stateful[number - 1]))
+    configure(one.kafka, "g", streams_num_standby_replicas=1)
+    assert [each.tasks("Standby") for each in settle(*members)] == stateful[-1:] + stateful[:-1]

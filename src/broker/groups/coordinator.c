@@ -31,13 +31,7 @@ struct eski_consumer_group *eski_consumer_group_obtain(struct esk_broker_shard *
 }
 
 static void group_destroy(struct eski_consumer_group *group) {
-    size_t position = 0;
-    void *value;
-    while (esk_u64_map_next(&group->sessions, &position, NULL, &value)) {
-        struct eski_member_session *session = value;
-        esk_deadlines_remove(&group->coordinator->deadlines, &session->deadline);
-        free(session);
-    }
+    eski_member_sessions_drop(group, NULL);
     esk_u64_map_fini(&group->sessions);
     if (group->classic != NULL) {
         eski_classic_destroy(group);

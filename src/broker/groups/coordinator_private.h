@@ -63,6 +63,7 @@ struct eski_member_session {
     uint64_t revocation_due_ms;
     /* The group's revision when a rebalance round last found no update for this member. */
     uint64_t idle_revision;
+    struct esk_block *task_offsets; /* A streams member's last report, or NULL. */
 };
 
 /* The in-memory part of a group that has or had members, or that has work in progress. */
@@ -106,6 +107,7 @@ struct eski_group_coordinator {
     struct esk_classic_host classic_host;
     struct esk_timer expiry_timer;
     uint32_t expiry_turns;
+    size_t task_offset_bytes;              /* Of all sessions. */
     struct esk_topic_directory *directory; /* NULL until it is first needed. */
     uint64_t directory_ms;
     /* The dead-letter writers of share groups, by group name. broker/queues frees the map. */

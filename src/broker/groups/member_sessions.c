@@ -91,6 +91,37 @@ void eski_member_session_renew(struct eski_consumer_group *group,
     }
 }
 
+static void set_task_offsets(struct eski_member_session *session, struct esk_slice report) {
+    struct eski_group_coordinator *coordinator = session->group->coordinator;
+    coordinator->task_offset_bytes -=
+        session->task_offsets != NULL ? session->task_offsets->size : 0;
+    esk_block_release(session->task_offsets);
+    session->task_offsets = NULL;
+    if (report.size > 0 && coordinator->task_offset_bytes + report.size <=
+                               coordinator->shard->broker->budgets.group_bytes / 4) {
+        session->task_offsets = esk_block_copy(report);
+        coordinator->task_offset_bytes += report.size;
+    }
+}
+
+void eski_member_session_keep_task_offsets(struct eski_consumer_group *group,
+                                           const struct esk_group_member *member,
+                                           const struct esk_server_assigned_call *call) {
+    struct eski_member_session *session = esk_u64_map_get(&group->sessions, member->id);
+    if (session == NULL || call->task_offsets.data == NULL) {
+        return;
+    }
+    const struct esk_block *before = session->task_offsets;
+    struct esk_slice report = call->task_offsets;
+    struct esk_arena arena = {0};
+    if (before != NULL && call->epoch != ESK_EPOCH_JOIN) {
+        report = esk_task_offsets_update(esk_slice(before->data, before->size), report,
+                                         esk_member_state_of(member).assigned, &arena);
+    }
+    set_task_offsets(session, report);
+    esk_arena_fini(&arena);
+}
+
 void eski_member_sessions_expire(struct esk_timer *timer) {
     struct eski_group_coordinator *coordinator =
         ESK_CONTAINER(timer, struct eski_group_coordinator, timer);
@@ -124,6 +155,7 @@ void eski_member_sessions_drop(struct eski_consumer_group *group,
     for (size_t i = 0; i < count; i++) {
         struct eski_member_session *session = esk_u64_map_remove(&group->sessions, gone[i]);
         esk_deadlines_remove(&group->coordinator->deadlines, &session->deadline);
+        set_task_offsets(session, esk_slice(NULL, 0));
         free(session);
     }
     free(gone);

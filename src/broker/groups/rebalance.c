@@ -245,6 +245,18 @@ static void limit_member_states(struct rebalance *rebalance) {
     rebalance->round.grown_bytes_max = within_entry(esk_limit_holder_max(usage, own));
 }
 
+static void retain_task_offsets(struct rebalance *rebalance) {
+    const struct esk_membership *old = &rebalance->old;
+    rebalance->round.task_offsets = esk_alloc_zeroed(old->member_count, sizeof(struct esk_block *));
+    for (uint32_t m = 0; m < old->member_count; m++) {
+        const struct eski_member_session *session =
+            esk_u64_map_get(&rebalance->group->sessions, old->members[m].id);
+        if (session != NULL && session->task_offsets != NULL) {
+            rebalance->round.task_offsets[m] = esk_block_retain(session->task_offsets);
+        }
+    }
+}
+
 static void prepare_round(struct rebalance *rebalance) {
     struct eski_consumer_group *group = rebalance->group;
     struct esk_rebalance_round *round = &rebalance->round;
@@ -262,6 +274,7 @@ static void prepare_round(struct rebalance *rebalance) {
     round->have_topics_changed = round->directory->fingerprint != group->topics_fingerprint;
     round->now_ms = esk_coordinator_term_time_ms(group->coordinator->shard, group->partition);
     limit_member_states(rebalance);
+    retain_task_offsets(rebalance);
     round->standby_count =
         (uint32_t)eski_consumer_group_setting(group, ESK_GROUP_STREAMS_NUM_STANDBY_REPLICAS);
     round->initial_delay_ms =
@@ -269,6 +282,10 @@ static void prepare_round(struct rebalance *rebalance) {
 }
 
 static void clear(struct rebalance *rebalance) {
+    for (uint32_t m = 0; m < rebalance->old.member_count; m++) {
+        esk_block_release(rebalance->round.task_offsets[m]);
+    }
+    free(rebalance->round.task_offsets);
     esk_membership_fini(&rebalance->old);
     esk_membership_fini(&rebalance->round.made);
     esk_buffer_fini(&rebalance->classic_metadata);
@@ -320,6 +337,7 @@ static enum esk_err complete_call(struct eski_consumer_group *group, struct eski
     if (member != NULL && session != NULL && call->err == ESK_OK) {
         bool is_up_to_date = call->group_protocol != ESK_GROUP_PROTOCOL_CLASSIC ||
                              call->classic->action == ESK_CLASSIC_HEARTBEAT;
+        eski_member_session_keep_task_offsets(group, member, call);
         session->idle_revision = is_up_to_date ? group->revision : 0;
         eski_member_session_renew(group, member);
     }

@@ -107,6 +107,7 @@ void eski_server_assigned_submit(struct eski_coordinator_op *op,
         if (esk_server_assigned_is_routine(&member_state, call) &&
             !eski_member_needs_round(group, member)) {
             call->member_id = member->id;
+            eski_member_session_keep_task_offsets(group, member, call);
             eski_server_assigned_answer(op, call, ESK_OK);
             return;
         }

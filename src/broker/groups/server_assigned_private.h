@@ -75,4 +75,10 @@ enum esk_err eski_server_assigned_check_epoch(const struct esk_consumer_group_st
 enum esk_err eski_server_assigned_check_commit(struct eski_consumer_group *group,
                                                const struct esk_commit_batch *batch);
 
+/* Keeps the task offsets of a member's call in its session, unless the shard's reports would exceed
+ * a quarter of its memory for groups (member_sessions.c). */
+void eski_member_session_keep_task_offsets(struct eski_consumer_group *group,
+                                           const struct esk_group_member *member,
+                                           const struct esk_server_assigned_call *call);
+
 #endif

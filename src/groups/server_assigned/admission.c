@@ -212,6 +212,7 @@ static enum esk_err add_joining_member(struct eski_round_context *work,
     (*draft)->member_state.group_protocol = call->group_protocol;
     (*draft)->member_state.has_left_temporarily = false;
     (*draft)->subscribes = true;
+    (*draft)->task_offsets = call->task_offsets;
     return ESK_OK;
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The server-side assignors. "uniform" is implemented in groups/assign.h. "range" gives a member
  * the same partition numbers of all topics with equal partition counts. Streams tasks are assigned
- * as by "uniform", spread within each subtopology, and given standby copies. Every assignor leaves
+ * by active_tasks.c, and given standby copies. Every assignor leaves
  * its own previous result unchanged if the input is the same. */
 #include "groups/server_assigned/rebalance_round_private.h"
 
@@ -73,13 +73,11 @@ static bool most_prefer_ranges(const struct eski_round_context *work, uint32_t m
 
 /* --- The uniform assignor --- */
 
-/* Gives each unowned partition or task to the member that currently holds it in the given role. */
-static void prefer_holders(const struct eski_round_context *work, struct esk_membership *target,
-                           uint64_t role) {
+/* Gives each unowned partition or task to the member that currently holds it. */
+static void prefer_holders(const struct eski_round_context *work, struct esk_membership *target) {
     for (uint32_t m = 0; m < target->member_count; m++) {
         ESK_PARTITION_SET_EACH(at, work->by_position[m]->member_state.assigned) {
-            uint16_t *owner = esk_membership_owner(target, at.topic_partition ^
-                                                               esk_topic_partition_pack(role, 0));
+            uint16_t *owner = esk_membership_owner(target, at.topic_partition);
             if (owner != NULL && *owner == ESK_NO_OWNER) {
                 *owner = (uint16_t)m;
             }
@@ -87,20 +85,15 @@ static void prefer_holders(const struct eski_round_context *work, struct esk_mem
     }
 }
 
-/* Unassigns the tasks that exceed a member's fair share of a subtopology. Subtopologies differ in
- * cost, so each must be spread evenly. */
-static void free_surplus(struct esk_membership *target) {
+static bool has_unowned(const struct esk_membership *target) {
     for (uint32_t t = 0; t < target->topic_count; t++) {
-        struct esk_group_topic *topic = &target->topics[t];
-        uint32_t *counts = esk_alloc_zeroed(target->member_count, sizeof(*counts));
-        for (uint32_t p = 0; p < topic->partition_count; p++) {
-            if (topic->owners[p] != ESK_NO_OWNER &&
-                counts[topic->owners[p]]++ * target->member_count >= topic->partition_count) {
-                topic->owners[p] = ESK_NO_OWNER;
+        for (uint32_t p = 0; p < target->topics[t].partition_count; p++) {
+            if (target->topics[t].owners[p] == ESK_NO_OWNER) {
+                return true;
             }
         }
-        free(counts);
     }
+    return false;
 }
 
 void eski_assign_owners(struct eski_round_context *work, struct esk_membership *target,
@@ -110,10 +103,9 @@ void eski_assign_owners(struct eski_round_context *work, struct esk_membership *
         assign_ranges(work, target);
         return;
     }
-    prefer_holders(work, target, 0);
-    if (work->group_metadata.is_streams && have_members_changed) {
-        prefer_holders(work, target, ESK_TOPIC_STANDBY);
-        free_surplus(target);
+    prefer_holders(work, target);
+    if (work->group_metadata.is_streams && (have_members_changed || has_unowned(target))) {
+        eski_spread_active_tasks(work, target);
     }
     esk_membership_assign(target);
 }
@@ -123,6 +115,7 @@ void eski_assign_owners(struct eski_round_context *work, struct esk_membership *
 struct candidate {
     /* The tasks for which the member has local state. */
     struct esk_partition_set_cursor active, standby;
+    struct esk_slice task_offsets;
     /* The first member of the same process, which represents the process. */
     struct candidate *process;
     uint64_t last_task; /* The task that the process received last; set only in `process`. */
@@ -137,6 +130,7 @@ static void assign_standby(struct candidate *candidates, uint32_t count, uint64_
                            uint32_t part) {
     uint64_t standby = task | esk_topic_partition_pack(ESK_TOPIC_STANDBY, 0);
     struct candidate *best = NULL;
+    int64_t best_offset = ESK_TASK_OFFSET_NONE;
     for (struct candidate *one = candidates; one < candidates + count; one++) {
         if (one->process->last_task == task) {
             continue;
@@ -146,7 +140,13 @@ static void assign_standby(struct candidate *candidates, uint32_t count, uint64_
             best = one;
             break;
         }
-        best = best == NULL || one->count < best->count ? one : best;
+        int64_t offset = one->count < part ? esk_task_offsets_find(one->task_offsets, task)
+                                           : ESK_TASK_OFFSET_NONE;
+        if (best == NULL || offset > best_offset ||
+            (offset == best_offset && one->count < best->count)) {
+            best = one;
+            best_offset = offset;
+        }
     }
     if (best != NULL) {
         best->process->last_task = task;
@@ -186,6 +186,7 @@ void eski_assign_standbys(struct eski_round_context *work) {
         struct candidate *first =
             esk_map_get(&processes, member_state->attributes[ESK_ATTRIBUTE_PROCESS]);
         candidates[m].process = first != NULL ? first : &candidates[m];
+        candidates[m].task_offsets = work->by_position[m]->task_offsets;
         candidates[m].active = esk_partition_set_first(member_state->assigned);
         candidates[m].standby = esk_partition_set_first(member_state->standby_target);
         esk_map_put(&processes, member_state->attributes[ESK_ATTRIBUTE_PROCESS],

@@ -30,6 +30,11 @@ static void draft_members(struct eski_round_context *work) {
             draft->member_state.assigned = esk_membership_target_of(old, m, &work->arena);
         }
         draft->assigned_before = draft->member_state.assigned;
+        const struct esk_block *report =
+            round->task_offsets != NULL ? round->task_offsets[m] : NULL;
+        if (report != NULL) {
+            draft->task_offsets = esk_slice(report->data, report->size);
+        }
     }
     if (!work->refuses_new_members) {
         eski_convert_classic_members(work);

@@ -18,6 +18,7 @@
 
 #include "groups/classic/classic.h"
 #include "groups/edit.h"
+#include "groups/server_assigned/task_offsets.h"
 #include "groups/server_assigned/topology.h"
 
 /* The most bytes of a group's member states, which must fit into one log entry together with the
@@ -47,7 +48,8 @@ struct esk_server_assigned_call {
     int32_t rebalance_timeout_ms;
     struct esk_slice attributes[ESK_ATTRIBUTE_COUNT];
     struct esk_slice owned;
-    struct esk_slice topology; /* Set in a join. */
+    struct esk_slice task_offsets; /* The round reads them only from a join. */
+    struct esk_slice topology;     /* Set in a join. */
     int32_t topology_epoch;
     bool shuts_down;
     /* The call of a classic member, whose answer the round fills in. Of the attributes, only
@@ -77,6 +79,9 @@ struct esk_rebalance_round {
     /* The group's membership as last applied from the log, adjusted for deleted topics and added
      * partitions. */
     const struct esk_membership *old;
+    /* The task offsets of the members of `old`, in their order. The array and its items may be
+     * NULL. */
+    struct esk_block **task_offsets;
     /* If not empty, the metadata of a classic group that this round converts to a server-assigned
      * group. */
     struct esk_slice classic_metadata;

@@ -15,6 +15,7 @@ struct eski_member_draft {
     /* The member's encoded state from before this round (borrowed), or NULL for a new member. */
     struct esk_block *stored;
     struct esk_slice assigned_before;
+    struct esk_slice task_offsets;
     bool is_gone;
     bool subscribes; /* The member's subscription must be resolved to topics again. */
     /* The member's calls in this round set the following fields. */
@@ -95,6 +96,9 @@ bool eski_make_target(struct eski_round_context *work);
 void eski_assign_owners(struct eski_round_context *work, struct esk_membership *target,
                         bool have_members_changed);
 void eski_assign_standbys(struct eski_round_context *work);
+
+/* --- active_tasks.c: requires by_position, and may leave a few tasks unowned --- */
+void eski_spread_active_tasks(struct eski_round_context *work, struct esk_membership *target);
 
 /* --- reconciliation.c --- */
 void eski_reconcile(struct eski_round_context *work);

@@ -5,8 +5,11 @@
 #include "server/kafka/server_assigned/server_assigned_private.h"
 
 #include "broker/groups/settings.h"
+#include "model/limits.h"
 
 #define STATUS_SHUTDOWN 4
+#define TASK_OFFSETS_MAX 10000 /* Further rows of one report are ignored. */
+#define OFFSET_OF_RUNNING_TASK (-2)
 
 typedef struct esk_kafka_streams_group_heartbeat_request heartbeat_request;
 typedef struct esk_kafka_streams_group_heartbeat_request_task_ids owned_tasks;
@@ -170,6 +173,23 @@ static void add_tasks(struct esk_buffer *heap, const owned_tasks *tasks, int32_t
     }
 }
 
+static struct esk_slice read_task_offsets(struct esk_kafka_call *call) {
+    const heartbeat_request *request = call->request;
+    struct esk_buffer heap = {0};
+    for (int32_t i = 0; i < request->task_offsets.count && i < TASK_OFFSETS_MAX; i++) {
+        const struct esk_kafka_streams_group_heartbeat_request_task_offset *given =
+            &request->task_offsets.items[i];
+        const struct esk_task_offset row = {
+            esk_topic_partition_pack(esk_subtopology_id(given->subtopology_id),
+                                     (uint32_t)given->partition),
+            given->offset == OFFSET_OF_RUNNING_TASK ? ESK_TASK_OFFSET_LATEST : given->offset};
+        if ((uint32_t)given->partition < ESK_TOPIC_PARTITIONS_MAX) {
+            esk_task_offsets_add(&heap, row);
+        }
+    }
+    return esk_task_offsets_seal(&heap, &call->arena);
+}
+
 static void read_changes(struct esk_kafka_call *call,
                          struct esk_server_assigned_call *member_call) {
     const heartbeat_request *request = call->request;
@@ -179,6 +199,9 @@ static void read_changes(struct esk_kafka_call *call,
         add_tasks(&bytes, request->standby_tasks.items, request->standby_tasks.count,
                   ESK_TOPIC_STANDBY);
         member_call->owned = esk_partition_set_seal(&bytes, &call->arena);
+    }
+    if (request->task_offsets.count >= 0) {
+        member_call->task_offsets = read_task_offsets(call);
     }
     if (request->user_endpoint != NULL) {
         esk_buffer_u16(&bytes, request->user_endpoint->port);
