@@ -24,6 +24,9 @@ os.environ.setdefault("ESKER_SHARDS", "3")
 os.environ.setdefault("ESKER_BALANCE_DISK_PERCENT", "100")
 # On a slow machine, a scheduled pass would take the work of a pass that a test requests.
 os.environ.setdefault("ESKER_COMPACTION_INTERVAL", "5m")
+# These delays would lengthen every restart of a node.
+os.environ.setdefault("ESKER_LEAD_DELAY", "0s")
+os.environ.setdefault("ESKER_STOP_DELAY", "0s")
 
 # What a case with each of these markers needs, and the reason for skipping the case otherwise.
 REQUIREMENTS = {

@@ -76,6 +76,8 @@ void esk_node_options_apply(const struct esk_options *options, struct esk_broker
     broker->join = values[ESK_OPTION_JOIN].text;
     broker->rack = values[ESK_OPTION_RACK].text;
     broker->node_name = values[ESK_OPTION_NODE_NAME].text;
+    broker->lead_delay_ms = values[ESK_OPTION_LEAD_DELAY].number;
+    broker->stop_delay_ms = values[ESK_OPTION_STOP_DELAY].number;
     broker->balance_disk_percent = (uint32_t)values[ESK_OPTION_BALANCE_DISK_PERCENT].number;
     if (values[ESK_OPTION_REBUILD_AFTER].text != NULL) {
         broker->rebuild_after_ms = values[ESK_OPTION_REBUILD_AFTER].number;

@@ -107,6 +107,8 @@ struct esk_cluster_member {
  * with a later id is accepted, because this node's catalogue may be out of date. */
 void esk_cluster_set_members(struct esk_cluster *cluster, const struct esk_cluster_member *members,
                              size_t count, uint32_t next_node);
+/* Records that this run of the node has announced its exit. Called in shard 0's loop. */
+void esk_cluster_expect_stop(struct esk_cluster *cluster, uint32_t node, uint64_t start);
 /* Returns the stats from the node's last heartbeat ack, or zeros without one. Called in shard 0's
  * loop. */
 struct esk_heartbeat_stats esk_cluster_heartbeat_stats(const struct esk_cluster *cluster,

@@ -84,6 +84,7 @@ struct eski_monitored_node {
     struct eski_peer_info peer_info;
     struct esk_heartbeat_stats stats;
     char name[ESK_ID_BYTES_MAX + 1]; /* Empty if the node has none. */
+    uint64_t stopping_run; /* The start number of the last run that announced its exit, or 0. */
     /* Heartbeat intervals since the last ack. They are counted rather than timed, so that a node
      * that was paused does not declare all others dead. */
     uint32_t silent_beats;

@@ -20,6 +20,7 @@ enum esk_delivery_kind {
      * (broker/cluster/integrity/node_state.h).
      */
     ESK_DELIVERY_COUNTER = 6,
+    ESK_DELIVERY_STOP = 7, /* The sender is about to exit. The body is empty. */
 };
 
 #endif

@@ -61,6 +61,7 @@ static void set_status(struct esk_cluster *cluster, struct eski_monitored_node *
     }
     if (is_news || before.can_lead != status.can_lead || before.is_full != status.is_full ||
         before.conditions != status.conditions || before.is_absent != status.is_absent ||
+        before.has_stopped != status.has_stopped ||
         before.is_on_probation != status.is_on_probation ||
         before.drops_large_packets != status.drops_large_packets) {
         peer_info->status = status;
@@ -80,6 +81,8 @@ static void declare_dead(struct esk_cluster *cluster, struct eski_monitored_node
         .silent_since_ns = before->liveness == ESK_NODE_DEAD ? before->silent_since_ns
                                                              : now_ns - ESK_MIN(silent_ns, now_ns),
         .is_absent = monitored->absent_beats > ABSENT_BEATS,
+        .has_stopped = monitored->stopping_run != 0 &&
+                       monitored->stopping_run == monitored->peer_info.status.start,
         .drops_large_packets = monitored->padded_acks_left > 0 && monitored->loss_ms < LOSSY_MS &&
                                monitored->silent_beats > SILENT_BEATS};
     if (dead.drops_large_packets && !monitored->peer_info.status.drops_large_packets) {
@@ -357,6 +360,13 @@ void esk_cluster_set_members(struct esk_cluster *cluster, const struct esk_clust
             (!monitored->has_connected || monitored->peer_info.status.liveness == ESK_NODE_DEAD)) {
             set_address(cluster, monitored, esk_slice_text(members[i].address));
         }
+    }
+}
+
+void esk_cluster_expect_stop(struct esk_cluster *cluster, uint32_t node, uint64_t start) {
+    size_t slot = slot_of(cluster, node);
+    if (slot < ESKI_PEERS_MAX) {
+        cluster->monitored[slot].stopping_run = start;
     }
 }
 

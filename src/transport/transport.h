@@ -44,6 +44,7 @@ struct esk_node_status {
     uint32_t conditions; /* The bits of enum esk_node_condition that the node reports. */
     /* The node has been dead for ESK_ABSENCE_MS, during all of which this node had a majority. */
     bool is_absent;
+    bool has_stopped; /* The node is dead, and had announced its exit. */
     /* The node is slow, or has recovered from a fault only recently. It is given leaderships only
      * if no other node can take them, but votes and can be elected. */
     bool is_on_probation;

@@ -8,6 +8,11 @@ produce sends the lines "KEY VALUE" of its input, idempotently and with the head
 ends with 0 when all are acknowledged. consume is a member with a session of 3 s that commits as it
 goes; until it is killed it prints "PARTITION OFFSET TIMESTAMP KEY VALUE codec=CODEC". With serve
 in its place, the clients in SERVED do the same with group.protocol=consumer.
+
+    DRIVER ADDRESSES trickle TOPIC INTERVAL_MS
+
+trickle, which the clients in TRICKLING have, sends the numbers from 0 on with the client's default
+retries. Until it is killed it prints "NUMBER sent" or "NUMBER ERROR" for each.
 """
 import functools
 import pathlib
@@ -73,8 +78,9 @@ FURTHER = {
     "kafkajs": lambda: node("with_kafkajs.js"),
     "platformatic": lambda: node("with_platformatic.js"),
 }
-CONSUMERS = {"kafka-go": lambda: go("kafka-go")}  # These drivers only consume.
+CONSUMERS = {"kafka-go": lambda: go("kafka-go")}  # These drivers lack produce.
 SERVED = ["confluent-kafka", "java", "franz-go", "platformatic"]
+TRICKLING = ["java", "confluent-kafka", "franz-go", "sarama", "kafka-go", "kafkajs"]
 # Mechanisms that a client has only with a plug-in.
 LACKS = {"kcat": {"OAUTHBEARER"}, "java": {"OAUTHBEARER"},
          "sarama": {"SCRAM-SHA-256", "SCRAM-SHA-512"}}

@@ -103,6 +103,7 @@ class Broker:
                     else ["--ephemeral"])
             if peers:
                 own += ["--cluster-key", str(key), "--cluster-bind", peers[number - 1]]
+                own += ["--lead-delay", "0s", "--stop-delay", "0s"]
                 own += ["--join", peers[0]] if number > 1 else []
             node = Node(number, workspace, own + self._options, self._timeout)
             self.nodes.append(node)

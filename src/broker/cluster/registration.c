@@ -304,6 +304,7 @@ static void registration_tick(struct esk_timer *timer) {
         serves = false;
     }
     atomic_store(&shard0->broker->can_lead, serves && esk_broker_has_room(shard0->broker));
+    eski_planned_restart_tick(shard0);
     esk_broker_compare_clocks(shard0);
     eski_stall_detector_tick(shard0, &registration->stall_detector);
     age_new_groups(registration, now_ns);

@@ -8,6 +8,7 @@
 #include "broker/cluster/health/stall_detector.h"
 #include "broker/cluster/placement/dead_nodes.h"
 #include "broker/cluster/placement/disk_use.h"
+#include "broker/cluster/planned_restart.h"
 #include "broker/metadata/changes.h"
 #include "transport/cluster.h"
 
@@ -37,6 +38,7 @@ struct eski_registration {
     struct eski_disk_table disks;
     struct eski_dead_nodes dead_nodes;
     struct esk_clock_monitor clocks;
+    struct eski_planned_restart restart;
     struct eski_readiness *readiness;
     /* The node is ready, or its leaders have had until copies_due_ns to offer it snapshots. Any
      * thread may read it. */

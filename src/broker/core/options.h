@@ -43,7 +43,8 @@ struct esk_broker_options {
     /* The time after which a dead node's replicas are rebuilt (0: never), and the disk space that
      * a rebuild leaves free. Both default to ESK_OPTION_AUTOMATIC. */
     uint64_t rebuild_after_ms, rebuild_reserve_bytes;
-    uint32_t balance_disk_percent; /* See disk_percent in catalogue/placement/plan.h. */
+    uint64_t lead_delay_ms, stop_delay_ms; /* --lead-delay and --stop-delay; 0 unless set. */
+    uint32_t balance_disk_percent;         /* See disk_percent in catalogue/placement/plan.h. */
     /* The node takes part only after esk_broker_advertise has named its listeners. */
     bool has_listeners;
     bool founds_new_cluster; /* The other nodes of the folder's cluster are permanently gone. */

@@ -4,6 +4,7 @@
 #include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
+#include "broker/cluster/health/conditions.h"
 #include "broker/cluster/integrity/integrity_private.h"
 #include "broker/cluster/joining/join_private.h"
 #include "broker/cluster/placement/leader_reconciler_private.h"
@@ -36,6 +37,11 @@ static void message_received(void *context, const struct esk_delivery *delivery)
     case ESK_DELIVERY_COUNTER:
         eski_counters_receive(shard, delivery);
         break;
+    case ESK_DELIVERY_STOP:
+        if (shard->index == 0) {
+            esk_cluster_expect_stop(shard->broker->cluster, delivery->node, delivery->start);
+        }
+        break;
     case ESK_DELIVERY_RPC:
         esk_rpc_receive(shard, delivery);
         break;
@@ -54,11 +60,12 @@ static void node_changed(void *context, uint32_t node) {
     struct esk_broker_shard *shard = context;
     const struct esk_node_status status = esk_transport_status(shard->transport, node);
     if (shard->owned != NULL) {
+        bool has_just_started = (status.conditions & ESK_CONDITION_LEAD_DELAY) != 0;
         esk_log_shard_set_node_health(
             shard->owned->log, node,
             (struct esk_node_health){.is_alive = status.liveness == ESK_NODE_ALIVE,
                                      .can_lead = status.can_lead,
-                                     .is_on_probation = status.is_on_probation,
+                                     .is_on_probation = status.is_on_probation || has_just_started,
                                      .is_full = status.is_full,
                                      .start = status.start});
         eski_leader_reconciler_mark_all(shard);
@@ -201,12 +208,16 @@ static void transfer_leaderships_run(struct esk_mail *mail) {
 void esk_broker_transfer_leaderships(struct esk_broker *broker) {
     if (broker->cluster != NULL && !atomic_exchange(&broker->registration->is_leaving, true)) {
         eski_run_in_owners(broker, transfer_leaderships_run);
+        eski_await_stop_delay(broker);
     }
 }
 
 static void resign_run(struct esk_mail *mail) {
     struct esk_broker_shard *shard = ESK_CONTAINER(mail, struct esk_broker_shard, mail);
     eski_leader_reconciler_stop(shard);
+    if (shard->index == 0) {
+        eski_announce_stop(shard);
+    }
     eski_shard_step_done(shard);
 }
 

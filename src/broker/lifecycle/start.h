@@ -19,7 +19,7 @@ enum esk_err esk_broker_start(const struct esk_broker_options *options, struct e
 void esk_broker_advertise(struct esk_broker *broker, const char *http, const char *binary,
                           const char *kafka, const char *listeners);
 /* Transfers this node's leaderships to other nodes. Call it before the listeners close;
- * esk_broker_stop calls it too. Blocks for a few seconds at most. */
+ * esk_broker_stop calls it too. Blocks for a few seconds at most, and for --stop-delay. */
 void esk_broker_transfer_leaderships(struct esk_broker *broker);
 /* Completes the operations in flight, checkpoints, closes the journals and frees the broker. Blocks
  * like esk_broker_start. No operation may be started after the call. */

@@ -55,6 +55,7 @@ static void record_leadership(struct esk_broker_shard *shard, uint64_t group_id,
         const struct eski_leader_info before = *known;
         bool continues = heard->epoch == before.epoch && heard->behind_bytes <= before.behind_bytes;
         *known = *heard;
+        known->heard_ns = esk_loop_now_ns(shard->loop);
         known->copy_begun_ns = continues ? before.copy_begun_ns : esk_loop_now_ns(shard->loop);
         known->copy_begun_bytes = continues ? before.copy_begun_bytes : heard->behind_bytes;
     }

@@ -15,6 +15,7 @@ struct eski_leader_info {
     uint64_t behind_bytes; /* The bytes of files that still have to be copied to replicas. */
     /* When this shard heard that behind_bytes had risen, and to what. These are not sent. */
     uint64_t copy_begun_ns, copy_begun_bytes;
+    uint64_t heard_ns; /* When this shard received the announcement. */
     uint32_t node;
     int32_t epoch;
     bool has_ended;

@@ -171,10 +171,12 @@ uint32_t esk_broker_nodes(const struct esk_broker_shard *shard,
         const struct esk_node *node = &nodes->all[i];
         const struct esk_node_status status = esk_broker_status(shard, node->id);
         bool is_alive = status.liveness >= ESK_NODE_STALLED;
+        /* Without a majority, clients need the addresses of all nodes that may come back. */
+        bool is_absent = status.is_absent || (status.has_stopped && !esk_broker_is_isolated(shard));
         if (node->state != ESK_NODE_JOINING || node->id == shard->broker->node) {
             views[count++] =
-                (struct esk_node_view){node->id,   is_alive,     status.is_absent, node->rack,
-                                       node->http, node->binary, node->kafka,      node->listeners};
+                (struct esk_node_view){node->id,   is_alive,     is_absent,   node->rack,
+                                       node->http, node->binary, node->kafka, node->listeners};
         }
     }
     return count;

@@ -85,7 +85,7 @@ static inline struct esk_node_label esk_broker_node_label(const struct esk_broke
 struct esk_node_view {
     uint32_t id;
     bool is_alive;
-    bool is_absent; /* As in struct esk_node_status. */
+    bool is_absent; /* The node has been dead for long, or was stopped on purpose. */
     const char *rack;
     const char *http, *binary, *kafka; /* HOST:PORT of each protocol's main listener. */
     const char *listeners;             /* See catalogue/nodes/node_listeners.h. */

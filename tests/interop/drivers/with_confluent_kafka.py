@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The driver for confluent-kafka; ../clients.py has the command line."""
+import itertools
 import sys
 import time
 
@@ -24,6 +25,13 @@ if action == "produce":
                          on_delivery=lambda error, _: results.append(error))
     producer.flush()
     assert not any(results), results
+elif action == "trickle":
+    producer = Producer(options)
+    for number in map(str, itertools.count()):
+        producer.produce(topic, number, number, on_delivery=lambda error, record: print(
+            record.key().decode(), error or "sent", flush=True))
+        while producer.poll(int(argument) / 1000):
+            pass
 else:
     options |= {"group.protocol": "consumer"} if action == "serve" else \
         {"session.timeout.ms": 3000, "heartbeat.interval.ms": 300}

@@ -48,6 +48,9 @@ uint32_t esk_broker_conditions(const struct esk_broker *broker) {
         esk_broker_has_level(broker, ESK_LEVEL_DISK_BALANCE)) {
         conditions |= ESK_CONDITION_DISK_FILLING;
     }
+    if (eski_is_in_lead_delay(broker)) {
+        conditions |= ESK_CONDITION_LEAD_DELAY;
+    }
     if (broker->cluster != NULL && esk_cluster_uses_relay(broker->cluster)) {
         conditions |= ESK_CONDITION_RELAYED;
     }

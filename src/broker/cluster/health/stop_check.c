@@ -13,7 +13,8 @@ struct others {
     /* These serve, have disk space, are not stopping and have lost no replica. A leader reports a
      * lost replica of an idle group as in sync. */
     struct esk_node_set sound;
-    struct esk_node_set gone; /* These are dead and are being removed or replaced. */
+    struct esk_node_set delayed; /* These wait for their --lead-delay. */
+    struct esk_node_set gone;    /* These are dead and are being removed or replaced. */
 };
 
 static struct others classify_others(const struct esk_stop_check *check) {
@@ -26,6 +27,9 @@ static struct others classify_others(const struct esk_stop_check *check) {
             node->id == broker->node ? esk_broker_conditions(broker) : status.conditions;
         if (node->id == check->node) {
             continue;
+        }
+        if (conditions & ESK_CONDITION_LEAD_DELAY) {
+            esk_node_set_add(&others.delayed, node->id);
         }
         if (status.can_lead && (conditions & ESK_CONDITION_REPLICAS_LOST) == 0) {
             esk_node_set_add(&others.sound, node->id);
@@ -63,8 +67,9 @@ static void check_group(struct esk_stop_check *check, const struct others *other
     const struct esk_node_set voters = esk_broker_voters(check->shard, group_id);
     const struct esk_replica_set set = esk_broker_replica_set(check->shard, group_id);
     enum esk_stop_loss loss = ESK_STOP_LOSES_NOTHING;
-    uint32_t remaining = 0, gone = 0;
+    uint32_t remaining = 0, gone = 0, delayed = 0;
     for (const uint32_t *node = voters.nodes; node < voters.nodes + voters.count; node++) {
+        delayed += esk_node_set_has(&others->delayed, *node);
         gone += esk_node_set_has(&others->gone, *node);
         remaining += set.leader != 0 && esk_node_set_has(&others->sound, *node) &&
                      esk_node_set_has(&set.in_sync, *node) && !esk_node_set_has(&set.adding, *node);
@@ -72,6 +77,7 @@ static void check_group(struct esk_stop_check *check, const struct others *other
     /* A leaving replica may still vote in the old half of a joint configuration. */
     if (esk_node_set_has(&voters, check->node) || esk_node_set_has(&set.leaving, check->node)) {
         loss = loss_with(check->shard, group_id, remaining, voters.count);
+        loss = loss == ESK_STOP_LOSES_NOTHING && delayed > 0 ? ESK_STOP_LOSES_LEAD_DELAY : loss;
     }
     if (loss == ESK_STOP_LOSES_NOTHING) {
         return;

@@ -8,7 +8,12 @@
 #include "broker/cluster/health/overview.h"
 #include "platform/executor.h"
 
-enum esk_stop_loss { ESK_STOP_LOSES_NOTHING, ESK_STOP_LOSES_MIN_IN_SYNC, ESK_STOP_LOSES_MAJORITY };
+enum esk_stop_loss {
+    ESK_STOP_LOSES_NOTHING,
+    ESK_STOP_LOSES_LEAD_DELAY, /* A node might have to lead before its --lead-delay has passed. */
+    ESK_STOP_LOSES_MIN_IN_SYNC,
+    ESK_STOP_LOSES_MAJORITY,
+};
 
 struct esk_stop_risks {
     struct esk_group_sample groups;

@@ -11,6 +11,7 @@
 #include "broker/cluster/integrity/integrity_private.h"
 #include "broker/cluster/placement/replica_reconciler_private.h"
 #include "broker/cluster/placement/throttle_private.h"
+#include "broker/cluster/planned_restart.h"
 #include "broker/core/coordinator_term.h"
 #include "broker/metadata/leaders_private.h"
 #include "partition/follower_reads.h"
@@ -213,7 +214,10 @@ static bool transfer_to_preferred_leader(struct eski_leader_reconciler *leader_r
                                          struct esk_partition *partition, uint32_t preferred) {
     struct esk_broker_shard *shard = leader_reconciler->shard;
     const struct esk_node_status status = esk_broker_status(shard, preferred);
-    if (preferred == shard->broker->node || !status.can_lead ||
+    /* If both nodes have just started, clients reach this one no better. */
+    bool is_delayed = (status.conditions & ESK_CONDITION_LEAD_DELAY) != 0 &&
+                      !eski_is_in_lead_delay(shard->broker);
+    if (preferred == shard->broker->node || !status.can_lead || is_delayed ||
         (status.conditions & ESK_CONDITION_CATCHING_UP) != 0 ||
         (status.is_on_probation && !ESK_MUTATED(PROBATION_IGNORED))) {
         return false;

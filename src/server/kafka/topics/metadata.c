@@ -3,6 +3,7 @@
  * partition's Raft term is read from its shard, because the term is the leader epoch. */
 #include "server/kafka/topics/topics_private.h"
 
+#include "broker/cluster/planned_restart.h"
 #include "model/names.h"
 #include "server/kafka/protocol/steps.h"
 
@@ -185,6 +186,7 @@ void esk_kafka_metadata(struct esk_kafka_call *call) {
         .takes_repeats = true,
     };
     const struct esk_kafka_metadata_request *request = call->request;
+    esk_broker_note_metadata_request(call->broker);
     if (request->topics.count < 0 || (request->topics.count == 0 && call->version == 0)) {
         eski_listing_collect(eski_listing_with_internal(call), answer_metadata);
     } else {

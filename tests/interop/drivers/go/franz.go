@@ -15,7 +15,7 @@ import (
 )
 
 func runFranz(j job) {
-	options := []kgo.Opt{kgo.SeedBrokers(j.address)}
+	options := []kgo.Opt{kgo.SeedBrokers(j.addresses()...)}
 	if j.tls != nil {
 		options = append(options, kgo.DialTLSConfig(j.tls), kgo.SASL(map[string]sasl.Mechanism{
 			"PLAIN":         plain.Auth{User: j.user, Pass: j.secret}.AsMechanism(),
@@ -23,6 +23,13 @@ func runFranz(j job) {
 			"SCRAM-SHA-512": scram.Auth{User: j.user, Pass: j.secret}.AsSha512Mechanism(),
 			"OAUTHBEARER":   oauth.Auth{Token: j.secret}.AsMechanism(),
 		}[j.mechanism]))
+	}
+	if j.action == "trickle" {
+		client := must(kgo.NewClient(options...))
+		trickle(j, func(number []byte) error {
+			record := &kgo.Record{Topic: j.topic, Key: number, Value: number}
+			return client.ProduceSync(context.Background(), record).FirstErr()
+		})
 	}
 	if j.action == "produce" {
 		codec := map[string]kgo.CompressionCodec{

@@ -9,8 +9,15 @@ import (
 	"github.com/segmentio/kafka-go"
 )
 
-// Only consumes, and without security. A record without headers is shown as the word "marker".
+// Has neither produce nor security. A record without headers is shown as the word "marker".
 func runKafkaGo(j job) {
+	if j.action == "trickle" {
+		// By default a writer asks for no acknowledgement, and so notices no failure.
+		writer := &kafka.Writer{Addr: kafka.TCP(j.addresses()...), Topic: j.topic, RequiredAcks: kafka.RequireAll}
+		trickle(j, func(number []byte) error {
+			return writer.WriteMessages(context.Background(), kafka.Message{Key: number, Value: number})
+		})
+	}
 	reader := kafka.NewReader(kafka.ReaderConfig{
 		Brokers: []string{j.address}, Topic: j.topic, GroupID: j.argument,
 		MaxWait: 300 * time.Millisecond, CommitInterval: 200 * time.Millisecond,

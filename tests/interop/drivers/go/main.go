@@ -11,7 +11,9 @@ import (
 	"log"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 )
 
 type job struct {
@@ -38,6 +40,24 @@ func readPairs() [][]string {
 
 func printRecord(fields ...any) {
 	fmt.Printf("%d %d %d %s %s %s=%s\n", fields...)
+}
+
+// Sends one number in each interval, without waiting for the earlier ones.
+func trickle(j job, send func(number []byte) error) {
+	for number := 0; ; number++ {
+		go func() {
+			if err := send([]byte(strconv.Itoa(number))); err != nil {
+				fmt.Printf("%d %q\n", number, err)
+			} else {
+				fmt.Println(number, "sent")
+			}
+		}()
+		time.Sleep(must(time.ParseDuration(j.argument + "ms")))
+	}
+}
+
+func (j job) addresses() []string {
+	return strings.Split(j.address, ",")
 }
 
 func main() {

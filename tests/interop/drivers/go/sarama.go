@@ -28,6 +28,15 @@ func (j job) Token() (*sarama.AccessToken, error) {
 
 func runSarama(j job) {
 	config := sarama.NewConfig()
+	if j.action == "trickle" {
+		config.Producer.Return.Successes = true
+		producer := must(sarama.NewSyncProducer(j.addresses(), config))
+		trickle(j, func(number []byte) error {
+			text := sarama.ByteEncoder(number)
+			_, _, err := producer.SendMessage(&sarama.ProducerMessage{Topic: j.topic, Key: text, Value: text})
+			return err
+		})
+	}
 	config.Version = sarama.MaxVersion
 	if j.tls != nil {
 		config.Net.TLS.Enable, config.Net.TLS.Config = true, j.tls

@@ -22,6 +22,8 @@ public class Driver {
         }
         if (words[1].equals("produce")) {
             produce(options, words[2], words[3]);
+        } else if (words[1].equals("trickle")) {
+            trickle(options, words[2], Long.parseLong(words[3]));
         } else {
             options.putAll(words[1].equals("serve") ? Map.of("group.protocol", "consumer")
                 : Map.of("session.timeout.ms", 3000, "heartbeat.interval.ms", 300));
@@ -42,6 +44,18 @@ public class Driver {
             for (var future : sent) {
                 future.get();
             }
+        }
+    }
+
+    static void trickle(Map<String, Object> options, String topic, long intervalMs)
+            throws Exception {
+        var text = new StringSerializer();
+        var producer = new KafkaProducer<>(options, text, text);
+        for (long next = 0;; next++) {
+            String number = Long.toString(next);
+            producer.send(new ProducerRecord<>(topic, number, number), (where, error) ->
+                System.out.println(number + " " + (error == null ? "sent" : error)));
+            Thread.sleep(intervalMs);
         }
     }
 

@@ -19,7 +19,7 @@ for (const number of [2, 3, 4]) {
 }
 
 const kafka = new Kafka({
-  brokers: [address],
+  brokers: address.split(','),
   logLevel: logLevel.ERROR,
   ...(authority && {
     ssl: { ca: readFileSync(authority) },
@@ -39,6 +39,17 @@ async function produce (codec) {
   await producer.disconnect()
 }
 
+async function trickle (intervalMs) {
+  const producer = kafka.producer()
+  await producer.connect()
+  let next = 0
+  setInterval(() => {
+    const number = String(next++)
+    producer.send({ topic, messages: [{ key: number, value: number }] })
+      .then(() => 'sent', String).then(result => console.log(number, result))
+  }, Number(intervalMs))
+}
+
 async function consume (groupId) {
   const consumer = kafka.consumer({
     groupId, sessionTimeout: 3000, heartbeatInterval: 300, maxWaitTimeInMs: 300
@@ -51,4 +62,4 @@ async function consume (groupId) {
   })
 }
 
-({ produce, consume })[action](argument)
+({ produce, trickle, consume })[action](argument)

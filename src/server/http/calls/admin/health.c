@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* GET /healthz, /readyz and /metrics. */
 #include "base/min_max.h"
+#include "broker/cluster/planned_restart.h"
 #include "broker/report/node_stats.h"
 #include "server/http/calls/calls_private.h"
 
@@ -42,7 +43,8 @@ static void on_space_measured(struct esk_node_stats *node_stats) {
 
 void eski_readyz_run(struct esk_request *request) {
     if (esk_connection_stopping(request->connection) ||
-        !esk_broker_ready(esk_request_options(request)->broker)) {
+        !esk_broker_ready(esk_request_options(request)->broker) ||
+        esk_broker_is_leaving(esk_request_options(request)->broker)) {
         esk_respond_error_text(request, ESK_ERR_UNAVAILABLE, "not ready");
         return;
     }

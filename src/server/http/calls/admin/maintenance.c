@@ -3,6 +3,7 @@
  * a route without a key, which reveals only yes or no, and a route that names the partitions. */
 #include "broker/cluster/health/readiness.h"
 #include "broker/cluster/health/stop_check.h"
+#include "broker/cluster/planned_restart.h"
 #include "server/http/calls/calls_private.h"
 
 static struct esk_json_writer begin_answer(struct esk_request *request, const char *question,
@@ -38,9 +39,11 @@ static void write_sample(struct esk_request *request, struct esk_json_writer *wr
         esk_json_open_object(writer);
         eski_write_placement(writer, &group);
         if (losses != NULL) {
-            eski_write_text(writer, "would_lose",
-                            losses[i] == ESK_STOP_LOSES_MAJORITY ? "majority"
-                                                                 : "min.insync.replicas");
+            static const char *const names[] = {[ESK_STOP_LOSES_LEAD_DELAY] = "lead-delay",
+                                                [ESK_STOP_LOSES_MIN_IN_SYNC] =
+                                                    "min.insync.replicas",
+                                                [ESK_STOP_LOSES_MAJORITY] = "majority"};
+            eski_write_text(writer, "would_lose", names[losses[i]]);
         }
         esk_json_close_object(writer);
     }
@@ -52,7 +55,8 @@ static void write_sample(struct esk_request *request, struct esk_json_writer *wr
 void eski_cluster_ready_run(struct esk_request *request) {
     const struct esk_broker *broker = esk_request_options(request)->broker;
     struct esk_group_sample awaited;
-    if (esk_connection_stopping(request->connection) || !esk_broker_ready(broker)) {
+    if (esk_connection_stopping(request->connection) || !esk_broker_ready(broker) ||
+        esk_broker_is_leaving(broker)) {
         esk_respond_error_text(request, ESK_ERR_UNAVAILABLE, "this node is starting or stopping");
     } else if (!esk_broker_has_caught_up(broker, &awaited)) {
         esk_respond_error_text(request, ESK_ERR_UNAVAILABLE,
@@ -65,7 +69,8 @@ void eski_cluster_ready_run(struct esk_request *request) {
 
 void eski_ready_partitions_run(struct esk_request *request) {
     struct esk_group_sample awaited;
-    bool is_ready = esk_broker_has_caught_up(esk_request_options(request)->broker, &awaited);
+    bool is_ready = esk_broker_has_caught_up(esk_request_options(request)->broker, &awaited) &&
+                    !esk_broker_is_leaving(esk_request_options(request)->broker);
     struct esk_json_writer writer = begin_answer(request, "ready", is_ready);
     eski_write_number(&writer, "blocking_count", awaited.count);
     write_sample(request, &writer, "blocking", &awaited, NULL);

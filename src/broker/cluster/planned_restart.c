@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The delays and the announcement of a planned restart; see planned_restart.h. */
+#include "broker/cluster/planned_restart.h"
+
+#include "base/time_units.h"
+#include "broker/cluster/registration_private.h"
+#include "broker/metadata/leaders_private.h"
+
+#define POLL_MS 20
+/* How long a leader's announcement is expected. It covers a failed transfer and an election. */
+#define ANNOUNCEMENT_MS 5000
+
+static bool is_within(const struct esk_broker *broker, uint64_t since_ns, uint64_t span_ms) {
+    return esk_monotonic_ns(broker->options.platform) < since_ns + span_ms * ESK_NS_PER_MS;
+}
+
+void esk_broker_note_metadata_request(const struct esk_broker_shard *shard) {
+    if (shard->broker->registration != NULL) {
+        atomic_store(&shard->broker->registration->restart.metadata_ns,
+                     esk_loop_now_ns(shard->loop));
+    }
+}
+
+bool esk_broker_is_leaving(const struct esk_broker *broker) {
+    return broker->registration != NULL && atomic_load(&broker->registration->is_leaving);
+}
+
+void eski_planned_restart_tick(const struct esk_broker_shard *shard0) {
+    struct eski_registration *registration = shard0->broker->registration;
+    struct eski_planned_restart *restart = &registration->restart;
+    const struct esk_nodes *nodes = &shard0->catalogue.nodes;
+    if (atomic_load(&restart->serving_since_ns) == 0 && atomic_load(&registration->has_listeners)) {
+        atomic_store(&restart->serving_since_ns, esk_loop_now_ns(shard0->loop));
+    }
+    bool has_successors = false;
+    for (const struct esk_node *node = nodes->all; node < nodes->all + nodes->count; node++) {
+        has_successors |=
+            node->id != shard0->broker->node && esk_broker_status(shard0, node->id).can_lead;
+    }
+    atomic_store(&restart->has_successors, has_successors);
+}
+
+static bool has_started_within(const struct esk_broker *broker, uint64_t span_ms) {
+    uint64_t since_ns = atomic_load(&broker->registration->restart.serving_since_ns);
+    return since_ns == 0 || is_within(broker, since_ns, span_ms);
+}
+
+bool esk_broker_expects_leader(const struct esk_broker_shard *shard, uint64_t group_id) {
+    if (esk_broker_leader(shard, group_id) != 0) {
+        return false;
+    }
+    const struct eski_leader_info *last = eski_leader_info_of(shard, group_id);
+    bool is_due =
+        last != NULL
+            ? esk_loop_now_ns(shard->loop) < last->heard_ns + ANNOUNCEMENT_MS * ESK_NS_PER_MS
+            : group_id >= atomic_load(&shard->broker->registration->first_new_group) ||
+                  has_started_within(shard->broker, ANNOUNCEMENT_MS);
+    return is_due && esk_broker_has_majority(shard, group_id);
+}
+
+uint32_t esk_broker_outgoing_leader(const struct esk_broker_shard *shard, uint64_t group_id) {
+    const struct eski_leader_info *last = eski_leader_info_of(shard, group_id);
+    return last != NULL && last->has_ended && esk_broker_expects_leader(shard, group_id) &&
+                   esk_broker_status(shard, last->node).liveness != ESK_NODE_DEAD
+               ? last->node
+               : 0;
+}
+
+bool eski_is_in_lead_delay(const struct esk_broker *broker) {
+    return broker->registration != NULL && broker->options.lead_delay_ms > 0 &&
+           esk_broker_has_level(broker, ESK_LEVEL_PLANNED_RESTARTS) &&
+           has_started_within(broker, broker->options.lead_delay_ms);
+}
+
+static bool delays_stop(const struct esk_broker *broker, uint64_t metadata_ns) {
+    return metadata_ns != 0 && is_within(broker, metadata_ns, broker->options.stop_delay_ms) &&
+           atomic_load(&broker->registration->restart.has_successors) &&
+           !atomic_load(&broker->failed);
+}
+
+void eski_await_stop_delay(const struct esk_broker *broker) {
+    uint64_t metadata_ns = atomic_load(&broker->registration->restart.metadata_ns);
+    if (delays_stop(broker, metadata_ns)) {
+        ESK_LOG(
+            broker->options.log, ESK_LOG_INFO, "stop-delayed",
+            "this node keeps answering so that Kafka clients learn the new leaders (--stop-delay)",
+            esk_field_u64("delay_ms_max", broker->options.stop_delay_ms));
+    }
+    while (delays_stop(broker, metadata_ns)) {
+        esk_pause(broker->options.platform, POLL_MS * ESK_NS_PER_MS);
+    }
+}
+
+void eski_announce_stop(const struct esk_broker_shard *shard0) {
+    const struct esk_nodes *nodes = &shard0->catalogue.nodes;
+    if (!esk_broker_has_level(shard0->broker, ESK_LEVEL_PLANNED_RESTARTS)) {
+        return;
+    }
+    for (const struct esk_node *node = nodes->all; node < nodes->all + nodes->count; node++) {
+        if (node->id != shard0->broker->node) {
+            (void)esk_transport_send(shard0->transport, node->id, ESK_DELIVERY_STOP,
+                                     ESK_CATALOGUE_GROUP,
+                                     &(struct esk_message_body){.head = esk_slice("", 0)});
+        }
+    }
+}

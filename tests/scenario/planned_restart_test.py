@@ -1,0 +1,96 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What Kafka's clients see while a node stops and starts on purpose."""
+import concurrent.futures
+import signal
+
+import pytest
+
+from harness.kafka_errors import Errors
+from harness.maintenance import await_ready
+from harness.waiting import attempts, until
+
+
+def leaders(kafka):
+    """Returns the leaders of the topic's partitions, each of which must be a listed broker."""
+    answer = kafka.call("Metadata", 12, Topics=[{"Name": "t"}])
+    found = [partition["LeaderId"] for partition in answer["Topics"][0]["Partitions"]]
+    assert set(found) <= {broker["NodeId"] for broker in answer["Brokers"]}, answer
+    return found
+
+
+def listed(broker):
+    return {row["NodeId"] for row in broker.kafka().call("Metadata", 12, Topics=[])["Brokers"]}
+
+
+def test_metadata_names_a_leader_throughout_a_restart(cluster):
+    cluster[1].client().create_topic("t", 12)
+    kafka = cluster.settle()[1].kafka()
+    before = leaders(kafka)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        stop = pool.submit(cluster[3].stop)
+        while 3 in leaders(kafka) and not stop.done():  # A handover is too short for a pause.
+            pass
+    assert stop.result() == 0 and 3 not in leaders(kafka)
+    kafka = cluster[3].start().kafka()
+    for _ in attempts("the return of the leaderships"):
+        if [leaders(kafka) for _ in range(10)][-1] == before:
+            break
+
+
+def test_a_stopped_node_leaves_metadata_at_once_but_a_crashed_one_stays(cluster):
+    assert cluster[3].stop() == 0
+    assert [listed(broker) for broker in cluster.settle().running] == [{1, 2}] * 2
+    cluster[3].start()
+    assert listed(cluster.settle()[1]) == {1, 2, 3}
+    cluster[3].kill9()
+    until(lambda: cluster.get(cluster[1], "/cluster")["nodes"][2]["health"] == "dead")
+    assert listed(cluster[1]) == {1, 2, 3}
+    assert cluster[2].stop() == 0
+    until(lambda: cluster.get(cluster[1], "/cluster")["nodes"][1]["health"] == "dead")
+    assert 2 in listed(cluster[1])  # Without a majority, clients need every address.
+
+
+def test_a_started_node_leads_only_after_its_delay_or_when_it_is_needed(cluster):
+    cluster[1].client().create_topic("t", 6)
+    await_ready(cluster.settle()[3].restart("--lead-delay", "1h"))
+    until(lambda: {row["would_lose"] for row in cluster.get(
+        cluster[2], "/cluster/may-stop/partitions")["blocking"]} == {"lead-delay"})
+    assert cluster[2].stop() == 0
+    kafka = cluster[1].kafka()
+    assert set(leaders(kafka)) == {1}
+
+    cluster[2].start("--lead-delay", "500ms")
+    until(lambda: sorted(leaders(kafka)) == [1, 1, 1, 1, 2, 2])
+
+    await_ready(cluster[2].restart("--lead-delay", "1h"))
+    assert cluster[1].stop() == 0
+    assert set(leaders(cluster[2].kafka())) <= {2, 3}
+
+
+def test_a_stopping_node_tells_its_clients_the_new_leaders(make_cluster):
+    cluster = make_cluster(3, "--stop-delay", "1m")
+    cluster[1].client().create_topic("t", 3)
+    kafka = cluster.settle()[3].kafka()
+    partition = leaders(kafka).index(3)
+    cluster[3].process.send_signal(signal.SIGTERM)
+    cluster[3].wait_for_event("stop-delayed")
+    until(lambda: 3 not in leaders(kafka))
+    assert kafka.fetch("t", 0, partition)["ErrorCode"] == Errors.NOT_LEADER_OR_FOLLOWER
+    assert [cluster[3].client().get(path).status for path in ("/readyz", "/cluster/ready")] == [
+        503, 503]
+    cluster[3].client().produce("t", "forwarded")
+
+    for node in 1, 2:  # These have had no Kafka clients.
+        assert cluster[3].running
+        assert cluster[node].stop() == 0 and not cluster[node].events("stop-delayed")
+    assert cluster[3].wait_exit(30) == 0  # No node is left for its clients.
+
+
+@pytest.mark.hooks
+def test_a_node_announces_neither_stop_nor_delay_below_feature_level_5(make_cluster):
+    cluster = make_cluster(0)
+    cluster.add(environment={"ESKER_PREVIOUS_RELEASE": "4"})
+    cluster.add()
+    cluster.add("--lead-delay", "1h")
+    assert cluster.settle()[3].stop() == 0  # It has taken its leaderships.
+    assert listed(cluster.settle()[2]) == {1, 2, 3}
