@@ -116,6 +116,7 @@ struct esk_producer_state_view {
     int64_t used_ms;            /* The time of the last use, by the partition's clock. */
     int64_t timestamp_ms;       /* The largest timestamp in the producer's last batch. */
     int64_t transaction_offset; /* The first offset of the open transaction; -1 if none. */
+    uint64_t ended_serial; /* The serial of the producer's last ended transaction; 0 if unknown. */
     int32_t last_sequence;
     int16_t epoch;
 };

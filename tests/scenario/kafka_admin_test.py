@@ -325,7 +325,7 @@ def test_a_plan_may_move_the_offsets_and_cancelling_restores_order_and_pins(make
     def cancel(*plans):
         for nodes in (*plans, None):
             assert reassign(kafka, "t", 0, nodes) == Errors.NONE
-        cluster.until(lambda: ("t", 0) not in moving(kafka))
+        assert all(("t", 0) not in moving(broker.kafka()) for broker in cluster)
         (row,) = http.get("/cluster/topics/t").json["partitions"]
         return row["replicas"], row["pinned"]
 

@@ -2,11 +2,14 @@
 """The topic __consumer_offsets, which shows the committed offsets in Kafka's format."""
 import io
 
+import pytest
+
 from harness.access import Admin
 from harness.kafka import batch, batches, crc32c, records_of, unpack
 from harness.kafka_errors import Errors
-from harness.members import commit
+from harness.members import commit, committed
 from harness.offset_partitions import PARTITIONS, names_in_one_partition
+from harness.recovery import restored
 from harness.served import Consumer, settle
 from harness.transactions import Producer
 from harness.waiting import until
@@ -242,6 +245,50 @@ def test_the_broker_assigns_the_view_only_to_members_that_name_it(make_broker):
     assert assigned(monitor, "allowed", f"orders|{VIEW}") == 1 + PARTITIONS
     assert [admin.http.get(path).status for path in ("/metrics", "/groups/named")] == [200, 200]
     assert admin.http.get("/groups").json["groups"][-1]["topics"] == ["orders"]
+
+
+def test_a_reader_of_the_view_may_commit_its_position(make_broker):
+    admin = Admin(make_broker("--auth", "required"))
+    kafka = admin.add_user("monitor", "read:*").kafka
+    assert commit(kafka, FIRST, {1: 7}, topic=VIEW) == [Errors.TOPIC_AUTHORIZATION_FAILED]
+    admin.allow("monitor", "Read", "topic", VIEW)
+    assert commit(kafka, FIRST, {1: 7, PARTITIONS: 7}, topic=VIEW) == [
+        Errors.NONE, Errors.UNKNOWN_TOPIC_OR_PARTITION]
+    assert commit(kafka, FIRST, {2: 8}, 10, metadata(kafka)[VIEW]["TopicId"]) == [Errors.NONE]
+    assert committed(kafka, FIRST) == {(VIEW, 1): 7, (VIEW, 2): 8}
+    assert Reader().read(kafka) == {(FIRST, VIEW, 1): 7, (FIRST, VIEW, 2): 8}
+    other = admin.add_user("other", "read:*")
+    admin.allow("other", "Describe", "group", FIRST)
+    assert committed(other.kafka, FIRST) == {}
+    for path in "/metrics", "/groups", f"/groups/{FIRST}":
+        answer = admin.http.get(path)
+        assert answer.status == 200 and f'"{VIEW}"' not in answer.body.decode()
+
+
+def test_a_commit_for_the_view_survives_a_crash_but_no_restore(broker, make_broker):
+    def delete(kafka):
+        answer = kafka.call("OffsetDelete", 0, GroupId=FIRST,
+                            Topics=[{"Name": VIEW, "Partitions": [{}]}])
+        return answer["Topics"][0]["Partitions"][0]["ErrorCode"]
+
+    producer = Producer(broker.kafka())
+    assert (producer.send_offset(FIRST, VIEW, 5), producer.end(True)) == (Errors.NONE,) * 2
+    broker.kill9()
+    kafka = broker.start().kafka()
+    until(lambda: committed(kafka, FIRST) == {(VIEW, 0): 5})
+    assert committed(restored(make_broker, broker).kafka(), FIRST) == {}
+
+    kafka = broker.start().kafka()
+    (member,) = settle(Consumer(kafka, FIRST, SubscribedTopicNames=[VIEW]))
+    assert delete(kafka) == Errors.GROUP_SUBSCRIBED_TO_TOPIC
+    assert (member.beat(MemberEpoch=-1), delete(kafka)) == (Errors.NONE,) * 2
+    assert committed(kafka, FIRST) == Reader().read(kafka) == {}
+
+
+@pytest.mark.hooks
+def test_a_commit_for_the_view_waits_for_feature_level_5(make_cluster):
+    kafka = make_cluster(0).add(environment={"ESKER_PREVIOUS_RELEASE": "4"}).kafka()
+    until(lambda: commit(kafka, FIRST, {0: 1}, topic=VIEW) == [Errors.UNKNOWN_TOPIC_OR_PARTITION])
 
 
 def test_an_ordinary_topic_of_that_name_takes_precedence(make_broker):

@@ -7,6 +7,7 @@
 #include "base/mutation.h"
 #include "broker/groups/forward_private.h"
 #include "broker/groups/server_assigned_private.h"
+#include "broker/offsets/offsets_view.h"
 #include "groups/consumer_protocol.h"
 
 #include <stdlib.h>
@@ -31,6 +32,7 @@ struct plan {
     const struct esk_consumer_group_state *state; /* NULL if the group has no stored state. */
     struct eski_consumer_group *group;            /* NULL if the group has no in-memory part. */
     struct esk_u64_map read_topics; /* For a removal: the topics that members subscribe to. */
+    bool may_read_all;              /* For a removal: a subscription cannot be parsed. */
     struct esk_buffer changes;      /* An array of struct change. */
     size_t bytes;
     /* The bytes that need free memory: new commits, and growth of long metadata. */
@@ -125,17 +127,19 @@ static enum esk_err check_rule(const struct plan *plan) {
 
 static enum esk_err plan_item(struct plan *plan, struct esk_commit_item *item,
                               struct esk_error *error) {
-    const struct esk_topic *topic = eski_serving_topic(plan->shard, item->topic);
-    if (topic == NULL) {
+    const struct esk_topic *topic = esk_topic_or_view_named(plan->shard, item->topic);
+    bool is_view = topic == &esk_offsets_view_topic;
+    if (topic == NULL || (is_view && !plan->batch->finds_offsets_view)) {
         return eski_unknown_topic(item->topic, error);
     }
-    if (item->partition >= topic->partition_count) {
+    if (item->partition >=
+        (is_view ? plan->shard->broker->options.offset_partitions : topic->partition_count)) {
         return eski_unknown_partition(item->topic, item->partition, error);
     }
     if (item->metadata.size > ESK_COMMIT_METADATA_BYTES_MAX) {
         return ESK_ERR_TOO_LARGE;
     }
-    if (esk_u64_map_get(&plan->read_topics, topic->topic_id) != NULL) {
+    if (plan->may_read_all || esk_u64_map_get(&plan->read_topics, topic->topic_id) != NULL) {
         return ESK_ERR_GROUP_READS_TOPIC;
     }
     const struct esk_committed *old =
@@ -182,6 +186,8 @@ static enum esk_err plan_items(struct plan *plan) {
     if (batch->rule == ESK_COMMIT_REMOVAL) {
         eski_consumer_group_subscribed_topics(plan->shard, plan->state, plan->group,
                                               &plan->read_topics);
+        plan->may_read_all = eski_has_classic_members(plan->group) &&
+                             !eski_classic_subscriptions_are_valid(plan->group->classic);
     }
     for (size_t i = 0; i < batch->count; i++) {
         struct esk_commit_item *item = &batch->items[i];

@@ -46,9 +46,13 @@ struct esk_commit_batch {
     struct esk_group_request request;
     enum esk_commit_rule rule;
     struct esk_member_identity member; /* Used with ESK_COMMIT_FENCED. */
-    int64_t retention_ms;              /* As in struct esk_committed. */
-    bool is_dry_run;                   /* Validates the batch without writing it. */
-    struct esk_commit_item *items;     /* If a partition is listed twice, the last item wins. */
+    /* The request's version predates member epochs, so it fails with ESK_ERR_VERSION for a member
+     * of the consumer or streams protocol. Needs no_forwarding. */
+    bool is_classic_only;
+    bool finds_offsets_view;       /* Items may name __consumer_offsets. Needs no_forwarding. */
+    int64_t retention_ms;          /* As in struct esk_committed. */
+    bool is_dry_run;               /* Validates the batch without writing it. */
+    struct esk_commit_item *items; /* If a partition is listed twice, the last item wins. */
     size_t count;
     /* For a transactional commit: the producer, and the transaction's serial number. If `serial` is
      * above 0, the commits are staged (stored but not in effect) until that transaction ends. The

@@ -72,5 +72,7 @@ void eski_consumer_group_subscribed_topics(const struct esk_broker_shard *shard,
                                            const struct esk_consumer_group_state *state,
                                            const struct eski_consumer_group *group,
                                            struct esk_u64_map *topics);
+/* Returns whether the metadata of every member can be read as a subscription (views.c). */
+bool eski_classic_subscriptions_are_valid(const struct esk_classic *classic);
 
 #endif

@@ -11,6 +11,7 @@
 #include "base/min_max.h"
 #include "base/time_units.h"
 #include "broker/groups/coordinator_private.h"
+#include "broker/offsets/offsets_view.h"
 #include "groups/consumer_protocol.h"
 #include "groups/member_state.h"
 
@@ -102,14 +103,10 @@ static bool has_settled_members(const struct esk_consumer_group_state *state,
         return state->membership.member_count > 0 &&
                esk_group_metadata_of(&state->membership).streams_status == ESK_STREAMS_STATUS_NONE;
     }
-    bool is_settled = group->classic->phase == ESK_GROUP_STABLE &&
-                      esk_slice_equal(esk_buffer_slice(&group->classic->protocol_type),
-                                      esk_slice_text(ESK_CONSUMER_PROTOCOL_TYPE));
-    ESK_CLASSIC_EACH(member, group->classic) {
-        is_settled =
-            is_settled && esk_consumer_subscription_is_valid(member->about.protocols[0].metadata);
-    }
-    return is_settled;
+    return group->classic->phase == ESK_GROUP_STABLE &&
+           esk_slice_equal(esk_buffer_slice(&group->classic->protocol_type),
+                           esk_slice_text(ESK_CONSUMER_PROTOCOL_TYPE)) &&
+           eski_classic_subscriptions_are_valid(group->classic);
 }
 
 /* Adds the topics that members name but are not assigned, because they may not read them now. */
@@ -119,7 +116,7 @@ static void add_named_topics(const struct esk_broker_shard *shard,
         struct esk_slice names =
             esk_member_state_of(&membership->members[m]).attributes[ESK_ATTRIBUTE_TOPICS];
         for (struct esk_slice name; esk_texts_next(&names, &name);) {
-            struct esk_topic *topic = esk_catalogue_find(&shard->catalogue, name);
+            struct esk_topic *topic = esk_topic_or_view_named(shard, name);
             if (topic != NULL) {
                 esk_u64_map_put(topics, topic->topic_id, topic);
             }

@@ -62,11 +62,14 @@ enum esk_err eski_server_assigned_check_commit(struct eski_consumer_group *group
         return ESK_ERR_UNKNOWN_MEMBER;
     }
     enum esk_err err = eski_server_assigned_check_epoch(state, identity);
-    if (err != ESK_ERR_STALE_EPOCH) {
+    if (err != ESK_OK && err != ESK_ERR_STALE_EPOCH) {
         return err;
     }
     const struct esk_member_state member_state =
         esk_member_state_of(eski_member_named(state, identity->id));
+    if (batch->is_classic_only && member_state.group_protocol != ESK_GROUP_PROTOCOL_CLASSIC) {
+        return ESK_ERR_VERSION;
+    }
     bool is_trusted = !member_state.has_left_temporarily &&
                       identity->generation < member_state.epoch &&
                       identity->generation >= member_state.trusted_epoch;

@@ -8,6 +8,7 @@
 #include "broker/core/steps.h"
 #include "broker/groups/forward_private.h"
 #include "broker/groups/server_assigned_private.h"
+#include "broker/offsets/offsets_view.h"
 #include "groups/consumer_protocol.h"
 #include "queues/members.h"
 
@@ -25,7 +26,7 @@ struct viewing {
 };
 
 static struct esk_topic *existing_topic(const struct esk_broker_shard *shard, uint64_t id) {
-    struct esk_topic *topic = esk_catalogue_topic(&shard->catalogue, id);
+    struct esk_topic *topic = esk_topic_or_view(shard, id);
     return topic != NULL && !topic->deleted && topic->serving ? topic : NULL;
 }
 
@@ -81,7 +82,7 @@ static struct esk_slice subscription_of(const struct viewing *viewing,
     for (uint32_t i = 0; i < member->topic_count; i++) {
         const struct esk_topic *topic =
             existing_topic(viewing->shard, viewing->state->membership.topics[member->topics[i]].id);
-        if (topic != NULL) {
+        if (topic != NULL && topic != &esk_offsets_view_topic) {
             esk_consumer_subscription_add(&bytes, name_of(topic));
         }
     }
@@ -188,8 +189,9 @@ void eski_consumer_group_subscribed_topics(const struct esk_broker_shard *shard,
         struct esk_topology_row row;
         for (struct esk_slice rows = esk_group_metadata_of(&state->membership).layout;
              esk_topology_next(&rows, &row);) {
-            add_topic(topics,
-                      esk_role_is_input(row.role) ? eski_serving_topic(shard, row.topic) : NULL);
+            add_topic(topics, esk_role_is_input(row.role)
+                                  ? esk_topic_or_view_named(shard, row.topic)
+                                  : NULL);
         }
     }
     if (!eski_has_classic_members(group)) {
@@ -199,9 +201,18 @@ void eski_consumer_group_subscribed_topics(const struct esk_broker_shard *shard,
         struct esk_consumer_topics read = esk_consumer_subscription(
             esk_buffer_slice(&group->classic->protocol_type), member->about.protocols[0].metadata);
         while (esk_consumer_topics_next(&read)) {
-            add_topic(topics, eski_serving_topic(shard, read.name));
+            add_topic(topics, esk_topic_or_view_named(shard, read.name));
         }
     }
+}
+
+bool eski_classic_subscriptions_are_valid(const struct esk_classic *classic) {
+    ESK_CLASSIC_EACH(member, classic) {
+        if (!esk_consumer_subscription_is_valid(member->about.protocols[0].metadata)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static bool is_in_scope(const struct esk_view_scope *scope, struct esk_slice topic) {
@@ -229,7 +240,10 @@ static void view_topics(const struct viewing *viewing, const struct esk_commits 
     size_t position = 0;
     void *topic;
     while (esk_u64_map_next(&topics, &position, NULL, &topic)) {
-        if (is_in_scope(viewing->scope, name_of(topic))) {
+        bool is_shown = topic != &esk_offsets_view_topic ||
+                        (viewing->scope->offsets_view &&
+                         esk_topic_or_view_named(viewing->shard, name_of(topic)) == topic);
+        if (is_shown && is_in_scope(viewing->scope, name_of(topic))) {
             view->topics[view->topic_count++] = esk_arena_text(viewing->arena, name_of(topic));
         }
     }
@@ -245,8 +259,7 @@ static void view_offsets(const struct viewing *viewing, const struct esk_commits
     view->offsets = esk_arena_alloc_array(viewing->arena, commits->count, sizeof(*view->offsets));
     for (uint32_t t = 0; t < view->topic_count; t++) {
         uint64_t id =
-            esk_catalogue_find(&viewing->shard->catalogue, esk_slice_text(view->topics[t]))
-                ->topic_id;
+            esk_topic_or_view_named(viewing->shard, esk_slice_text(view->topics[t]))->topic_id;
         for (size_t i = esk_commits_position(commits, id, 0);
              i < commits->count && commits->items[i].topic == id; i++) {
             const struct esk_committed *commit = &commits->items[i];
@@ -361,10 +374,30 @@ static void list_group(struct eski_consumer_group_scan *scan, struct esk_slice n
     }
 }
 
+/* Returns whether the group consists only of commits for deleted topics. The cleanup that removes
+ * such a group may run after the deletion has been answered. */
+static bool goes_with_its_topics(const struct esk_broker_shard *shard,
+                                 const struct esk_consumer_group_state *state) {
+    const struct esk_commits *commits = &state->commits;
+    for (size_t i = 0; i < commits->count;
+         i = esk_commits_position(commits, commits->items[i].topic + 1, 0)) {
+        const struct esk_topic *topic =
+            esk_catalogue_topic(&shard->catalogue, commits->items[i].topic);
+        if (topic == NULL || !topic->deleted) {
+            return false;
+        }
+    }
+    return commits->count > 0 && state->generation == 0 && !state->is_queue &&
+           !eski_has_classic_members(
+               eski_consumer_group_find(shard, esk_consumer_group_name(state)));
+}
+
 static void list_stored(void *context, void *state) {
     struct eski_consumer_group_scan *scan = context;
     scan->step_count++;
-    list_group(scan, esk_consumer_group_name(state), state);
+    if (!goes_with_its_topics(scan->shard, state)) {
+        list_group(scan, esk_consumer_group_name(state), state);
+    }
 }
 
 static void list_if_in_first_rebalance(void *context, void *value) {

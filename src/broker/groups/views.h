@@ -81,6 +81,7 @@ struct esk_view_scope {
     bool marks_unstable;
     /* Include commits of negative offsets. Supported only for a single group. */
     bool negative_offsets;
+    bool offsets_view;      /* Include __consumer_offsets among the topics. Needs no_forwarding. */
     struct esk_slice topic; /* Restricts topics and offsets to this topic; empty selects all. */
     /* Restricts topics and offsets to those that this caller may see; NULL selects all. */
     const struct esk_caller *caller;

@@ -41,6 +41,24 @@ bool esk_offsets_view_is_assignable(const struct esk_broker_shard *shard) {
     return esk_broker_has_level(shard->broker, ESK_LEVEL_DEPLOYMENT);
 }
 
+struct esk_topic esk_offsets_view_topic = {.topic_id = ESK_FIRST_OFFSET_GROUP,
+                                           .serving = true,
+                                           .name_size = sizeof(ESK_OFFSETS_VIEW_NAME) - 1,
+                                           .name = ESK_OFFSETS_VIEW_NAME};
+
+struct esk_topic *esk_topic_or_view(const struct esk_broker_shard *shard, uint64_t topic_id) {
+    return topic_id == ESK_FIRST_OFFSET_GROUP ? &esk_offsets_view_topic
+                                              : esk_catalogue_topic(&shard->catalogue, topic_id);
+}
+
+struct esk_topic *esk_topic_or_view_named(const struct esk_broker_shard *shard,
+                                          struct esk_slice name) {
+    return esk_offsets_view_groups(shard, name).count > 0 &&
+                   esk_broker_has_level(shard->broker, ESK_LEVEL_OFFSETS_VIEW_COMMITS)
+               ? &esk_offsets_view_topic
+               : eski_serving_topic(shard, name);
+}
+
 /* --- Following the state --- */
 
 static uint64_t first_offset_of(int64_t epoch) {
@@ -76,7 +94,7 @@ static struct view_partition *keep_if_current(struct esk_offsets_observer *obser
 
 static void copy_commit(struct view_partition *view, const struct esk_consumer_group_state *group,
                         const struct esk_committed *commit, bool is_removed) {
-    const struct esk_topic *topic = esk_catalogue_topic_of(&view->shard->catalogue, commit->topic);
+    const struct esk_topic *topic = esk_topic_or_view(view->shard, commit->topic);
     if (topic == NULL) {
         view->is_incomplete = true;
         return;
@@ -133,7 +151,7 @@ static void copy_tombstone(void *context, const struct esk_offsets_tombstone_kep
             return; /* The group was created again. */
         }
     } else if (kept->topic_name.size == 0) {
-        const struct esk_topic *topic = esk_catalogue_topic(&view->shard->catalogue, kept->topic);
+        const struct esk_topic *topic = esk_topic_or_view(view->shard, kept->topic);
         if (topic == NULL) {
             view->is_incomplete = true;
             return;

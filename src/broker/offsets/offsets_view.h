@@ -28,6 +28,17 @@ struct esk_topic_groups esk_offsets_view_groups(const struct esk_broker_shard *s
  * because an older release would treat the view as a deleted topic. */
 bool esk_offsets_view_is_assignable(const struct esk_broker_shard *shard);
 
+struct esk_topic;
+/* Stands for the view in a group's commits and subscriptions. It has only its id and its name, and
+ * never changes. */
+extern struct esk_topic esk_offsets_view_topic;
+/* Returns the catalogue's topic with this id, esk_offsets_view_topic, or NULL. */
+struct esk_topic *esk_topic_or_view(const struct esk_broker_shard *shard, uint64_t topic_id);
+/* Returns the serving topic with this name, esk_offsets_view_topic if groups may commit for the
+ * view, or NULL. */
+struct esk_topic *esk_topic_or_view_named(const struct esk_broker_shard *shard,
+                                          struct esk_slice name);
+
 /* Returns the log of a partition that this shard owns, or NULL unless the shard is its coordinator.
  * The log starts at offset 0, and is borrowed for this loop iteration. */
 const struct esk_commit_log *esk_offsets_view_open(struct esk_broker_shard *shard,

@@ -287,15 +287,16 @@ void eski_producer_state_expire(struct eski_producers *producers, uint64_t idle_
 }
 
 void eski_producer_state_view(const struct eski_producer_state *window, struct esk_buffer *views) {
-    const struct esk_participant *open =
-        esk_participants_find_open(&window->producers->transactions.participants, window->id);
+    const struct esk_participant *last =
+        esk_u64_map_get(&window->producers->transactions.participants.by_id, window->id);
     const struct esk_producer_state_view view = {
         .producer_id = window->id,
         .group_id = window->producers->group_id,
         .owner = window->owner,
         .used_ms = window->used_ms,
         .timestamp_ms = window->timestamp_ms,
-        .transaction_offset = open != NULL ? (int64_t)open->first_offset : -1,
+        .transaction_offset = last != NULL && last->is_open ? (int64_t)last->first_offset : -1,
+        .ended_serial = last != NULL && last->serial > 0 ? last->serial - last->is_open : 0,
         .last_sequence = window->applied.batches[0].last_sequence,
         .epoch = window->applied.epoch,
     };

@@ -11,6 +11,7 @@
 /* First OffsetCommit version that returns GROUP_ID_NOT_FOUND for an unknown group. Earlier versions
  * get ILLEGAL_GENERATION. */
 #define UNKNOWN_GROUP_VERSION 9
+#define MEMBER_EPOCH_VERSION 9 /* The first OffsetCommit version that can carry a member epoch. */
 /* The first TxnOffsetCommit versions with each feature. Version 4 adds TRANSACTION_ABORTABLE. */
 #define STAGED_ABORTABLE_VERSION 4
 #define STAGED_IMPLICIT_ADD_VERSION 5 /* KIP-890: the client skips AddOffsetsToTxn. */
@@ -36,6 +37,7 @@ static struct commit_call *create(struct esk_kafka_call *call, size_t partition_
     ESK_KAFKA_NEW(call, own->batch.items, partition_count);
     ESK_KAFKA_NEW(call, own->codes, partition_count);
     own->call = call;
+    own->batch.finds_offsets_view = true;
     return own;
 }
 
@@ -88,6 +90,9 @@ static void fill_codes(const struct commit_call *own, int16_t group_code) {
 static int16_t commit_code(struct esk_kafka_call *call, enum esk_err err,
                            const struct esk_error *error) {
     int16_t code = eski_kafka_group_code(call, err, error);
+    if (err == ESK_ERR_VERSION) {
+        return ESK_KAFKA_ERR_UNSUPPORTED_VERSION;
+    }
     return err == ESK_ERR_LIMIT ? ESK_KAFKA_ERR_INVALID_COMMIT_OFFSET_SIZE : code;
 }
 
@@ -173,6 +178,7 @@ void esk_kafka_offset_commit(struct esk_kafka_call *call) {
     own->batch.rule = ESK_COMMIT_FENCED;
     own->batch.member = (struct esk_member_identity){request->member_id, request->group_instance_id,
                                                      request->generation_id_or_member_epoch};
+    own->batch.is_classic_only = call->version < MEMBER_EPOCH_VERSION;
     own->batch.retention_ms =
         request->retention_time_ms > 0 ? request->retention_time_ms : ESK_COMMIT_EXPIRES;
     esk_broker_commit_batch(call->broker, &own->batch);

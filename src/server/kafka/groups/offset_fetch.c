@@ -3,9 +3,11 @@
  * use different structs, so such a request is converted to the batched form (KIP-709) and the
  * response is converted back. */
 #include "broker/groups/views.h"
+#include "broker/offsets/offsets_view.h"
 #include "broker/topics/topics.h"
 #include "server/kafka/groups/translation_private.h"
 #include "server/kafka/protocol/steps.h"
+#include "server/kafka/protocol/topic_lookup.h"
 
 /* Before this version, a group's error is repeated in each partition. */
 #define GROUP_CODE_VERSION 2
@@ -102,7 +104,7 @@ static void show_all(struct fetch_call *own, found_group *found) {
             topic.partitions.count++;
         }
         struct esk_topic_view known;
-        if (esk_broker_topic_find(own->call->broker, topic.name, &known)) {
+        if (esk_kafka_find_topic(own->call, topic.name, &known)) {
             memcpy(topic.topic_id.bytes, known.uuid.bytes, sizeof(topic.topic_id.bytes));
             topics[found->topics.count++] = topic;
         }
@@ -213,6 +215,9 @@ void esk_kafka_offset_fetch(struct esk_kafka_call *call) {
         .offsets = true,
         .marks_unstable = request->require_stable,
         .negative_offsets = true,
+        .offsets_view =
+            esk_kafka_check_offsets_view(call, ESK_ACL_DESCRIBE,
+                                         esk_slice_text(ESK_OFFSETS_VIEW_NAME), NULL) == ESK_OK,
         .caller = call->caller,
     };
     ESK_KAFKA_NEW(call, own->found, own->count);

@@ -77,7 +77,7 @@ int16_t eski_kafka_commit_topic(struct esk_kafka_call *call, const struct esk_ka
         *name = esk_arena_copy(&call->arena, topic.name);
     }
     struct esk_error error;
-    enum esk_err err = esk_kafka_authorize_topic(call, *name, &error);
+    enum esk_err err = esk_kafka_authorize_topic_or_view(call, *name, &error);
     return esk_kafka_fail(call, err, err == ESK_OK ? NULL : error.text);
 }
 

@@ -22,7 +22,9 @@ static partition_answer take_producers(struct esk_kafka_call *call,
             .producer_epoch = views[i].epoch,
             .last_sequence = views[i].last_sequence,
             .last_timestamp = views[i].timestamp_ms,
-            .coordinator_epoch = -1,
+            /* A marker has its transaction's serial in place of the coordinator's epoch. */
+            .coordinator_epoch =
+                views[i].ended_serial > 0 ? (int32_t)(views[i].ended_serial & INT32_MAX) : -1,
             .current_txn_start_offset = views[i].transaction_offset,
         };
     }

@@ -44,12 +44,13 @@ void eski_share_row_acknowledge(const struct eski_share_exchange *exchange,
                       (uint64_t)(first + i), (uint64_t)(type_count == 1 ? last : first + i) + 1,
                       .outcome = (uint8_t)(types[i] == TYPE_GAP ? ESK_ACK_TYPE_ACCEPT : types[i])});
     }
-    if (is_valid && memchr(types, ESK_ACK_TYPE_RENEW, (size_t)type_count) != NULL) {
-        is_valid = eski_share_setting(exchange, ESK_GROUP_SHARE_RENEW_ACKNOWLEDGE_ENABLE) != 0;
-    }
     row->has_acknowledgements = true;
     if (!is_valid) {
         row->acknowledge_code = esk_kafka_fail(exchange->call, ESK_ERR_INVALID, NULL);
+    } else if (memchr(types, ESK_ACK_TYPE_RENEW, (size_t)type_count) != NULL &&
+               eski_share_setting(exchange, ESK_GROUP_SHARE_RENEW_ACKNOWLEDGE_ENABLE) == 0) {
+        row->acknowledge_code = esk_kafka_fail(
+            exchange->call, ESK_ERR_NOT_HELD, "the group has share.renew.acknowledge.enable=false");
     }
 }
 

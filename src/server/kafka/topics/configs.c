@@ -4,6 +4,8 @@
 #include "server/kafka/topics/configs_private.h"
 
 #include <ctype.h>
+#include <inttypes.h>
+#include <stdlib.h>
 
 #define SHOWN_BYTES_MAX 100 /* Most bytes of a client's string that an error message quotes. */
 
@@ -143,11 +145,43 @@ static struct esk_slice normalized(struct esk_kafka_call *call, struct esk_slice
     return esk_slice(plain, size - 1);
 }
 
+/* Returns the list without its malformed items, which a stored list cannot contain. */
+static struct esk_slice valid_items(struct esk_kafka_call *call, enum esk_setting_id id,
+                                    struct esk_slice list) {
+    uint8_t *kept = esk_kafka_alloc(call, list.size + 1, 1);
+    size_t size = 0;
+    struct esk_setting_values scratch = {0};
+    for (struct esk_slice item; esk_setting_split(&list, ',', &item);) {
+        if (item.size > 0 && esk_setting_values_parse(&scratch, id, item)) {
+            memcpy(kept + size, item.data, item.size);
+            size += item.size;
+            kept[size++] = ',';
+        }
+    }
+    return esk_slice(kept, size - (size > 0));
+}
+
+/* Kafka's internal.segment.bytes is segment.bytes without a minimum. A smaller size than Esker's
+ * minimum acts as that minimum. */
+static struct esk_slice raised_segment_bytes(struct esk_kafka_call *call, struct esk_slice text) {
+    int64_t least = esk_topic_settings[ESK_SETTING_SEGMENT_BYTES].accepted_min;
+    char *end;
+    long long bytes = strtoll(esk_arena_text(&call->arena, eski_trimmed(text)), &end, 10);
+    return *end == '\0' && bytes > 0 && bytes < least ? esk_kafka_format(call, "%" PRId64, least)
+                                                      : text;
+}
+
 struct eski_outcome eski_config_edit(struct esk_kafka_call *call, struct esk_slice name,
                                      int8_t edit, struct esk_slice text,
                                      struct esk_topic_config_change *change) {
     const int16_t invalid = ESK_KAFKA_ERR_INVALID_CONFIG;
     enum esk_setting_id id;
+    static const char internal_name[] = "internal.segment.bytes";
+    if (esk_slice_equal(name, esk_slice_text(internal_name))) {
+        return eski_setting_edit(call, ESK_SETTING_SEGMENT_BYTES, internal_name, edit,
+                                 text.size > 0 ? raised_segment_bytes(call, text) : text, invalid,
+                                 change);
+    }
     if (!eski_config_find(name, &id)) {
         return edit == ESKI_CONFIG_DELETE
                    ? ESKI_ACCEPTED
@@ -174,8 +208,10 @@ struct eski_outcome eski_setting_edit(struct esk_kafka_call *call, enum esk_sett
     if (text.data == NULL || text.size > INT16_MAX) {
         return eski_outcome_refused(call, invalid, "the value of %s is null or too long", name);
     }
+    struct esk_slice plain = normalized(call, text, setting->type == ESK_SETTING_TYPE_FLAG);
     if (!esk_setting_values_parse(&change->values, id,
-                                  normalized(call, text, setting->type == ESK_SETTING_TYPE_FLAG))) {
+                                  edit == ESKI_CONFIG_SUBTRACT ? valid_items(call, id, plain)
+                                                               : plain)) {
         return eski_outcome_refused(call, invalid, "%s must be %s, not '%.*s'", name,
                                     setting->allowed, eski_shown_size(text),
                                     (const char *)text.data);

@@ -77,7 +77,8 @@ struct esk_slice eski_trimmed(struct esk_slice text);
 
 /* --- group_configs.c --- */
 
-struct eski_configs eski_group_configs(struct esk_kafka_call *call, struct esk_slice group);
+struct eski_configs eski_group_configs(struct esk_kafka_call *call, struct esk_slice group,
+                                       bool has_synonyms);
 /* Returns GROUP_AUTHORIZATION_FAILED if the group belongs to another API key, or INVALID_REQUEST if
  * the name is empty. */
 struct eski_outcome eski_require_group(struct esk_kafka_call *call, struct esk_slice group);

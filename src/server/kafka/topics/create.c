@@ -104,6 +104,11 @@ static struct eski_outcome require_free_name(struct esk_kafka_call *call, struct
         err = esk_fail(&error, ESK_ERR_CONFLICT, "topic '%.*s' already exists", (int)name.size,
                        (const char *)name.data);
     }
+    if (err == ESK_OK && esk_slice_equal(name, esk_slice_text("__cluster_metadata"))) {
+        return eski_outcome_refused(
+            call, ESK_KAFKA_ERR_INVALID_REQUEST,
+            "__cluster_metadata is the name of Kafka's metadata log; choose another name");
+    }
     return eski_outcome_of(call, err, &error, ESK_KAFKA_ERR_INVALID_TOPIC_EXCEPTION);
 }
 

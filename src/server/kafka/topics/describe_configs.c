@@ -44,7 +44,7 @@ static struct eski_outcome find_configs(struct esk_kafka_call *call, struct eski
                                         "a request may name at most %d groups",
                                         DESCRIBED_GROUPS_MAX);
         }
-        *configs = eski_group_configs(call, resource.name);
+        *configs = eski_group_configs(call, resource.name, request->include_synonyms);
     }
     if (outcome.code == 0 && resource.kind == ESKI_CONFIG_OF_CLIENT_METRICS) {
         *configs = eski_subscription_configs(call, resource.name);
@@ -227,14 +227,15 @@ void esk_kafka_list_config_resources(struct esk_kafka_call *call) {
     }
     const struct eski_topic_listing *topics =
         types & ESKI_CONFIG_OF_TOPIC ? eski_listing_of_all(call) : eski_listing_create(call, 0);
-    bool lists_broker = types & ESKI_CONFIG_OF_BROKER;
+    const struct esk_kafka_nodes *nodes = esk_kafka_nodes(call);
+    int32_t broker_count = types & ESKI_CONFIG_OF_BROKER ? nodes->count : 0;
     const struct esk_group_settings *settings = esk_broker_group_settings(call->broker);
     int32_t group_count = types & ESKI_CONFIG_OF_GROUP ? (int32_t)settings->groups.count : 0;
     const struct esk_subscriptions *subscriptions = esk_broker_subscriptions(call->broker);
     size_t subscription_count = types & ESKI_CONFIG_OF_CLIENT_METRICS ? subscriptions->count : 0;
     listed_resource *listed =
         ESKI_ITEMS(call, response.config_resources,
-                   topics->count + (int32_t)subscription_count + group_count + lists_broker);
+                   topics->count + (int32_t)subscription_count + group_count + broker_count);
     struct esk_slice *groups = esk_group_settings_names(settings);
     for (int32_t g = 0; g < group_count; g++) {
         if (esk_caller_is_denied(call->caller, ESK_ACL_DESCRIBE, ESK_RESOURCE_GROUP, groups[g])) {
@@ -249,10 +250,10 @@ void esk_kafka_list_config_resources(struct esk_kafka_call *call) {
         *listed++ = (listed_resource){.resource_name = esk_subscription_at(subscriptions, i).name,
                                       .resource_type = ESKI_CONFIG_OF_CLIENT_METRICS};
     }
-    if (lists_broker) {
-        *listed++ = (listed_resource){
-            .resource_name = esk_kafka_format(call, "%u", esk_broker_node(call->broker)),
-            .resource_type = ESKI_CONFIG_OF_BROKER};
+    for (int32_t i = 0; i < broker_count; i++) {
+        *listed++ =
+            (listed_resource){.resource_name = esk_kafka_format(call, "%d", nodes->items[i].id),
+                              .resource_type = ESKI_CONFIG_OF_BROKER};
     }
     for (int32_t t = 0; t < topics->count; t++) {
         listed[t] = (listed_resource){.resource_name = topics->topics[t].name,

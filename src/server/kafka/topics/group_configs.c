@@ -10,7 +10,27 @@ struct eski_group_edits {
     struct esk_topic_operation *operation; /* The series' operation, which receives the result. */
 };
 
-struct eski_configs eski_group_configs(struct esk_kafka_call *call, struct esk_slice group) {
+/* Returns the name under which Kafka lists the default: that of a broker config, if there is one.
+ */
+static const char *synonym_of(struct esk_kafka_call *call, enum esk_group_setting_id id) {
+    const char *name = esk_group_setting_rows[id].name;
+    switch (id) {
+    case ESK_GROUP_SHARE_AUTO_OFFSET_RESET:
+    case ESK_GROUP_SHARE_ISOLATION_LEVEL:
+    case ESK_GROUP_SHARE_RENEW_ACKNOWLEDGE_ENABLE:
+    case ESK_GROUP_STREAMS_ASSIGNOR_NAME:
+    case ESK_GROUP_ERRORS_DEADLETTERQUEUE_TOPIC_NAME:
+    case ESK_GROUP_ERRORS_DEADLETTERQUEUE_COPY_RECORD_ENABLE:
+        return name;
+    default:
+        return id < ESK_GROUP_KAFKA_SETTING_COUNT
+                   ? esk_arena_text(&call->arena, esk_kafka_format(call, "group.%s", name))
+                   : name;
+    }
+}
+
+struct eski_configs eski_group_configs(struct esk_kafka_call *call, struct esk_slice group,
+                                       bool has_synonyms) {
     static const enum eski_config_type types[] = {
         [ESK_GROUP_SETTING_INT] = ESKI_CONFIG_INT,
         [ESK_GROUP_SETTING_LONG] = ESKI_CONFIG_LONG,
@@ -35,6 +55,8 @@ struct eski_configs eski_group_configs(struct esk_kafka_call *call, struct esk_s
             .type = types[row->type],
             .value = text.data != NULL ? text : esk_slice_text(row->preset),
             .about = row->about,
+            .synonym = has_synonyms ? synonym_of(call, id) : NULL,
+            .preset = esk_slice_text(row->preset),
             .source = text.data != NULL ? ESKI_SOURCE_GROUP : ESKI_SOURCE_DEFAULT,
         };
     }
@@ -93,6 +115,25 @@ struct eski_outcome eski_group_edits_begin(struct eski_topic_series *series) {
     return refuse_group(call, group, &error);
 }
 
+/* Refuses the values that Kafka refuses, but that a group may have from an earlier release. */
+static struct eski_outcome check_new_value(struct esk_kafka_call *call,
+                                           enum esk_group_setting_id id, struct esk_slice text) {
+    const struct esk_group_setting_row *row = &esk_group_setting_rows[id];
+    if (id == ESK_GROUP_STREAMS_ASSIGNOR_NAME &&
+        !esk_slice_equal(text, esk_slice_text(row->preset))) {
+        return eski_outcome_refused(call, ESK_KAFKA_ERR_INVALID_CONFIG, "%s must be %s", row->name,
+                                    row->preset);
+    }
+    bool has_items = row->type == ESK_GROUP_SETTING_LIST && text.size > 0;
+    for (struct esk_slice item; has_items && esk_setting_split(&text, ',', &item);) {
+        if (eski_trimmed(item).size == 0) {
+            return eski_outcome_refused(call, ESK_KAFKA_ERR_INVALID_CONFIG,
+                                        "%s must not have an empty item", row->name);
+        }
+    }
+    return ESKI_ACCEPTED;
+}
+
 struct eski_outcome eski_group_edits_add(struct eski_topic_series *series, struct esk_slice name,
                                          int8_t edit, struct esk_slice text) {
     struct esk_consumer_group_configuration *configuration = &series->group_edits->configuration;
@@ -115,7 +156,8 @@ struct eski_outcome eski_group_edits_add(struct eski_topic_series *series, struc
     }
     configuration->is_named[id] = true;
     configuration->values[id] = edit == ESKI_CONFIG_SET ? eski_trimmed(text) : esk_slice(NULL, 0);
-    return ESKI_ACCEPTED;
+    return edit == ESKI_CONFIG_SET ? check_new_value(series->call, id, configuration->values[id])
+                                   : ESKI_ACCEPTED;
 }
 
 void eski_group_edits_submit(struct eski_topic_series *series, bool resets_others) {

@@ -1,11 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* AlterPartitionReassignments and ListPartitionReassignments (KIP-455), implemented as the
  * cluster's replica moves. Moves are submitted one at a time, and the response is sent once all are
- * accepted or refused. A move is listed until its new replicas have caught up. */
+ * accepted or refused, and the cancelled ones are undone. A move is listed until its new replicas
+ * have caught up. */
 #include "server/kafka/topics/topics_private.h"
 
+#include "base/time_units.h"
 #include "broker/cluster/placement/admin.h"
+#include "broker/rpc/rpc.h"
 #include "server/kafka/protocol/topic_lookup.h"
+
+#define UNDO_WAIT_MS 5000 /* The longest wait for cancelled moves to be undone. */
+#define UNDO_POLL_MS 10
 
 typedef struct esk_kafka_alter_partition_reassignments_request_reassignable_topic moved_topic;
 typedef struct esk_kafka_alter_partition_reassignments_request_reassignable_partition
@@ -26,6 +32,11 @@ struct reassigning {
     bool is_abandoned;
     bool has_logged_rounding; /* A rounded replication factor is logged once for each topic. */
     struct esk_move move;
+    uint64_t group_id;           /* Of `move`. */
+    struct esk_buffer cancelled; /* The ids of the Raft groups whose moves are being undone. */
+    uint64_t undo_deadline_ns;
+    struct esk_timer undo_timer;
+    struct esk_rpc_round propagation;
 };
 
 static void move_decided(struct esk_move *move, enum esk_err err);
@@ -53,8 +64,8 @@ static struct eski_outcome prepare_move(struct reassigning *own, struct esk_slic
     if (outcome.code != 0 || !esk_kafka_find_topic(call, topic, &view)) {
         return outcome;
     }
-    const struct esk_replica_set replica_set = esk_broker_replica_set(
-        call->broker, esk_partition_group(&view.groups, own->move.partition));
+    own->group_id = esk_partition_group(&view.groups, own->move.partition);
+    const struct esk_replica_set replica_set = esk_broker_replica_set(call->broker, own->group_id);
     if (own->is_abandoned) {
         return eski_outcome_refused(call, ESK_KAFKA_ERR_REQUEST_TIMED_OUT,
                                     "the reassignment was not started");
@@ -74,6 +85,49 @@ static struct eski_outcome prepare_move(struct reassigning *own, struct esk_slic
 static void record_move(struct reassigning *own, struct eski_outcome outcome) {
     own->results[own->partition++] =
         (partition_move){(int32_t)own->move.partition, outcome.code, outcome.message, NULL};
+}
+
+static bool call_serving_node(struct esk_rpc_round *round, size_t index, struct esk_rpc *rpc) {
+    return esk_rpc_round_each_node(round, index, rpc) &&
+           esk_broker_status(round->home, rpc->node).can_lead;
+}
+
+static void ignore_result(struct esk_rpc_round *round, size_t index, struct esk_rpc *rpc,
+                          enum esk_err err) {
+    (void)round;
+    (void)index;
+    (void)rpc;
+    (void)err;
+}
+
+static void answer_undone(struct esk_rpc_round *round) {
+    struct reassigning *own = ESK_CONTAINER(round, struct reassigning, propagation);
+    esk_kafka_answer(own->call, &own->response);
+}
+
+/* A cancellation is itself a short move, which the client's next listing must not show. A node
+ * serves the empty RPC only when its catalogue is as new as this one. */
+static void await_undoing(struct esk_timer *timer) {
+    struct reassigning *own = ESK_CONTAINER(timer, struct reassigning, undo_timer);
+    struct esk_broker_shard *shard = own->call->broker;
+    struct esk_loop *loop = esk_broker_shard_loop(shard);
+    bool may_wait = !own->is_abandoned && esk_loop_now_ns(loop) < own->undo_deadline_ns;
+    for (; may_wait && own->cancelled.size > 0; own->cancelled.size -= sizeof(uint64_t)) {
+        uint64_t group_id =
+            esk_load_u64(own->cancelled.data + own->cancelled.size - sizeof(uint64_t));
+        const struct esk_replica_set set = esk_broker_replica_set(shard, group_id);
+        if (set.adding.count + set.leaving.count > 0) {
+            esk_timer_start(loop, timer, esk_loop_now_ns(loop) + UNDO_POLL_MS * ESK_NS_PER_MS);
+            return;
+        }
+    }
+    esk_buffer_fini(&own->cancelled);
+    own->propagation = (struct esk_rpc_round){.kind = &esk_empty_rpc,
+                                              .count = ESK_NODES_MAX,
+                                              .prepare = call_serving_node,
+                                              .collect = ignore_result,
+                                              .done = answer_undone};
+    esk_rpc_round_start(shard, &own->propagation);
 }
 
 static void reassign_next(struct reassigning *own) {
@@ -96,7 +150,14 @@ static void reassign_next(struct reassigning *own) {
             record_move(own, outcome);
         }
     }
-    esk_kafka_answer(own->call, &own->response);
+    if (own->cancelled.size == 0) {
+        esk_kafka_answer(own->call, &own->response);
+        return;
+    }
+    own->undo_deadline_ns =
+        esk_loop_now_ns(esk_broker_shard_loop(own->call->broker)) + UNDO_WAIT_MS * ESK_NS_PER_MS;
+    own->undo_timer.run = await_undoing;
+    await_undoing(&own->undo_timer);
 }
 
 static void move_decided(struct esk_move *move, enum esk_err err) {
@@ -110,6 +171,9 @@ static void move_decided(struct esk_move *move, enum esk_err err) {
         !own->has_logged_rounding) {
         own->has_logged_rounding = true;
         eski_log_rounded_factor(own->call, move->topic, move->nodes.count);
+    }
+    if (err == ESK_OK && move->only_cancels) {
+        esk_buffer_u64(&own->cancelled, own->group_id);
     }
     bool is_too_late = err == ESK_OK && move->only_cancels && !move->was_moving;
     record_move(own, is_too_late ? refuse_cancelling(own->call)
