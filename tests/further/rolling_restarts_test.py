@@ -3,8 +3,6 @@
 retries. The test spends eight minutes in those delays, and needs little CPU."""
 import subprocess
 
-from harness.kafka import records_of
-from harness.kafka_errors import Errors
 from harness.waiting import until
 from interop.clients import TRICKLING, driver
 
@@ -27,15 +25,9 @@ def await_sends(outputs):
 
 
 def stored_numbers(cluster, topic):
-    numbers = set()
-    for partition in range(PARTITIONS):
-        answer = cluster.leader(topic, partition).kafka().fetch(topic, 0, partition)
-        assert answer["ErrorCode"] == Errors.NONE
-        while records := records_of(answer["Records"]):
-            numbers |= {int(record["value"]) for record in records}
-            answer = cluster.leader(topic, partition).kafka().fetch(
-                topic, records[-1]["offset"] + 1, partition)
-    return numbers
+    client = cluster[1].client()
+    return {int(value) for partition in range(PARTITIONS)
+            for value in client.values(topic, partition)}
 
 
 def test_no_client_sees_a_failed_send(make_cluster, data_root, monkeypatch, request):
