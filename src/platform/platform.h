@@ -12,6 +12,8 @@ struct esk_platform_ops {
     uint64_t (*monotonic_ns)(struct esk_platform *platform);
     /* Returns milliseconds since 1970. This clock may jump. */
     int64_t (*wall_ms)(struct esk_platform *platform);
+    /* Returns a number that changes with each boot of the machine, or 0 if that is unknown. */
+    uint64_t (*boot_id)(struct esk_platform *platform);
     void (*random_bytes)(struct esk_platform *platform, void *bytes, size_t size);
     /* Creates a worker whose `threads` threads serve one FIFO queue. Destroying the worker waits
      * until all queued mails have run. */
@@ -56,6 +58,11 @@ static inline uint64_t esk_monotonic_ns(struct esk_platform *platform) {
 static inline int64_t esk_wall_ms(struct esk_platform *platform) {
     ESKI_FIND_LAYER(platform, wall_ms);
     return platform->ops->wall_ms(platform);
+}
+
+static inline uint64_t esk_boot_id(struct esk_platform *platform) {
+    ESKI_FIND_LAYER(platform, boot_id);
+    return platform->ops->boot_id != NULL ? platform->ops->boot_id(platform) : 0;
 }
 
 static inline void esk_random_bytes(struct esk_platform *platform, void *bytes, size_t size) {

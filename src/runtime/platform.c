@@ -4,6 +4,7 @@
 #include "runtime/platform.h"
 
 #include "base/assert.h"
+#include "base/hash.h"
 #include "base/list.h"
 #include "base/memory.h"
 #include "base/time_units.h"
@@ -12,6 +13,7 @@
 
 #include <errno.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
 #include <time.h>
@@ -24,6 +26,7 @@ struct runtime_platform {
     const struct esk_log *log;
     /* The wall clock offset from ESKER_CLOCK_AHEAD_MS in builds with test hooks; otherwise 0. */
     int64_t wall_ahead_ms;
+    uint64_t boot_id;
     bool skips_syncs;
 };
 
@@ -84,6 +87,21 @@ static int64_t wall_ms(struct esk_platform *platform) {
            runtime_platform(platform)->wall_ahead_ms;
 }
 
+static uint64_t boot_id(struct esk_platform *platform) {
+    return runtime_platform(platform)->boot_id;
+}
+
+static uint64_t read_boot_id(void) {
+    FILE *file = fopen("/proc/sys/kernel/random/boot_id", "re");
+    if (file == NULL) {
+        return 0;
+    }
+    char text[64];
+    size_t size = fread(text, 1, sizeof(text), file);
+    fclose(file);
+    return esk_crc32c(0, text, size);
+}
+
 static void random_bytes(struct esk_platform *platform, void *bytes, size_t size) {
     (void)platform;
     uint8_t *at = bytes;
@@ -133,6 +151,7 @@ static void worker_destroy(struct esk_platform *platform, struct esk_executor *w
 static const struct esk_platform_ops ops = {
     .monotonic_ns = monotonic_ns,
     .wall_ms = wall_ms,
+    .boot_id = boot_id,
     .random_bytes = random_bytes,
     .worker_create = worker_create,
     .worker_destroy = worker_destroy,
@@ -150,9 +169,13 @@ static const struct esk_platform_ops ops = {
 struct esk_platform *esk_runtime_platform_create(void) {
     struct runtime_platform *p = esk_alloc_zeroed(1, sizeof(*p));
     p->platform.ops = &ops;
+    p->boot_id = read_boot_id();
 #ifdef ESK_TEST_HOOKS
     const char *ahead = getenv("ESKER_CLOCK_AHEAD_MS");
     p->wall_ahead_ms = ahead != NULL ? strtoll(ahead, NULL, 10) : 0;
+    if (getenv("ESKER_REBOOTED") != NULL) {
+        random_bytes(&p->platform, &p->boot_id, sizeof(p->boot_id));
+    }
 #endif
     return &p->platform;
 }

@@ -14,38 +14,50 @@
 #include "base/mutation.h"
 #include "base/time_units.h"
 
-#include <stdlib.h>
-
 /* A step of the system clock that is smaller than this does not cause a new clock mark to be
  * stored. */
 #define DRIFT_MS 60000
 /* September 2020. No broker ran earlier, so an earlier wall clock time is taken to be wrong. */
 #define PLAUSIBLE_MS INT64_C(1600000000000)
+/* A mark's monotonic time has the uptime in its low bits, which last for 34 years, and a tag of the
+ * boot above them. The tag of ESKI_MARK_REBOOTED_MS matches no boot. */
+#define UPTIME_BITS 40
+#define BOOT_TAGS ((ESKI_MARK_REBOOTED_MS >> UPTIME_BITS) - 1)
 
 static int64_t monotonic_ms(const struct esk_partition *partition) {
     return (int64_t)(esk_monotonic_ns(partition->shard->platform) / ESK_NS_PER_MS);
 }
 
-/* Returns the time since the mark. The monotonic clock is right unless the host rebooted, which
- * usually shows as a lower reading. The wall clock may have been wrong then or be wrong now. The
- * shorter of the two times is used, so that data never expires early. */
-static int64_t passed_ms(const struct esk_raft_group_clock *mark, int64_t wall_ms, int64_t now_ms) {
-    int64_t steadily = now_ms - mark->monotonic_ms;
-    bool known = mark->wall_ms >= PLAUSIBLE_MS && wall_ms >= mark->wall_ms;
-    int64_t by_wall = known ? wall_ms - mark->wall_ms : 0;
-    if (steadily < 0) {
-        return by_wall;
-    }
-    return known && by_wall < steadily ? by_wall : steadily;
+/* Returns the boot's tag, or 0 if the boot is unknown. */
+static int64_t boot_tag(const struct esk_log_shard *shard) {
+    uint64_t boot_id = esk_boot_id(shard->platform);
+    return boot_id == 0 ? 0 : (int64_t)(1 + boot_id % BOOT_TAGS);
 }
 
-/* Returns whether the host rebooted since the mark. With test hooks, ESKER_REBOOTED forces true. */
-static bool has_rebooted(const struct esk_raft_group_clock *mark, int64_t now_ms) {
-    bool has_rebooted = now_ms < mark->monotonic_ms;
-#ifdef ESK_TEST_HOOKS
-    has_rebooted |= getenv("ESKER_REBOOTED") != NULL;
-#endif
-    return has_rebooted;
+int64_t eski_clock_monotonic_mark(const struct esk_partition *partition) {
+    const struct esk_log_shard *shard = partition->shard;
+    int64_t tag = esk_log_shard_has_level(shard, ESK_LEVEL_BOOT_TAGS) ? boot_tag(shard) : 0;
+    return (tag << UPTIME_BITS) + monotonic_ms(partition);
+}
+
+/* Returns the time since the mark by the monotonic clock, or a negative number after a reboot. If
+ * the mark has no tag, only a lower reading reveals a reboot. */
+static int64_t uptime_since_ms(const struct esk_partition *partition,
+                               const struct esk_raft_group_clock *mark, int64_t now_ms) {
+    int64_t tag = mark->monotonic_ms >> UPTIME_BITS;
+    return tag != 0 && tag != boot_tag(partition->shard)
+               ? -1
+               : (tag << UPTIME_BITS) + now_ms - mark->monotonic_ms;
+}
+
+/* Returns the time since the mark. The monotonic clock is right unless the host rebooted. The wall
+ * clock may have been wrong then or be wrong now. The shorter of the two times is used, so that
+ * data never expires early. */
+static int64_t passed_ms(const struct esk_raft_group_clock *mark, int64_t wall_ms,
+                         int64_t uptime_ms) {
+    bool known = mark->wall_ms >= PLAUSIBLE_MS && wall_ms >= mark->wall_ms;
+    int64_t by_wall = known ? wall_ms - mark->wall_ms : 0;
+    return uptime_ms < 0 || (known && by_wall < uptime_ms) ? by_wall : uptime_ms;
 }
 
 void eski_clock_begin(struct esk_partition *partition, const struct esk_raft_group_clock *mark) {
@@ -54,13 +66,14 @@ void eski_clock_begin(struct esk_partition *partition, const struct esk_raft_gro
                           ? cluster.earliest_ms
                           : esk_wall_ms(partition->shard->platform);
     int64_t now_ms = monotonic_ms(partition);
+    int64_t uptime_ms = uptime_since_ms(partition, mark, now_ms);
     int64_t begin_ms = ESK_MAX(wall_ms, PLAUSIBLE_MS);
     if (mark->time_ms > 0 && !ESK_MUTATED(RETENTION_BY_WALL_CLOCK)) {
-        begin_ms = mark->time_ms + passed_ms(mark, wall_ms, now_ms);
+        begin_ms = mark->time_ms + passed_ms(mark, wall_ms, uptime_ms);
     }
     partition->downtime = (struct eski_downtime){0};
-    if (mark->time_ms > 0 && partition->shard->options.peers != NULL &&
-        has_rebooted(mark, now_ms) && !ESK_MUTATED(DOWNTIME_BY_OWN_CLOCK)) {
+    if (mark->time_ms > 0 && partition->shard->options.peers != NULL && uptime_ms < 0 &&
+        !ESK_MUTATED(DOWNTIME_BY_OWN_CLOCK)) {
         begin_ms = mark->time_ms + 1; /* This is later than every write before the mark. */
         partition->downtime.is_open = !mark->is_unconfirmed && mark->wall_ms >= PLAUSIBLE_MS;
         partition->downtime.offset_ms = mark->time_ms - mark->wall_ms;
@@ -81,8 +94,8 @@ struct esk_raft_group_clock eski_clock_mark(const struct esk_partition *partitio
     struct esk_raft_group_clock mark = {
         .time_ms = esk_partition_time_ms(partition),
         .wall_ms = esk_wall_ms(partition->shard->platform),
-        .monotonic_ms =
-            partition->downtime.is_open ? ESKI_MARK_REBOOTED_MS : monotonic_ms(partition),
+        .monotonic_ms = partition->downtime.is_open ? ESKI_MARK_REBOOTED_MS
+                                                    : eski_clock_monotonic_mark(partition),
         .segment_begun_ms = segment == NULL ? 0 : segment->begun_ms,
     };
     if (partition->shard->options.peers != NULL) {
@@ -94,7 +107,7 @@ struct esk_raft_group_clock eski_clock_mark(const struct esk_partition *partitio
 bool eski_clock_was_set(const struct esk_partition *partition,
                         const struct esk_raft_group_clock *mark) {
     int64_t by_wall = esk_wall_ms(partition->shard->platform) - mark->wall_ms;
-    int64_t drift_ms = by_wall - (monotonic_ms(partition) - mark->monotonic_ms);
+    int64_t drift_ms = by_wall - (eski_clock_monotonic_mark(partition) - mark->monotonic_ms);
     return mark->is_unconfirmed || drift_ms > DRIFT_MS || drift_ms < -DRIFT_MS;
 }
 

@@ -197,7 +197,7 @@ bool eski_downtime_mark_is_stale(const struct esk_partition *partition,
     if (partition->downtime.is_open) {
         return llabs(esk_partition_time_ms(partition) - mark->time_ms) > MARK_AGE_MS_MAX;
     }
-    int64_t age_ms = monotonic_ms(partition->shard) - mark->monotonic_ms;
+    int64_t age_ms = eski_clock_monotonic_mark(partition) - mark->monotonic_ms;
     struct esk_raft_group_clock now;
     eski_downtime_set_wall_time(partition, &now);
     return age_ms < 0 || age_ms > MARK_AGE_MS_MAX || now.is_unconfirmed != mark->is_unconfirmed ||

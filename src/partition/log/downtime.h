@@ -17,6 +17,9 @@
 struct esk_partition;
 struct esk_log_shard;
 
+/* Returns the monotonic time as a mark stores it. Times from different boots are years apart. */
+int64_t eski_clock_monotonic_mark(const struct esk_partition *partition);
+
 struct eski_downtime {
     /* A majority may still confirm more downtime, which then advances the partition's clock. */
     bool is_open;

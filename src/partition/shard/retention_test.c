@@ -191,6 +191,30 @@ static void a_time_in_the_future_of_an_older_version_pins_nothing(void **state) 
     expect_numbers(world, 0, 2 * PER_SEGMENT, count);
 }
 
+static uint64_t boot_id;
+
+static uint64_t read_boot_id(struct esk_platform *platform) {
+    (void)platform;
+    return boot_id;
+}
+
+static void downtime_counts_even_if_the_new_uptime_is_greater(void **state) {
+    struct world *world = *state;
+    uint64_t count = 0;
+    world->fake.ops.boot_id = read_boot_id;
+    boot_id = 1;
+    write_segment(world, &count);
+    write_segment(world, &count);
+    for (uint64_t reboots = 0; reboots <= 1; reboots++) {
+        world_stop(world);
+        boot_id += reboots; /* Without a reboot, somebody has only set the clock. */
+        world->fake.now_ns += ESK_NS_PER_S;
+        world->fake.wall_ahead_ms += 30 * ESK_MS_PER_DAY;
+        assert_int_equal(world_start(world), ESK_OK);
+        assert_int_equal(pass(world), reboots);
+    }
+}
+
 /* --- Retention of segments that never fill --- */
 
 static void an_old_idle_segment_is_sealed_and_deleted(void **state) {
@@ -267,6 +291,8 @@ static void with_relaxed_flushes_the_next_pass_drops_it_too(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(downtime_counts_even_if_the_new_uptime_is_greater, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(with_a_right_clock_a_segment_is_as_old_as_its_newest_record,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(what_was_written_with_the_clock_ahead_pins_nothing, setup,
