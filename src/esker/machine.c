@@ -5,14 +5,17 @@
 #include "esker/machine.h"
 
 #include "base/memory.h"
+#include "platform/file.h"
 
 #include <inttypes.h>
+#include <linux/magic.h>
 #include <malloc.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/statfs.h>
 #include <unistd.h>
 
 /* Request bodies, batches and parsers take up to a few MiB and live for one request. With glibc's
@@ -215,4 +218,15 @@ void esk_machine_prepare(const struct esk_log *log) {
         ESK_LOG(log, ESK_LOG_DEBUG, "limits", "the process may open this many files",
                 esk_field_u64("files", files.rlim_cur));
     }
+}
+
+bool esk_machine_has_journals_on_btrfs(const char *data_folder) {
+    char *journals = esk_text_format("%s/journal", data_folder);
+    char *parent = esk_folder_of(data_folder);
+    struct statfs status;
+    bool is_known = statfs(journals, &status) == 0 || statfs(data_folder, &status) == 0 ||
+                    statfs(parent, &status) == 0;
+    free(parent);
+    free(journals);
+    return is_known && status.f_type == BTRFS_SUPER_MAGIC;
 }

@@ -24,4 +24,7 @@ void esk_machine_prepare(const struct esk_log *log);
  * budget is large enough for that. Call it before starting the shards. */
 void esk_machine_fit_allocator(uint64_t budget_bytes);
 
+/* Returns whether the journals of the data directory are on btrfs, or will be once it exists. */
+bool esk_machine_has_journals_on_btrfs(const char *data_folder);
+
 #endif
