@@ -177,6 +177,7 @@ struct eski_read_window {
     size_t capacity;
     uint64_t base;
     size_t size;
+    bool is_unreadable; /* A read has returned ESK_ERR_CORRUPT because of an I/O error. */
 };
 enum esk_err eski_read_window_open(struct eski_read_window *window, struct esk_platform *platform,
                                    const char *folder, uint64_t number, size_t piece_bytes,

@@ -4,7 +4,8 @@
  * - before the end that the next generation recorded,
  * - at or below a later frame's durable_upto, or
  * - at the start of a generation or of the oldest file.
- * Any other bad frame is a torn tail. */
+ * Any other bad frame is a torn tail. An unreadable block may hold an acknowledged frame, so it is
+ * damage unless the next file continues the sequence. */
 #include "journal/recovery_private.h"
 
 #include "base/memory.h"
@@ -228,8 +229,11 @@ enum esk_err eski_scan_frames(struct eski_journal_scan *scan, struct esk_error *
         err = accept_frames(scan, &window, &place, file, error);
         file->position = place.position;
         file->last_sequence = recovery->sequence;
-        if (err == ESK_OK) {
+        if (err == ESK_OK || window.is_unreadable) {
             err = check_end(scan, &place, &done, error);
+            if (err == ESK_OK && done && window.is_unreadable) {
+                err = ESK_ERR_CORRUPT; /* `error` still describes the failed read. */
+            }
             if (err == ESK_ERR_CORRUPT && recovery->is_salvaged &&
                 place.position > ESKI_BLOCK_BYTES) {
                 err = ESK_OK;

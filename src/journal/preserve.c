@@ -21,8 +21,8 @@ static enum esk_err copy_bytes(const struct copying *copying, struct esk_file *f
                                struct esk_file *to) {
     size_t got = 0;
     for (uint64_t position = 0;; position += got) {
-        enum esk_err err = esk_file_read(from, copying->buffer, ESKI_CHUNK_BYTES, position, 0, &got,
-                                         copying->error);
+        enum esk_err err = esk_file_read(from, copying->buffer, ESKI_CHUNK_BYTES, position,
+                                         ESK_READ_FILL_UNREADABLE, &got, copying->error);
         if (err != ESK_OK || got == 0) {
             return err == ESK_OK ? esk_file_sync(to, copying->error) : err;
         }

@@ -44,7 +44,7 @@ static enum esk_err open_any(struct eski_read_window *window, struct esk_platfor
         size_t got = 0;
         err = esk_file_read(window->file, window->data, ESKI_BLOCK_BYTES, 0, 0, &got, error);
         if (err != ESK_ERR_UNSUPPORTED) {
-            return err;
+            return err == ESK_ERR_IO ? ESK_OK : err; /* A read that needs the block reports it. */
         }
         esk_file_close(window->file);
         window->file = NULL;
@@ -79,6 +79,26 @@ void eski_read_window_close(struct eski_read_window *window) {
     memset(window, 0, sizeof(*window));
 }
 
+/* Reads `wanted` bytes into the window. After an I/O error, reads only the `needed` bytes, because
+ * the bad block may lie behind them. If these are unreadable too, the file is damaged. */
+static enum esk_err fill_window(struct eski_read_window *window, size_t needed, size_t wanted,
+                                struct esk_error *error) {
+    enum esk_err err =
+        esk_file_read(window->file, window->data, wanted, window->base, 0, &window->size, error);
+    if (err == ESK_ERR_IO) {
+        err = esk_file_read(window->file, window->data, needed, window->base, 0, &window->size,
+                            error);
+    }
+    if (err != ESK_ERR_IO) {
+        return err;
+    }
+    window->is_unreadable = true;
+    if (error != NULL) {
+        error->code = ESK_ERR_CORRUPT;
+    }
+    return ESK_ERR_CORRUPT;
+}
+
 enum esk_err eski_read_window_get(struct eski_read_window *window, uint64_t position, size_t size,
                                   const uint8_t **bytes, struct esk_error *error) {
     *bytes = NULL;
@@ -96,8 +116,7 @@ enum esk_err eski_read_window_get(struct eski_read_window *window, uint64_t posi
         size_t wanted = left < window->capacity ? (size_t)left : window->capacity;
         window->base = position;
         window->size = 0;
-        enum esk_err err =
-            esk_file_read(window->file, window->data, wanted, position, 0, &window->size, error);
+        enum esk_err err = fill_window(window, size, wanted, error);
         if (err != ESK_OK) {
             window->size = 0;
             return err;

@@ -28,10 +28,42 @@ void esk_file_close(struct esk_file *file) {
     }
 }
 
+static enum esk_err read_blocks(struct esk_file *file, uint8_t *buffer, size_t size,
+                                uint64_t position, size_t *got, struct esk_error *error) {
+    uint64_t file_size = 0;
+    enum esk_err err = esk_file_size(file, &file_size, error);
+    uint64_t end = ESK_MIN(position + size, file_size);
+    *got = 0;
+    while (err == ESK_OK && position < end) {
+        size_t part = ESK_MIN(end - position, ESK_FILE_ALIGNMENT - position % ESK_FILE_ALIGNMENT);
+        size_t part_got = 0;
+        err = file->ops->read(file, buffer + *got, part, position, 0, &part_got, error);
+        if (err == ESK_ERR_IO) {
+            memset(buffer + *got, 0xff, part);
+            part_got = part;
+            err = ESK_OK;
+        }
+        *got += part_got;
+        position = part_got == part ? position + part : end;
+    }
+    return err;
+}
+
 enum esk_err esk_file_read(struct esk_file *file, void *buffer, size_t size, uint64_t position,
                            unsigned flags, size_t *got, struct esk_error *error) {
     ESKI_FIND_LAYER(file, read);
-    return file->ops->read(file, buffer, size, position, flags, got, error);
+    enum esk_err err = file->ops->read(file, buffer, size, position,
+                                       flags & ~(unsigned)ESK_READ_FILL_UNREADABLE, got, error);
+    return err == ESK_ERR_IO && (flags & ESK_READ_FILL_UNREADABLE)
+               ? read_blocks(file, buffer, size, position, got, error)
+               : err;
+}
+
+bool esk_file_is_unreadable_at(struct esk_file *file, uint64_t position, struct esk_error *cause) {
+    uint8_t byte;
+    size_t got;
+    return esk_file_read(file, &byte, 1, position, 0, &got, NULL) == ESK_ERR_IO &&
+           esk_file_read(file, &byte, 1, position, 0, &got, cause) == ESK_ERR_IO;
 }
 
 enum esk_err esk_file_read_exactly(struct esk_file *file, void *buffer, size_t size,
@@ -305,6 +337,14 @@ enum esk_err esk_folder_sync(struct esk_platform *platform, const char *path,
                              struct esk_error *error) {
     ESKI_FIND_LAYER(platform, folder_sync);
     return platform->ops->folder_sync(platform, path, error);
+}
+
+enum esk_err esk_folder_sync_own_name(struct esk_platform *platform, const char *path,
+                                      struct esk_error *error) {
+    char *parent = esk_folder_of(path);
+    enum esk_err err = esk_folder_sync(platform, parent, error);
+    free(parent);
+    return err == ESK_ERR_PERMISSION || err == ESK_ERR_UNSUPPORTED ? ESK_OK : err;
 }
 
 enum esk_err esk_folder_list(struct esk_platform *platform, const char *path,

@@ -34,6 +34,9 @@ enum esk_file_flags {
 enum esk_read_flags {
     /* Reads only from the page cache, or returns ESK_ERR_AGAIN. Any thread may use it. */
     ESK_READ_NOWAIT = 1,
+    /* After an I/O error, reads block by block, and returns bytes of 0xff for each block that fails
+     * again. Unlike zeros, they cannot pass for the end of a log. The caller verifies checksums. */
+    ESK_READ_FILL_UNREADABLE = 2,
 };
 
 /* The alignment in bytes that satisfies O_DIRECT on current disks. */
@@ -99,6 +102,8 @@ enum esk_err esk_file_read(struct esk_file *file, void *buffer, size_t size, uin
 /* Reads exactly `size` bytes. Returns ESK_ERR_CORRUPT if the file ends first. */
 enum esk_err esk_file_read_exactly(struct esk_file *file, void *buffer, size_t size,
                                    uint64_t position, struct esk_error *error);
+/* Returns whether two reads of the byte at `position` both fail with an I/O error. */
+bool esk_file_is_unreadable_at(struct esk_file *file, uint64_t position, struct esk_error *cause);
 /* Writes all slices (at most 1024) at `position`, continuing after short writes. After an error,
  * some of the bytes may have been written. */
 enum esk_err esk_file_write(struct esk_file *file, const struct esk_slice *slices, size_t count,
@@ -178,6 +183,11 @@ enum esk_err esk_folder_make(struct esk_platform *platform, const char *path,
 /* Makes the creations, renames and removals in the folder durable. */
 enum esk_err esk_folder_sync(struct esk_platform *platform, const char *path,
                              struct esk_error *error);
+/* Syncs the parent of a folder that the operator has named, because a process may have created the
+ * folder and died before that sync. Succeeds if the parent is not accessible or its file system
+ * cannot sync: somebody else has then created the folder. */
+enum esk_err esk_folder_sync_own_name(struct esk_platform *platform, const char *path,
+                                      struct esk_error *error);
 /* Calls `visit` for each entry except . and .., in name order. Stops when `visit` fails. */
 enum esk_err esk_folder_list(struct esk_platform *platform, const char *path,
                              enum esk_err (*visit)(void *context, const char *name, bool is_folder),

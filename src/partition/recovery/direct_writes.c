@@ -42,7 +42,7 @@ enum esk_err eski_direct_write_load(struct esk_partition *partition, struct esk_
     ESK_ASSERT(esk_batch_parse_stored(reference.head.data, UINT32_MAX, &header) == NULL);
     size_t size = header.size_bytes - reference.edge.size;
     err = esk_segment_read(file, esk_buffer_grow(payload, size), size, reference.position,
-                           UINT64_MAX, 0, &got, error);
+                           UINT64_MAX, ESK_READ_FILL_UNREADABLE, &got, error);
     esk_segment_release(file);
     if (err != ESK_OK) {
         return err;

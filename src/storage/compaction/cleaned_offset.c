@@ -73,5 +73,5 @@ enum esk_err esk_cleaned_load(const struct esk_storage *storage, uint64_t group_
     }
     free(bytes);
     free(path);
-    return err == ESK_ERR_NOT_FOUND || err == ESK_ERR_TOO_LARGE ? ESK_OK : err;
+    return err == ESK_ERR_NOT_FOUND || err == ESK_ERR_TOO_LARGE || err == ESK_ERR_IO ? ESK_OK : err;
 }

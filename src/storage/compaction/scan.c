@@ -146,9 +146,10 @@ static enum esk_err fill(struct eski_scan *scan, size_t needed, struct esk_error
     }
     while (scan->held < needed) {
         size_t got = 0;
-        enum esk_err err = esk_segment_read(
-            scan->segment, scan->buffer + scan->held, scan->capacity - scan->held,
-            scan->cursor.position + scan->held, scan->cursor.end_position, 0, &got, error);
+        enum esk_err err =
+            esk_segment_read(scan->segment, scan->buffer + scan->held, scan->capacity - scan->held,
+                             scan->cursor.position + scan->held, scan->cursor.end_position,
+                             ESK_READ_FILL_UNREADABLE, &got, error);
         if (err != ESK_OK) {
             return unreadable(err, error);
         }

@@ -37,8 +37,9 @@ static bool read_head(struct walk *walk, struct esk_batch_cursor *cursor) {
     }
     if (position < walk->start || position + ESK_BATCH_HEADER_BYTES > walk->start + walk->held) {
         walk->start = position;
-        walk->err = esk_segment_read(walk->segment, walk->buffer, READ_BYTES, position,
-                                     walk->bytes_end, 0, &walk->held, walk->error);
+        walk->err =
+            esk_segment_read(walk->segment, walk->buffer, READ_BYTES, position, walk->bytes_end,
+                             ESK_READ_FILL_UNREADABLE, &walk->held, walk->error);
         if (walk->err == ESK_OK && walk->held < ESK_BATCH_HEADER_BYTES) {
             walk->err = esk_fail(walk->error, ESK_ERR_CORRUPT, "%s: ends at position %" PRIu64,
                                  walk->segment->path, position + walk->held);
@@ -86,8 +87,8 @@ static bool is_last_damaged(struct walk *walk) {
     }
     size_t size = cursor.header.size_bytes, got;
     uint8_t *batch = esk_alloc(size);
-    walk->err = esk_segment_read(walk->segment, batch, size, walk->last, walk->bytes_end, 0, &got,
-                                 walk->error);
+    walk->err = esk_segment_read(walk->segment, batch, size, walk->last, walk->bytes_end,
+                                 ESK_READ_FILL_UNREADABLE, &got, walk->error);
     bool is_sound =
         walk->err == ESK_OK && got == size && esk_batch_cursor_take(&cursor, batch) == NULL;
     free(batch);

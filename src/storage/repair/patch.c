@@ -7,6 +7,7 @@
 #include "base/mutation.h"
 #include "storage/header_check.h"
 #include "storage/repair/unopenable.h"
+#include "storage/repair/unreadable.h"
 #include "storage/segment/range.h"
 #include "storage/segment/segment_private.h"
 
@@ -98,8 +99,8 @@ enum esk_err esk_segment_patch_header(const struct esk_storage *storage, uint64_
 
 /* --- Overwriting damaged batches --- */
 
-static enum esk_err patch_blocks(struct esk_file *file, const char *path, uint64_t at,
-                                 struct esk_slice bytes, struct esk_error *error) {
+static enum esk_err patch_blocks(const struct esk_segment *segment, struct esk_file *file,
+                                 uint64_t at, struct esk_slice bytes, struct esk_error *error) {
     ESK_ASSERT(at >= ESK_SEGMENT_HEADER_BYTES);
     uint8_t found[ESK_FILE_ALIGNMENT];
     enum esk_err err = ESK_OK;
@@ -108,7 +109,11 @@ static enum esk_err patch_blocks(struct esk_file *file, const char *path, uint64
         size = ESK_MIN(size, bytes.size);
         if (esk_file_read_exactly(file, found, size, at, NULL) != ESK_OK ||
             memcmp(found, bytes.data, size) != 0) {
-            err = write_bytes(file, path, esk_slice(bytes.data, size), at, error);
+            err = write_bytes(file, segment->path, esk_slice(bytes.data, size), at, error);
+        }
+        if (err == ESK_ERR_CORRUPT &&
+            eski_unreadable_block_clear(segment->storage, file, at, NULL) == ESK_OK) {
+            err = write_bytes(file, segment->path, esk_slice(bytes.data, size), at, error);
         }
         bytes = esk_slice(bytes.data + size, bytes.size - size);
         at += size;
@@ -123,7 +128,7 @@ enum esk_err esk_segment_patch(struct esk_segment *segment, uint64_t position,
     if (err != ESK_OK) {
         return err == ESK_ERR_IO ? ESK_ERR_CORRUPT : err;
     }
-    err = patch_blocks(file, segment->path, ESK_SEGMENT_HEADER_BYTES + position, bytes, error);
+    err = patch_blocks(segment, file, ESK_SEGMENT_HEADER_BYTES + position, bytes, error);
     if (err == ESK_OK && !ESK_MUTATED(PATCH_UNSYNCED)) {
         err = eski_file_sync(file, segment->path, error);
     }

@@ -54,20 +54,23 @@ bool eski_is_unopenable(const struct esk_storage *storage, const char *path,
     return err == ESK_ERR_IO;
 }
 
+static bool has_unreadable_start(struct esk_platform *platform, const char *path,
+                                 struct esk_error *cause) {
+    struct esk_file *file = NULL;
+    bool is_unreadable = esk_file_open(platform, path, ESK_FILE_READ, &file, NULL) == ESK_OK &&
+                         esk_file_is_unreadable_at(file, 0, cause);
+    esk_file_close(file);
+    return is_unreadable;
+}
+
 static enum esk_err set_aside(const struct esk_storage *storage, const char *data,
-                              const char *label, const char *path, bool *was_moved,
+                              const char *label, const char *path, const struct esk_error *cause,
                               struct esk_error *error) {
-    struct esk_error cause = {0};
-    *was_moved = false;
-    if (!eski_is_unopenable(storage, path, &cause)) {
-        return ESK_OK;
-    }
     enum esk_err err = move_to_lost(storage, data, label, path, error);
     if (err == ESK_OK) {
-        *was_moved = true;
         ESK_LOG(storage->log, ESK_LOG_ERROR, "file-set-aside",
-                "a file cannot be opened, and is moved to lost/",
-                esk_field_text("detail", cause.text));
+                "a file cannot be opened or read, and is moved to lost/",
+                esk_field_text("detail", cause->text));
     }
     return err;
 }
@@ -76,8 +79,10 @@ enum esk_err eski_unopenable_set_aside(const struct esk_storage *storage, uint64
                                        const char *path, struct esk_error *error) {
     char *data = esk_folder_of(storage->folder);
     char *label = esk_text_format("%016" PRIx64, group_id);
-    bool was_moved;
-    enum esk_err err = set_aside(storage, data, label, path, &was_moved, error);
+    struct esk_error cause;
+    enum esk_err err = eski_is_unopenable(storage, path, &cause)
+                           ? set_aside(storage, data, label, path, &cause, error)
+                           : ESK_OK;
     free(label);
     free(data);
     return err;
@@ -88,7 +93,10 @@ enum esk_err esk_unopenable_file_set_aside(struct esk_platform *platform, const 
                                            const char *path, bool *was_moved,
                                            struct esk_error *error) {
     const struct esk_storage storage = {.platform = platform, .log = log, .keeps_io_errors = true};
-    return set_aside(&storage, data_folder, label, path, was_moved, error);
+    struct esk_error cause;
+    *was_moved =
+        eski_is_unopenable(&storage, path, &cause) || has_unreadable_start(platform, path, &cause);
+    return *was_moved ? set_aside(&storage, data_folder, label, path, &cause, error) : ESK_OK;
 }
 
 static enum esk_err set_numbered_aside(const struct esk_storage *storage, uint64_t group_id,

@@ -23,7 +23,8 @@ enum esk_err eski_unopenable_set_aside(const struct esk_storage *storage, uint64
                                        const char *path, struct esk_error *error);
 
 /* Works like eski_unopenable_set_aside for a file that belongs to no Raft group, and moves it to
- * <data-dir>/lost/<label>-<time>. Returns the file system's error if the file cannot be moved. */
+ * <data-dir>/lost/<label>-<time>, also if its first block cannot be read. Returns the file system's
+ * error if the file cannot be moved. */
 enum esk_err esk_unopenable_file_set_aside(struct esk_platform *platform, const struct esk_log *log,
                                            const char *data_folder, const char *label,
                                            const char *path, bool *was_moved,

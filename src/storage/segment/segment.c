@@ -7,6 +7,7 @@
 #include "base/min_max.h"
 #include "base/mutation.h"
 #include "storage/repair/unopenable.h"
+#include "storage/repair/unreadable.h"
 #include "storage/segment/append_private.h"
 #include "storage/segment/segment_private.h"
 #include "storage/space/disk_full.h"
@@ -398,6 +399,11 @@ enum esk_err esk_segment_cut(struct esk_segment *segment, uint64_t bytes, struct
     if (err == ESK_OK) {
         eski_segment_set_unsynced(segment, true);
         err = cut(segment, file, bytes, error);
+        if (err == ESK_ERR_IO) {
+            err = eski_unreadable_block_clear(segment->storage, file,
+                                              ESK_SEGMENT_HEADER_BYTES + bytes, error);
+            err = err == ESK_OK ? cut(segment, file, bytes, error) : err;
+        }
         eski_segment_unuse(segment);
     }
     return err;
@@ -419,6 +425,9 @@ enum esk_err esk_segment_read(struct esk_segment *segment, void *buffer, size_t 
         return ESK_OK;
     }
     size_t wanted = bytes_end - position < size ? (size_t)(bytes_end - position) : size;
+    if (segment->storage->keeps_io_errors) {
+        flags &= ~(unsigned)ESK_READ_FILL_UNREADABLE;
+    }
     struct esk_file *file;
     enum esk_err err = eski_segment_use(segment, flags, &file, error);
     if (err == ESK_OK) {

@@ -296,7 +296,7 @@ enum esk_err eski_segment_read_blocking(struct eski_segment_read *io) {
         io->load_index = !io->indexed;
         eski_segment_read_seek(io, &io->index);
     }
-    return err == ESK_OK ? eski_segment_read_bytes(io, 0) : err;
+    return err == ESK_OK ? eski_segment_read_bytes(io, io->flags) : err;
 }
 
 void eski_segment_read_destroy(struct eski_segment_read *io) {

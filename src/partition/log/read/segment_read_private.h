@@ -27,6 +27,7 @@ struct eski_segment_read {
     uint64_t end_offset;  /* The segment's end offset (exclusive). */
     uint32_t revision;    /* Above 0, the segment was compacted and its offsets may have gaps. */
     struct esk_segment *file; /* A reference; NULL if the file must be opened. */
+    unsigned flags;           /* The esk_read_flags of a blocking read. */
     bool opened;
     /* The index must be loaded from its file if `sealed`, or else built from the batches. */
     bool load_index;
