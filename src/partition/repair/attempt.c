@@ -168,6 +168,7 @@ static void finish_segment(struct eski_repair_attempt *attempt) {
 /* --- Verifying batches and overwriting damaged ones --- */
 
 enum esk_err eski_verify_next(struct eski_segment_read *io, struct esk_error *error) {
+    io->flags = ESK_READ_FILL_UNREADABLE; /* The repair needs the position of the damage. */
     enum esk_err err = eski_segment_read_blocking(io);
     if (err != ESK_OK) {
         *error = io->error;
@@ -353,7 +354,7 @@ static void opened(struct eski_repair_attempt *attempt) {
     }
     /* Other replicas do not serve offsets below the log start. */
     uint64_t start = partition->log_start;
-    if (start >= segment->end_offset) {
+    if (!eski_file_has_retained_records(partition, segment)) {
         eski_attempt_end(attempt, ESKI_REPAIR_NOT_NEEDED);
         return;
     }

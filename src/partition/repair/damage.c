@@ -29,12 +29,18 @@ static void schedule(struct esk_log_shard *shard) {
     }
 }
 
+bool eski_file_has_retained_records(const struct esk_partition *partition,
+                                    const struct eski_segment *segment) {
+    return segment->end_offset > partition->log_start &&
+           partition->flush.offset > partition->log_start;
+}
+
 struct eski_segment *eski_segment_named(const struct esk_partition *partition,
                                         struct eski_file_name file) {
     struct eski_segment *segment = eski_segment_at(partition, file.number);
     return segment->base_offset == file.number && segment->revision == file.revision &&
                    segment->on_disk && (segment->written > 0 || segment->revision > 0) &&
-                   segment->end_offset > partition->log_start
+                   eski_file_has_retained_records(partition, segment)
                ? segment
                : NULL;
 }

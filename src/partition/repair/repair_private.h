@@ -113,6 +113,10 @@ void eski_damage_complete(struct esk_log_shard *shard, struct eski_damage *damag
  * installation has removed or replaced it. */
 struct eski_segment *eski_segment_named(const struct esk_partition *partition,
                                         struct eski_file_name file);
+/* Returns whether the segment's file reaches beyond the log start. A trim can move the log start to
+ * a record that is still only in the memory tail. */
+bool eski_file_has_retained_records(const struct esk_partition *partition,
+                                    const struct eski_segment *segment);
 
 /* --- attempt.c: one attempt to repair a file --- */
 

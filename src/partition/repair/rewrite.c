@@ -35,7 +35,7 @@ static enum esk_err remove_old_file(struct eski_repair_attempt *attempt) {
                                        &attempt->error);
 }
 
-/* If the old file could not be removed, the next start removes it. */
+/* If the old file could not be removed, a retention pass removes it. */
 static void old_file_removed(struct eski_repair_attempt *attempt) {
     if (attempt->input.base_offset == attempt->file.number) {
         eski_attempt_end(attempt, ESKI_REPAIR_DONE);
