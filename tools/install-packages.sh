@@ -79,7 +79,8 @@ for group in "$@"; do
         wanted="$wanted libuv1-dev" # the upgrade tests build fc3bc13, which needs it
         wanted="$wanted clang llvm ccache python3-venv $fuzzer"
         wanted="$wanted shellcheck fish zsh mandoc groff-base jq strace qemu-user"
-        wanted="$wanted btrfs-progs xfsprogs libgoogle-gson-java"
+        wanted="$wanted libgoogle-gson-java"
+        wanted="$wanted btrfs-progs xfsprogs e2fsprogs bindfs squashfs-tools libfuse3-dev"
         command -v npx >/dev/null || wanted="$wanted npm" # It runs Biome.
         case $system in debian-*) wanted="$wanted chromium" ;; esac # Ubuntu's is a snap
         ;;

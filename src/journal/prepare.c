@@ -167,6 +167,11 @@ enum esk_err eski_release_run(struct esk_journal *journal, uint64_t number, bool
         } else if (err == ESK_ERR_LIMIT) {
             err = ESK_OK; /* The spare is shrunk when it is reused. */
         }
+        if (err != ESK_OK) { /* The file is released, but is of no use as a spare. */
+            (void)esk_path_remove(platform, path, NULL);
+            *gone = true;
+            err = ESK_OK;
+        }
         free(path);
     }
     return err;

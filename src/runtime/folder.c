@@ -49,6 +49,10 @@ static enum esk_err sync_path(const char *what, const char *path, int flags, int
     } while (failed && errno == EINTR);
     int number = errno;
     close(fd);
+    if (failed && number == EINVAL) { /* squashfs, EROFS and autofs have no fsync. */
+        return esk_fail(error, ESK_ERR_UNSUPPORTED, "%s %s: the file system cannot sync", what,
+                        path);
+    }
     return failed ? esk_fail_errno(error, eski_sync_code(number), number, "%s %s", what, path)
                   : ESK_OK;
 }

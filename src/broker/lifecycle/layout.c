@@ -16,30 +16,12 @@
 #define META_VERSION 2u
 #define META_BYTES_MAX 60
 
-/* Makes the folder's own name durable, because a process may have created it and died before the
- * sync. A permission error is ignored: the parent then belongs to another user, who created the
- * folder. */
-static enum esk_err sync_parent(struct esk_platform *platform, const char *folder,
-                                struct esk_error *error) {
-    char *parent = esk_text_copy(folder);
-    for (size_t size = strlen(parent); size > 1 && parent[size - 1] == '/'; size--) {
-        parent[size - 1] = '\0';
-    }
-    char *slash = strrchr(parent, '/');
-    if (slash != NULL) {
-        slash[slash == parent] = '\0';
-    }
-    enum esk_err err = esk_folder_sync(platform, slash != NULL ? parent : ".", error);
-    free(parent);
-    return err == ESK_ERR_PERMISSION ? ESK_OK : err;
-}
-
 enum esk_err eski_layout_lock(struct esk_platform *platform, const char *folder,
                               struct esk_file **lock, struct esk_error *error) {
     char *path = esk_text_format("%s/lock", folder);
     enum esk_err err = esk_folder_make(platform, folder, error);
     if (err == ESK_OK) {
-        err = sync_parent(platform, folder, error);
+        err = esk_folder_sync_own_name(platform, folder, error);
     }
     if (err == ESK_OK) {
         err = esk_file_open(platform, path, ESK_FILE_READ | ESK_FILE_WRITE | ESK_FILE_CREATE, lock,
@@ -263,7 +245,8 @@ static enum esk_err clean_one(void *context, const char *name, bool is_folder) {
         err = esk_path_remove(cleaning->platform, path, cleaning->error);
     }
     free(path);
-    return err;
+    /* The number of an earlier layout is never used again, so the next start can retry. */
+    return layout < cleaning->layout ? ESK_OK : err;
 }
 
 enum esk_err eski_layout_clean(struct esk_platform *platform, const char *folder, uint64_t layout,

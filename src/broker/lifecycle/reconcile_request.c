@@ -97,7 +97,9 @@ enum esk_err eski_reconcile_request_remove(struct esk_broker *broker, struct esk
     enum esk_err err = remove_folder(&removal); /* A crash may have left an earlier folder. */
     err = err ? err : esk_path_rename(platform, folder, removal.folder, error);
     err = err ? err : esk_folder_sync(platform, broker->data_folder, error);
-    err = err ? err : remove_folder(&removal);
+    if (err == ESK_OK) {
+        (void)remove_folder(&removal); /* Its files are empty, and the next request retries. */
+    }
     free(removal.folder);
     free(folder);
     return err;

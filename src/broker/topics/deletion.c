@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #define FILES_POLL_MS 2
+#define FAST_POLLS 500 /* A removal that takes longer is polled every RETRY_MS. */
 #define RETRY_MS 100
 
 /* --- The RPC that drops the topic's committed offsets from one offset partition --- */
@@ -67,6 +68,7 @@ struct cleanup {
     struct esk_broker_shard *shard0;
     uint64_t topic;
     bool has_commits, has_files;
+    uint64_t polls;
     struct esk_timer timer;
     struct esk_rpc_round drops;
     struct eski_visits visits;
@@ -110,7 +112,7 @@ static enum eski_visited check_files(struct eski_visits *visits, struct esk_brok
 static void files_checked(struct eski_visits *visits) {
     struct cleanup *cleanup = ESK_CONTAINER(visits, struct cleanup, visits);
     if (cleanup->has_files) {
-        retry_later(cleanup, FILES_POLL_MS);
+        retry_later(cleanup, ++cleanup->polls < FAST_POLLS ? FILES_POLL_MS : RETRY_MS);
         return;
     }
     cleanup->change = (struct esk_change){.decide = decide_gone,

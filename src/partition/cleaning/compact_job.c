@@ -16,7 +16,7 @@ void eski_compact_remove_later(struct eski_compaction *compaction, struct eski_c
     compaction->files[compaction->file_count++] = file;
 }
 
-/* Deletes the replaced files. Files left after an error are deleted at the next start. */
+/* Deletes the replaced files. Files left after an error are deleted by leftovers.c. */
 static void remove_files(struct eski_compaction *compaction) {
     const struct esk_storage *storage = compaction->pass.shard->options.storage;
     uint64_t group_id = compaction->partition->group_id;

@@ -15,6 +15,7 @@
 #include "base/hash.h"
 #include "base/min_max.h"
 #include "base/mutation.h"
+#include "partition/cleaning/leftovers_private.h"
 #include "partition/cleaning/tier_retention_private.h"
 #include "partition/log/gaps.h"
 #include "partition/log/raft/raft.h"
@@ -98,7 +99,7 @@ static void removed(struct esk_mail *mail) {
     /* This may be a failed sync, which can have lost other writes too. */
     if (removal->err == ESK_ERR_IO) {
         eski_shard_fail(shard, &removal->error);
-    } else if (removal->err != ESK_OK) { /* The file remains, and the next start deletes it. */
+    } else if (removal->err != ESK_OK) { /* The next pass tries again (leftovers.c). */
         ESK_LOG(shard->options.log, ESK_LOG_WARN, "segment-not-removed",
                 "a segment beyond retention could not be removed; check the disk and the file's "
                 "permissions",
@@ -414,6 +415,7 @@ void eski_retention_stop(struct esk_log_shard *shard) {
 static void begin_retention(struct eski_pass *pass) {
     struct esk_loop *loop = pass->shard->loop;
     esk_list_init(&((struct eski_retention *)pass)->waits);
+    eski_leftovers_retry_pool(pass->shard);
     pass->timer.run = wait_over;
     esk_timer_start(loop, &pass->timer, esk_loop_now_ns(loop) + TIMEOUT_NS);
 }
@@ -461,6 +463,7 @@ static bool visit(struct eski_pass *pass, struct esk_partition *partition) {
     expire_idle_producers(retention, partition);
     eski_segment_writer_mark_clock(partition);
     save_timeline(partition);
+    eski_leftovers_retry_partition(partition);
     return true;
 }
 

@@ -256,6 +256,12 @@ static enum esk_err drop_strays(struct esk_partition *partition, struct esk_erro
         partition->recovery->is_salvaged ? esk_wall_ms(partition->shard->platform) : 0;
     for (size_t i = 0; err == ESK_OK && i < count; i++) {
         err = drop_if_stray(partition, &files[i], time_ms, error);
+        /* No new segment can take this file's name, so a retention pass may remove it later. */
+        if ((err == ESK_ERR_CONFLICT || err == ESK_ERR_PERMISSION) &&
+            !partition->recovery->is_salvaged &&
+            files[i].base_offset < partition->checkpoint.segment_offset) {
+            err = ESK_OK;
+        }
     }
     free(files);
     return err;

@@ -227,7 +227,8 @@ enum esk_err eski_snapshot_writer_discard(struct eski_snapshot_writer *writer,
             esk_segment_remove(writer->storage, writer->group_id, snapshot->segments[i].base_offset,
                                snapshot->segments[i].revision, error);
     }
-    return err;
+    /* The log will grow over these offsets, so the replica cannot go on beside such a file. */
+    return err == ESK_ERR_CONFLICT ? ESK_ERR_IO : err;
 }
 
 enum esk_err eski_snapshot_writer_switch(struct eski_snapshot_writer *writer,

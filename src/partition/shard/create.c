@@ -8,12 +8,15 @@
 #include "base/assert.h"
 #include "base/min_max.h"
 #include "base/mutation.h"
+#include "base/time_units.h"
 #include "partition/recovery/recovery.h"
 #include "partition/replication/replication.h"
 #include "partition/salvage.h"
 #include "storage/incoming.h"
 
 #include <stdlib.h>
+
+#define REMOVAL_RETRY_NS ESK_NS_PER_S
 
 /* The journal append that stores a new Raft group's first state. */
 struct bootstrap {
@@ -116,9 +119,32 @@ bool esk_partition_resume_alone(struct esk_partition *partition, uint64_t replic
 
 /* --- Removing partitions and their files --- */
 
+/* Repeats a removal whose folder could be neither removed nor renamed. The removal must not
+ * complete before that, because a new replica would then find the old replica's files. */
+struct removal_retry {
+    struct esk_timer timer;
+    struct esk_partition_removal *removal;
+};
+
+static void remove_files(struct esk_mail *mail);
+
+static void retry_removal(struct esk_timer *timer) {
+    struct removal_retry *retry = ESK_CONTAINER(timer, struct removal_retry, timer);
+    retry->removal->mail.run = remove_files;
+    esk_post(retry->removal->shard->writer, &retry->removal->mail);
+    free(retry);
+}
+
 static void files_gone(struct esk_mail *mail) {
     struct esk_partition_removal *removal = ESK_CONTAINER(mail, struct esk_partition_removal, mail);
     struct esk_log_shard *shard = removal->shard;
+    if (removal->err != ESK_OK && removal->err != ESK_ERR_IO) {
+        struct removal_retry *retry = esk_alloc(sizeof(*retry));
+        *retry = (struct removal_retry){{.run = retry_removal}, removal};
+        esk_timer_start(shard->loop, &retry->timer,
+                        esk_loop_now_ns(shard->loop) + REMOVAL_RETRY_NS);
+        return;
+    }
     shard->removing--;
     if (removal->err != ESK_OK) {
         eski_shard_fail(shard, &removal->error);
@@ -132,7 +158,9 @@ static void files_gone(struct esk_mail *mail) {
 static void remove_files(struct esk_mail *mail) {
     struct esk_partition_removal *removal = ESK_CONTAINER(mail, struct esk_partition_removal, mail);
     struct esk_log_shard *shard = removal->shard;
-    for (size_t i = 0; i < removal->count && !removal->incomplete; i++) {
+    bool is_retry = removal->err != ESK_OK;
+    removal->err = ESK_OK;
+    for (size_t i = 0; i < removal->count && removal->err != ESK_ERR_IO; i++) {
         struct esk_error error;
         if (atomic_load(&shard->files_stay)) {
             removal->incomplete = true;
@@ -152,12 +180,14 @@ static void remove_files(struct esk_mail *mail) {
         if (err == ESK_OK && shard->options.peers != NULL) {
             err = esk_incoming_discard(shard->options.storage, removal->group_ids[i], &error);
         }
-        if (err == ESK_ERR_IO) {
-            removal->err = err; /* Possibly a failed sync, which may have lost other data too. */
+        if (err != ESK_OK) {
+            removal->err = err; /* ESK_ERR_IO may be a failed sync, which is fatal. */
             removal->error = error;
-        } else if (err != ESK_OK) {
+        }
+        if (err != ESK_OK && err != ESK_ERR_IO && !is_retry) {
             ESK_LOG(shard->options.log, ESK_LOG_WARN, "files-not-removed",
-                    "files of a deleted topic remain; the next start removes them",
+                    "the files of a deleted replica cannot be removed yet; check the disk and "
+                    "their permissions",
                     esk_field_u64("group", removal->group_ids[i]),
                     esk_field_text("detail", error.text));
         }

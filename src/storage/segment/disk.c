@@ -3,6 +3,7 @@
  * share. Keeps no state. A failed sync is reported as ESK_ERR_IO, whatever its cause. */
 #include "storage/segment/segment_private.h"
 #include "storage/space/disk_full.h"
+#include "storage/space/leftovers.h"
 
 #include "base/assert.h"
 #include "base/mutation.h"
@@ -193,5 +194,5 @@ enum esk_err eski_file_replace(const struct esk_storage *storage, uint64_t group
 enum esk_err eski_storage_path_remove(struct esk_platform *platform, const char *path,
                                       struct esk_error *error) {
     enum esk_err err = esk_path_remove(platform, path, error);
-    return err == ESK_ERR_NOT_FOUND ? ESK_OK : err;
+    return err == ESK_ERR_NOT_FOUND ? ESK_OK : eski_removal_result(err, error);
 }

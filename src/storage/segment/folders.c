@@ -3,6 +3,7 @@
  * crash or an error. */
 #include "storage/repair/unopenable.h"
 #include "storage/segment/segment_private.h"
+#include "storage/space/leftovers.h"
 #include "storage/space/pool.h"
 
 #include <stdlib.h>
@@ -49,7 +50,10 @@ static enum esk_err visit_file(void *context, const char *name, bool is_folder) 
         return ESK_OK;
     }
     if (is_temporary(name)) {
-        return listing->sweeps ? remove_named(&listing->sweep, name) : ESK_OK;
+        if (listing->sweeps) {
+            (void)remove_named(&listing->sweep, name); /* The next start tries again. */
+        }
+        return ESK_OK;
     }
     file.lone_index = eski_name_parse(name, 10, ESKI_INDEX_SUFFIX, &file.base_offset);
     if (!file.lone_index && !eski_name_parse(name, 10, ESKI_SEGMENT_SUFFIX, &file.base_offset) &&
@@ -122,12 +126,12 @@ enum esk_err esk_segment_remove_revision(const struct esk_storage *storage, uint
                                          struct esk_error *error) {
     char *path = eski_segment_path(storage, group_id, base_offset, revision);
     enum esk_err err = esk_pool_give(storage->pool, path, group_id, base_offset, revision, error);
-    /* This hides no failed sync, because the pool syncs only after it has renamed the file. */
-    if (err == ESK_ERR_IO && eski_is_unopenable(storage, path, NULL)) {
+    if (err == ESK_ERR_CONFLICT && eski_is_unopenable(storage, path, NULL)) {
         err = eski_unopenable_set_aside(storage, group_id, path, error);
     }
     if (err != ESK_OK) {
         esk_wrap(error, "remove %s", path);
+        esk_leftovers_add_group(esk_pool_leftovers(storage->pool), group_id);
     }
     free(path);
     return err;
@@ -143,6 +147,7 @@ enum esk_err esk_segment_remove(const struct esk_storage *storage, uint64_t grou
         err = esk_segment_remove_revision(storage, group_id, base_offset, revision, error);
     } else {
         esk_wrap(error, "remove %s", index);
+        esk_leftovers_add_group(esk_pool_leftovers(storage->pool), group_id);
     }
     free(index);
     return err;
@@ -169,6 +174,9 @@ enum esk_err esk_raft_group_files_remove(const struct esk_storage *storage, uint
     }
     if (err == ESK_OK) {
         err = eski_storage_path_remove(storage->platform, folder, error);
+    }
+    if (err != ESK_OK) { /* Nothing was synced so far, so no error is fatal. */
+        err = eski_leftovers_move_in(esk_pool_leftovers(storage->pool), folder, error);
     }
     if (err != ESK_OK) {
         esk_wrap(error, "remove %s", folder);

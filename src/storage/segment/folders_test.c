@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests listing, removing and setting aside the files of Raft groups, and storing and pruning
  * snapshots. */
+#include "storage/space/leftovers.h"
 #include "support/storage/storage_fixture.h"
 
 #include <setjmp.h>
@@ -98,7 +99,13 @@ static void removing_a_group_leaves_nothing_durably(void **state) {
         enum esk_err err = esk_raft_group_files_remove(&fixture->storage, GROUP, NULL);
         bool failed = fixture->disk.failed != 0;
         fixture->disk.fail_in = 0;
-        assert_int_equal(err, failed ? ESK_ERR_IO : ESK_OK);
+        /* Only a failed sync is an error. Otherwise the folder has moved out of the way. */
+        assert_int_equal(err, fixture->disk.failed == FAKE_SYNC ? ESK_ERR_IO : ESK_OK);
+        assert_false(fake_disk_has(&fixture->disk, FOLDER));
+        struct esk_leftovers *leftovers = esk_pool_leftovers(fixture->storage.pool);
+        assert_int_equal(esk_leftovers_exist(leftovers), failed && err == ESK_OK);
+        assert_int_equal(esk_leftovers_remove(leftovers, NULL), ESK_OK);
+        assert_false(esk_leftovers_exist(leftovers));
         assert_int_equal(esk_raft_group_files_remove(&fixture->storage, GROUP, NULL), ESK_OK);
         assert_false(fake_disk_has(&fixture->disk, FOLDER));
         assert_false(fake_disk_dirty(&fixture->disk, "/data/groups"));

@@ -358,6 +358,8 @@ static void the_reserve_grows_at_the_cost_of_the_pool(void **state) {
     assert_int_equal(esk_storage_grow_ballast(&fixture->storage, 1000, NULL), ESK_ERR_NO_SPACE);
 }
 
+static bool has_retried_removal;
+
 /* Runs the life cycle of a segment that reuses a recycled file. Stops at the first error. */
 static enum esk_err live(struct fixture *fixture) {
     const struct esk_storage *storage = &fixture->storage;
@@ -383,7 +385,15 @@ static enum esk_err live(struct fixture *fixture) {
             esk_segment_release(segment);
         }
         if (err == ESK_OK && round == 0) {
+            bool had_failed = fixture->disk.failed != 0;
             err = esk_segment_remove(storage, GROUP, 0, 0, error);
+            if (!had_failed && fixture->disk.failed != 0 && fixture->disk.failed != FAKE_SYNC) {
+                /* A failed removal is not fatal, and a retry completes it. */
+                assert_int_not_equal(err, ESK_ERR_IO);
+                fixture->disk.fail_in = 0;
+                has_retried_removal = true;
+                err = esk_segment_remove(storage, GROUP, 0, 0, error);
+            }
         }
         if (err != ESK_OK) {
             break;
@@ -418,6 +428,7 @@ static void fail_each(enum fake_call kind, enum esk_err injected) {
     for (uint64_t n = 1;; n++) {
         struct fixture *fixture = fixture_create(1u << 20);
         fake_disk_fail(&fixture->disk, n, kind, injected);
+        has_retried_removal = false;
         enum esk_err err = live(fixture);
         enum fake_call failed = fixture->disk.failed;
         fixture->disk.fail_in = 0;
@@ -428,7 +439,7 @@ static void fail_each(enum fake_call kind, enum esk_err injected) {
         } else if (failed && injected == ESK_ERR_NO_SPACE) {
             assert_int_equal(err, ESK_OK); /* One retry after freeing space was enough. */
         } else {
-            assert_int_equal(err, failed ? injected : ESK_OK);
+            assert_int_equal(err, failed && !has_retried_removal ? injected : ESK_OK);
         }
         if (err == ESK_OK) {
             assert_whole(fixture);

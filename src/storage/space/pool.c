@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/min_max.h"
 #include "storage/segment/segment_private.h"
+#include "storage/space/leftovers.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -33,6 +34,7 @@ struct esk_pool {
     atomic_uint_fast64_t folders_made;
     atomic_uint_fast64_t folders_synced;
     struct eski_open_files files;
+    struct esk_leftovers *leftovers;
     pthread_mutex_t lock; /* Guards the members below. */
     struct esk_link free;
     struct esk_link held;
@@ -58,7 +60,7 @@ static enum esk_err read_header(struct esk_file *file, const char *path,
 }
 
 static bool says_nothing_usable(enum esk_err err) {
-    return err == ESK_ERR_CORRUPT || err == ESK_ERR_VERSION;
+    return err == ESK_ERR_CORRUPT || err == ESK_ERR_VERSION || err == ESK_ERR_IO;
 }
 
 static void add(struct esk_pool *pool, uint64_t number, uint64_t bytes) {
@@ -86,8 +88,11 @@ static enum esk_err inspect(struct esk_pool *pool, uint64_t number, bool *remove
     esk_file_close(file);
     if (err == ESK_OK && header.use == ESKI_USE_POOLED) {
         add(pool, number, size);
-    } else if (err == ESK_OK || says_nothing_usable(err) || err == ESK_ERR_IO) {
-        err = eski_storage_path_remove(pool->platform, path, error);
+    } else if (err == ESK_OK || says_nothing_usable(err)) {
+        if (eski_storage_path_remove(pool->platform, path, NULL) != ESK_OK) {
+            eski_leftovers_add(pool->leftovers, path);
+        }
+        err = ESK_OK;
         *removed = true;
     }
     free(path);
@@ -98,7 +103,7 @@ static enum esk_err inspect_all(struct esk_pool *pool, struct esk_error *error) 
     uint64_t *numbers = NULL;
     size_t count = 0;
     enum esk_err err = eski_folder_numbers(pool->platform, pool->folder, 16, "", false, &numbers,
-                                           &count, NULL, NULL, error);
+                                           &count, eski_leftovers_adopt, pool->leftovers, error);
     bool removed = false;
     for (size_t i = 0; err == ESK_OK && i < count; i++) {
         err = inspect(pool, numbers[i], &removed, error);
@@ -129,6 +134,7 @@ enum esk_err esk_pool_create(struct esk_platform *platform, const char *folder,
     struct esk_pool *pool = esk_alloc_zeroed(1, sizeof(*pool));
     pool->platform = platform;
     pool->folder = esk_text_copy(folder);
+    pool->leftovers = eski_leftovers_create(platform, pool->folder);
     pool->limit_bytes = limit_bytes;
     atomic_init(&pool->folders_made, 1);
     eski_open_files_init(&pool->files);
@@ -173,6 +179,7 @@ void esk_pool_destroy(struct esk_pool *pool) {
     free_entries(&pool->held);
     eski_open_files_fini(&pool->files);
     pthread_mutex_destroy(&pool->lock);
+    eski_leftovers_destroy(pool->leftovers);
     free(pool->folder);
     free(pool);
 }
@@ -253,9 +260,12 @@ static enum esk_err drop(struct esk_pool *pool, struct eski_pool_entry *entry,
                          struct esk_error *error) {
     char *path = entry_path(pool, entry->number);
     enum esk_err err = shrink_and_unlink(pool, path, error);
+    if (err != ESK_OK) {
+        eski_leftovers_add(pool->leftovers, path);
+    }
     free(path);
     free(entry);
-    return err;
+    return eski_removal_result(err, error);
 }
 
 uint64_t esk_pool_empty(struct esk_pool *pool) {
@@ -279,7 +289,7 @@ static enum esk_err mark(struct esk_pool *pool, struct esk_file *file, const cha
     uint8_t bytes[ESK_SEGMENT_HEADER_BYTES];
     eski_segment_header_encode(bytes, &marked);
     struct esk_slice slice = esk_slice(bytes, sizeof(bytes));
-    enum esk_err err = esk_file_write(file, &slice, 1, 0, error);
+    enum esk_err err = eski_removal_result(esk_file_write(file, &slice, 1, 0, error), error);
     if (err == ESK_OK) {
         err = eski_file_sync(file, path, error);
     }
@@ -320,13 +330,14 @@ static enum esk_err keep_in_pool(struct esk_pool *pool, struct esk_file *file, c
     uint64_t number = pool->next_number++;
     pthread_mutex_unlock(&pool->lock);
     char *kept = entry_path(pool, number);
-    enum esk_err err = esk_path_rename(pool->platform, path, kept, error);
+    enum esk_err err =
+        eski_removal_result(esk_path_rename(pool->platform, path, kept, error), error);
     if (err == ESK_OK) {
         err = mark(pool, file, kept, path, header, error);
         if (err == ESK_OK) {
             enter(pool, number, bytes, header);
-        } else { /* The file is unusable, and startup would unlink it too. */
-            esk_path_remove(pool->platform, kept, NULL);
+        } else if (esk_path_remove(pool->platform, kept, NULL) != ESK_OK) {
+            eski_leftovers_add(pool->leftovers, kept);
         }
     }
     free(kept);
@@ -340,7 +351,7 @@ enum esk_err esk_pool_give(struct esk_pool *pool, const char *path, uint64_t gro
     enum esk_err err =
         esk_file_open(pool->platform, path, ESK_FILE_READ | ESK_FILE_WRITE, &file, error);
     if (err != ESK_OK) {
-        return err == ESK_ERR_NOT_FOUND ? ESK_OK : err;
+        return err == ESK_ERR_NOT_FOUND ? ESK_OK : eski_removal_result(err, error);
     }
     uint64_t bytes = 0;
     struct eski_segment_header header = {0};
@@ -392,6 +403,10 @@ void eski_pool_detach(struct esk_pool *pool, struct esk_segment *segment) {
 
 struct eski_open_files *eski_pool_open_files(struct esk_pool *pool) {
     return &pool->files;
+}
+
+struct esk_leftovers *esk_pool_leftovers(struct esk_pool *pool) {
+    return pool->leftovers;
 }
 
 void esk_pool_limit_files(struct esk_pool *pool, size_t count_max) {

@@ -60,8 +60,9 @@ static enum esk_err make_parents(const struct visit *visit) {
         *end = '\0';
         err = esk_folder_make(visit->platform, visit->path, visit->error);
         if (err == ESK_OK) {
-            err = sync_parent(visit, visit->path);
-            err = err == ESK_ERR_PERMISSION && end == root_end ? ESK_OK : err;
+            err = end == root_end
+                      ? esk_folder_sync_own_name(visit->platform, visit->path, visit->error)
+                      : sync_parent(visit, visit->path);
         }
         *end = '/';
     }

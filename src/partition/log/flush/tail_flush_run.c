@@ -82,18 +82,15 @@ static enum esk_err execute_snapshot(struct eski_tail_flush *flush) {
     if (!flush->store_snapshot) {
         return ESK_OK;
     }
-    enum esk_err err =
-        esk_snapshot_prune(flush->storage, flush->group_id, flush->keep_snapshot, &flush->error);
-    if (err != ESK_OK) {
-        return err;
-    }
+    /* If an older snapshot cannot be removed, the next checkpoint tries again. */
+    (void)esk_snapshot_prune(flush->storage, flush->group_id, flush->keep_snapshot, NULL);
     struct esk_buffer whole = {0};
     if (flush->shared_blocks.size > 0) {
         eski_tail_flush_fill_in(flush, &whole);
     }
-    err = esk_snapshot_store(flush->storage, flush->group_id, flush->snapshot_index, flush->term,
-                             esk_buffer_slice(whole.size > 0 ? &whole : &flush->snapshot),
-                             &flush->error);
+    enum esk_err err = esk_snapshot_store(
+        flush->storage, flush->group_id, flush->snapshot_index, flush->term,
+        esk_buffer_slice(whole.size > 0 ? &whole : &flush->snapshot), &flush->error);
     esk_buffer_fini(&whole);
     return err;
 }
