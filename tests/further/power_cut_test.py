@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Power cuts on real file systems lose nothing that was acknowledged.
+
+ESKER_POWER_CUTS is the number of cuts in each case. ESKER_POWER_SEED draws the load, the moments of
+the cuts and the writes that survive, but the order of the threads differs from run to run.
+"""
+import os
+
+import pytest
+
+from harness.mounts import keep_mounts_private
+from power.disk import build_server
+from power.load import BrokenPromiseError
+from power.site import Site
+
+CUTS = int(os.environ.get("ESKER_POWER_CUTS", "5"))
+SEED = os.environ.get("ESKER_POWER_SEED", "1")
+
+pytestmark = pytest.mark.root
+
+
+@pytest.fixture(scope="module")
+def server(tmp_path_factory):
+    keep_mounts_private()
+    return build_server(tmp_path_factory.mktemp("power"))
+
+
+@pytest.fixture
+def make_site(request, server, data_root, make_broker):
+    def make(file_system, size, *options, ignored_flushes=0):
+        site = Site(data_root, server, f"{SEED} {file_system} {size}", ignored_flushes)
+        request.addfinalizer(site.close)
+        site.create(make_broker, file_system, size, *options)
+        return site
+
+    return make
+
+
+@pytest.mark.parametrize("file_system", ["ext4", "xfs", "btrfs"])
+@pytest.mark.parametrize("size", [1, 3], ids=["single", "cluster"])
+def test_power_cuts_lose_nothing(make_site, file_system, size):
+    site = make_site(file_system, size)
+    site.cut(CUTS)
+    assert sum(load.promise_count for load in site.loads) > 0
+
+
+def test_a_disk_that_ignores_its_last_flushes_is_detected(make_site):
+    site = make_site("ext4", 1, ignored_flushes=10)
+    with pytest.raises(BrokenPromiseError, match="lost") as failure:
+        site.cut(30)
+    print(failure.value)
+
+
+def test_a_broker_that_acknowledges_before_it_flushes_is_detected(make_site):
+    site = make_site("ext4", 1, "--flush-every-records", "0", "--flush-interval", "10s")
+    with pytest.raises(BrokenPromiseError, match="lost (the offsets|a write)") as failure:
+        site.cut(30)
+    print(failure.value)
