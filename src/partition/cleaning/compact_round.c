@@ -389,8 +389,7 @@ static void notify(struct eski_compaction *compaction, enum esk_err err,
     } else if (err != ESK_OK && err != ESK_ERR_UNAVAILABLE &&
                !eski_is_removed(compaction->partition)) {
         ESK_LOG(shard->options.log, ESK_LOG_WARN, "not-compacted",
-                "a partition could not be compacted, or files it no longer needs stay until the "
-                "next start",
+                "a partition could not be compacted, or its old files could not be removed yet",
                 esk_field_u64("group", compaction->partition->group_id),
                 esk_field_text("detail", error->text));
     }

@@ -58,6 +58,9 @@ enum esk_err esk_cleaned_load(const struct esk_storage *storage, uint64_t group_
     struct esk_cleaned_history loaded = {0};
     *offset = 0;
     enum esk_err err = esk_file_load(storage->platform, path, FILE_BYTES_MAX, &bytes, &size, error);
+    if (err == ESK_ERR_IO) { /* Only a file that fails twice counts as damaged. */
+        err = esk_file_load(storage->platform, path, FILE_BYTES_MAX, &bytes, &size, error);
+    }
     if (err == ESK_OK && size >= HEADER_BYTES && memcmp(bytes, magic, sizeof(magic)) == 0 &&
         esk_load_u32(bytes + 8) == version_of(size) && esk_load_u64(bytes + 16) == group_id &&
         esk_load_u32(bytes + 12) ==
