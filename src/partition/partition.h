@@ -165,6 +165,7 @@ struct esk_partition_stats {
     enum esk_role role;
     uint64_t term, last_index, commit_index, applied_index;
     struct esk_offset_gaps gaps;
+    uint64_t aborted_bytes; /* The memory for aborted transactions; not sent to other nodes. */
 };
 void esk_partition_stats(const struct esk_partition *partition, struct esk_partition_stats *stats);
 /* Returns the partition's Raft state for inspection, borrowed for this loop iteration. */

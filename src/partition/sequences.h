@@ -128,5 +128,7 @@ void esk_log_shard_producer_states(const struct esk_log_shard *shard, size_t mos
                                    struct esk_buffer *views);
 /* Returns the memory of the Kafka producer states that the shard must keep, and its limit. */
 struct esk_limit_usage esk_log_shard_producer_state_usage(struct esk_log_shard *shard);
+/* Returns the usage of the limit producer_memory. */
+struct esk_limit_usage esk_log_shard_producer_usage(const struct esk_log_shard *shard);
 
 #endif

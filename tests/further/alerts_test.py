@@ -72,6 +72,9 @@ CASES = {
         'esker_cluster_node_info node_id="2",node_name="n3"': ONE}),
     "the disk fills": (["DiskFillsUp", "DiskNearlyFull"], {
         "esker_disk_free_bytes": "90-1x40", "esker_disk_size_bytes": "1000+0x40"}),
+    "an application keeps aborting": (["AbortsUseMemory"], {
+        f"esker_partition_aborted_memory_bytes {PARTITION}": "0+10x40",
+        "esker_memory_budget_bytes": "1000+0x40"}),
     "compaction falls behind": (["CompactionFallsBehind"], {
         "esker_compaction_backlog_bytes": "1000+1000x40"}),
     "compaction keeps up": ([], {"esker_compaction_backlog_bytes": "0+1000x7 " * 6}),

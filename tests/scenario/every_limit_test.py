@@ -19,6 +19,7 @@ from harness.es01 import Closed, Es01Client
 from harness.kafka import batch
 from harness.kafka_errors import Errors
 from harness.limits import assert_reported, fill, refusals
+from harness.transactions import Producer
 from harness.waiting import until
 
 ELSEWHERE = {
@@ -148,6 +149,24 @@ def test_producer_memory(make_broker):
     assert next(n for n in itertools.count() if not sends(client, n, partitions=500)) > 0
     assert_reported(broker, "producer_memory")
     assert sends(client, 0, 1, 500)
+
+
+def test_aborted_transactions_are_shown_and_take_no_producer_memory(broker, client):
+    def samples(name):
+        text = broker.client().get("/metrics").body.decode()
+        return re.findall(rf"^esker_{name}(\S*) (\d+)$", text, re.MULTILINE)
+
+    client.create_topic("t", 2)
+    producer, used = Producer(broker.kafka()), 'limit_used{limit="producer_memory"}'
+    producer.run(True, "t", "kept")
+    [before] = samples(used)
+    for commits in [False] * 20 + [True]:
+        producer.run(commits, "t", "record")
+    assert samples(used) == [before]
+    broker.restart()
+    assert samples(used) == [before]
+    [(labels, size)] = samples("partition_aborted_memory_bytes")
+    assert labels == '{topic="t",partition="0"}' and int(size) >= 20 * 32
 
 
 @pytest.mark.slow

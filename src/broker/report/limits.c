@@ -64,7 +64,6 @@ static void measure_catalogue(const struct esk_broker_shard *shard, struct esk_l
 
 void eski_limits_measure(const struct esk_broker_shard *shard, struct esk_limit_usage *usage) {
     const struct esk_classic_host *members = &shard->owned->coordinator->classic_host;
-    const struct esk_log_shard_metrics *log = esk_log_shard_metrics(shard->owned->log);
     if (shard->index == 0) {
         measure_catalogue(shard, usage);
         usage[ESK_LIMIT_FETCH_MEMORY] = esk_fetch_memory(shard->broker);
@@ -74,8 +73,7 @@ void eski_limits_measure(const struct esk_broker_shard *shard, struct esk_limit_
                                    shard->broker->budgets.request_bytes);
         }
     }
-    esk_limit_keep_fullest(&usage[ESK_LIMIT_PRODUCER_MEMORY], esk_counter_get(&log->producer_bytes),
-                           shard->broker->budgets.producer_bytes);
+    keep_fullest(&usage[ESK_LIMIT_PRODUCER_MEMORY], esk_log_shard_producer_usage(shard->owned->log));
     keep_fullest(&usage[ESK_LIMIT_KAFKA_PRODUCER_MEMORY],
                  esk_log_shard_producer_state_usage(shard->owned->log));
     esk_limit_keep_fullest(&usage[ESK_LIMIT_MEMBER_MEMORY], members->bytes, members->bytes_max);

@@ -101,6 +101,7 @@ FIGURE(start_offset)
 FIGURE(high_watermark)
 FIGURE(size_bytes)
 FIGURE(segments)
+FIGURE(aborted_bytes)
 FIGURE(term)
 FIGURE(commit_index)
 
@@ -116,6 +117,7 @@ static const struct {
     {ESK_METRIC_PARTITION_HIGH_WATERMARK, figure_high_watermark},
     {ESK_METRIC_PARTITION_SIZE_BYTES, figure_size_bytes},
     {ESK_METRIC_PARTITION_SEGMENTS, figure_segments},
+    {ESK_METRIC_PARTITION_ABORTED_MEMORY_BYTES, figure_aborted_bytes},
     {ESK_METRIC_RAFT_ROLE, role_number},
     {ESK_METRIC_RAFT_TERM, figure_term},
     {ESK_METRIC_RAFT_COMMIT_INDEX, figure_commit_index},
@@ -315,8 +317,11 @@ static void write_row(struct job *job) {
     if (!job->topic_stats.partitions[job->next].is_here) {
         return;
     }
-    esk_metrics_sample(&job->scrape->text, families[job->family].metric, labels_of(job, row),
-                       families[job->family].value(row->stats));
+    enum esk_metric metric = families[job->family].metric;
+    uint64_t value = families[job->family].value(row->stats);
+    if (value > 0 || metric != ESK_METRIC_PARTITION_ABORTED_MEMORY_BYTES) {
+        esk_metrics_sample(&job->scrape->text, metric, labels_of(job, row), value);
+    }
 }
 
 static void write_key(struct job *job) {

@@ -373,6 +373,7 @@ void esk_partition_stats(const struct esk_partition *partition, struct esk_parti
         .segments = (uint32_t)partition->segment_count,
         .records_in = partition->records_in,
         .bytes_in = partition->bytes_in,
+        .aborted_bytes = partition->producers.aborted_bytes,
         .records_out = partition->records_out,
         .bytes_out = partition->bytes_out,
         .role = esk_raft_group_role(partition->group),

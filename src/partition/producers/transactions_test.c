@@ -101,7 +101,8 @@ static void aborted_ranges_count_as_memory_until_trimmed(void **state) {
                                   &(struct eski_producer_state_trailer){.serial = 3},
                                   producers.transactions.index + 1);
     }
-    assert_false(eski_producer_index_has_room(&index));
+    assert_true(esk_counter_get(&bytes) >= 3200);
+    assert_true(eski_producer_index_has_room(&index));
     eski_producers_trim_aborted(&producers, 198);
     assert_in_range(esk_counter_get(&bytes), 32, 320);
     eski_producers_fini(&producers);

@@ -129,7 +129,8 @@ void eski_producers_fini(struct eski_producers *producers) {
 void eski_producers_count_aborted(struct eski_producers *producers) {
     uint64_t bytes = esk_aborted_bytes(&producers->transactions.aborted);
     if (bytes != producers->aborted_bytes) {
-        eski_producer_bytes_count(producers->index, bytes, producers->aborted_bytes);
+        producers->index->aborted_bytes += bytes - producers->aborted_bytes;
+        eski_producer_bytes_count(producers->index, 0, 0);
         producers->aborted_bytes = bytes;
     }
 }

@@ -27,7 +27,10 @@ struct eski_producer_index {
     struct esk_u64_map rings;
     uint64_t bytes;
     uint64_t bytes_max; /* 0 for no limit. */
-    struct esk_counter *counter;
+    /* Aborted transactions are not part of `bytes`. They last as long as their records, so refusing
+     * producers would free nothing. */
+    uint64_t aborted_bytes;
+    struct esk_counter *counter; /* Publishes the sum of `bytes` and aborted_bytes. */
     /* Kafka producers' states (producer_state.h), the least recently used first. */
     struct esk_link states[ESKI_STATE_LISTS];
     size_t state_count;
@@ -92,7 +95,7 @@ struct eski_producer {
 static inline void eski_producer_bytes_count(struct eski_producer_index *index, uint64_t more,
                                              uint64_t less) {
     index->bytes = index->bytes + more - less;
-    esk_counter_set(index->counter, index->bytes);
+    esk_counter_set(index->counter, index->bytes + index->aborted_bytes);
 }
 
 /* Records that the entry at `index` changed state that the next snapshot must contain. */
@@ -117,7 +120,7 @@ bool eski_producer_index_has_room(const struct eski_producer_index *index);
 void eski_producers_init(struct eski_producers *producers, struct eski_producer_index *index,
                          uint64_t group_id);
 void eski_producers_fini(struct eski_producers *producers);
-/* Updates the shard's producer memory total after the aborted transactions have changed. */
+/* Updates the shard's aborted_bytes after the aborted transactions have changed. */
 void eski_producers_count_aborted(struct eski_producers *producers);
 /* Drops the aborted transactions that end below `offset`. Their records must already be unreachable
  * for new reads. */

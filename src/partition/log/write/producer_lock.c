@@ -196,6 +196,10 @@ void esk_log_shard_producer_states(const struct esk_log_shard *shard, size_t mos
     }
 }
 
+struct esk_limit_usage esk_log_shard_producer_usage(const struct esk_log_shard *shard) {
+    return (struct esk_limit_usage){shard->producers.bytes, shard->producers.bytes_max};
+}
+
 struct esk_limit_usage esk_log_shard_producer_state_usage(struct esk_log_shard *shard) {
     eski_assert_in_loop(shard);
     return eski_producer_state_usage(&shard->producers);
