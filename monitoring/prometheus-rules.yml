@@ -149,6 +149,13 @@ groups:
       severity: warning
     annotations:
       summary: "The {{ $labels.door }} listener refuses requests with 503. Check whether --memory is too low."
+  - alert: EskerAbortsUseMemory
+    expr: "sum without (topic, partition) (esker_partition_aborted_memory_bytes) > esker_memory_budget_bytes / 8"
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: "Aborted transactions use over an eighth of --memory. Find their topic in esker_partition_aborted_memory_bytes, and fix its producer or lower its retention."
   - alert: EskerTransactionHangs
     expr: "esker_transaction_oldest_open_seconds > 300"
     for: 1m
@@ -239,7 +246,7 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: "The limit request_size refuses work. Send smaller requests, or raise --max-request-body-bytes and --max-record-bytes."
+      summary: "The limit request_size refuses work. Send smaller requests, or raise what the client's error names: --max-request-body-bytes, --max-record-bytes, max.message.bytes or --memory."
   - alert: EskerLimitRequestMemory
     expr: "increase(esker_limit_refusals_total{limit='request_memory'}[10m]) > 0"
     for: 1m

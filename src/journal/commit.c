@@ -319,6 +319,7 @@ static void frame_finish(struct esk_journal *journal, struct eski_write_slot *sl
     };
     eski_frame_header_encode(&header, slot->buffer);
     file->position += size;
+    eski_file_count_frame(file, slot->size);
     file->last_sequence = header.sequence;
     frame->sequence = header.sequence;
     frame->end_position = journal->commit.built_position;

@@ -78,7 +78,10 @@ struct eski_file *eski_relocation_file(const struct esk_journal *journal) {
     return NULL;
 }
 
+/* One frame's excess is not counted. A single batch that waits for its majority could otherwise
+ * fill the journal, and stop the shard's other groups. */
 void eski_files_account(struct esk_journal *journal) {
+    uint32_t excess_bytes = 0;
     uint64_t bytes = 0;
     bool held = false;
     for (struct esk_link *link = journal->rotation.files.next; link != &journal->rotation.files;
@@ -86,8 +89,9 @@ void eski_files_account(struct esk_journal *journal) {
         const struct eski_file *file = ESK_CONTAINER(link, struct eski_file, link);
         held = held || file->held > 0;
         bytes += held ? file->position : 0;
+        excess_bytes = held ? ESK_MAX(file->excess_bytes, excess_bytes) : 0;
     }
-    journal->held_bytes = bytes;
+    journal->held_bytes = bytes - excess_bytes;
 }
 
 /* --- Preparing the next file and rolling to it --- */

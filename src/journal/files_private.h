@@ -30,6 +30,7 @@ struct eski_file {
     uint64_t position;       /* The byte position after the last frame. */
     uint64_t prepared_bytes; /* The size written in advance; 0 if the file grows with each frame. */
     uint64_t last_sequence;  /* The sequence number of the last frame. */
+    uint32_t excess_bytes;   /* By how much the largest frame exceeds ESK_ENTRY_BYTES_MAX. */
     /* The file's release waits until the frame with this sequence number is durable. */
     uint64_t release_sequence;
     bool is_release_durable; /* A durable frame records that the file is no longer needed. */
@@ -44,6 +45,12 @@ struct eski_file {
     bool gone; /* The release removed the file and left no spare. */
     struct esk_error error;
 };
+
+static inline void eski_file_count_frame(struct eski_file *file, uint32_t size) {
+    if (size > ESK_ENTRY_BYTES_MAX + file->excess_bytes) {
+        file->excess_bytes = size - ESK_ENTRY_BYTES_MAX;
+    }
+}
 
 struct eski_file *eski_file_create(struct esk_journal *journal, uint64_t number);
 void eski_file_close(struct eski_file *file); /* Closes the file's descriptors. */

@@ -11,7 +11,9 @@
 
 #define ESKI_BLOCK_BYTES 4096u /* The unit of every write, as O_DIRECT requires. */
 #define ESKI_FORMAT_VERSION 2u
-#define ESKI_FRAME_BYTES_MAX (24u << 20) /* Fits the largest entry plus relocated states. */
+/* A frame fits the largest entry plus relocated states, from and before ESK_LEVEL_LARGE_BATCHES. */
+#define ESKI_FRAME_BYTES_MAX (ESK_BATCH_ENTRY_BYTES_MAX + (8u << 20))
+#define ESKI_OLD_FRAME_BYTES_MAX (24u << 20)
 #define ESKI_FRAME_HEADER_BYTES 72u
 #define ESKI_RECORD_HEADER_BYTES 16u
 #define ESKI_ENTRY_HEADER_BYTES 32u /* The record header plus the entry's index and term. */

@@ -36,7 +36,8 @@ static void assert_in_loop(const struct esk_journal *journal) {
 void esk_journal_append(struct esk_journal *journal, struct esk_journal_append *append) {
     assert_in_loop(journal);
     ESK_ASSERT(!eski_journal_is_closing(journal) || eski_is_own(append));
-    ESK_ASSERT(append->state || append->entry.payload.size <= ESK_ENTRY_BYTES_MAX ||
+    ESK_ASSERT(append->state ||
+               append->entry.payload.size <= esk_entry_bytes_max(append->entry.kind) ||
                eski_is_own(append));
     journal->commit.position += eski_append_size(append);
     append->position = journal->commit.position;

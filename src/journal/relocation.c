@@ -7,10 +7,9 @@
 
 #include "base/assert.h"
 #include "base/mutation.h"
+#include "model/feature_level.h"
 
 #include <stdlib.h>
-
-#define RELOCATED_BYTES_MAX (ESKI_FRAME_BYTES_MAX - ESKI_RELOCATE_BYTES - ESKI_BLOCK_BYTES)
 
 struct relocation {
     struct esk_journal_append append; /* Must be first: the journal frees the struct through it. */
@@ -31,7 +30,21 @@ static uint8_t *copy_entry(uint8_t *at, uint64_t group_id, const struct esk_entr
 static bool is_overgrown(const struct esk_journal *journal) {
     const struct eski_file *current = journal->rotation.current;
     return journal->rotation.next != NULL && current->position > current->prepared_bytes &&
-           current->position > journal->options.held_bytes_max;
+           current->position - current->excess_bytes > journal->options.held_bytes_max;
+}
+
+/* A large batch fills a file on its own, so its copy would be in an old file again at once. It is
+ * therefore copied only if its file must go. */
+static bool may_stay(const struct esk_journal *journal, const struct eski_file *file) {
+    return file->excess_bytes > 0 && !file->stale &&
+           journal->held_bytes < journal->options.held_bytes_max / 4 * 3;
+}
+
+static size_t relocated_bytes_max(const struct esk_journal *journal) {
+    const atomic_uint *level = journal->options.feature_level;
+    bool allows_large = level != NULL && atomic_load(level) >= ESK_LEVEL_LARGE_BATCHES;
+    return (allows_large ? ESKI_FRAME_BYTES_MAX : ESKI_OLD_FRAME_BYTES_MAX) - ESKI_RELOCATE_BYTES -
+           ESKI_BLOCK_BYTES;
 }
 
 bool esk_journal_should_relocate(const struct esk_journal *journal, uint64_t group_id,
@@ -41,7 +54,8 @@ bool esk_journal_should_relocate(const struct esk_journal *journal, uint64_t gro
     while (hold && hold->index_max < index) {
         hold = hold->next;
     }
-    return hold && (hold->file != journal->rotation.current || is_overgrown(journal));
+    return hold && !may_stay(journal, hold->file) &&
+           (hold->file != journal->rotation.current || is_overgrown(journal));
 }
 
 bool esk_journal_relocate(struct esk_journal *journal, uint64_t group_id,
@@ -51,7 +65,7 @@ bool esk_journal_relocate(struct esk_journal *journal, uint64_t group_id,
     for (size_t i = 0; i < count; i++) {
         size += ESKI_ENTRY_HEADER_BYTES + entries[i].payload.size;
     }
-    if (size > RELOCATED_BYTES_MAX) {
+    if (size > relocated_bytes_max(journal)) {
         return false;
     }
     ESK_REACHED(ENTRIES_CARRIED);

@@ -11,8 +11,8 @@
 #include <stdlib.h>
 
 /* The bits of an ordinal that identify a record within its frame. They suffice because a record has
- * at least 16 bytes and a frame at most 24 MiB. */
-#define ORDINAL_BITS 21
+ * at least 16 bytes and a frame at most 73 MiB. */
+#define ORDINAL_BITS 23
 
 static void cutoffs_add(struct esk_journal_recovery *recovery, uint64_t group_id, uint64_t ordinal,
                         uint64_t index) {

@@ -6,6 +6,7 @@
 #define ESK_MODEL_ENTRY_H
 
 #include "base/bytes.h"
+#include "model/limits.h"
 
 enum esk_entry_kind {
     /* The empty entry with which a leader begins its term (Raft paper, 5.4.2). */
@@ -46,6 +47,10 @@ enum esk_entry_kind {
 static inline bool esk_entry_has_batch(uint8_t kind) {
     return kind == ESK_ENTRY_BATCH || kind == ESK_ENTRY_PRODUCER ||
            kind == ESK_ENTRY_IDEMPOTENT_BATCH || kind == ESK_ENTRY_MIRRORED_BATCH;
+}
+
+static inline uint32_t esk_entry_bytes_max(uint8_t kind) {
+    return esk_entry_has_batch(kind) ? ESK_BATCH_ENTRY_BYTES_MAX : ESK_ENTRY_BYTES_MAX;
 }
 
 struct esk_entry {

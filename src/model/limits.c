@@ -4,10 +4,14 @@
 
 #include "model/option_defaults.h"
 
-_Static_assert(ESK_LARGEST_MAX_RECORD_BYTES < ESK_ENTRY_BYTES_MAX, "a record fits an entry");
-_Static_assert(ESK_LARGEST_MAX_REQUEST_BODY_BYTES + ESK_FRAME_BYTES_OVER_BODY < ESK_ENTRY_BYTES_MAX,
-               "a frame fits an entry");
-_Static_assert(ESK_ENTRY_BYTES_MAX <= ESK_BATCH_BYTES_MAX, "an entry's batch can say its length");
+_Static_assert(ESK_LARGEST_MAX_RECORD_BYTES + ESK_BATCH_FRAMING_BYTES <= ESK_BATCH_ENTRY_BYTES_MAX,
+               "a record fits an entry");
+_Static_assert(ESK_BATCH_ENTRY_BYTES_MAX / 3 * 4 < ESK_LARGEST_MAX_REQUEST_BODY_BYTES,
+               "the largest record can be sent as base64");
+_Static_assert(ESK_CONTROL_BODY_BYTES_MAX + ESK_FRAME_BYTES_OVER_BODY < ESK_ENTRY_BYTES_MAX,
+               "a frame without records fits an entry");
+_Static_assert(ESK_BATCH_ENTRY_BYTES_MAX <= ESK_BATCH_BYTES_MAX,
+               "an entry's batch can say its length");
 _Static_assert(ESK_DEFAULT_MAX_RECORD_BYTES <= ESK_DEFAULT_MAX_REQUEST_BODY_BYTES,
                "the largest record can be sent");
 _Static_assert(ESK_FETCH_RECORDS_DEFAULT <= ESK_DEFAULT_MAX_FETCH_RECORDS &&

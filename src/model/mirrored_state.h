@@ -8,7 +8,7 @@
 
 /* The spare capacity that the block of a mirrored batch needs. */
 #define ESK_MIRRORED_TRAILER_BYTES 14
-#define ESK_MIRRORED_BATCH_BYTES_MAX (ESK_ENTRY_BYTES_MAX - ESK_MIRRORED_TRAILER_BYTES)
+#define ESK_MIRRORED_BATCH_BYTES_MAX (ESK_BATCH_ENTRY_BYTES_MAX - ESK_MIRRORED_TRAILER_BYTES)
 /* The highest offset that is mirrored, which leaves room for a fail-over and for later records. */
 #define ESK_MIRRORED_OFFSET_MAX (INT64_C(1) << 62)
 #define ESK_MIRRORED_FAILURE_BYTES 256

@@ -54,7 +54,7 @@ enum esk_err esk_batch_parse(struct esk_slice bytes, struct esk_batch_header *he
 const char *esk_batch_parse_stored(const uint8_t *at, uint64_t left,
                                    struct esk_batch_header *header) {
     uint64_t size = (uint64_t)esk_load_u32(at + ESK_BATCH_AT_LENGTH) + ESK_BATCH_LENGTH_BYTES;
-    if (size < ESK_BATCH_HEADER_BYTES || size > left || size > ESK_ENTRY_BYTES_MAX) {
+    if (size < ESK_BATCH_HEADER_BYTES || size > left || size > ESK_BATCH_ENTRY_BYTES_MAX) {
         return "a batch of wrong length";
     }
     if (at[ESK_BATCH_AT_MAGIC] != ESK_BATCH_MAGIC) {
@@ -293,9 +293,10 @@ __attribute__((flatten)) enum esk_err esk_batch_stats(struct esk_slice records,
             return malformed(number, "malformed headers", error);
         }
         if (size > limits->record_bytes) {
-            return esk_fail(error, ESK_ERR_TOO_LARGE,
-                            "batch: record %lld: %llu bytes, at most %u are allowed",
-                            (long long)number, (unsigned long long)size, limits->record_bytes);
+            return esk_fail(
+                error, ESK_ERR_TOO_LARGE,
+                "batch: record %lld: %llu bytes, at most %u are allowed (--max-record-bytes)",
+                (long long)number, (unsigned long long)size, limits->record_bytes);
         }
         if (record.offset_delta <= last_delta || record.offset_delta > header->last_offset_delta ||
             (limits->dense && record.offset_delta != number)) {

@@ -184,6 +184,8 @@ struct esk_log_shard_metrics {
     struct esk_counter unthrottled_copies;     /* Snapshots that arrive as fast as they can. */
     /* Until this monotonic time, writes count as waiting long for checkpoints. */
     struct esk_counter checkpoints_late_until_ns;
+    /* Until this monotonic time, a large batch may keep the disk busy. */
+    struct esk_counter large_write_until_ns;
     struct esk_counter tail_bytes;
     struct esk_counter cached_bytes; /* The flushed batches that are kept for consumers. */
     struct esk_counter producer_bytes;

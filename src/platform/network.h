@@ -98,6 +98,8 @@ struct esk_network_ops {
                                             const char *address, uint32_t index);
     /* Returns how many packets this end has retransmitted since the channel opened. */
     uint32_t (*retransmissions)(const struct esk_peer_channel *channel);
+    /* Returns the whole size of the frame that has arrived in part, or 0. */
+    size_t (*arriving_bytes)(const struct esk_peer_channel *channel);
 };
 struct esk_network {
     const struct esk_network_ops *ops;

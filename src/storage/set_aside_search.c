@@ -26,7 +26,7 @@ static bool visit_file(const struct search *search, struct esk_file *file) {
     uint8_t first[ESK_BATCH_HEADER_BYTES];
     struct esk_batch_header header;
     if (esk_file_read_exactly(file, first, sizeof(first), at, NULL) != ESK_OK ||
-        esk_batch_parse_stored(first, ESK_ENTRY_BYTES_MAX, &header) != NULL) {
+        esk_batch_parse_stored(first, ESK_BATCH_ENTRY_BYTES_MAX, &header) != NULL) {
         return false;
     }
     size_t size = (size_t)header.size_bytes + FURTHER_BYTES;

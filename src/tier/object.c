@@ -42,7 +42,7 @@ bool esk_object_index_fits(struct esk_slice index, const struct esk_manifest_ite
     for (size_t i = 0; i < index.size / ESK_OBJECT_INDEX_ENTRY_BYTES; i++) {
         struct esk_object_index_entry point = esk_object_index_entry(index, i);
         if (point.end_offset <= offset || point.size < ESK_BATCH_HEADER_BYTES ||
-            point.size > ESK_OBJECT_BLOCK_BYTES + ESK_ENTRY_BYTES_MAX) {
+            point.size > ESK_OBJECT_BLOCK_BYTES + ESK_BATCH_ENTRY_BYTES_MAX) {
             return false;
         }
         offset = point.end_offset;

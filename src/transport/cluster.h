@@ -118,6 +118,9 @@ struct esk_heartbeat_stats esk_cluster_heartbeat_stats(const struct esk_cluster 
  * time in queues, or 0 if nothing was sent lately. Lasting packet loss raises the result. Called in
  * shard 0's loop. */
 uint32_t esk_cluster_data_delay_ms(const struct esk_cluster *cluster, uint32_t node);
+/* Returns whether this node's pongs may be waiting behind a large reply. Called in shard 0's loop.
+ */
+bool esk_cluster_sends_large_reply(const struct esk_cluster *cluster);
 
 /* Returns whether any node was reached through a relay at the last heartbeat. Any thread may call
  * it. */

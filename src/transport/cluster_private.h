@@ -45,6 +45,8 @@ struct eski_outbound_channel {
     atomic_uint_fast64_t ping_ns;       /* When the unanswered ping was sent; 0 if there is none. */
     atomic_uint_fast64_t pong_ns;       /* When the last ping was answered. */
     atomic_uint_fast64_t round_trip_ns; /* How long that took. */
+    uint64_t excused_ns; /* How long the large messages since the last ping may delay the next. */
+    size_t large_bytes;  /* The part of the queue that may belong to one large message. */
 };
 
 struct eski_inbound_channel {
@@ -131,6 +133,7 @@ struct esk_cluster {
     /* The number of open ports (each a shard's endpoint in the network) plus mails in flight. */
     atomic_uint references;
     atomic_bool uses_relay;
+    atomic_uint_fast64_t large_reply_until_ns; /* When the last large reply should have arrived. */
     /* The failure detector's state. Shard 0 owns this and the next members. */
     struct eski_monitored_node monitored[ESKI_PEERS_MAX];
     uint32_t next_node;

@@ -43,7 +43,9 @@ void eski_ping_if_due(struct esk_transport *transport, struct eski_outbound_chan
     uint64_t now_ns = esk_loop_now_ns(transport->loop);
     if (atomic_load(&peer->ping_ns) == 0 && now_ns >= atomic_load(&peer->pong_ns) + PING_PAUSE_NS &&
         is_enabled(transport->cluster)) {
-        atomic_store(&peer->ping_ns, now_ns);
+        /* A ping behind large messages counts as sent when a sound link would have sent them. */
+        atomic_store(&peer->ping_ns, now_ns + peer->excused_ns);
+        peer->excused_ns = 0;
         eski_node_frame_send(transport->cluster->options.network, peer->endpoint.channel, &ping,
                              NULL);
     }
@@ -53,7 +55,7 @@ void eski_pong_received(struct esk_transport *transport, struct eski_outbound_ch
     uint64_t now_ns = esk_loop_now_ns(transport->loop);
     uint64_t ping_ns = atomic_load(&peer->ping_ns);
     if (ping_ns != 0) {
-        atomic_store(&peer->round_trip_ns, now_ns - ping_ns);
+        atomic_store(&peer->round_trip_ns, now_ns - ESK_MIN(ping_ns, now_ns));
         atomic_store(&peer->pong_ns, now_ns);
         atomic_store(&peer->ping_ns, 0);
     }
@@ -98,6 +100,11 @@ uint32_t esk_cluster_data_delay_ms(const struct esk_cluster *cluster, uint32_t n
         }
     }
     return 0;
+}
+
+bool esk_cluster_sends_large_reply(const struct esk_cluster *cluster) {
+    return esk_loop_now_ns(cluster->transports[0].loop) <
+           atomic_load(&cluster->large_reply_until_ns);
 }
 
 /* --- Testing links with padded heartbeats --- */

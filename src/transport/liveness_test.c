@@ -179,9 +179,9 @@ static void ignore_caller(void *shard, struct esk_uuid cluster, const char *call
 static int setup(void **state) {
     static const struct esk_executor_ops executor = {post_mail, is_current};
     static const struct esk_loop_ops timers = {frozen_time, ignore_start, ignore_timer};
-    static const struct esk_network_ops ops = {open_or_close, open_or_close,     dial,
-                                               note_frame,    queued_on,         hang_up,
-                                               NULL,          retransmissions_on};
+    static const struct esk_network_ops ops = {open_or_close, open_or_close,      dial,
+                                               note_frame,    queued_on,          hang_up,
+                                               NULL,          retransmissions_on, NULL};
     static const struct esk_cluster_events events = {
         count_message,   ignore_node, count_disconnection, ignore_node,   no_stats,
         count_expulsion, never,       has_majority,        ignore_caller, count_expulsion};

@@ -5,10 +5,13 @@
  * nodes see an ordinary channel. A relay always dials directly: a route has at most two hops. */
 #include "transport/cluster_private.h"
 
+#include "model/limits.h"
+
 #include <stdlib.h>
 
 /* The sender cannot see the relay's queue. A pair is closed when that queue exceeds this multiple
- * of the size at which the sender itself would drop messages. */
+ * of the size at which the sender itself would drop messages, plus the two large batches that the
+ * sender may queue beyond that size. */
 #define QUEUE_FACTOR 4
 
 struct relayed_end {
@@ -51,7 +54,8 @@ void eski_relay_forward(struct esk_transport *transport, struct eski_endpoint *f
     const struct esk_cluster_options *options = &transport->cluster->options;
     struct relayed_pair *pair = ESK_CONTAINER(from, struct relayed_end, endpoint)->pair;
     struct esk_peer_channel *to = pair->ends[from == &pair->ends[0].endpoint].endpoint.channel;
-    if (options->network->ops->queued_bytes(to) > QUEUE_FACTOR * options->queue_bytes_max) {
+    if (options->network->ops->queued_bytes(to) >
+        QUEUE_FACTOR * options->queue_bytes_max + (size_t)2 * ESK_BATCH_ENTRY_BYTES_MAX) {
         esk_counter_add(&transport->metrics.dropped_messages, 1);
         close_pair(transport, pair);
         return;

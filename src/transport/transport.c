@@ -3,7 +3,9 @@
  * channel is open while the node responds, and is replaced when the node restarts. No channel is
  * opened before the node's first ack, because it could lead to an earlier run without that being
  * detected. */
+#include "base/min_max.h"
 #include "base/time_units.h"
+#include "model/limits.h"
 #include "transport/cluster_private.h"
 
 #include <stdlib.h>
@@ -158,30 +160,43 @@ struct esk_node_status esk_transport_status(const struct esk_transport *transpor
     return find_peer(transport, node)->peer_info.status;
 }
 
-static void send_message(struct esk_transport *transport, struct esk_peer_channel *channel,
-                         enum esk_delivery_kind kind, uint64_t group_id,
-                         const struct esk_message_body *body) {
+size_t esk_transport_arriving_bytes(const struct esk_transport *transport, uint32_t node) {
+    const struct esk_peer_channel *channel = find_peer(transport, node)->endpoint.channel;
+    return channel != NULL ? transport->cluster->options.network->ops->arriving_bytes(channel) : 0;
+}
+
+static size_t send_message(struct esk_transport *transport, struct esk_peer_channel *channel,
+                           enum esk_delivery_kind kind, uint64_t group_id,
+                           const struct esk_message_body *body) {
     const struct eski_node_frame frame = {.type = ESKI_FRAME_MESSAGE,
                                           .message = {.kind = kind, .group_id = group_id}};
-    esk_counter_add(
-        &transport->metrics.sent_bytes,
-        eski_node_frame_send(transport->cluster->options.network, channel, &frame, body));
+    size_t size = eski_node_frame_send(transport->cluster->options.network, channel, &frame, body);
+    esk_counter_add(&transport->metrics.sent_bytes, size);
+    return size;
 }
 
 bool esk_transport_send(struct esk_transport *transport, uint32_t node, enum esk_delivery_kind kind,
                         uint64_t group_id, const struct esk_message_body *body) {
     const struct esk_cluster_options *options = &transport->cluster->options;
-    const struct eski_outbound_channel *peer = find_peer(transport, node);
-    struct esk_peer_channel *channel = peer->endpoint.channel;
+    const struct eski_outbound_channel *found = find_peer(transport, node);
+    struct esk_peer_channel *channel = found->endpoint.channel;
     if (channel == NULL) {
         return false;
     }
-    if (options->network->ops->queued_bytes(channel) > options->queue_bytes_max) {
+    struct eski_outbound_channel *peer = &transport->peers[found - transport->peers];
+    size_t queued_bytes = options->network->ops->queued_bytes(channel);
+    /* One large message does not count, so that other groups' messages can queue behind it. */
+    peer->large_bytes = ESK_MIN(peer->large_bytes, queued_bytes);
+    if (queued_bytes - peer->large_bytes > options->queue_bytes_max) {
         esk_counter_add(&transport->metrics.dropped_messages, 1);
         return false;
     }
-    send_message(transport, channel, kind, group_id, body);
-    eski_ping_if_due(transport, &transport->peers[peer - transport->peers]);
+    size_t size = send_message(transport, channel, kind, group_id, body);
+    if (size > ESK_LARGE_ENTRY_BYTES) {
+        peer->large_bytes = ESK_MAX(size, peer->large_bytes);
+        peer->excused_ns += esk_transfer_ns(size);
+    }
+    eski_ping_if_due(transport, peer);
     return true;
 }
 
@@ -201,8 +216,13 @@ bool esk_transport_reply(struct esk_transport *transport, uint64_t channel,
                          enum esk_delivery_kind kind, const struct esk_message_body *body) {
     const struct eski_inbound_channel *inbound =
         esk_u64_map_get(&transport->inbound_by_number, channel);
-    if (inbound != NULL) {
-        send_message(transport, inbound->endpoint.channel, kind, ESK_ANY_SHARD, body);
+    if (inbound == NULL) {
+        return false;
     }
-    return inbound != NULL;
+    size_t size = send_message(transport, inbound->endpoint.channel, kind, ESK_ANY_SHARD, body);
+    if (size > ESK_LARGE_ENTRY_BYTES) {
+        atomic_store(&transport->cluster->large_reply_until_ns,
+                     esk_loop_now_ns(transport->loop) + esk_transfer_ns(size));
+    }
+    return true;
 }

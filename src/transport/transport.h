@@ -68,6 +68,8 @@ bool esk_transport_send(struct esk_transport *transport, uint32_t node, enum esk
  * Ignores the queue limit. */
 void esk_transport_announce(struct esk_transport *transport, uint32_t only_node,
                             enum esk_delivery_kind kind, struct esk_slice bytes);
+/* Returns the size of the reply from the node that has arrived in part, or 0. */
+size_t esk_transport_arriving_bytes(const struct esk_transport *transport, uint32_t node);
 
 /* A received message, borrowed for the handler's call. */
 struct esk_delivery {

@@ -7,11 +7,13 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from cluster_hostile_test import SpreadCluster
 
-from harness import namespaces
+from harness import large_records, namespaces
 from harness.kafka import batch
 from harness.kafka_errors import Errors
 from harness.maintenance import begin_slow_copy, throttle
 from harness.waiting import attempts, until
+
+NARROW = "tc qdisc replace dev wire root tbf rate 100mbit burst 1m latency 300ms"
 
 
 def cluster_with_rules(make_cluster, data_root, *rules):
@@ -140,6 +142,46 @@ def test_a_node_behind_a_small_mtu_is_replaced(make_broker, data_root):
         for machine in network.machines:
             machine.heal()
         cluster.settle()
+
+
+@pytest.mark.namespaces
+@pytest.mark.parametrize("is_relayed", [False, True])
+def test_a_large_record_on_a_narrow_link_is_no_fault(make_broker, data_root, is_relayed):
+    """The two copies take 11 s, which is longer than a ping or a commit may otherwise take."""
+    with contextlib.closing(namespaces.Network(3)) as network:
+        cluster = SpreadCluster(network, make_broker, data_root, *large_records.LARGE,
+                                "--memory", "256MiB", "--write-once-bytes", "0")
+        cluster.settle()[1].client().create_topic("jobs", **large_records.TOPIC)
+        leader = cluster.settle().leader("jobs")
+        if is_relayed:
+            next(each for each in cluster if each is not leader).machine.drop_from(leader.machine)
+            leader.wait_for_event("node-relayed")
+            leader = cluster.settle().leader("jobs")
+        before, value = cluster.replicas("jobs")[leader.node], large_records.text(64)
+        leader.machine.run(NARROW)
+        large_records.write(leader, value)
+        until(lambda: all(row["applied_index"] > before["last_index"]
+                          for row in cluster.replicas("jobs").values()))
+        assert large_records.total(leader, "cluster_sent_bytes_total") < 2.5 * len(value)
+        journaled = large_records.total(leader, 'storage_written_bytes_total{to="journal"}')
+        assert journaled < 1.5 * len(value)
+        assert large_records.serves(next(each for each in cluster if each is not leader), value)
+        assert {row["term"] for row in cluster.replicas("jobs").values()} == {before["term"]}
+        assert not leader.events("node-impaired")
+
+
+@pytest.mark.namespaces
+def test_a_large_record_is_repaired_over_narrow_links(make_broker, data_root):
+    with contextlib.closing(namespaces.Network(3)) as network:
+        cluster = SpreadCluster(network, make_broker, data_root, *large_records.LARGE)
+        cluster.settle()[1].client().create_topic("jobs", **large_records.TOPIC)
+        leader = cluster.settle().leader("jobs")
+        large_records.write(leader, large_records.text(64))
+        large_records.write(leader, b"next")
+        until(lambda: len({row["applied_index"] for row in cluster.replicas("jobs").values()}) == 1)
+        for machine in network.machines:
+            machine.run(NARROW)
+        large_records.damage_and_repair(next(each for each in cluster if each is not leader))
 
 
 @pytest.mark.namespaces

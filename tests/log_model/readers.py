@@ -5,6 +5,7 @@ A reader is a generator that takes (run, site, log, offset, committed), and yiel
 records and the offset at which it continues. read() checks the pages against the model, and may
 write between them."""
 
+import base64
 import contextlib
 import dataclasses
 import json
@@ -194,13 +195,14 @@ def share_fetch(run, site, log, offset, committed):
 
 def from_json(record):
     def data(text):
-        return None if text is None else text.encode()
+        decode = base64.b64decode if record.get("encoding") == "base64" else str.encode
+        return None if text is None else decode(text)
 
     headers = record.get("headers", {})
     pairs = headers.items() if isinstance(headers, dict) else [
         (header["name"], header["value"]) for header in headers]
     return Seen(record["offset"], record["timestamp_ms"], data(record["key"]),
-                data(record["value"]), [(data(name), data(value)) for name, value in pairs])
+                data(record["value"]), [(name.encode(), data(value)) for name, value in pairs])
 
 
 def query(log, route, committed, **parameters):
@@ -231,7 +233,7 @@ def es01_consume(run, site, log, offset, _committed):
 
 def tail(run, site, log, offset, committed):
     """With preview_bytes, the broker uses the code for tails of whole topics."""
-    previews = run.random.choice([{}, {"preview_bytes": 1 << 20}])
+    previews = run.random.choice([{}, {"preview_bytes": 16 << 20}])
     path = query(log, "tail", committed, offset=offset, **previews)
     with contextlib.closing(site.connect_http(run.any_broker(site))) as client:
         for _ in attempts("a tail"):
@@ -254,7 +256,7 @@ def tail(run, site, log, offset, committed):
 
 
 def browse_pages(run, site, log, committed, **parameters):
-    parameters |= {"preview_bytes": 1 << 20, "max_records": run.random.choice(RECORD_LIMITS[1:])}
+    parameters |= {"preview_bytes": 16 << 20, "max_records": run.random.choice(RECORD_LIMITS[1:])}
     while True:
         page = site.call("GET", query(log, "records", committed, **parameters),
                          broker=run.any_broker(site))

@@ -12,7 +12,7 @@ import time
 
 from harness.certificates import Authority
 from harness.waiting import attempts, until
-from log_model import readers, successors, tables, upkeep, wire, writers
+from log_model import large, readers, successors, tables, upkeep, wire, writers
 from log_model.log import Log
 from log_model.site import Site
 
@@ -54,6 +54,8 @@ class Run:
         self.logs = [log for number, policy in enumerate(draw.sample(POLICIES, 2))
                      for log in self.draw_topic(f"topic-{number}", policy)]
         self.operations = self.draw_operations()
+        if any(operation in large.OPERATIONS for _, operation in self.operations):
+            self.options += large.OPTIONS
         self.site = self.standby = self.standby_logs = None
 
     def note(self, text):
@@ -82,7 +84,8 @@ class Run:
         """Returns each operation with a number that seeds its steps. A new kind of operation leaves
         the others as they are."""
         drawn = []
-        for operation, mean in (upkeep.UPKEEP | successors.SUCCESSORS | tables.TABLES).items():
+        means = upkeep.UPKEEP | successors.SUCCESSORS | tables.TABLES | large.OPERATIONS
+        for operation, mean in means.items():
             draw = random.Random(f"{self.seed}/{operation.__name__}")
             drawn += [(draw.random(), operation) for _ in range(int(mean + draw.random()))]
         return sorted(drawn)

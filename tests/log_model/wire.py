@@ -7,6 +7,7 @@ import ctypes
 import ctypes.util
 import gzip
 import io
+import mmap
 import struct
 import zlib
 
@@ -20,7 +21,7 @@ Seen = collections.namedtuple("Seen", "offset timestamp key value headers")
 
 ISAL, SNAPPY, LZ4, ZSTD = (ctypes.CDLL(ctypes.util.find_library(name))
                            for name in ("isal", "snappy", "lz4", "zstd"))
-SCRATCH = ctypes.create_string_buffer(4 << 20)
+SCRATCH = (ctypes.c_char * (80 << 20)).from_buffer(mmap.mmap(-1, 80 << 20))
 Size = ctypes.c_size_t
 
 

@@ -28,7 +28,7 @@ PATHS = {
 }
 # Those that only the slow seeds must raise.
 RARE_PATHS = {"refused_damage", "new_clusters", "tier_restores", "switches", "deposed_leaders",
-              "accepted_losses", "slow_tables"}
+              "accepted_losses", "huge_batches", "slow_tables"}
 
 first, _, last = os.environ.get("ESKER_MODEL_SEEDS", "").partition("-")
 CHOSEN_SEEDS = range(int(first), int(last or first) + 1) if first else None

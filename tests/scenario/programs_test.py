@@ -15,6 +15,10 @@ PLACES = {"topic": "orders", "subject": "orders-value", "group": "g", "key": "k_
           "partition": "0"}  # others are 1
 ASKED = "partition=0&offset=0&topic=elsewhere"
 RAISED_DEFAULTS = {  # whatever the old default allowed is still allowed
+    "--max-record-bytes BYTES (1 to 15MiB; default: 8MiB)":
+    "--max-record-bytes BYTES (1 to 64MiB; default: 8MiB)",
+    "--max-request-body-bytes BYTES (1KiB to 15MiB; default: 10MiB)":
+    "--max-request-body-bytes BYTES (1KiB to 96MiB; default: 10MiB)",
     "--compaction-interval TIME (10ms to 30d; default: 5m)":
     "--compaction-interval TIME (10ms to 30d; default: 5s)",
     "--kafka-max-connections-per-ip N (1 to 1000000; default: 256)":

@@ -150,6 +150,11 @@ static uint32_t no_retransmissions(const struct esk_peer_channel *channel) {
     return 0;
 }
 
+static size_t no_partial_frame(const struct esk_peer_channel *channel) {
+    (void)channel;
+    return 0;
+}
+
 static size_t queued_bytes(const struct esk_peer_channel *channel) {
     return ((const struct end *)channel)->other->bytes;
 }
@@ -278,9 +283,9 @@ static void close_port(struct esk_network *network, struct esk_port *port) {
 /* --- hosts --- */
 
 void sim_network_init(struct sim_network *network, uint64_t seed, bool trace) {
-    static const struct esk_network_ops ops = {open_port,   close_port,        connect_to,
-                                               send_frame,  queued_bytes,      close_channel,
-                                               connect_for, no_retransmissions};
+    static const struct esk_network_ops ops = {open_port,   close_port,         connect_to,
+                                               send_frame,  queued_bytes,       close_channel,
+                                               connect_for, no_retransmissions, no_partial_frame};
     *network = (struct sim_network){.random = sim_random_seed(seed, 4)};
     for (int i = 0; i < SIM_HOSTS; i++) {
         struct sim_host *host = &network->hosts[i];

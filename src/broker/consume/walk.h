@@ -37,7 +37,7 @@ void esk_consume_walk_end(struct esk_consume_walk *walk);
 
 /* Moves next_offset past the current record, then advances to the next record within the limits.
  * Sets *found to false at the end; next_offset is then final. A compressed batch is decompressed
- * whole, up to 64 MiB. Returns ESK_ERR_CORRUPT or another error for a malformed batch. */
+ * whole, up to 65 MiB. Returns ESK_ERR_CORRUPT or another error for a malformed batch. */
 enum esk_err esk_consume_walk_next(struct esk_consume_walk *walk, bool *found,
                                    struct esk_error *error);
 

@@ -29,6 +29,13 @@ static void begin_effect(struct eski_effect *effect) {
         return;
     }
     esk_mirror_control_notify(shard);
+    if (effect->is_snapshot_install || effect->entry.kind == ESK_CATALOGUE_BROKER_SETTINGS) {
+        eski_topics_warn_of_sizes(shard);
+    } else if (effect->entry.kind == ESK_CATALOGUE_TOPIC_DEFINED ||
+               effect->entry.kind == ESK_CATALOGUE_TOPIC_SETTINGS) {
+        (void)eski_topic_warn_of_size(shard,
+                                      esk_catalogue_topic(&shard->catalogue, effect->groups.first));
+    }
     /* New partitions are placed evenly, so they need no pass of the balancer over all others. */
     bool adds_partitions = effect->entry.kind == ESK_CATALOGUE_TOPIC_DEFINED ||
                            effect->entry.kind == ESK_CATALOGUE_PARTITIONS_ADDED;

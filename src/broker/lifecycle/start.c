@@ -84,6 +84,7 @@ static void serve_run(struct esk_mail *mail) {
     if (shard->index == 0) {
         eski_producers_start(shard);
         eski_history_start(shard);
+        eski_topics_warn_of_sizes(shard);
         esk_mirror_control_notify(shard);
     }
     eski_cleaning_start(shard);

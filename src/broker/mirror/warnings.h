@@ -18,6 +18,7 @@
     X(GROUP, "group", "left_behind", "groups whose offsets are not copied")                        \
     X(SCHEMA, "schema", "left_behind", "schemas that are not copied whole")                        \
     X(ACL, "acl", "left_behind", "rights that are not copied")                                     \
+    X(RECORD_SIZE, "record_size", "differs", "topics that allow larger records than this node")    \
     X(LOCAL_ACL, "local_acl", "differs", "local ACLs that the source lacks")                       \
     X(NO_ACL, "no_acl", "differs", "topics and groups without an ACL")                             \
     X(NO_PASSWORD, "no_password", "differs", "users without a password")                           \

@@ -11,7 +11,7 @@ struct esk_broker_shard;
 
 /* The spare capacity that a batch's block must have, and the largest allowed batch. */
 #define ESK_APPEND_SPARE_BYTES ESK_SEQUENCE_TRAILER_BYTES
-#define ESK_APPEND_BYTES_MAX (ESK_ENTRY_BYTES_MAX - ESK_APPEND_SPARE_BYTES)
+#define ESK_APPEND_BYTES_MAX (ESK_BATCH_ENTRY_BYTES_MAX - ESK_APPEND_SPARE_BYTES)
 
 /* Whether min.insync.replicas failed an append. The error is then ESK_ERR_NO_QUORUM. */
 enum esk_in_sync_failure {

@@ -52,7 +52,7 @@ static void serde_batch(struct esk_serde *serde, struct esk_rpc *rpc) {
     if (!esk_serde_is_decoding(serde)) {
         return;
     }
-    bool is_sound = bytes.size <= ESK_ENTRY_BYTES_MAX - ESK_SEQUENCE_TRAILER_BYTES &&
+    bool is_sound = bytes.size <= ESK_BATCH_ENTRY_BYTES_MAX - ESK_SEQUENCE_TRAILER_BYTES &&
                     esk_batch_parse(bytes, &header, NULL) == ESK_OK &&
                     header.size_bytes == bytes.size && header.record_count > 0 &&
                     (sequences->count == 0 || sequences->count == (uint32_t)header.record_count);

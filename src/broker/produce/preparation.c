@@ -4,14 +4,13 @@
  * shard state, so a large request can be prepared on a helper thread. */
 #include "broker/produce/produce_private.h"
 
+#include "broker/core/size_limits.h"
 #include "broker/registry/records.h"
 #include "model/limits.h"
 #include "model/names.h"
 
 #include <stdlib.h>
 
-/* The limit for one partition's batch in a produce. A journal entry holds at most 16 MiB. */
-#define BATCH_BYTES_MAX (15u << 20)
 #define PART_INDEXES_FIRST 256 /* The initial capacity of part_indexes, in records. */
 #define PARTS_GROWTH 16 /* The growth factor of `parts`; the first part is embedded in the job. */
 #define SEQUENCES_FIRST 16 /* The initial capacity of `sequences`, in records. */
@@ -260,9 +259,10 @@ enum esk_err esk_produce_put(struct esk_produce *produce, const struct esk_produ
     uint64_t limit = job->home->broker->options.record_bytes_max;
     uint64_t bytes = record_bytes(record);
     if (bytes > limit) {
-        return esk_fail(&produce->error, ESK_ERR_TOO_LARGE,
-                        "records[%u] has %llu bytes, but the limit for a record is %llu",
-                        job->record_count, (unsigned long long)bytes, (unsigned long long)limit);
+        return esk_fail(
+            &produce->error, ESK_ERR_TOO_LARGE,
+            "records[%u] has %llu bytes, but the limit for a record is %llu (--max-record-bytes)",
+            job->record_count, (unsigned long long)bytes, (unsigned long long)limit);
     }
     uint32_t partition = 0;
     enum esk_err err = check_sequence(produce, job->record_count, record);
@@ -300,12 +300,9 @@ enum esk_err esk_produce_put(struct esk_produce *produce, const struct esk_produ
                   ? esk_batch_builder_add(&part->builder, record->key, record->value, NULL, 0)
                   : add_with_headers(&part->builder, record);
     }
-    return err == ESK_OK && part->builder.block->size <= BATCH_BYTES_MAX
-               ? ESK_OK
-               : esk_fail(&produce->error, ESK_ERR_TOO_LARGE,
-                          "the request's records for one partition exceed %u bytes; send smaller "
-                          "requests",
-                          BATCH_BYTES_MAX);
+    return esk_batch_size_check(job->home,
+                                err == ESK_OK ? part->builder.block->size : ESK_BATCH_BYTES_MAX,
+                                &produce->error);
 }
 
 /* Finishes a batch. The returned block has room for `trailer` more bytes and little other spare

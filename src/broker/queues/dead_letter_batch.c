@@ -5,6 +5,7 @@
 
 #include "broker/access/stored_caller.h"
 #include "broker/core/broker_private.h"
+#include "broker/core/size_limits.h"
 #include "broker/groups/settings.h"
 #include "broker/queues/letter_private.h"
 
@@ -90,6 +91,7 @@ static bool close_letter(const struct letters *letters, struct esk_produce_recor
     }
     *bytes = FRAMING_BYTES + (uint64_t)letter->header_count * HEADER_FRAMING_BYTES + content;
     return content <= letters->shard->broker->options.record_bytes_max &&
+           ESK_BATCH_HEADER_BYTES + *bytes <= esk_batch_bytes_max(letters->shard) &&
            ESK_BATCH_HEADER_BYTES + *bytes <= (uint64_t)letters->target->config.max_message_bytes;
 }
 

@@ -4,6 +4,8 @@
 #include "broker/queues/redrive_private.h"
 
 #include "base/hash.h"
+#include "base/min_max.h"
+#include "broker/core/size_limits.h"
 
 #include <inttypes.h>
 
@@ -318,6 +320,7 @@ static void on_lock_renewed(struct esk_rpc *rpc, enum esk_err err) {
     }
     uint64_t bytes_max =
         (uint64_t)eski_serving_topic(redrive->shard, name)->config.max_message_bytes;
+    bytes_max = ESK_MIN(bytes_max, esk_batch_bytes_max(redrive->shard));
     uint64_t bytes = ESK_BATCH_HEADER_BYTES;
     uint32_t ready_count = find_alike(redrive, first, alike), count = 0;
     for (; count < ready_count && count < redrive->batch_jobs_max &&

@@ -73,7 +73,8 @@ void eski_limits_measure(const struct esk_broker_shard *shard, struct esk_limit_
                                    shard->broker->budgets.request_bytes);
         }
     }
-    keep_fullest(&usage[ESK_LIMIT_PRODUCER_MEMORY], esk_log_shard_producer_usage(shard->owned->log));
+    keep_fullest(&usage[ESK_LIMIT_PRODUCER_MEMORY],
+                 esk_log_shard_producer_usage(shard->owned->log));
     keep_fullest(&usage[ESK_LIMIT_KAFKA_PRODUCER_MEMORY],
                  esk_log_shard_producer_state_usage(shard->owned->log));
     esk_limit_keep_fullest(&usage[ESK_LIMIT_MEMBER_MEMORY], members->bytes, members->bytes_max);

@@ -57,6 +57,7 @@ struct eski_rpc_call {
     uint32_t node; /* The target of the current attempt. */
     uint64_t id;   /* The id of the current attempt. */
     bool is_expedited;
+    bool is_extended; /* The current attempt has got more time for a large response. */
     struct esk_timer timer;
     struct esk_leader_watch watch;
     struct eski_rpc_dispatch dispatch;
@@ -258,13 +259,16 @@ static void send_attempt(struct eski_rpc_call *call) {
         eski_rpc_dispatch_begin(&call->dispatch);
     } else if (call->node != 0 && send_request(call, target)) {
         uint64_t timeout_ms = (uint64_t)call->rpc->wait_ms + ESK_RPC_TIMEOUT_MS;
+        /* A large request travels to the leader, and from there to the followers. */
+        uint64_t transfer_ns = 2 * esk_transfer_ns(home->rpcs->scratch.size);
+        call->is_extended = false;
         set_state(call, CALL_REMOTE);
         esk_u64_map_put(&home->rpcs->remote_calls, call->id, call);
         if (target == ESKI_RPC_TO_LEADER && call->rpc->kind->is_idempotent) {
             esk_broker_watch_leaders(home, &call->watch);
         }
         esk_timer_start(home->loop, &call->timer,
-                        esk_loop_now_ns(home->loop) + timeout_ms * ESK_NS_PER_MS);
+                        esk_loop_now_ns(home->loop) + timeout_ms * ESK_NS_PER_MS + transfer_ns);
     } else {
         /* Every possible target is dead, so the call fails at once. */
         call->is_expedited |= call->node == 0 && target != ESKI_RPC_TO_LEADER;
@@ -332,12 +336,25 @@ static void leaders_changed(struct esk_leader_watch *watch) {
     }
 }
 
+/* Waits once more if a large response is arriving, which is this call's or is ahead of it. */
+static void extend_or_end(struct eski_rpc_call *call) {
+    struct esk_broker_shard *home = call->home;
+    uint64_t transfer_ns =
+        esk_transfer_ns(esk_transport_arriving_bytes(home->transport, call->node));
+    if (transfer_ns == 0 || call->is_extended || home->stopping) {
+        on_attempt_ended(call, ESK_ERR_OUTCOME_UNKNOWN);
+        return;
+    }
+    call->is_extended = true;
+    esk_timer_start(home->loop, &call->timer, esk_loop_now_ns(home->loop) + transfer_ns);
+}
+
 static void on_timeout(struct esk_timer *timer) {
     struct eski_rpc_call *call = ESK_CONTAINER(timer, struct eski_rpc_call, timer);
     if (call->state == CALL_PAUSED) {
         resume_call(call);
     } else if (call->state == CALL_REMOTE) {
-        on_attempt_ended(call, ESK_ERR_OUTCOME_UNKNOWN);
+        extend_or_end(call);
     } else {
         esk_rpc_expedite(call->rpc);
     }

@@ -4,9 +4,18 @@
 #include "base/min_max.h"
 #include "broker/core/broker_private.h"
 #include "broker/core/memory.h"
+#include "model/limits.h"
+
+#define RESPONSE_BYTES_MIN (2u << 20) /* Accepted however small --memory is. */
+#define RESPONSE_BUDGETS 3 /* A larger response may exceed the shard's budget by this factor. */
 
 uint64_t esk_source_budget_bytes(const struct esk_broker_shard *shard) {
     return shard->broker->budgets.source_bytes;
+}
+
+uint64_t esk_source_response_bytes_max(const struct esk_broker_shard *shard) {
+    uint64_t bytes = RESPONSE_BUDGETS * esk_source_budget_bytes(shard) + ESK_BATCH_FRAMING_BYTES;
+    return ESK_MAX(bytes, RESPONSE_BYTES_MIN);
 }
 
 bool esk_source_budget_has_room(const struct esk_broker_shard *shard) {

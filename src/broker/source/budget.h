@@ -9,6 +9,8 @@
 #include "broker/core/shards.h"
 
 uint64_t esk_source_budget_bytes(const struct esk_broker_shard *shard);
+/* Returns the size of the largest response, and so of the largest batch, that the memory allows. */
+uint64_t esk_source_response_bytes_max(const struct esk_broker_shard *shard);
 /* Returns whether the shard may receive one further response with records. */
 bool esk_source_budget_has_room(const struct esk_broker_shard *shard);
 /* A negative number releases memory. Only records use up the room, because the holders of other

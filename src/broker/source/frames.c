@@ -8,16 +8,15 @@
 #include "base/min_max.h"
 #include "base/time_units.h"
 #include "model/limits.h"
+#include "observe/limits.h"
 #include "security/secret.h"
 #include "wire/kafka/codec.h"
 
 #define CLIENT_ID "esker-mirror"
 #define SMALL_BYTES (64u << 10)
 /* Kafka sends the first batch whatever its size. This fits the largest that Esker can store. */
-#define FETCH_BYTES_MAX (ESK_ENTRY_BYTES_MAX + (2u << 20))
+#define FETCH_BYTES_MAX (ESK_BATCH_ENTRY_BYTES_MAX + (2u << 20))
 #define METADATA_BYTES_MAX (128u << 20)
-#define RESPONSE_BYTES_MIN (2u << 20) /* Accepted however small --memory is. */
-#define RESPONSE_BUDGETS 3 /* A larger response may exceed the shard's budget by this factor. */
 #define MEMORY_POLL_NS (2 * ESK_NS_PER_MS)
 /* The loop serves others after reading this much. */
 #define TURN_BYTES (2u << 20)
@@ -146,9 +145,7 @@ enum esk_err eski_source_write(struct eski_source_connection *connection,
 /* --- The response's memory --- */
 
 static uint64_t affordable_bytes(const struct esk_source_call *call) {
-    uint64_t bytes = RESPONSE_BUDGETS * esk_source_budget_bytes(call->internal.shard);
-    bytes = ESK_MAX(bytes, RESPONSE_BYTES_MIN);
-    return ESK_MIN(bytes, METADATA_BYTES_MAX);
+    return ESK_MIN(esk_source_response_bytes_max(call->internal.shard), METADATA_BYTES_MAX);
 }
 
 static enum esk_err check_size(const struct esk_source_call *call, uint32_t size,
@@ -157,7 +154,7 @@ static enum esk_err check_size(const struct esk_source_call *call, uint32_t size
     const char *remedy = "give the mirror a user that sees fewer topics and groups";
     if (call->api == ESK_SOURCE_FETCH) {
         size_max = FETCH_BYTES_MAX;
-        remedy = "Esker stores no batch above 16 MiB, so delete that batch on the source";
+        remedy = "Esker stores no batch above 65 MiB, so delete that batch on the source";
     } else if (call->api >= ESK_SOURCE_API_VERSIONS) {
         size_max = SMALL_BYTES;
         remedy = "check the port and security.protocol";
@@ -248,6 +245,7 @@ static enum esk_err read_head(struct eski_source_connection *connection, struct 
                             : "the size or the correlation id is wrong");
     }
     if (check_size(call, size, error) != ESK_OK) {
+        esk_limit_refuse(ESK_LIMIT_REQUEST_SIZE);
         return ESK_ERR_TOO_LARGE;
     }
     if (!take_memory(connection, size)) {

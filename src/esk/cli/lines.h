@@ -13,7 +13,7 @@
 #include "base/memory.h"
 
 /* The longest input line, which exceeds the base64 form of any record that a broker accepts. */
-#define ESK_LINE_BYTES_MAX (32 * 1024 * 1024)
+#define ESK_LINE_BYTES_MAX (96 * 1024 * 1024)
 
 struct esk_lines {
     const char *const *paths; /* borrowed */

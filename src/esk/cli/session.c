@@ -77,6 +77,12 @@ char *esk_path(const char *before, const char *name, const char *after) {
     return (char *)path.data;
 }
 
+void esk_session_print_warning(const struct esk_session *session) {
+    if (session->client.answer.warning[0] != '\0') {
+        esk_print_error(ESK_EXIT_DONE, "warning: %s", session->client.answer.warning);
+    }
+}
+
 int esk_session_read(struct esk_session *session, const struct esk_http_answer *answer,
                      struct esk_json_value *root) {
     struct esk_error error;

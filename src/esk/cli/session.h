@@ -65,6 +65,8 @@ int esk_session_call(struct esk_session *session, const char *method, const char
  * esk_http_client_receive on any connection. */
 int esk_session_read(struct esk_session *session, const struct esk_http_answer *answer,
                      struct esk_json_value *root);
+/* Prints the last response's X-Es-Warning header, if it has one. */
+void esk_session_print_warning(const struct esk_session *session);
 static inline int esk_session_get(struct esk_session *session, const char *path,
                                   struct esk_json_value *root) {
     return esk_session_call(session, "GET", path, esk_slice(NULL, 0), root);

@@ -58,6 +58,7 @@ int esk_topic_create(struct esk_session *session) {
     }
     struct esk_json_value root;
     code = code == ESK_EXIT_DONE ? esk_session_read(session, &session->client.answer, &root) : code;
+    esk_session_print_warning(session);
     if (code != ESK_EXIT_DONE) {
         return code;
     }
@@ -201,6 +202,7 @@ int esk_topic_config_command(struct esk_session *session) {
                    ? esk_session_call(session, "PUT", path, esk_buffer_slice(&body), &root)
                    : esk_session_get(session, path, &root);
     }
+    esk_session_print_warning(session);
     free(path);
     esk_buffer_fini(&body);
     if (code != ESK_EXIT_DONE || session->is_json) {

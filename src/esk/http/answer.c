@@ -6,6 +6,7 @@
 
 #include "base/list.h"
 
+#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
@@ -27,6 +28,7 @@ void esk_http_answer_begin(struct esk_http_answer *answer) {
     answer->state = ESK_HTTP_ANSWER_HEAD;
     answer->status = 0;
     answer->is_unconfirmed = false;
+    answer->warning[0] = '\0';
     answer->body_bytes = answer->retry_after_s = 0;
     answer->text.size = answer->body.size = answer->tail_size = 0;
 }
@@ -93,6 +95,8 @@ static int on_header_value(llhttp_t *parser, const char *at, size_t size) {
         answer->retry_after_s = read_seconds(value);
     } else if (is_text(answer->name, "x-es-unconfirmed")) {
         answer->is_unconfirmed = true;
+    } else if (is_text(answer->name, "x-es-warning")) {
+        snprintf(answer->warning, sizeof(answer->warning), "%.*s", (int)size, at);
     } else if (is_text(answer->name, "transfer-encoding") && !is_text(value, "chunked")) {
         return stop(answer, "its Transfer-Encoding");
     }

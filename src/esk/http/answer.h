@@ -28,7 +28,8 @@ enum esk_http_answer_state {
 struct esk_http_answer {
     enum esk_http_answer_state state;
     int status;
-    uint64_t retry_after_s; /* 0 without a Retry-After header */
+    uint64_t retry_after_s;             /* 0 without a Retry-After header */
+    char warning[ESK_ERROR_TEXT_BYTES]; /* The X-Es-Warning header; empty without one. */
     bool keeps_alive;
     bool is_unconfirmed; /* The response has the header X-Es-Unconfirmed. */
     bool keeps_body;     /* Collect the body in `body`; otherwise only `tail` is kept. */

@@ -21,6 +21,8 @@ struct eski_repairs {
     struct eski_repair_attempt *attempt;
     struct esk_link remote_reads;
     uint64_t last_request_id;
+    /* After a large response has come too late, reads wait this much longer for a while. */
+    uint64_t extra_wait_ns, extra_wait_until_ns;
     unsigned served_reads; /* Repair reads being served for other replicas. */
     /* A compaction pass needed to serve a repair read; running while its `done` is set. */
     struct esk_compaction_pass compaction;

@@ -13,6 +13,12 @@
 #define NEXT_SOURCE_NS (1000 * ESK_NS_PER_MS)
 /* The timeout of a repair read. It is shorter than another node's timeout for a forwarded read. */
 #define TIMEOUT_NS (4000 * ESK_NS_PER_MS)
+#define EXTRA_WAIT_VALID_NS (120 * ESK_NS_PER_S)
+
+static uint64_t extra_wait_ns(const struct esk_partition *partition) {
+    const struct eski_repairs *repairs = partition->shard->repairs;
+    return eski_now_ns(partition) < repairs->extra_wait_until_ns ? repairs->extra_wait_ns : 0;
+}
 
 /* --- Finding the other copies that can be asked --- */
 
@@ -165,7 +171,8 @@ static void try_next_source(struct esk_timer *timer) {
         finish(read, ESK_ERR_UNAVAILABLE);
         return;
     }
-    esk_timer_start(partition->shard->loop, timer, now_ns + NEXT_SOURCE_NS);
+    esk_timer_start(partition->shard->loop, timer,
+                    now_ns + NEXT_SOURCE_NS + extra_wait_ns(partition));
     if (read->asked_count < read->replica_count) {
         send_request(read, read->replicas[read->asked_count++]);
         return;
@@ -184,7 +191,7 @@ void eski_repair_read_begin(struct eski_repair_read *read) {
     read->batches = NULL;
     read->source = 0;
     read->id = ++repairs->last_request_id;
-    read->deadline_ns = eski_now_ns(read->partition) + TIMEOUT_NS;
+    read->deadline_ns = eski_now_ns(read->partition) + TIMEOUT_NS + extra_wait_ns(read->partition);
     read->replica_count = list_replicas(read->partition, read->only_replica, read->replicas);
     read->asked_count = 0;
     read->has_remote_refused = !read->may_use_remote;
@@ -221,6 +228,11 @@ void eski_repair_read_receive(struct esk_partition *partition,
             take_response(read, response);
             return;
         }
+    }
+    if (response->bytes.size > ESK_LARGE_ENTRY_BYTES) {
+        partition->shard->repairs->extra_wait_ns = esk_transfer_ns(response->bytes.size);
+        partition->shard->repairs->extra_wait_until_ns =
+            eski_now_ns(partition) + EXTRA_WAIT_VALID_NS;
     }
 }
 

@@ -168,7 +168,9 @@ bool eski_leader_tick(struct esk_partition *partition) {
     for (size_t i = 0; i < members.count; i++) {
         is_owed |= members.all[i].id != replica->id && remind_member(partition, &members.all[i]);
     }
-    uint64_t deadline_ns = eski_majority_lives(partition) ? NO_PROGRESS_NS : NO_MAJORITY_NS;
+    uint64_t transfer_ns = esk_transfer_ns(replica->backlog.open_bytes);
+    uint64_t deadline_ns =
+        eski_majority_lives(partition) ? NO_PROGRESS_NS + transfer_ns : NO_MAJORITY_NS;
     if (eski_is_leading(partition) && replica->stuck_since_ns != 0 &&
         eski_now_ns(partition) >= replica->stuck_since_ns + deadline_ns &&
         !ESK_MUTATED(WAITS_FOR_QUORUM)) {

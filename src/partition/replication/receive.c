@@ -5,6 +5,10 @@
 #include "partition/replication/replication_private.h"
 
 #include "base/mutation.h"
+#include "base/time_units.h"
+
+#define HOLD_NS (2000 * ESK_NS_PER_MS)
+#define HOLD_POLL_NS (5 * ESK_NS_PER_MS)
 
 static bool has_entry(const struct esk_partition *partition, const struct esk_entry *entry) {
     const struct eski_backlog_entry *own =
@@ -104,6 +108,44 @@ static void receive_raft_message(struct esk_partition *partition,
     }
 }
 
+static void poll_held_append(struct esk_timer *timer) {
+    struct esk_log_shard *shard = ESK_CONTAINER(timer, struct esk_log_shard, replicas.held.timer);
+    struct eski_held_append *held = &shard->replicas.held;
+    uint64_t now_ns = esk_loop_now_ns(shard->loop);
+    if (now_ns < held->deadline_ns && !eski_admission_prepare(shard, held->message->size)) {
+        esk_timer_start(shard->loop, timer, now_ns + HOLD_POLL_NS);
+        return;
+    }
+    uint32_t node = held->node;
+    held->node = 0;
+    esk_log_shard_receive(shard, node, held->group_id,
+                          esk_slice(held->message->data, held->message->size));
+    esk_block_release(held->message);
+    held->message = NULL;
+}
+
+/* A large batch rarely finds room at once, because the ballast must grow first. A refusal would
+ * make the leader send it again, so each shard holds one such append for a while. Returns true if
+ * the append is held, or is dropped because it follows the held one. */
+static bool hold_append(struct esk_partition *partition, uint32_t node, struct esk_slice bytes) {
+    struct esk_log_shard *shard = partition->shard;
+    struct eski_held_append *held = &shard->replicas.held;
+    if (held->message != NULL) {
+        return held->group_id == partition->group_id && held->node == node;
+    }
+    if (bytes.size <= ESK_LARGE_ENTRY_BYTES || partition->machine != NULL ||
+        eski_admission_prepare(shard, bytes.size)) {
+        return false;
+    }
+    held->message = esk_block_copy(bytes);
+    held->group_id = partition->group_id;
+    held->node = node;
+    held->deadline_ns = eski_now_ns(partition) + HOLD_NS;
+    held->timer.run = poll_held_append;
+    esk_timer_start(shard->loop, &held->timer, eski_now_ns(partition) + HOLD_POLL_NS);
+    return true;
+}
+
 void esk_log_shard_receive(struct esk_log_shard *shard, uint32_t node, uint64_t group_id,
                            struct esk_slice bytes) {
     eski_assert_in_loop(shard);
@@ -120,7 +162,9 @@ void esk_log_shard_receive(struct esk_log_shard *shard, uint32_t node, uint64_t 
         return;
     }
     if (esk_raft_group_is_lost(partition->group) ||
-        eski_contradiction_receive(partition, &message, entries)) {
+        eski_contradiction_receive(partition, &message, entries) ||
+        (message.kind == ESKI_REPLICA_RAFT && message.raft.kind == ESK_RAFT_APPEND &&
+         hold_append(partition, node, bytes))) {
         return;
     }
     eski_partition_retain(partition);

@@ -81,7 +81,7 @@ static void read_entries(struct esk_reader *reader, const struct esk_raft_messag
         entry->payload.size = esk_read_uvarint32(reader);
         reader->failed |= entry->kind == 0 || entry->kind == ESK_ENTRY_BATCH_REFERENCE ||
                           entry->term == 0 || entry->term < term || entry->term > raft->term ||
-                          entry->payload.size > ESK_ENTRY_BYTES_MAX;
+                          entry->payload.size > esk_entry_bytes_max(entry->kind);
         term = entry->term;
     }
     for (uint32_t i = 0; i < raft->count && !reader->failed; i++) {

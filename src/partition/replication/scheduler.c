@@ -365,6 +365,7 @@ void eski_replication_stop(struct esk_log_shard *shard) {
     struct esk_partition *partition;
     size_t position = 0;
     esk_timer_stop(shard->loop, &shard->replicas.timer);
+    esk_timer_stop(shard->loop, &shard->replicas.held.timer);
     while ((partition = next_replicated(shard, &position)) != NULL) {
         eski_replication_end(partition);
     }
@@ -387,5 +388,6 @@ void eski_replication_fini(struct esk_log_shard *shard) {
         esk_buffer_fini(&shard->replicas.scratch->head);
     }
     free(shard->replicas.scratch);
+    esk_block_release(shard->replicas.held.message);
     free(shard->replicas.nodes);
 }

@@ -4,10 +4,12 @@
 #include "partition/replication/replication_private.h"
 
 #include "base/min_max.h"
+#include "base/time_units.h"
 
 /* The most entry bytes sent to one replica per event loop iteration; the last entry may exceed the
  * limit. */
 #define APPEND_BYTES_MAX (6u << 20)
+#define RESEND_NS (1000 * ESK_NS_PER_MS)
 
 struct eski_message_scratch *eski_message_scratch_obtain(struct esk_log_shard *shard) {
     if (shard->replicas.scratch == NULL) {
@@ -46,18 +48,38 @@ struct outflow {
     bool is_broken; /* An append was dropped or shortened, so later appends would leave a gap. */
 };
 
+/* Reminders queue up behind a large entry, and the response to each may make Raft send that entry
+ * again. After the first such request, the follower therefore gets time to acknowledge it. */
+static bool may_send_large(const struct esk_partition *partition, struct eski_replica_peer *peer,
+                           uint64_t index) {
+    if (peer->large_index != index) {
+        return true;
+    }
+    if (peer->resend_ns == 0) {
+        peer->resend_ns = eski_now_ns(partition) + RESEND_NS;
+    }
+    return eski_now_ns(partition) >= peer->resend_ns;
+}
+
 static void send_append(struct esk_partition *partition, struct eski_replica_message *message,
-                        const struct eski_replica_peer *peer, struct outflow *outflow) {
+                        struct eski_replica_peer *peer, struct outflow *outflow) {
     struct eski_message_scratch *scratch = eski_message_scratch_obtain(partition->shard);
     struct esk_raft_message *raft = &message->raft;
     uint64_t bytes_max = peer->is_full ? 1 : APPEND_BYTES_MAX;
     size_t part_count = 0;
     uint32_t count = 0;
+    uint64_t large_index = 0;
     for (; count < raft->count && outflow->bytes < bytes_max; count++) {
         const struct eski_backlog_entry *entry =
             eski_backlog_at(&partition->replica->backlog, raft->index + 1 + count);
         if (entry == NULL) {
             break;
+        }
+        if (entry->size > ESK_LARGE_ENTRY_BYTES) {
+            if (!may_send_large(partition, peer, raft->index + 1 + count)) {
+                break;
+            }
+            large_index = raft->index + 1 + count;
         }
         scratch->leaving[count] = (struct esk_entry){
             .term = entry->term, .kind = entry->kind, .payload.size = entry->size};
@@ -68,8 +90,14 @@ static void send_append(struct esk_partition *partition, struct eski_replica_mes
     }
     outflow->is_broken = count < raft->count;
     raft->count = count;
-    if (count > 0 || !outflow->is_broken) {
-        outflow->is_broken |= !post_message(partition, message, scratch->parts, part_count);
+    if (count == 0 && outflow->is_broken) {
+        return;
+    }
+    if (!post_message(partition, message, scratch->parts, part_count)) {
+        outflow->is_broken = true;
+    } else if (large_index != 0) {
+        peer->large_index = large_index;
+        peer->resend_ns = 0;
     }
 }
 
@@ -84,7 +112,7 @@ void eski_raft_messages_send(struct esk_partition *partition) {
     };
     const struct esk_raft_message *raft = &message.raft;
     while (esk_raft_group_next_message(partition->group, &message.raft)) {
-        const struct eski_replica_peer *peer = eski_replica_peer_find(replica, raft->to);
+        struct eski_replica_peer *peer = eski_replica_peer_find(replica, raft->to);
         if (raft->kind == ESK_RAFT_APPEND) {
             if (peer != NULL && !outflows[peer - replica->peers].is_broken) {
                 send_append(partition, &message, peer, &outflows[peer - replica->peers]);

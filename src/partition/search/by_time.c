@@ -13,10 +13,10 @@
 #include "partition/search/job_private.h"
 
 #include "base/min_max.h"
+#include "model/limits.h"
 #include "partition/log/tier.h"
 
 #define READ_BYTES (32u << 10)
-#define INFLATED_BYTES_MAX (64u << 20)
 
 /* The data that a helper needs to search a segment whose index is not in memory. */
 struct unloaded_segment {
@@ -145,7 +145,7 @@ static void scan_batches(struct eski_search_job *job) {
         if (walk.header.max_timestamp_ms < timed->wanted_ms) {
             continue;
         }
-        job->err = esk_batch_records(walk.batch, &walk.header, INFLATED_BYTES_MAX, &inflated,
+        job->err = esk_batch_records(walk.batch, &walk.header, ESK_INFLATED_BYTES_MAX, &inflated,
                                      &records, &job->search->error);
         if (job->err == ESK_OK) {
             scan_records(timed, &walk.header, records);

@@ -50,7 +50,10 @@ void eski_es01_query(struct eski_es01_client *client, uint32_t id, uint8_t opcod
     query->request = request;
     request->state = ESKI_ES01_RUNNING;
     enum esk_err err =
-        esk_es01_query_parse(opcode, esk_buffer_slice(&request->body), &query->parsed, error);
+        payload.size > ESK_CONTROL_BODY_BYTES_MAX + ESK_FRAME_BYTES_OVER_BODY
+            ? esk_fail(error, ESK_ERR_TOO_LARGE, "the payload is over %u bytes; send less",
+                       ESK_CONTROL_BODY_BYTES_MAX)
+            : esk_es01_query_parse(opcode, esk_buffer_slice(&request->body), &query->parsed, error);
     /* A length field was wrong, so close the connection. */
     client->is_ending |= err == ESK_ERR_INVALID;
     err = err ? err : check_query(client, &query->parsed, error);

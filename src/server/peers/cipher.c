@@ -219,10 +219,15 @@ static int decrypt_record(struct eski_cipher *cipher) {
     return 0;
 }
 
+size_t eski_cipher_next_size(const struct eski_cipher *cipher) {
+    size_t left = cipher->plain.size - cipher->taken;
+    return left < SIZE_BYTES ? 0 : esk_load_u32(cipher->plain.data + cipher->taken);
+}
+
 int eski_cipher_next(struct eski_cipher *cipher, struct esk_slice *frame) {
     for (;;) {
         size_t left = cipher->plain.size - cipher->taken;
-        size_t size = left < SIZE_BYTES ? 0 : esk_load_u32(cipher->plain.data + cipher->taken);
+        size_t size = eski_cipher_next_size(cipher);
         if (size > ESK_FRAME_BYTES_MAX) {
             return GNUTLS_E_LARGE_PACKET;
         }

@@ -64,6 +64,10 @@ static size_t queued_bytes(const struct esk_peer_channel *channel) {
     return connection->cipher.piece_bytes + connection->cipher.sealed.size - connection->sent;
 }
 
+static size_t arriving_bytes(const struct esk_peer_channel *channel) {
+    return eski_cipher_next_size(&((const struct eski_peer_connection *)channel)->cipher);
+}
+
 static uint32_t retransmissions(const struct esk_peer_channel *channel) {
     const struct eski_peer_connection *connection = (const struct eski_peer_connection *)channel;
     struct tcp_info info = {0};
@@ -82,6 +86,7 @@ static const struct esk_network_ops peers_ops = {
     .connect = connect_channel,
     .send = send_frame,
     .queued_bytes = queued_bytes,
+    .arriving_bytes = arriving_bytes,
     .retransmissions = retransmissions,
     .close = close_channel,
     .connect_for = connect_channel_for,

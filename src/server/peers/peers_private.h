@@ -110,6 +110,8 @@ int eski_cipher_seal(struct eski_cipher *cipher);
 /* Returns the next received frame in *frame, borrowed until the next call. GNUTLS_E_AGAIN means
  * that more input is needed. */
 int eski_cipher_next(struct eski_cipher *cipher, struct esk_slice *frame);
+/* Returns the size of that frame, or 0 if it is not known yet. */
+size_t eski_cipher_next_size(const struct eski_cipher *cipher);
 
 /* --- connection.c --- */
 

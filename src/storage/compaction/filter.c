@@ -8,11 +8,8 @@
 #include "base/hash.h"
 #include "base/min_max.h"
 #include "base/mutation.h"
+#include "model/limits.h"
 #include "model/transaction.h"
-
-/* The largest decompressed batch. All readers have this limit, which is far above the request body
- * limit. */
-#define INFLATED_BYTES_MAX (64u * 1024 * 1024)
 
 /* The result of examining a batch's records. */
 struct verdict {
@@ -25,7 +22,8 @@ struct verdict {
 
 void esk_compaction_filter_init(struct esk_compaction_filter *filter) {
     *filter = (struct esk_compaction_filter){.tombstones_stay_from = UINT64_MAX,
-                                             .empty_stays_from = UINT64_MAX};
+                                             .empty_stays_from = UINT64_MAX,
+                                             .batch_bytes_max = ESK_ENTRY_BYTES_MAX};
     esk_buffer_init(&filter->inflated);
     esk_buffer_init(&filter->kept);
     esk_buffer_init(&filter->records);
@@ -172,11 +170,11 @@ static enum esk_err build(struct esk_compaction_filter *filter, const uint8_t *o
         return err;
     }
     /* A recompressed batch can grow if the producer compressed it better. */
-    if (batch->size > ESK_ENTRY_BYTES_MAX) {
+    if (batch->size > filter->batch_bytes_max) {
         return esk_fail(
             error, ESK_ERR_TOO_LARGE,
             "after compaction, the batch at offset %lld has %zu bytes, but the limit is %u",
-            (long long)header->base_offset, batch->size, ESK_ENTRY_BYTES_MAX);
+            (long long)header->base_offset, batch->size, filter->batch_bytes_max);
     }
     uint8_t *at = batch->data;
     esk_store_u32(at + ESK_BATCH_AT_LENGTH, (uint32_t)batch->size - ESK_BATCH_LENGTH_BYTES);
@@ -219,8 +217,8 @@ enum esk_err esk_compaction_filter_batch(struct esk_compaction_filter *filter,
         }
         return ESK_OK;
     }
-    enum esk_err err =
-        esk_batch_records(batch, header, INFLATED_BYTES_MAX, &filter->inflated, &records, error);
+    enum esk_err err = esk_batch_records(batch, header, ESK_INFLATED_BYTES_MAX, &filter->inflated,
+                                         &records, error);
     if (err == ESK_OK) {
         err = mark_kept_records(filter, records, header, &verdict, error);
     }

@@ -4,12 +4,12 @@
 #include "storage/compaction/compaction_private.h"
 
 #include "base/mutation.h"
+#include "model/limits.h"
 #include "storage/segment/segment_private.h"
 
 #include <stdlib.h>
 
 #define READ_BYTES (1u << 20) /* One read, which takes about 0.3 ms from the page cache. */
-#define INFLATED_BYTES_MAX (64u * 1024 * 1024)
 
 enum esk_err eski_compaction_pace(const struct esk_storage *storage,
                                   struct esk_compaction_pace *pace, uint64_t *unpaced,
@@ -258,7 +258,7 @@ static enum esk_err map_batch(struct esk_key_map *map, struct esk_slice batch,
     struct esk_slice records;
     struct esk_record record;
     enum esk_err err =
-        esk_batch_records(batch, header, INFLATED_BYTES_MAX, scratch, &records, error);
+        esk_batch_records(batch, header, ESK_INFLATED_BYTES_MAX, scratch, &records, error);
     if (err != ESK_OK) {
         return err;
     }

@@ -11,6 +11,7 @@
 #define SLOW_LINK_MS 1000
 #define LASTING_MS 3000        /* How long a disk or link must seem slow. */
 #define HUNG_MS 10000          /* No working disk takes this long for one operation. */
+#define LARGE_WRITE_MS 5000    /* How long a sound disk may take for the largest batch. */
 #define FLUSHES_VALID_MS 10000 /* How long an idle disk is judged by its last flushes. */
 #define LINKS_VALID_MS 10000   /* How long links keep their verdict without two peers. */
 
@@ -65,7 +66,8 @@ static bool is_stalled(const struct eski_impairment *impairment,
     }
     /* A disk that is known to be slow does not stall anew with each flush. */
     uint32_t usual_ms = has_slow_flushes(impairment) ? delays->disk.flush_ms : 0;
-    return is_far_slower(delays->wait_ms, ESK_MAX(delays->peer_disk_ms, usual_ms), ESK_STALL_MS);
+    return is_far_slower(delays->wait_ms, ESK_MAX(delays->peer_disk_ms, usual_ms),
+                         delays->has_large_write ? LARGE_WRITE_MS : ESK_STALL_MS);
 }
 
 uint32_t eski_impairment_update(struct eski_impairment *impairment,

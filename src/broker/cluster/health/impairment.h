@@ -26,6 +26,7 @@ struct eski_node_delays {
     uint32_t inbound_ms;
     uint32_t peer_count;                 /* The responding peers that report their delays. */
     uint32_t peer_disk_ms, peer_link_ms; /* The medians of what these peers report. */
+    bool has_large_write; /* A batch above ESK_LARGE_ENTRY_BYTES has arrived lately. */
 };
 
 /* Initially zeroed. */

@@ -66,6 +66,13 @@ static void equally_slow_disks_are_not_impaired_unless_they_hang(void **state) {
     assert_int_equal(after_flushes(&node, 1, 10000, 10000), ESK_CONDITION_DISK_STALLED);
 }
 
+static void a_large_batch_may_keep_a_disk_busy_for_longer(void **state) {
+    (void)state;
+    struct node node = {.delays.has_large_write = true};
+    assert_int_equal(after_flushes(&node, 1, 4000, 1), 0);
+    assert_int_equal(after_flushes(&node, 1, 6000, 1), ESK_CONDITION_DISK_STALLED);
+}
+
 static void a_disk_is_not_compared_with_idle_disks(void **state) {
     (void)state;
     struct node node = {0};
@@ -112,6 +119,7 @@ int main(void) {
         cmocka_unit_test(a_slow_disk_is_impaired_until_it_is_clearly_better),
         cmocka_unit_test(a_disk_that_is_known_to_be_slow_stalls_no_more),
         cmocka_unit_test(equally_slow_disks_are_not_impaired_unless_they_hang),
+        cmocka_unit_test(a_large_batch_may_keep_a_disk_busy_for_longer),
         cmocka_unit_test(a_disk_is_not_compared_with_idle_disks),
         cmocka_unit_test(one_pause_of_many_flushes_is_not_a_slow_disk),
         cmocka_unit_test(a_long_background_call_never_stalls_a_node),

@@ -80,6 +80,16 @@ static bool entries_await_disk(const struct esk_broker *broker) {
     return count > 0;
 }
 
+static bool writes_large_batch(const struct esk_broker_shard *shard0) {
+    uint64_t until_ns = 0;
+    for (struct eski_owned *owned = NULL;
+         (owned = eski_next_owned(shard0->broker, owned)) != NULL;) {
+        until_ns = ESK_MAX(
+            esk_counter_get(&esk_log_shard_metrics(owned->log)->large_write_until_ns), until_ns);
+    }
+    return esk_loop_now_ns(shard0->loop) < until_ns;
+}
+
 /* Of two middle values, this node takes the better for itself and the worse for its peers. */
 static void measure_peers(const struct esk_broker_shard *shard0, struct eski_node_delays *delays) {
     const struct esk_cluster *cluster = shard0->broker->cluster;
@@ -97,7 +107,7 @@ static void measure_peers(const struct esk_broker_shard *shard0, struct eski_nod
         esk_sorted_insert(own_links, count, esk_cluster_data_delay_ms(cluster, node));
         esk_sorted_insert(links, count++, stats.link_ms);
         if (stats.data_ms / ESKI_SLOWER_FACTOR > stats.link_ms &&
-            stats.data_ms > delays->inbound_ms) {
+            stats.data_ms > delays->inbound_ms && !esk_cluster_sends_large_reply(cluster)) {
             delays->inbound_ms = stats.data_ms;
         }
         if (stats.disk_ms > 0) {
@@ -146,6 +156,7 @@ void eski_stall_detector_tick(struct esk_broker_shard *shard0,
     if (delays->disk.oldest_ms > delays->wait_ms && entries_await_disk(shard0->broker)) {
         delays->wait_ms = delays->disk.oldest_ms;
     }
+    delays->has_large_write = writes_large_batch(shard0);
     measure_peers(shard0, delays);
     uint32_t conditions = eski_impairment_update(&detector->impairment, delays);
     if (atomic_exchange(&detector->conditions, conditions) != conditions) {

@@ -2,7 +2,11 @@
 /* Translates the source's description of a topic's configs into the settings of its copy. */
 #include "broker/mirror/control/round_private.h"
 
+#include "base/min_max.h"
+#include "broker/core/size_limits.h"
+#include "broker/source/budget.h"
 #include "broker/topics/mirrored.h"
+#include "model/option_defaults.h"
 
 /* Kafka's sources of a config's value. */
 #define DYNAMIC_TOPIC_CONFIG 1
@@ -25,6 +29,22 @@ static void apply_difference(struct esk_setting_values *values, enum esk_setting
     if ((!(values->given & ESK_SETTING_BIT(id)) || values->of[id].number == INT64_MAX) &&
         difference.size > 0 && esk_setting_parse(id, difference, &value)) {
         esk_setting_give(values, id, value.number);
+    }
+}
+
+static void warn_of_size(struct eski_round *round, struct esk_slice name, int64_t bytes) {
+    uint64_t copied_max = esk_source_response_bytes_max(round->step.shard);
+    struct esk_error warning;
+    if (esk_message_size_is_unreachable(round->step.shard, bytes, &warning)) {
+        round->step.warn(&round->step, ESK_WARN_RECORD_SIZE, "topic '%.*s': %s", ESKI_NAME(name),
+                         warning.text);
+    }
+    if (ESK_MIN((uint64_t)bytes, ESK_LARGEST_MAX_RECORD_BYTES) > copied_max) {
+        round->step.warn(
+            &round->step, ESK_WARN_RECORD_SIZE,
+            "topic '%.*s': max.message.bytes is %lld, but the copy stops at a batch above %llu "
+            "bytes; raise --memory to four times the batch's size for each journal",
+            ESKI_NAME(name), (long long)bytes, (unsigned long long)copied_max);
     }
 }
 
@@ -71,6 +91,10 @@ void eski_round_translate_settings(
         esk_setting_give(&change->values, ESK_SETTING_CLEANUP_POLICY, ESK_CLEANUP_DELETE);
         esk_setting_give(&change->values, ESK_SETTING_RETENTION_MS, ESK_UNLIMITED);
         esk_setting_give(&change->values, ESK_SETTING_RETENTION_BYTES, ESK_UNLIMITED);
+    }
+    if (change->values.given & ESK_SETTING_BIT(ESK_SETTING_MAX_MESSAGE_BYTES)) {
+        warn_of_size(round, described->resource_name,
+                     change->values.of[ESK_SETTING_MAX_MESSAGE_BYTES].number);
     }
     if (omitted.size > 0) {
         round->step.warn(

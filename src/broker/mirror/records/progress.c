@@ -3,6 +3,7 @@
 #include "broker/mirror/records/records_private.h"
 
 #include "base/min_max.h"
+#include "observe/limits.h"
 #include "partition/span.h"
 
 #include <stdlib.h>
@@ -136,24 +137,28 @@ static void record_times(const struct eski_feed_view *view, uint64_t sent_ns) {
     }
 }
 
-static void block_malformed(struct eski_feed *feed, const char *cause) {
+static void block_at_batch(struct eski_feed *feed, const struct eski_fetched *fetched) {
     struct esk_error error;
-    (void)esk_fail(&error, ESK_ERR_CORRUPT, "%s; move the source's leader to an intact replica",
-                   cause);
+    (void)esk_fail(
+        &error, fetched->err, "%s%s", fetched->error,
+        fetched->err == ESK_ERR_LIMIT ? "" : "; move the source's leader to an intact replica");
     eski_feed_block(feed, error.text);
 }
 
 void eski_feed_on_fetched(const struct eski_feed_view *view, struct eski_fetched *fetched,
                           uint64_t sent_ns, bool is_batch_due) {
     struct eski_feed *feed = view->feed;
-    bool is_malformed = fetched->err != ESK_OK && fetched->err != ESK_ERR_TOO_LARGE;
+    bool is_blocked = fetched->err != ESK_OK && fetched->err != ESK_ERR_TOO_LARGE;
+    if (fetched->err == ESK_ERR_TOO_LARGE || fetched->err == ESK_ERR_LIMIT) {
+        esk_limit_refuse(ESK_LIMIT_REQUEST_SIZE);
+    }
     if (eski_feed_is_probing(feed) && fetched->data->records.size > 0) {
         eski_feed_retry(feed, ESKI_NO_BATCH);
         return;
     }
     if (fetched->err != ESK_OK && fetched->batches.count == 0) {
-        if (is_malformed) {
-            block_malformed(feed, fetched->error); /* Another attempt or replica may succeed. */
+        if (is_blocked) {
+            block_at_batch(feed, fetched); /* Another attempt or replica may succeed. */
         } else {
             eski_feed_fail(view, "%s", fetched->error);
         }
@@ -180,8 +185,8 @@ void eski_feed_on_fetched(const struct eski_feed_view *view, struct eski_fetched
         return;
     }
     store(view, fetched, sent_ns);
-    if (is_malformed) {
-        block_malformed(feed, fetched->error);
+    if (is_blocked) {
+        block_at_batch(feed, fetched);
     } else if (!feed->is_writing && ((int64_t)view->state->end_offset >= feed->lag.stable_offset ||
                                      (int64_t)feed->gap_end_offset == feed->lag.stable_offset)) {
         eski_feed_recover(feed);

@@ -51,7 +51,7 @@ static int ask(struct search *search, const struct eski_cursor *cursor,
         "/records?order=oldest&partition=%" PRIu32 "&offset=%" PRIu64 "&until_offset=%" PRIu64
         "&max_records=%" PRIu64 "&preview_bytes=%u&encoding=%s%s%.*s",
         cursor->partition, cursor->offset, cursor->until,
-        ESK_MIN(consumer->left, ANSWER_RECORDS_MAX), (unsigned)ESK_ENTRY_BYTES_MAX,
+        ESK_MIN(consumer->left, ANSWER_RECORDS_MAX), (unsigned)ESK_PREVIEW_WHOLE,
         consumer->printer.encoding, esk_isolation_query(session), (int)search->conditions.size,
         (const char *)search->conditions.data);
     char *path = esk_path("/topics/", consumer->topic, query);

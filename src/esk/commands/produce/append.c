@@ -3,9 +3,7 @@
  * nothing is sent unless every line could be read. */
 #include "esk/cli/interrupt.h"
 #include "esk/commands/produce/produce_private.h"
-
-/* No broker accepts a larger batch for one partition. */
-#define APPEND_BYTES_MAX (15 * 1024 * 1024)
+#include "model/limits.h"
 
 static int send_input(struct eski_produce_state *producer) {
     if (producer->refused > 0) {
@@ -24,7 +22,7 @@ int eski_produce_append(struct eski_produce_state *producer) {
     struct esk_slice line;
     int code = ESK_EXIT_DONE;
     while (code == ESK_EXIT_DONE && !esk_interrupted()) {
-        if (producer->request.size + producer->request.record_count > APPEND_BYTES_MAX) {
+        if (producer->request.size + producer->request.record_count > ESK_BATCH_ENTRY_BYTES_MAX) {
             return esk_print_error(ESK_EXIT_FAILED,
                                    "the input is too large for one append; nothing was sent");
         }

@@ -72,6 +72,8 @@ struct eski_replica_peer {
     uint64_t subscribed_until_ns;
     /* When the peer must have responded in order to get more consumers; 0 if it has responded. */
     uint64_t probe_deadline_ns;
+    /* The last large entry that was sent, and when it may be sent again (replication/send.c). */
+    uint64_t large_index, resend_ns;
     struct eski_cleaned_report cleaned;
 };
 
@@ -150,6 +152,15 @@ struct eski_known_node {
     struct eski_catch_up_window window;
 };
 
+/* An append with a large batch that waits for room (replication/receive.c). */
+struct eski_held_append {
+    struct esk_block *message; /* NULL if there is none. */
+    uint64_t group_id;
+    uint32_t node;
+    uint64_t deadline_ns;
+    struct esk_timer timer;
+};
+
 /* The replication state of a shard. */
 struct eski_replication {
     struct eski_known_node *nodes;
@@ -170,6 +181,7 @@ struct eski_replication {
     struct eski_election_pacer pacer;
     /* Scratch space for the entries of one message, allocated on first use. */
     struct eski_message_scratch *scratch;
+    struct eski_held_append held;
 
     struct esk_link offered; /* The replicas that were offered a snapshot and wait to install it. */
     unsigned installs;

@@ -56,9 +56,16 @@ static enum esk_err try_to_admit(struct esk_log_shard *shard, uint64_t size, boo
     if (size == 0) {
         return ESK_OK;
     }
+    if (size > ESK_LARGE_ENTRY_BYTES) {
+        esk_counter_set(&shard->metrics.large_write_until_ns,
+                        esk_loop_now_ns(shard->loop) + 2 * esk_transfer_ns(size));
+    }
     uint64_t open_bytes = shard->replicas.open_bytes;
+    /* A large batch must not wait for empty tails, because other leaders keep filling them. */
+    uint64_t needed =
+        size > ESK_LARGE_ENTRY_BYTES ? ESK_MIN(size, shard->options.tail_bytes_max / 2) : size;
     if (shard->admission.tail_bytes > open_bytes &&
-        shard->admission.tail_bytes - open_bytes + size > shard->options.tail_bytes_max) {
+        shard->admission.tail_bytes - open_bytes + needed > shard->options.tail_bytes_max) {
         return shard->segment_writer.stuck ? ESK_ERR_NO_SPACE : eski_segment_writer_delay(shard);
     }
     shard->segment_writer.waits_since_ns = 0;
@@ -189,6 +196,17 @@ enum esk_err eski_admit_arrived(const struct eski_pending_entry *pending) {
         eski_segment_writer_kick(partition->shard);
     }
     return err;
+}
+
+bool eski_admission_prepare(struct esk_log_shard *shard, uint64_t size) {
+    enum esk_err err = try_to_admit(shard, size, false);
+    if (err == ESK_OK) {
+        eski_tail_bytes_release(shard, size);
+    } else {
+        shard->admission.refused_leader_ns = esk_loop_now_ns(shard->loop);
+        eski_segment_writer_kick(shard);
+    }
+    return err != ESK_ERR_AGAIN;
 }
 
 static void complete_admission(struct esk_submit *submit, enum esk_err err) {

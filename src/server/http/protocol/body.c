@@ -79,9 +79,8 @@ static bool collect_chunks(struct esk_request *request, struct esk_slice input) 
     }
     struct esk_error error;
     size_t consumed;
-    enum esk_err err =
-        esk_http_chunks_feed(request->chunks, input, request->shard->http->options.body_bytes_max,
-                             &request->body, &consumed, &error);
+    enum esk_err err = esk_http_chunks_feed(request->chunks, input, eski_body_bytes_max(request),
+                                            &request->body, &consumed, &error);
     esk_connection_consume(connection, consumed);
     if (err == ESK_ERR_AGAIN) {
         return wait_for_body(request);

@@ -44,7 +44,7 @@ static void on_decompressed(struct esk_mail *mail) {
  * once, because untouched pages cost nothing. */
 static void on_helper(struct esk_mail *mail) {
     struct esk_request *request = ESK_CONTAINER(mail, struct esk_request, mail);
-    size_t limit = request->shard->http->options.body_bytes_max;
+    size_t limit = eski_body_bytes_max(request);
     struct esk_buffer decompressed;
     esk_buffer_init(&decompressed);
     (void)esk_buffer_grow(&decompressed, limit + 1 + ESK_JSON_PADDING);
@@ -65,7 +65,7 @@ static void decompress_on_helper(struct esk_request *request) {
 void eski_decompress(struct esk_request *request, struct esk_slice body,
                      void (*decompressed)(struct esk_request *request, struct esk_slice body)) {
     request->decompressed = decompressed;
-    size_t limit = request->shard->http->options.body_bytes_max;
+    size_t limit = eski_body_bytes_max(request);
     if (body.size <= COMPRESSED_BYTES_HERE) {
         struct esk_buffer *out = &request->shard->decompressed;
         bool is_limit = limit <= BYTES_HERE;

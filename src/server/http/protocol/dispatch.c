@@ -7,6 +7,7 @@
 #include "server/http/protocol/decompress_private.h"
 #include "server/http/protocol/reservation_private.h"
 
+#include "base/min_max.h"
 #include "broker/metadata/replica_set.h"
 #include "model/limits.h"
 #include "observe/limits.h"
@@ -55,18 +56,27 @@ static bool is_guarded(const struct esk_request *request) {
     return request->route && request->route->access != ESK_ACCESS_NONE;
 }
 
+uint64_t eski_body_bytes_max(const struct esk_request *request) {
+    const struct esk_route *route = request->route;
+    uint64_t limit = request->shard->http->options.body_bytes_max;
+    bool has_records = route != NULL && (route->operation == ESK_OPERATION_PRODUCE ||
+                                         route->operation == ESK_OPERATION_APPEND);
+    return has_records ? limit : ESK_MIN(limit, ESK_CONTROL_BODY_BYTES_MAX);
+}
+
 static void route_authenticated(struct esk_request *request, const struct esk_http_head *head) {
     if (is_guarded(request)) {
         esk_connection_set_user(request->connection, esk_caller_name(&request->caller));
     }
-    uint64_t limit = request->shard->http->options.body_bytes_max;
+    uint64_t limit = eski_body_bytes_max(request);
     esk_limit_record_peak(ESK_LIMIT_REQUEST_SIZE, request->content_length, limit);
     if (request->content_length > limit) {
         request->keep_alive = false;
         esk_respond_error_text(request, ESK_ERR_TOO_LARGE,
-                               "the body is over %" PRIu64
-                               " bytes; send less, or raise --max-request-body-bytes",
-                               limit);
+                               "the body is over %" PRIu64 " bytes; send less%s", limit,
+                               limit < request->shard->http->options.body_bytes_max
+                                   ? ""
+                                   : ", or raise --max-request-body-bytes");
         return;
     }
     if (is_guarded(request) && !eski_access_authorize(request)) {

@@ -65,7 +65,7 @@ static bool reserve_body(struct esk_request *request, uint64_t bytes,
 }
 
 bool eski_reserve_body(struct esk_request *request) {
-    uint64_t most = request->shard->http->options.body_bytes_max;
+    uint64_t most = eski_body_bytes_max(request);
     uint64_t bytes = (request->chunks ? most : request->content_length) + ESK_JSON_PADDING;
     /* Include the decompressed size now, because the holder of a body reservation must not wait for
      * another. */
@@ -85,7 +85,7 @@ static void on_decompress_reserved(struct esk_memory_reservation *reservation) {
 void eski_reserve_decompressed(struct esk_request *request,
                                void (*granted)(struct esk_request *request)) {
     request->granted = granted;
-    uint64_t bytes = request->shard->http->options.body_bytes_max + ESK_JSON_PADDING;
+    uint64_t bytes = eski_body_bytes_max(request) + ESK_JSON_PADDING;
     if (request->body_reservation.is_granted ||
         reserve_body(request, bytes, on_decompress_reserved)) {
         granted(request);

@@ -106,6 +106,9 @@ bool eski_path_is_registry(struct esk_slice path);
 /* Sets the request's is_registry_client and is_from_broker. */
 void eski_registry_identify_client(struct esk_request *request, const struct esk_http_head *head);
 
+/* dispatch.c: returns the size limit for the body of a routed request. */
+uint64_t eski_body_bytes_max(const struct esk_request *request);
+
 /* Attributes the running callback to the request, in case it holds up the loop. */
 void eski_request_note(const struct esk_request *request);
 

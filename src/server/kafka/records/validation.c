@@ -6,9 +6,11 @@
 
 #include "base/hash.h"
 #include "base/min_max.h"
+#include "broker/core/size_limits.h"
 #include "broker/produce/append.h"
 #include "model/inflater.h"
 #include "model/names.h"
+#include "observe/limits.h"
 #include "wire/kafka/message_set.h"
 
 #include <inttypes.h>
@@ -34,6 +36,9 @@ struct candidate {
 
 static bool reject(struct eski_batch_validation *validation, enum esk_kafka_code code,
                    const char *text) {
+    if (code == ESK_KAFKA_ERR_MESSAGE_TOO_LARGE) {
+        esk_limit_refuse(ESK_LIMIT_REQUEST_SIZE);
+    }
     validation->result->error_code = (int16_t)code;
     validation->result->error_message =
         esk_arena_copy(&validation->call->arena, esk_slice_text(text));
@@ -42,15 +47,14 @@ static bool reject(struct eski_batch_validation *validation, enum esk_kafka_code
 
 static bool check_size(struct eski_batch_validation *validation, size_t size) {
     int64_t most = validation->config->max_message_bytes;
-    most = ESK_MIN(most, ESK_APPEND_BYTES_MAX);
-    if ((int64_t)size > most) {
-        validation->result->error_code = ESK_KAFKA_ERR_MESSAGE_TOO_LARGE;
-        validation->result->error_message = esk_kafka_format(
-            validation->call,
-            "a batch of %zu bytes exceeds the topic's limit of %" PRId64 " (max.message.bytes)",
-            size, most);
-    }
-    return (int64_t)size <= most;
+    struct esk_error error;
+    enum esk_err err = (int64_t)size > most
+                           ? esk_fail(&error, ESK_ERR_TOO_LARGE,
+                                      "a batch of %zu bytes exceeds the topic's limit of %" PRId64
+                                      " (max.message.bytes)",
+                                      size, most)
+                           : esk_batch_size_check(validation->call->broker, size, &error);
+    return err == ESK_OK || reject(validation, ESK_KAFKA_ERR_MESSAGE_TOO_LARGE, error.text);
 }
 
 /* Returns why no producer may send this batch header, or NULL if the header is acceptable. */
@@ -306,7 +310,8 @@ static bool take_records(struct eski_batch_validation *validation, struct candid
     if (validation->config->compression_type != ESK_COMPRESSION_PRODUCER) {
         batch->codec = (enum esk_codec)validation->config->compression_type;
     }
-    size_t inflatable = effort != NULL ? *effort / INFLATING_EFFORT : ESK_INFLATED_BYTES_MAX;
+    size_t inflatable = effort != NULL ? *effort / INFLATING_EFFORT
+                                       : esk_inflated_bytes_max(validation->call->broker);
     if (effort != NULL &&
         (batch->codec != esk_batch_codec(&batch->header) ||
          (batch->codec != ESK_CODEC_NONE && batch->bytes.size > inflatable / 4))) {
@@ -349,8 +354,9 @@ static bool take_message_set(struct eski_batch_validation *validation) {
     struct candidate batch = {0};
     struct esk_block *block;
     struct esk_error error;
-    enum esk_err err = esk_message_set_to_batch(validation->records, ESK_INFLATED_BYTES_MAX, &block,
-                                                &batch.codec, &error);
+    enum esk_err err = esk_message_set_to_batch(validation->records,
+                                                esk_inflated_bytes_max(validation->call->broker),
+                                                &block, &batch.codec, &error);
     /* A failed conversion does not report how much it decompressed, so assume the maximum. */
     validation->costs->inflated_bytes += err == ESK_OK ? block->size : ESK_INFLATED_BYTES_MAX;
     if (err == ESK_OK) {

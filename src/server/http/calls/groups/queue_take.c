@@ -48,7 +48,7 @@ enum esk_err eski_take_read(struct esk_request *request, const struct esk_json_v
     }
     call->view.deferred_out = &take->records;
     eski_decoder_init(&call->view.decoder, request, call->topic);
-    call->view.preview_bytes = ESK_ENTRY_BYTES_MAX;
+    call->view.preview_bytes = UINT64_MAX;
     return reader.err;
 }
 

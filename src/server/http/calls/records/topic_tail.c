@@ -83,7 +83,7 @@ enum esk_err eski_tail_read(struct esk_request *request, const struct esk_json_v
     struct tail_call *call = esk_request_call(request, sizeof *call);
     struct esk_browse *browse = &call->view.browse;
     browse->records_max = RECORDS_PER_BROWSE;
-    call->view.preview_bytes = ESK_ENTRY_BYTES_MAX;
+    call->view.preview_bytes = ESK_PREVIEW_WHOLE;
     enum esk_err err = eski_record_view_read(request, &call->view, error);
     if (err == ESK_OK && browse->has_until) {
         err = esk_fail(error, ESK_ERR_INVALID, "a tail has no end, so it takes no until_offset");

@@ -85,7 +85,7 @@ enum esk_err eski_record_view_read(struct esk_request *request, struct eski_reco
                          .high = INT64_MAX,
                          .number = browse->records_max},
         [PREVIEW] = {.name = "preview_bytes",
-                     .high = ESK_ENTRY_BYTES_MAX,
+                     .high = ESK_PREVIEW_WHOLE,
                      .number = (int64_t)view->preview_bytes},
         [DECODE] = {.name = "decode", .is_text = true},
         /* The consume route's name for "decode". */
@@ -117,7 +117,8 @@ enum esk_err eski_record_view_read(struct esk_request *request, struct eski_reco
     browse->until_offset = (uint64_t)given[UNTIL].number;
     browse->cursor = given[NEXT].text;
     browse->records_max = records_max < RECORDS_MAX ? (uint32_t)records_max : RECORDS_MAX;
-    view->preview_bytes = (uint64_t)given[PREVIEW].number;
+    view->preview_bytes =
+        given[PREVIEW].number == ESK_PREVIEW_WHOLE ? UINT64_MAX : (uint64_t)given[PREVIEW].number;
     return err ? err : eski_record_view_search(request, view, error);
 }
 

@@ -2,6 +2,7 @@
 /* The routes that read and change the cluster-wide defaults of topic settings. These are the same
  * defaults that Kafka's clients know as dynamic broker configs. */
 #include "broker/topics/defaults.h"
+#include "broker/core/size_limits.h"
 #include "server/http/calls/calls_private.h"
 
 struct defaults_call {
@@ -18,6 +19,10 @@ void eski_defaults_get_run(struct esk_request *request) {
     struct esk_topic_config config;
     esk_topic_config_resolve(&config, esk_topic_defaults(esk_broker_settings(request->broker)),
                              esk_slice(NULL, 0));
+    struct esk_error warning;
+    if (esk_topic_size_is_unreachable(request->broker, &config, &warning)) {
+        esk_request_warn(request, "%s", warning.text);
+    }
     struct esk_json_writer writer = esk_respond_begin(request);
     uint64_t wanted = 0;
     esk_json_open_object(&writer);

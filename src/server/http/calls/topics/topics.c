@@ -2,6 +2,7 @@
 /* The routes that create, list, describe, configure, grow and delete topics. */
 #include "server/http/calls/calls_private.h"
 
+#include "broker/core/size_limits.h"
 #include "model/limits.h"
 #include "model/names.h"
 
@@ -83,6 +84,15 @@ static struct esk_request *request_of(struct esk_topic_operation *operation) {
     return ESK_CONTAINER(operation, struct change_call, operation)->request;
 }
 
+static void warn_of_size(struct esk_request *request, const struct esk_topic_config *config) {
+    struct esk_error warning;
+    if (esk_topic_size_is_unreachable(request->broker, config, &warning) &&
+        !esk_caller_is_denied(&request->caller, ESK_ACL_DESCRIBE_CONFIGS, ESK_RESOURCE_TOPIC,
+                              request->topic)) {
+        esk_request_warn(request, "%s", warning.text);
+    }
+}
+
 static void created(struct esk_topic_operation *operation, enum esk_err err) {
     struct esk_request *request = request_of(operation);
     if (err) {
@@ -98,6 +108,7 @@ static void created(struct esk_topic_operation *operation, enum esk_err err) {
     esk_json_write_key(&writer, "config");
     write_config(request, &writer, &operation->resolved);
     esk_json_close_object(&writer);
+    warn_of_size(request, &operation->resolved);
     esk_respond(request, operation->is_pending ? 202 : 201);
 }
 
@@ -270,6 +281,7 @@ void eski_topic_describe_run(struct esk_request *request) {
 static void respond_config(struct esk_request *request, const struct esk_topic_config *config) {
     struct esk_json_writer writer = esk_respond_begin(request);
     write_config(request, &writer, config);
+    warn_of_size(request, config);
     esk_respond(request, 200);
 }
 

@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Derives the size limits from the options and the feature level; see size_limits.h. */
+#include "broker/core/size_limits.h"
+
+#include "base/min_max.h"
+#include "broker/core/broker_private.h"
+#include "model/limits.h"
+#include "model/option_defaults.h"
+#include "partition/sequences.h"
+
+#include <inttypes.h>
+
+/* A batch of this size needs neither a feature level nor more memory. */
+#define ASSURED_BYTES (ESK_ENTRY_BYTES_MAX - ESK_SEQUENCE_TRAILER_BYTES)
+#define LARGEST_BYTES (ESK_BATCH_ENTRY_BYTES_MAX - ESK_SEQUENCE_TRAILER_BYTES)
+/* A batch is in memory as a request, as an entry, and in a journal frame or a response. */
+#define MEMORY_PER_BYTE 4
+/* max.message.bytes includes the framing, so it is often a little above the largest record. */
+#define TOLERANCE_BYTES 1024
+
+static bool allows_large(const struct esk_broker_shard *shard) {
+    return esk_broker_has_level(shard->broker, ESK_LEVEL_LARGE_BATCHES);
+}
+
+static uint64_t affordable_bytes(const struct esk_broker_shard *shard) {
+    uint64_t bytes =
+        shard->broker->options.memory_bytes / MEMORY_PER_BYTE + ESK_BATCH_FRAMING_BYTES;
+    return ESK_MAX(bytes, ASSURED_BYTES);
+}
+
+uint32_t esk_batch_bytes_max(const struct esk_broker_shard *shard) {
+    return allows_large(shard) ? (uint32_t)ESK_MIN(affordable_bytes(shard), LARGEST_BYTES)
+                               : ASSURED_BYTES;
+}
+
+uint32_t esk_inflated_bytes_max(const struct esk_broker_shard *shard) {
+    return allows_large(shard) ? ESK_INFLATED_BYTES_MAX : ESK_OLD_INFLATED_BYTES_MAX;
+}
+
+/* Appends what it takes to accept a batch of `bytes`. */
+static void write_remedies(const struct esk_broker_shard *shard, uint64_t bytes,
+                           struct esk_buffer *text) {
+    if (bytes > affordable_bytes(shard)) {
+        esk_buffer_format(text, "; raise --memory to %" PRIu64 "MiB",
+                          (bytes >> 20) * MEMORY_PER_BYTE);
+    }
+    if (bytes > ASSURED_BYTES && !allows_large(shard)) {
+        esk_buffer_format(text, "; upgrade all nodes to feature level %d", ESK_LEVEL_LARGE_BATCHES);
+    }
+}
+
+enum esk_err esk_batch_size_check(const struct esk_broker_shard *shard, uint64_t bytes,
+                                  struct esk_error *error) {
+    if (bytes <= ASSURED_BYTES || bytes <= esk_batch_bytes_max(shard)) {
+        return ESK_OK;
+    }
+    struct esk_buffer text = {0};
+    esk_buffer_format(
+        &text, "a batch of %" PRIu64 " bytes for one partition exceeds this node's limit of %u",
+        bytes, esk_batch_bytes_max(shard));
+    if (bytes > LARGEST_BYTES) {
+        esk_buffer_append_text(&text, "; send smaller batches");
+    } else {
+        write_remedies(shard, bytes, &text);
+    }
+    (void)esk_fail(error, ESK_ERR_TOO_LARGE, "%.*s", (int)text.size, (const char *)text.data);
+    esk_buffer_fini(&text);
+    return ESK_ERR_TOO_LARGE;
+}
+
+bool esk_message_size_is_unreachable(const struct esk_broker_shard *shard, int64_t bytes,
+                                     struct esk_error *warning) {
+    uint64_t option = shard->broker->options.record_bytes_max;
+    uint64_t limit = ESK_MIN(option, esk_batch_bytes_max(shard));
+    if (bytes <= (int64_t)limit + TOLERANCE_BYTES) {
+        return false;
+    }
+    uint64_t wanted = ESK_MIN((uint64_t)bytes, ESK_LARGEST_MAX_RECORD_BYTES);
+    struct esk_buffer text = {0};
+    esk_buffer_format(&text,
+                      "max.message.bytes is %" PRId64
+                      ", but this node refuses records above %" PRIu64 " bytes",
+                      bytes, limit);
+    if (wanted > option + TOLERANCE_BYTES) {
+        esk_buffer_format(&text, "; raise --max-record-bytes to %" PRIu64, wanted);
+    }
+    write_remedies(shard, wanted, &text);
+    if ((uint64_t)bytes > wanted + TOLERANCE_BYTES) {
+        esk_buffer_format(&text, "; lower the setting to %" PRIu64 ", the largest possible record",
+                          wanted);
+    }
+    (void)esk_fail(warning, ESK_ERR_TOO_LARGE, "%.*s", (int)text.size, (const char *)text.data);
+    esk_buffer_fini(&text);
+    return true;
+}
+
+/* An operator who lowers the option below the built-in setting needs no warning for each topic. */
+bool esk_topic_size_is_unreachable(const struct esk_broker_shard *shard,
+                                   const struct esk_topic_config *config,
+                                   struct esk_error *warning) {
+    return (config->given & ESK_SETTING_BIT(ESK_SETTING_MAX_MESSAGE_BYTES)) &&
+           esk_message_size_is_unreachable(shard, config->max_message_bytes, warning);
+}

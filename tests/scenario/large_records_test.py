@@ -1,0 +1,190 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Records of up to 64 MiB. The log model (log_model/large.py) reads them on every path."""
+import json
+
+import pytest
+
+from harness import bucket, compression, dead_letters, large_records, mirrors, queues
+from harness.es01 import Es01Client
+from harness.kafka_errors import Errors
+from harness.large_records import LARGE, MIB, TOPIC, send, serves, text, total, write
+from harness.limits import refusals
+from harness.recovery import restored
+from harness.waiting import until
+
+SMALL = ("--memory", "32MiB", "--max-record-bytes", "1MiB")
+BODIES = ("--max-request-body-bytes", "96MiB", "--bind-binary", "127.0.0.1:0")
+
+
+def refusal(broker, *values, codec=0):
+    before = refusals(broker.client(), "request_size")
+    answer = send(broker, *values, codec=codec)
+    assert answer["ErrorCode"] == Errors.MESSAGE_TOO_LARGE
+    assert refusals(broker.client(), "request_size") == before + 1
+    return answer["ErrorMessage"]
+
+
+def warning(broker):
+    return broker.client().get("/topics/jobs/config").headers.get("X-Es-Warning", "")
+
+
+def with_topic(broker, **config):
+    broker.client().create_topic("jobs", **TOPIC, **config)
+    return broker
+
+
+def test_the_largest_record_is_replayed_with_less_memory(make_broker):
+    broker = with_topic(make_broker(*LARGE, "--write-once-bytes", "0"))
+    assert not warning(broker)
+    write(broker, text(64))
+    broker.kill9()
+    assert serves(broker.start(*SMALL), text(64))
+    broker.wait_for_event("message-size-unreachable", topic="jobs")
+
+
+def test_a_search_and_a_take_do_not_cut_a_record(make_broker):
+    broker = with_topic(make_broker(*LARGE, *BODIES))
+    queues.configure(broker, auto_offset_reset="earliest")
+    value = text(17).decode() + "end"
+    broker.client().produce("jobs", value)
+    found = json.loads(broker.esk("search", "jobs", "--contains", "end", "--json").stdout)
+    [taken] = queues.take(broker.client())["records"]
+    assert [record["value"] == value for record in (found, taken)] == [True, True]
+
+
+def test_only_a_produce_may_have_a_body_above_15_mib(make_broker):
+    answer = make_broker(*BODIES).client().post("/topics", headers={"Content-Length": 16 * MIB})
+    assert (answer.status, answer.error) == (413, f"the body is over {15 * MIB} bytes; send less")
+
+
+def test_an_unreachable_setting_is_accepted_with_the_remedy(make_broker):
+    broker = make_broker("--memory", "32MiB")
+    remedy = "raise --max-record-bytes to 50000000; raise --memory to 188MiB"
+    done = broker.esk("topic", "create", "jobs", "--config", "max_message_bytes=50000000")
+    assert remedy in done.stderr
+    assert remedy in str(broker.wait_for_event("message-size-unreachable", topic="jobs"))
+    assert "--max-record-bytes" in refusal(broker, bytes(9 * MIB))
+    assert "raise --memory to 72MiB" in refusal(broker, *[bytes(6 * MIB)] * 3)
+    assert not warning(broker.restart("--max-record-bytes", "50000000", "--memory", "188MiB"))
+    broker.client().create_topic("other")
+    for command, topic in (("topic", "config", "jobs"), "jobs"), (("cluster", "defaults"), "other"):
+        assert "lower the setting" in broker.esk(*command, "max_message_bytes=1GiB").stderr
+        broker.wait_for_event("message-size-unreachable", topic=topic)
+
+
+def test_a_dry_run_names_the_topics_that_allow_too_much(make_broker):
+    source, target = with_topic(make_broker(*LARGE)), make_broker("--memory", "64MiB")
+    source.client().create_topic("usual")
+    mirror = mirrors.Mirror(target.client(), source.door("kafka"))
+    mirrors.catch_up(target)
+    writes, copies = mirrors.by_kind(mirror.promote(dry_run=True))["record_size"]
+    assert "'jobs'" in writes and "raise --max-record-bytes" in writes
+    assert "the copy stops" in copies and "raise --memory" in copies
+
+
+@pytest.mark.parametrize(("mib", "options"), [
+    (17, ()), pytest.param(64, (), marks=pytest.mark.slow),
+    pytest.param(64, ("--write-once-bytes", "0"), marks=pytest.mark.slow)])
+def test_a_large_record_replicates_without_an_election(make_cluster, mib, options):
+    cluster = make_cluster(3, *LARGE, *options)
+    with_topic(cluster[1])
+    leader = cluster.settle().leader("jobs")
+    before = cluster.replicas("jobs")[leader.node]
+    write(leader, text(mib))
+    until(lambda: all(row["applied_index"] > before["last_index"]
+                      for row in cluster.replicas("jobs").values()))
+    assert {row["term"] for row in cluster.replicas("jobs").values()} == {before["term"]}
+    leader.kill9()
+    successor = cluster.leader("jobs")
+    [other] = [broker for broker in cluster.running if broker is not successor]
+    until(lambda: serves(other, text(mib)))
+
+
+@pytest.mark.hooks
+@pytest.mark.slow
+def test_large_batches_wait_for_the_feature_level(make_broker, make_cluster):
+    cluster = make_cluster(0, *LARGE)
+    old, new = cluster.add(environment={"ESKER_PREVIOUS_RELEASE": "4"}), cluster.add()
+    assert "upgrade all nodes" in warning(with_topic(cluster.settle()[new.node]))
+    leader = cluster.settle().leader("jobs")
+    assert "upgrade all nodes" in refusal(leader, text(17))
+    refusal(leader, bytes(64 * MIB - 1), codec=compression.ZSTD)
+    assert new.client().delete("/topics/jobs").status == 200
+    source = with_topic(make_broker(*LARGE))
+    write(source, text(17))
+    mirror = mirrors.Mirror(new.client(), source.door("kafka"))
+    mirror.wait_until(lambda status: "upgrade all nodes" in str(status["partitions"]))
+    old.environment = {}
+    old.restart()
+    mirror.await_copy("jobs", [1])
+    until(lambda: serves(new, text(17)) and not warning(new))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("codec", [0, compression.ZSTD])
+def test_compaction_rewrites_the_largest_batch(make_broker, codec):
+    broker = with_topic(make_broker(*LARGE), cleanup_policy="compact", segment_ms=0)
+    write(broker, b"old", text(64), codec=codec)
+    write(broker, b"new")
+    client = broker.restart(*SMALL).client()
+    until(lambda: client.post("/admin/run-compaction") and not serves(broker, b"old"))
+    assert serves(broker, text(64), 1)
+
+
+@pytest.mark.slow
+def test_the_largest_record_is_tiered_with_less_memory(make_broker):
+    with bucket.Bucket() as store:
+        broker = with_topic(make_broker(*LARGE, *store.options, *bucket.QUICK,
+                                        environment=store.environment), **bucket.COLD)
+        write(broker, text(64))
+        write(broker.restart(*SMALL), b"next")
+        client = broker.client()
+        until(lambda: bucket.figures(client, "jobs").get("local_start_offset"))
+        assert serves(broker, text(64))
+        assert total(broker, 'storage_reads_total{path="tier"}') > 0
+
+
+@pytest.mark.slow
+def test_the_largest_record_is_mirrored_backed_up_exported_and_imported(make_broker, data_root):
+    source, standby = with_topic(make_broker(*LARGE)), make_broker("--memory", "512MiB")
+    assert "--max-record-bytes" in refusal(source, text(64) + b"x")
+    write(source, text(64))
+    mirror = mirrors.Mirror(standby.client(), source.door("kafka"))
+    mirror.await_copy("jobs", [1])
+    assert mirrors.verify(mirror.client) == (1, [])
+    mirror.promote()
+    small = restored(make_broker, standby.restart(*SMALL), *SMALL)
+    small.esk("topic", "export", "jobs", str(data_root / "export"))
+    target = make_broker(*LARGE, *BODIES)
+    target.esk("topic", "import", str(data_root / "export"))
+    assert serves(target, text(64))
+
+
+@pytest.mark.slow
+def test_a_large_job_dies_and_is_sent_again(make_broker):
+    broker = with_topic(make_broker(*LARGE, *BODIES))
+    client = broker.client()
+    queues.configure(broker, auto_offset_reset="earliest")
+    dead_letters.enable(client, **TOPIC)
+    with Es01Client(broker.door("binary")) as binary:
+        binary.produce("jobs", text(25))
+    queues.ack(client, queues.take(client), "reject")
+    dead_letters.wait_for_dead(client, 1)
+    assert client.post("/groups/workers/redrive", {}).status == 200
+    assert serves(broker, text(25), 1)
+
+
+@pytest.mark.slow
+def test_a_follower_with_less_memory_catches_up_and_repairs_its_copy(make_cluster):
+    cluster = make_cluster(3, *LARGE)
+    with_topic(cluster[1])
+    leader = cluster.settle().leader("jobs")
+    late, small = [broker for broker in cluster if broker is not leader]
+    small.restart(*SMALL)
+    cluster.settle()
+    late.stop()
+    write(leader, text(64))
+    write(leader, b"next")
+    late.start(*SMALL, "--log-level", "debug").wait_for_event("replica-installed")
+    cluster.settle()
+    large_records.damage_and_repair(late, *SMALL)
