@@ -52,6 +52,27 @@ def test_a_search_and_a_take_do_not_cut_a_record(make_broker):
     assert [record["value"] == value for record in (found, taken)] == [True, True]
 
 
+def test_readers_of_a_large_batch_take_turns(make_broker):
+    broker = with_topic(make_broker(*LARGE))
+    write(broker, text(17))
+    client = broker.restart(*SMALL).client()
+    stalled = [broker.kafka(), broker.kafka()]
+    for kafka in stalled:
+        kafka.send("Fetch", 12, Topics=[{"Topic": "jobs", "Partitions": [
+            {"Partition": 0, "PartitionMaxBytes": MIB}]}])
+        kafka.raw.socket.recv(1)
+
+    def waits():
+        before = refusals(client, "fetch_memory")
+        until(lambda: serves(broker, text(17)))
+        return refusals(client, "fetch_memory") > before
+
+    assert waits()
+    for kafka in stalled:
+        kafka.close()
+    until(lambda: not waits())
+
+
 def test_only_a_produce_may_have_a_body_above_15_mib(make_broker):
     answer = make_broker(*BODIES).client().post("/topics", headers={"Content-Length": 16 * MIB})
     assert (answer.status, answer.error) == (413, f"the body is over {15 * MIB} bytes; send less")

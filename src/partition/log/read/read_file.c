@@ -15,11 +15,13 @@
 #include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
+#include "observe/limits.h"
 #include "partition/log/name.h"
 #include "partition/log/raft/raft.h"
 
 /* How often a read that waits for a helper checks whether another node should serve it. */
 #define HELPER_CHECK_NS (1000 * ESK_NS_PER_MS)
+#define ADMISSION_POLL_NS (10 * ESK_NS_PER_MS)
 
 /* Keeps the file and index that the helper loaded, if the segment still exists. */
 static void keep_opened(struct eski_segment_read *io) {
@@ -139,12 +141,33 @@ static void check_helper(struct esk_timer *timer) {
                                     "this node's disk does not respond; retry at the leader"));
 }
 
+static void to_helper(struct eski_segment_read *io);
+
+static void await_admission(struct esk_timer *timer) {
+    struct eski_segment_read *io = ESK_CONTAINER(timer, struct eski_segment_read, timer);
+    if (eski_large_read_admit(io)) {
+        to_helper(io);
+    } else {
+        timer->run = await_admission;
+        esk_timer_start(io->shard->loop, timer,
+                        esk_loop_now_ns(io->shard->loop) + ADMISSION_POLL_NS);
+    }
+}
+
 static void io_done(struct esk_mail *mail) {
     struct eski_segment_read *io = ESK_CONTAINER(mail, struct eski_segment_read, mail);
     struct esk_read *read = io->read;
     esk_timer_stop(io->shard->loop, &io->timer);
+    if (!io->needs_admission) {
+        eski_large_read_end(io);
+    }
     if (read == NULL) {
         release_orphan(io);
+    } else if (io->needs_admission && io->large_bytes > 0) {
+        if (!eski_large_read_fits(io)) {
+            esk_limit_refuse(ESK_LIMIT_FETCH_MEMORY);
+        }
+        await_admission(&io->timer);
     } else if (take_result(io)) {
         eski_read_later(&read->partition->shard->reads.queue, read);
     }
@@ -184,6 +207,7 @@ static struct eski_segment_read *io_create(struct esk_read *read, struct eski_se
     struct eski_segment_read *io =
         eski_segment_read_create(read->partition, segment, read->next_offset);
     io->read = read;
+    io->needs_admission = true;
     io->file = segment->file == NULL ? NULL : esk_segment_retain(segment->file);
     io->load_index = !segment->index_ready;
     io->record_bytes = segment->bytes / (segment->end_offset - segment->base_offset + 1) + 1;

@@ -213,6 +213,10 @@ enum esk_err eski_segment_read_bytes(struct eski_segment_read *io, unsigned flag
         if ((flags & ESK_READ_NOWAIT) != 0 && size > ESKI_SEGMENT_READ_BYTES_MAX) {
             return ESK_ERR_AGAIN; /* Copying such a large batch would stall the event loop. */
         }
+        if (io->needs_admission && size > ESK_ENTRY_BYTES_MAX) {
+            io->large_bytes = size;
+            return ESK_ERR_AGAIN;
+        }
         if (io->block == NULL || io->block->capacity < size) {
             esk_block_release(io->block);
             io->block = esk_block_create((uint32_t)size);

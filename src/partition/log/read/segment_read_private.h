@@ -42,8 +42,12 @@ struct eski_segment_read {
     uint64_t position; /* The byte position at which the scan begins. */
     /* The expected base offset of the next batch, or its lower bound if offsets have gaps. */
     uint64_t due_offset;
-    uint64_t bytes_end;    /* The position after the segment's last written batch. */
-    uint64_t size;         /* The number of bytes to read. */
+    uint64_t bytes_end; /* The position after the segment's last written batch. */
+    uint64_t size;      /* The number of bytes to read. */
+    /* A read above ESK_ENTRY_BYTES_MAX ends with ESK_ERR_AGAIN, and sets large_bytes to its size.
+     */
+    bool needs_admission;
+    uint64_t large_bytes;
     uint64_t record_bytes; /* The average size of a record in the segment. */
     struct esk_block *block;
     /* The range [from, to) of `block` holds the whole, verified batches that were found. */
@@ -98,6 +102,15 @@ void eski_read_finish(struct esk_read *read, enum esk_err err);
 uint64_t eski_read_bytes_per_iteration(const struct esk_read *read);
 /* Queues the read to continue in a mail to `shard`, after the other queued reads. */
 void eski_read_later(struct esk_read_queue *queue, struct esk_read *read);
+
+/* --- large_reads.c: limiting the memory of large batches --- */
+
+/* Returns whether the shard's readers leave room for io->large_bytes. */
+bool eski_large_read_fits(const struct eski_segment_read *io);
+/* Returns false if the read must ask again later. */
+bool eski_large_read_admit(struct eski_segment_read *io);
+/* Ends an admitted read. Its memory counts until all others have released its block. */
+void eski_large_read_end(const struct eski_segment_read *io);
 
 /* --- read_file.c: scheduling reads of segment files --- */
 
