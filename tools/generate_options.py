@@ -27,6 +27,7 @@ enum esk_option_type {{
     ESK_OPTION_TYPE_HOSTS,    /* several, with commas or spaces between them */
     ESK_OPTION_TYPE_LISTENER, /* several, with a semicolon between them */
     ESK_OPTION_TYPE_TOPICS,   /* several, with commas or spaces between them */
+    ESK_OPTION_TYPE_SETTINGS, /* several, with spaces between them */
     ESK_OPTION_TYPE_FLAG,
 }};
 
@@ -121,7 +122,7 @@ UNITS = {
 }
 SOURCES = {"all": "FILE", "no file": "ENVIRONMENT", "command line": "COMMAND_LINE"}
 KINDS = {"path", "text", "address", "choice", "origin", "hosts", "listener", "topics", "flag",
-         *UNITS}
+         "settings", *UNITS}
 
 
 class Invalid(ValueError):

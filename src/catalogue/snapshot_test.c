@@ -38,6 +38,7 @@ static void run_topics(void) {
     run_golden("topic_settings");
     run_golden("partitions_added");
     run_golden("broker_settings");
+    run_golden("option_defaults");
     struct esk_catalogue_change old = golden("topic_created");
     old.topic_created.topic_id = 20000;
     old.topic_created.partition_count = 1;

@@ -11,6 +11,7 @@
 #include "esker/startup.h"
 #include "esker/stop.h"
 #include "esker/tls.h"
+#include "esker/user_files.h"
 
 #include <stdio.h>
 #include <unistd.h>
@@ -65,6 +66,7 @@ static int run(int argc, char **argv) {
         err = err == ESK_OK ? esk_ephemeral_check(&options, &error) : err;
         err = err == ESK_OK ? esk_oidc_options_check(&options, &error) : err;
         err = err == ESK_OK ? esk_listener_plans_init(&listeners, &options, &error) : err;
+        err = err == ESK_OK ? esk_user_files_load(&listeners, &error) : err;
         err = err == ESK_OK ? esk_node_options_check(&options, &error) : err;
     }
     if (err != ESK_OK) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The topics of --topic. A list has items of the form NAME[:PARTITIONS], separated by commas.
+/* The topics of --topic. A list has items NAME[:PARTITIONS[:POLICY]], separated by commas.
  * A space alone is refused, because "orders 3" would otherwise name two topics. */
 #ifndef ESK_ESKER_INITIAL_TOPICS_H
 #define ESK_ESKER_INITIAL_TOPICS_H

@@ -21,16 +21,31 @@ enum key {
     BIND,
     ADVERTISE,
     AUTH,
+    USERS,
+    SASL,
     TLS,
     TLS_CERT,
     TLS_KEY,
     TLS_CLIENT_CA,
     TLS_CLIENT_USERS,
+    TLS_PASSWORD,
+    TLS_CLIENT_CA_PASSWORD,
     KEY_COUNT
 };
-static const char *const key_names[KEY_COUNT] = {
-    "name", "protocol", "bind",    "advertise",     "auth",
-    "tls",  "tls-cert", "tls-key", "tls-client-ca", "tls-client-users"};
+static const char *const key_names[KEY_COUNT] = {"name",
+                                                 "protocol",
+                                                 "bind",
+                                                 "advertise",
+                                                 "auth",
+                                                 "users",
+                                                 "sasl",
+                                                 "tls",
+                                                 "tls-cert",
+                                                 "tls-key",
+                                                 "tls-client-ca",
+                                                 "tls-client-users",
+                                                 "tls-password-file",
+                                                 "tls-client-ca-password-file"};
 
 /* One listener as the user wrote it. A key that was not given has the value NULL. */
 struct given {
@@ -82,7 +97,8 @@ static enum esk_err read_pairs(char *text, struct given *given, struct esk_error
         if (key == KEY_COUNT) {
             return esk_fail(error, ESK_ERR_INVALID,
                             "unknown key '%.60s'; expected one of name, protocol, bind, advertise, "
-                            "auth, tls, tls-cert, tls-key, tls-client-ca and tls-client-users",
+                            "auth, users, sasl, tls, tls-cert, tls-key, tls-password-file, "
+                            "tls-client-ca, tls-client-ca-password-file and tls-client-users",
                             name);
         }
         if (given->values[key] != NULL) {
@@ -126,7 +142,7 @@ static enum esk_err check_identity(const char *const *values, struct esk_error *
 
 static enum esk_err check_addresses(const char *const *values, struct esk_error *error) {
     for (enum key key = BIND; key <= ADVERTISE; key++) {
-        if (values[key] != NULL && !eski_option_is_address(values[key])) {
+        if (values[key] != NULL && !eski_option_is_address(values[key], key == BIND)) {
             return esk_fail(
                 error, ESK_ERR_INVALID,
                 "%s is not an address; expected HOST:PORT, such as 127.0.0.1:9092 or [::1]:9092",
@@ -144,7 +160,25 @@ static enum esk_err check_addresses(const char *const *values, struct esk_error 
     return ESK_OK;
 }
 
+static bool are_mechanisms(const char *list) {
+    static const char *const known[] = {"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"};
+    const unsigned count = sizeof known / sizeof *known;
+    char *copy = esk_text_copy(list), *rest = copy;
+    bool is_valid = true;
+    for (const char *name; is_valid && (name = strsep(&rest, "+")) != NULL;) {
+        is_valid = index_of(name, known, count) < count;
+    }
+    free(copy);
+    return is_valid;
+}
+
 static enum esk_err check_security(const char *const *values, struct esk_error *error) {
+    if (values[SASL] != NULL &&
+        !(equals(values[PROTOCOL], "kafka") && are_mechanisms(values[SASL]))) {
+        return esk_fail(
+            error, ESK_ERR_INVALID,
+            "sasl needs protocol=kafka, and some of PLAIN+SCRAM-SHA-256+SCRAM-SHA-512+OAUTHBEARER");
+    }
     if (values[AUTH] != NULL && !equals(values[AUTH], "required") && !equals(values[AUTH], "off")) {
         return esk_fail(error, ESK_ERR_INVALID, "auth must be required or off");
     }
@@ -218,6 +252,8 @@ static enum esk_err plan_tls(const char *const *values, const struct esk_option_
         return ESK_OK;
     }
     *tls = shared_tls(options);
+    tls->password = values[TLS_PASSWORD];
+    tls->authorities_password = values[TLS_CLIENT_CA_PASSWORD];
     if (values[TLS_CERT] != NULL) {
         tls->certificate = values[TLS_CERT];
         tls->key = values[TLS_KEY];
@@ -251,14 +287,19 @@ static enum esk_err add_named(struct esk_listener_plans *plans, const char *cons
         .settings = {.name = values[NAME],
                      .bind = values[BIND],
                      .advertised = values[ADVERTISE],
+                     .mechanisms = values[SASL],
                      .allows_anonymous = requires_auth && equals(values[AUTH], "off")},
         .protocol = protocol_named(values[PROTOCOL]),
+        .users_file = values[USERS],
     };
     enum esk_err err = plan_tls(values, options, &plan->tls, error);
     if (err == ESK_OK && !requires_auth && equals(values[AUTH], "required")) {
         err = esk_fail(
             error, ESK_ERR_INVALID,
             "auth=required needs --auth required; then leave other listeners open with auth=off");
+    }
+    if (err == ESK_OK && !requires_auth && values[USERS] != NULL) {
+        err = esk_fail(error, ESK_ERR_INVALID, "users needs --auth required");
     }
     for (uint32_t i = 0; i + 1 < plans->count && err == ESK_OK; i++) {
         if (equals(plans->all[i].settings.name, values[NAME])) {
@@ -318,6 +359,23 @@ static enum esk_err add_short_form(struct esk_listener_plans *plans, enum esk_pr
     return ESK_OK;
 }
 
+/* Adds the listener of --bind-registry, unless a named listener has its name. */
+static void add_registry(struct esk_listener_plans *plans, const struct esk_option_value *options) {
+    const char *bind = options[ESK_OPTION_BIND_REGISTRY].text;
+    bool is_wanted = bind != NULL && !equals(bind, "none");
+    for (uint32_t i = 0; i < plans->count; i++) {
+        is_wanted &= !equals(plans->all[i].settings.name, "registry");
+    }
+    if (is_wanted) {
+        plans->all[plans->count++] = (struct esk_listener_plan){
+            .settings = {.name = "registry", .bind = bind},
+            .protocol = ESK_PROTOCOL_HTTP,
+            .tls = shared_tls(options),
+            .short_option = "--bind-registry",
+        };
+    }
+}
+
 /* Marks the main listener among those from `first` on: the one with the protocol's name, or else
  * the first. */
 static void choose_main(struct esk_listener_plans *plans, uint32_t first) {
@@ -351,10 +409,12 @@ enum esk_err esk_listener_plans_init(struct esk_listener_plans *plans,
         }
         choose_main(plans, first);
     }
+    add_registry(plans, options->values);
     return err;
 }
 
 void esk_listener_plans_fini(struct esk_listener_plans *plans) {
+    esk_arena_fini(&plans->users);
     free(plans->text);
     plans->text = NULL;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Turns the options into the list of client listeners. --bind, --bind-binary and --bind-kafka are
- * short forms for listeners named "http", "binary" and "kafka". docs/guides/production.md has the
+/* Turns the options into the list of client listeners. --bind and the options --bind-NAME are
+ * short forms for listeners named "http" and NAME. docs/guides/production.md has the
  * rules. */
 #ifndef ESK_ESKER_LISTENER_OPTIONS_H
 #define ESK_ESKER_LISTENER_OPTIONS_H
@@ -20,12 +20,13 @@ enum esk_protocol {
 };
 extern const char *const esk_protocol_names[ESK_PROTOCOL_COUNT];
 
-#define ESK_LISTENERS_MAX (ESK_NAMED_LISTENERS_MAX + ESK_PROTOCOL_COUNT)
+#define ESK_LISTENERS_MAX (ESK_NAMED_LISTENERS_MAX + ESK_PROTOCOL_COUNT + 1)
 
 struct esk_listener_plan {
     struct esk_listener settings; /* Without the protocol and its name. */
     enum esk_protocol protocol;
     struct esk_certificate_files tls; /* tls.certificate is NULL without TLS. */
+    const char *users_file;           /* esk_user_files_load fills settings.users from it. */
     const char *short_option;         /* The short form, such as "--bind"; NULL for --listener. */
     /* The user did not ask for this listener, so a failure to bind it is only a warning. */
     bool is_optional;
@@ -35,6 +36,7 @@ struct esk_listener_plans {
     struct esk_listener_plan all[ESK_LISTENERS_MAX]; /* In the order in which they open. */
     uint32_t count;
     char *text; /* An owned copy of --listener's value, into which the plans point; NULL if none. */
+    struct esk_arena users; /* Holds the users of all listeners. */
 };
 
 /* Builds the list, which borrows from `options`. Returns ESK_ERR_INVALID if options contradict each

@@ -9,7 +9,8 @@
 #include <unistd.h>
 
 static bool is_any_address(const char *address) {
-    return strncmp(address, "0.0.0.0:", 8) == 0 || strncmp(address, "[::]:", 5) == 0;
+    return *address == ':' || strncmp(address, "0.0.0.0:", 8) == 0 ||
+           strncmp(address, "[::]:", 5) == 0;
 }
 
 static bool is_data_folder(const char *folder) {

@@ -3,6 +3,8 @@
 #include "base/command_line.h"
 #include "esker/initial_topics.h"
 #include "esker/options_private.h"
+#include "esker/topic_defaults.h"
+#include "security/principal.h"
 #include "wire/http/authority.h"
 
 #include <arpa/inet.h>
@@ -33,10 +35,10 @@ static enum esk_err read_ranged(const struct esk_option_description *option, con
     return ESK_OK;
 }
 
-bool eski_option_is_address(const char *text) {
+bool eski_option_is_address(const char *text, bool is_bound) {
     const char *colon = strrchr(text, ':');
     uint64_t port = 0;
-    if (!colon || colon == text || strlen(colon) > 6 ||
+    if (!colon || (colon == text && !is_bound) || strlen(colon) > 6 ||
         !esk_quantity_read(colon + 1, ESK_QUANTITY_COUNT, &port) || port > 65535) {
         return false;
     }
@@ -59,7 +61,7 @@ static bool is_address_list(const char *text) {
     char *copy = esk_text_copy(text), *rest = copy;
     bool is_valid = true;
     for (char *part; is_valid && (part = strsep(&rest, ",")) != NULL;) {
-        is_valid = eski_option_is_address(part == copy ? part : part + strspn(part, " "));
+        is_valid = eski_option_is_address(part == copy ? part : part + strspn(part, " "), false);
     }
     free(copy);
     return is_valid;
@@ -96,7 +98,7 @@ static enum esk_err read_hosts(const char *text, struct esk_error *error) {
     bool valid = text[strspn(text, ", ")] != '\0';
     for (size_t size; valid && *(text += strspn(text, ", ")) != '\0'; text += size) {
         size = strcspn(text, ", ");
-        size_t star = *text == '*' && (size == 1 || (size > 2 && text[1] == '.'));
+        size_t star = *text == '*' && (size == 1 || text[1] == '.');
         valid = *text != '.' && star + strspn(text + star, letters) == size;
     }
     return valid ? ESK_OK
@@ -184,8 +186,9 @@ enum esk_err eski_option_read(const struct esk_option_description *option, const
     case ESK_OPTION_TYPE_CHOICE:
         return read_choice(option, text, number, error);
     case ESK_OPTION_TYPE_ADDRESS:
-        return (strchr(option->value, ',') ? is_address_list(text)
-                                           : eski_option_is_address(text)) ||
+        return (strchr(option->value, ',')
+                    ? is_address_list(text)
+                    : eski_option_is_address(text, strncmp(option->value, "ADDR", 4) == 0)) ||
                        (strcmp(text, "none") == 0 && strstr(option->value, "|none"))
                    ? ESK_OK
                    : esk_fail(error, ESK_ERR_INVALID,
@@ -195,6 +198,9 @@ enum esk_err eski_option_read(const struct esk_option_description *option, const
     case ESK_OPTION_TYPE_PATH:
         return *text ? ESK_OK : esk_fail(error, ESK_ERR_INVALID, "empty; expected a path");
     case ESK_OPTION_TYPE_TEXT:
+        if (option == &esk_option_table[ESK_OPTION_SUPER_USERS]) {
+            return esk_super_users_check(text, error);
+        }
         return *text ? ESK_OK
                      : esk_fail(error, ESK_ERR_INVALID, "empty; expected %s", option->value);
     case ESK_OPTION_TYPE_ORIGIN:
@@ -205,6 +211,8 @@ enum esk_err eski_option_read(const struct esk_option_description *option, const
         return eski_listeners_check_text(text, error);
     case ESK_OPTION_TYPE_TOPICS:
         return esk_initial_topics_check(text, error);
+    case ESK_OPTION_TYPE_SETTINGS:
+        return esk_topic_defaults_parse(text, &(struct esk_setting_values){0}, error);
     case ESK_OPTION_TYPE_FLAG:
         break;
     }

@@ -24,6 +24,7 @@ static const char *list_separator(enum esk_option_type type) {
     switch (type) {
     case ESK_OPTION_TYPE_ORIGIN:
     case ESK_OPTION_TYPE_HOSTS:
+    case ESK_OPTION_TYPE_SETTINGS:
         return " ";
     case ESK_OPTION_TYPE_LISTENER:
         return ";";

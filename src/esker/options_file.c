@@ -70,6 +70,7 @@ static enum esk_err read_setting(struct esk_options *options, char *line,
                         where, name);
     }
     if (given[option].line && esk_option_table[option].type != ESK_OPTION_TYPE_LISTENER &&
+        esk_option_table[option].type != ESK_OPTION_TYPE_SETTINGS &&
         esk_option_table[option].type != ESK_OPTION_TYPE_TOPICS) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "%s%s: the option is already set in line %u; remove one of the two lines",

@@ -9,8 +9,8 @@
 enum esk_err eski_option_read(const struct esk_option_description *option, const char *text,
                               uint64_t *number, struct esk_error *error);
 
-/* Returns whether the text is HOST:PORT or [ADDR]:PORT. */
-bool eski_option_is_address(const char *text);
+/* Returns whether the text is HOST:PORT or [ADDR]:PORT. An address to bind may lack the host. */
+bool eski_option_is_address(const char *text, bool is_bound);
 /* Checks the listeners in one value of --listener, each by itself (listener_options.c). */
 enum esk_err eski_listeners_check_text(const char *text, struct esk_error *error);
 

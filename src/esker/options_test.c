@@ -96,10 +96,9 @@ static void both_forms_and_all_units_are_read(void **state) {
 
 static void addresses_need_a_host_and_a_port(void **state) {
     (void)state;
-    const char *good[] = {"0.0.0.0:0", "[::1]:9000", "[::]:65535", "localhost:9000"};
+    const char *good[] = {"0.0.0.0:0", ":9000", "[::1]:9000", "[::]:65535", "localhost:9000"};
     const char *bad[] = {"",
                          "9000",
-                         ":9000",
                          "127.0.0.1",
                          "127.0.0.1:",
                          "127.0.0.1:65536",

@@ -22,6 +22,7 @@
 #include "esker/security_settings.h"
 #include "esker/stop.h"
 #include "esker/tls.h"
+#include "esker/topic_defaults.h"
 #include "observe/limits.h"
 #include "platform/descriptors.h"
 #include "runtime/faults.h"
@@ -314,6 +315,15 @@ static enum esk_err make_dialer(struct startup *startup, struct esk_error *error
     return ESK_OK;
 }
 
+static void set_authorization(const struct esk_option_value *values,
+                              struct esk_broker_options *options) {
+    options->has_user_groups = values[ESK_OPTION_OIDC_GROUPS_CLAIM].text != NULL;
+    options->admin_groups = values[ESK_OPTION_OIDC_ADMIN_GROUPS].text;
+    options->super_users = values[ESK_OPTION_SUPER_USERS].text;
+    options->has_strict_acls = values[ESK_OPTION_STRICT_ACLS].number != 0;
+    options->allows_without_acl = values[ESK_OPTION_ALLOW_WITHOUT_ACL].number != 0;
+}
+
 static enum esk_err start_broker(struct startup *startup, struct esk_error *error) {
     struct esk_broker_options options;
     esk_broker_options_init(&options);
@@ -353,8 +363,7 @@ static enum esk_err start_broker(struct startup *startup, struct esk_error *erro
     options.session_timeout_ms_min = number(startup, ESK_OPTION_GROUP_MIN_SESSION_TIMEOUT);
     options.session_timeout_ms_max = number(startup, ESK_OPTION_GROUP_MAX_SESSION_TIMEOUT);
     options.offsets_retention_ms = number(startup, ESK_OPTION_OFFSETS_RETENTION);
-    options.has_user_groups = startup->options->values[ESK_OPTION_OIDC_GROUPS_CLAIM].text != NULL;
-    options.admin_groups = startup->options->values[ESK_OPTION_OIDC_ADMIN_GROUPS].text;
+    set_authorization(startup->options->values, &options);
     options.dead_letter_prefix = startup->options->values[ESK_OPTION_DEAD_LETTER_PREFIX].text;
     options.auth_required = requires_auth(startup);
     options.bootstrap_key_file = startup->options->values[ESK_OPTION_BOOTSTRAP_KEY_FILE].text;
@@ -364,7 +373,6 @@ static enum esk_err start_broker(struct startup *startup, struct esk_error *erro
     startup->security_settings = esk_security_settings(startup->options, startup->listeners);
     options.records_version = true;
     options.security_settings = startup->security_settings;
-    options.has_strict_acls = number(startup, ESK_OPTION_STRICT_ACLS) != 0;
     options.cluster_address = startup->node_address;
     esk_node_options_apply(startup->options, &options);
     options.has_listeners = true;
@@ -490,6 +498,7 @@ static void make_kafka(struct startup *startup) {
         .logins = startup->logins,
         .apis = esk_kafka_apis,
         .auto_create_partitions = (uint32_t)number(startup, ESK_OPTION_AUTO_CREATE_TOPICS),
+        .default_partitions = (uint32_t)number(startup, ESK_OPTION_DEFAULT_PARTITIONS),
         .connections_per_address_max = kafka_connections_per_address(startup),
         .idle_ms = (uint32_t)number(startup, ESK_OPTION_KAFKA_IDLE_TIMEOUT),
         .session_ms = (uint32_t)number(startup, ESK_OPTION_KAFKA_SESSION_LIFETIME),
@@ -543,18 +552,26 @@ static enum esk_err open_listeners(struct startup *startup, struct esk_error *er
     return esk_listeners_open(&listeners, error);
 }
 
+static enum esk_err prepare_topics(struct startup *startup, struct esk_error *error) {
+    const struct esk_option_value *values = startup->options->values;
+    enum esk_err err =
+        esk_topic_defaults_store(startup->broker, values[ESK_OPTION_TOPIC_DEFAULT].text, error);
+    return err == ESK_OK
+               ? esk_initial_topics_create(startup->broker, values[ESK_OPTION_TOPIC].text, error)
+               : err;
+}
+
 /* A single broker creates its topics first, so that every client finds them. A cluster node can
  * create topics only after it has advertised its listeners. */
 static enum esk_err begin_serving(struct startup *startup, struct esk_error *error) {
-    const char *topics = startup->options->values[ESK_OPTION_TOPIC].text;
     bool is_node = startup->network != NULL;
-    enum esk_err err = is_node ? ESK_OK : esk_initial_topics_create(startup->broker, topics, error);
+    enum esk_err err = is_node ? ESK_OK : prepare_topics(startup, error);
     err = err == ESK_OK ? open_listeners(startup, error) : err;
     if (err != ESK_OK) {
         return err;
     }
     esk_node_report_set_http(&startup->report, startup->http);
-    err = is_node ? esk_initial_topics_create(startup->broker, topics, error) : ESK_OK;
+    err = is_node ? prepare_topics(startup, error) : ESK_OK;
     return err == ESK_OK && !esk_stop_requested()
                ? esk_ready_file_write(ready_file(startup), startup->bound, error)
                : err;

@@ -20,11 +20,13 @@
 #define FULL_MISSES_MAX (16 * CACHED_DECISIONS_MAX)
 #define CACHE_KEY_BYTES_MAX 256 /* A decision with longer names is not cached. */
 
+enum place { IN_USER, IN_RESERVED, IN_ANYBODY, PLACE_COUNT };
+
 struct stored_acl {
     struct esk_acl acl; /* Points into `encoded`. */
     struct esk_acl_network network;
-    atomic_uint references; /* One for the table, and one for each snapshot. */
-    size_t places[2];       /* The positions in its user's bucket and in that of `reserved`. */
+    atomic_uint references;     /* One for the table, and one for each snapshot. */
+    size_t places[PLACE_COUNT]; /* The positions in its buckets. */
     uint8_t encoded[];
 };
 
@@ -55,6 +57,8 @@ struct contents {
     struct esk_map users;  /* Maps a name without "User:" to its struct user. */
     struct esk_map groups; /* The same for a name without "Group:". */
     struct user reserved;  /* The ACLs that give a name, or all names, to some user. */
+    struct user anybody;   /* All ACLs, once esk_acl_table_is_open has needed them. */
+    bool has_anybody;
 };
 
 struct esk_acl_table {
@@ -66,7 +70,7 @@ struct esk_acl_table {
     unsigned full_misses;
     atomic_size_t count;
     atomic_uint_fast64_t version;
-    bool has_groups;
+    bool has_groups, is_open_by_default;
     struct esk_acl_snapshot *snapshot; /* NULL until it is needed. */
 };
 
@@ -98,7 +102,7 @@ static void count_prefix(struct name_index *index, size_t size, bool adds) {
     }
 }
 
-static void update_user(struct user *user, bool is_reserved, struct stored_acl *stored, bool adds) {
+static void update_user(struct user *user, enum place place, struct stored_acl *stored, bool adds) {
     const struct esk_acl *acl = &stored->acl;
     struct name_index *index = &user->indexes[position_of(acl->resource)];
     struct esk_map *map = acl->pattern == ESK_PATTERN_LITERAL ? &index->literal : &index->prefixed;
@@ -111,15 +115,15 @@ static void update_user(struct user *user, bool is_reserved, struct stored_acl *
     if (adds) {
         bucket = esk_realloc(bucket, sizeof *bucket + (count + 1) * sizeof(struct stored_acl *));
         bucket->acls[count] = stored;
-        stored->places[is_reserved] = count;
+        stored->places[place] = count;
         bucket->count = count + 1;
         esk_map_put(map, acl->name, bucket);
         return;
     }
     ESK_ASSERT(bucket != NULL);
-    size_t at = stored->places[is_reserved];
+    size_t at = stored->places[place];
     bucket->acls[at] = bucket->acls[--bucket->count];
-    bucket->acls[at]->places[is_reserved] = at;
+    bucket->acls[at]->places[place] = at;
     if (bucket->count == 0) {
         free(esk_map_remove(map, acl->name));
     }
@@ -158,7 +162,14 @@ static bool take_type(struct esk_slice *principal, const char *type) {
     return true;
 }
 
+static void update_anybody(struct contents *contents, struct stored_acl *stored, bool adds) {
+    if (contents->has_anybody && position_of(stored->acl.resource) != INDEXED_TYPES) {
+        update_user(&contents->anybody, IN_ANYBODY, stored, adds);
+    }
+}
+
 static void update_indexes(struct contents *contents, struct stored_acl *stored, bool adds) {
+    update_anybody(contents, stored, adds);
     struct esk_slice name = stored->acl.principal;
     struct esk_map *users = take_type(&name, ESK_USER_PREFIX)         ? &contents->users
                             : take_type(&name, ESK_USER_GROUP_PREFIX) ? &contents->groups
@@ -171,13 +182,13 @@ static void update_indexes(struct contents *contents, struct stored_acl *stored,
         user = esk_alloc_zeroed(1, sizeof *user);
         esk_map_put(users, name, user);
     }
-    update_user(user, false, stored, adds);
+    update_user(user, IN_USER, stored, adds);
     if (user->acl_count == 0) {
         fini_user(user);
         free(esk_map_remove(users, name));
     }
     if (reserves_name(&stored->acl)) {
-        update_user(&contents->reserved, true, stored, adds);
+        update_user(&contents->reserved, IN_RESERVED, stored, adds);
     }
 }
 
@@ -234,6 +245,7 @@ void esk_acl_table_destroy(struct esk_acl_table *table) {
         fini_user(user);
     }
     fini_user(&table->contents.reserved);
+    fini_user(&table->contents.anybody);
     free_values(&table->contents.users);
     void *stored;
     for (size_t position = 0; esk_map_next(&table->contents.all, &position, NULL, &stored);) {
@@ -536,4 +548,28 @@ bool esk_acl_table_is_reserved(struct esk_acl_table *table, enum esk_acl_resourc
 bool esk_acl_table_allows_somebody(struct esk_acl_table *table, enum esk_acl_resource resource,
                                    struct esk_slice name) {
     return find_given(table, resource, name, true, NULL);
+}
+
+void esk_acl_table_open_by_default(struct esk_acl_table *table) {
+    table->is_open_by_default = true;
+}
+
+bool esk_acl_table_is_open(struct esk_acl_table *table, enum esk_acl_resource resource,
+                           struct esk_slice name) {
+    if (table == NULL || !table->is_open_by_default || position_of(resource) == INDEXED_TYPES) {
+        return false;
+    }
+    struct contents *contents = &table->contents;
+    const struct esk_acl *found = NULL;
+    struct search search = {.visit = keep_first, .context = &found};
+    pthread_mutex_lock(&table->lock);
+    if (!contents->has_anybody) {
+        void *stored;
+        contents->has_anybody = true;
+        for (size_t at = 0; esk_map_next(&contents->all, &at, NULL, &stored);) {
+            update_anybody(contents, stored, true);
+        }
+    }
+    search_user(&search, &contents->anybody, resource, &name);
+    return end_search(table, found, NULL) == 0;
 }

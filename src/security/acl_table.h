@@ -81,4 +81,11 @@ void esk_acl_table_enable_groups(struct esk_acl_table *table);
 bool esk_acl_table_allows_somebody(struct esk_acl_table *table, enum esk_acl_resource resource,
                                    struct esk_slice name);
 
+/* Opens the resources to which no ACL applies. Call it before other threads use the table. */
+void esk_acl_table_open_by_default(struct esk_acl_table *table);
+/* Returns whether the table is open by default, and no ACL of any user or operation applies to the
+ * resource. An empty name asks whether any resource of the type can be open. Accepts NULL. */
+bool esk_acl_table_is_open(struct esk_acl_table *table, enum esk_acl_resource resource,
+                           struct esk_slice name);
+
 #endif

@@ -9,10 +9,12 @@
 #include "security/certificates.h"
 
 #include "base/memory.h"
+#include "base/text_file.h"
 #include "base/utf16.h"
 #include "client/x509/paths.h"
 #include "identity/subject.h"
 #include "identity/user_rules.h"
+#include "security/key_store_private.h"
 
 #include <errno.h>
 #include <stdatomic.h>
@@ -66,6 +68,32 @@ static enum esk_err read_file(const char *option, const char *path, struct esk_b
     return ESK_OK;
 }
 
+/* Leaves password->data NULL if `path` is NULL, and otherwise makes it a string. */
+static enum esk_err read_password(const char *path, struct esk_buffer *password,
+                                  struct esk_error *error) {
+    enum esk_err err =
+        path != NULL ? read_file("the password's file", path, password, error) : ESK_OK;
+    if (path != NULL && err == ESK_OK) {
+        esk_buffer_u8(password, '\0');
+        char *text = (char *)password->data;
+        text[strcspn(text, "\r\n")] = '\0';
+        const char *start = text + esk_text_bom_size(esk_slice_text(text));
+        memmove(text, start, strlen(start) + 1);
+    }
+    return err;
+}
+
+static enum esk_err read_pem(const char *option, const char *path, const char *password,
+                             struct esk_buffer *text, struct esk_error *error) {
+    enum esk_err err = read_file(option, path, text, error);
+    bool is_trust_store = strcmp(option, "--tls-client-ca") == 0;
+    if (err == ESK_OK &&
+        (err = eski_key_store_to_pem(path, password, is_trust_store, text, error)) != ESK_OK) {
+        esk_wrap(error, "%s", option);
+    }
+    return err;
+}
+
 static gnutls_datum_t datum_of(const struct esk_buffer *text) {
     return (gnutls_datum_t){text->data, (unsigned)text->size};
 }
@@ -82,11 +110,11 @@ static void free_chain(struct chain *chain) {
     gnutls_free(chain->certificates);
 }
 
-static enum esk_err read_chain(const char *option, const char *path, struct chain *chain,
-                               struct esk_error *error) {
+static enum esk_err read_chain(const char *option, const char *path, const char *password,
+                               struct chain *chain, struct esk_error *error) {
     struct esk_buffer text;
     esk_buffer_init(&text);
-    enum esk_err err = read_file(option, path, &text, error);
+    enum esk_err err = read_pem(option, path, password, &text, error);
     if (err == ESK_OK) {
         gnutls_datum_t datum = datum_of(&text);
         int result = gnutls_x509_crt_list_import2(&chain->certificates, &chain->count, &datum,
@@ -102,16 +130,17 @@ static enum esk_err read_chain(const char *option, const char *path, struct chai
     return err;
 }
 
-static enum esk_err read_key(const char *path, gnutls_x509_privkey_t key, struct esk_error *error) {
+static enum esk_err read_key(const char *path, const char *password, gnutls_x509_privkey_t key,
+                             struct esk_error *error) {
     struct esk_buffer text;
     esk_buffer_init(&text);
-    enum esk_err err = read_file("--tls-key", path, &text, error);
+    enum esk_err err = read_pem("--tls-key", path, password, &text, error);
     if (err == ESK_OK) {
         gnutls_datum_t datum = datum_of(&text);
-        int result = gnutls_x509_privkey_import2(key, &datum, GNUTLS_X509_FMT_PEM, NULL, 0);
+        int result = gnutls_x509_privkey_import2(key, &datum, GNUTLS_X509_FMT_PEM, password, 0);
         if (result == GNUTLS_E_DECRYPTION_FAILED) {
-            err = esk_fail(error, ESK_ERR_INVALID,
-                           "--tls-key: %s is encrypted; remove its password", path);
+            err = esk_fail(error, ESK_ERR_INVALID, "--tls-key: %s is encrypted; %s", path,
+                           password != NULL ? "its password is wrong" : "remove its password");
         } else if (result < 0) {
             err = esk_fail(error, ESK_ERR_INVALID, "--tls-key: %s holds no valid key in PEM: %s",
                            path, gnutls_strerror(result));
@@ -177,10 +206,15 @@ static enum esk_err add_own(struct esk_certificates *made,
                             const struct esk_certificate_files *files, gnutls_x509_privkey_t key,
                             struct esk_error *error) {
     struct chain chain = {NULL, 0};
-    enum esk_err err = read_chain("--tls-cert", files->certificate, &chain, error);
+    struct esk_buffer password = {0};
+    enum esk_err err = read_password(files->password, &password, error);
     if (err == ESK_OK) {
-        err = read_key(files->key, key, error);
+        err = read_chain("--tls-cert", files->certificate, (char *)password.data, &chain, error);
     }
+    if (err == ESK_OK) {
+        err = read_key(files->key, (char *)password.data, key, error);
+    }
+    esk_buffer_fini(&password);
     if (err == ESK_OK && !put_in_order(&chain, key)) {
         err = esk_fail(error, ESK_ERR_INVALID,
                        "--tls-key: %s is not the key of any certificate in --tls-cert %s",
@@ -201,9 +235,14 @@ static enum esk_err add_own(struct esk_certificates *made,
 }
 
 static enum esk_err add_authorities(struct esk_certificates *made, const char *path,
-                                    struct esk_error *error) {
+                                    const char *password_path, struct esk_error *error) {
     struct chain chain = {NULL, 0};
-    enum esk_err err = read_chain("--tls-client-ca", path, &chain, error);
+    struct esk_buffer password = {0};
+    enum esk_err err = read_password(password_path, &password, error);
+    if (err == ESK_OK) {
+        err = read_chain("--tls-client-ca", path, (char *)password.data, &chain, error);
+    }
+    esk_buffer_fini(&password);
     if (err == ESK_OK) {
         int result = gnutls_certificate_set_x509_trust(made->credentials, chain.certificates,
                                                        (int)chain.count);
@@ -231,7 +270,7 @@ static enum esk_err fill(struct esk_certificates *made, const struct esk_certifi
     enum esk_err err = add_own(made, files, key, error);
     if (err == ESK_OK && files->client_authorities) {
         made->ask_clients = true;
-        err = add_authorities(made, files->client_authorities, error);
+        err = add_authorities(made, files->client_authorities, files->authorities_password, error);
     }
     if (err == ESK_OK && files->user_rules) {
         err = esk_user_rules_create(files->user_rules, &made->user_rules, error);

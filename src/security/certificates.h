@@ -12,11 +12,14 @@
 
 struct esk_certificate_files {
     const char *certificate;        /* A PEM file with the server's certificate and its chain. */
-    const char *key;                /* A PEM file with the unencrypted private key. */
+    const char *key;                /* A PEM file with the private key. */
     const char *client_authorities; /* A PEM file of CAs; NULL if clients need no certificate. */
     /* The rules that turn a client's subject into a user name (identity/user_rules.h); NULL if
      * certificates name no users. */
     const char *user_rules;
+    /* The files above may be PKCS #12 stores too. These files, which may be NULL, have the password
+     * of `certificate` and `key`, and that of `client_authorities`, on their first line. */
+    const char *password, *authorities_password;
 };
 
 struct esk_certificates;

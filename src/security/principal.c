@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "model/names.h"
+#include "security/acl.h"
 #include "security/secret.h"
 
 const char *esk_principal_source_name(enum esk_principal_source source) {
@@ -12,6 +13,7 @@ const char *esk_principal_source_name(enum esk_principal_source source) {
         [ESK_PRINCIPAL_KEY] = "key",
         [ESK_PRINCIPAL_CERTIFICATE] = "certificate",
         [ESK_PRINCIPAL_TOKEN] = "token",
+        [ESK_PRINCIPAL_FILE] = "file",
     };
     return names[source];
 }
@@ -46,6 +48,40 @@ bool esk_former_name_next(struct esk_slice *names, struct esk_slice *name) {
     *name = esk_slice(names->data, (size_t)(end - names->data));
     *names = esk_slice(end + 1, names->size - name->size - 1);
     return true;
+}
+
+/* Moves the next user's name to *name. Returns false at the end, or at another kind of text. */
+static bool next_super_user(const char **list, struct esk_slice *name) {
+    *list += strspn(*list, "; \n");
+    if (strncmp(*list, ESK_USER_PREFIX, strlen(ESK_USER_PREFIX)) != 0) {
+        return false;
+    }
+    *list += strlen(ESK_USER_PREFIX);
+    *name = esk_slice(*list, strcspn(*list, ";\n"));
+    *list += name->size;
+    while (name->size > 0 && name->data[name->size - 1] == ' ') {
+        name->size--;
+    }
+    return true;
+}
+
+enum esk_err esk_super_users_check(const char *list, struct esk_error *error) {
+    const char *rest = list;
+    bool is_valid = *list != '\0';
+    for (struct esk_slice name; next_super_user(&rest, &name);) {
+        is_valid &= name.size > 0;
+    }
+    return (is_valid && *rest == '\0') || strcmp(list, "*") == 0
+               ? ESK_OK
+               : esk_fail(error, ESK_ERR_INVALID, "expected a list such as User:alice;User:bob");
+}
+
+bool esk_super_users_have(const char *list, struct esk_slice name) {
+    bool has = list != NULL && strcmp(list, "*") == 0;
+    for (struct esk_slice listed; !has && list != NULL && next_super_user(&list, &listed);) {
+        has = esk_slice_equal(listed, name);
+    }
+    return has;
 }
 
 uint64_t esk_principal_owner(enum esk_principal_source source, struct esk_slice name) {

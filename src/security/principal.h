@@ -17,9 +17,10 @@ enum esk_principal_source {
     ESK_PRINCIPAL_KEY = 1,
     ESK_PRINCIPAL_CERTIFICATE = 2,
     ESK_PRINCIPAL_TOKEN = 3,
+    ESK_PRINCIPAL_FILE = 4, /* A password in a listener's file of users. */
 };
 
-/* Returns "anonymous", "key", "certificate" or "token". */
+/* Returns "anonymous", "key", "certificate", "token" or "file". */
 const char *esk_principal_source_name(enum esk_principal_source source);
 
 /* Returns whether the text is UTF-8 without control characters. */
@@ -31,6 +32,11 @@ enum esk_err esk_principal_name_check(struct esk_slice name, struct esk_error *e
 /* A key's former names are the ids and names of the keys before it in its chain of rotations, each
  * followed by a zero byte. Moves the first name from *names to *name, or returns false. */
 bool esk_former_name_next(struct esk_slice *names, struct esk_slice *name);
+
+/* A list of super users has principals such as User:alice, separated by semicolons. The list "*"
+ * has every user, and NULL has none. The check returns ESK_ERR_INVALID for any other text. */
+enum esk_err esk_super_users_check(const char *list, struct esk_error *error);
+bool esk_super_users_have(const char *list, struct esk_slice name);
 
 #define ESK_KEYLESS_OWNER_BITS (UINT64_C(0xff) << 56)
 /* Returns the owner id of a principal that has no API key. The id is a hash of the source and the

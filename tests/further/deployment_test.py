@@ -297,6 +297,14 @@ def test_the_chart_s_objects_refer_to_each_other(render):
         "run ./do generate")
 
 
+def test_with_ipv6_every_listener_has_an_empty_host(render):
+    objects = render("ipv6=true,external.enabled=true,external.type=NodePort")
+    arguments = pod_of(objects)["containers"][0]["args"]
+    assert {"--bind=:9000", "--bind-binary=:9001", "--bind-kafka=:9092",
+            "--cluster-bind=:9003"} <= set(arguments)
+    assert arguments[-1].endswith("bind=:9094,advertise=[$(HOST_IP)]:3004$(POD_INDEX)")
+
+
 def test_node_ports_can_have_dns_names(render):
     objects = render("external.enabled=true,external.type=NodePort,external.domain=shop.example")
     assert objects["Service", "esker-2-outside"]["spec"]["ports"][-1]["nodePort"] == 30042

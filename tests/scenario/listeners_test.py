@@ -3,6 +3,8 @@
 import signal
 import socket
 import ssl
+import pathlib
+import socket
 import subprocess
 
 import pytest
@@ -113,6 +115,35 @@ def test_a_wrong_listener_is_refused_with_its_cause(data_root, options, cause):
                             capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
     assert result.returncode == 2 and cause in result.stderr, result
     assert not (data_root / "data").exists()
+
+
+def test_an_empty_host_binds_both_families(make_broker):
+    broker = make_broker("--bind-kafka=:0", "--bind-binary=0.0.0.0:0", "--bind-registry=:0")
+    broker.wait_for_event("ready")
+    reached = [[accepts(host, line["address"]) for host in ("127.0.0.1", "::1")]
+               for line in broker.events("listening")]
+    if broker.door("kafka").startswith("0.") or not pathlib.Path("/proc/net/if_inet6").read_text():
+        pytest.skip("this machine has no IPv6")
+    assert reached == [[True, False], [True, True], [True, False], [True, True]]
+
+
+def accepts(host, address):
+    try:
+        socket.create_connection((host, address.rpartition(":")[2])).close()
+    except OSError:
+        return False
+    return True
+
+
+def test_a_request_for_the_rest_proxy_is_told_the_route(client):
+    for method, path, status, route in [
+            ("POST", "/topics/orders", 405, "/topics/TOPIC/produce"),
+            ("POST", "/kafka/v3/clusters/c/topics/orders/records", 404, "/topics/TOPIC/produce"),
+            ("POST", "/consumers/billing", 404, "/groups/GROUP/consume"),
+            ("GET", "/v3/clusters", 404, "GET /cluster")]:
+        answer = client.request(method, path)
+        assert answer.status == status and "REST Proxy" in answer.error and route in answer.error
+    assert client.get("/topics/orders/other").error == "no such path"
 
 
 def test_settings_without_effect_get_warnings(make_broker):

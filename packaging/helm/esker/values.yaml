@@ -11,6 +11,8 @@ image:
 # The number of nodes: 1, or from 3 to 14.
 replicas: 3
 clusterDomain: cluster.local
+# Set this where the pods' primary addresses are IPv6. All listeners then bind IPv6 and IPv4.
+ipv6: false
 
 clusterKey:
   # A Secret whose entry `key` holds the output of `esk cluster key`. Without it, the chart

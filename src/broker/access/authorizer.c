@@ -148,12 +148,28 @@ static enum esk_rule decide_subject(const struct esk_caller *caller,
                : ESK_RULE_NONE;
 }
 
+/* A subject is protected by the ACLs of its topics too. */
+static bool is_open(const struct esk_caller *caller, enum esk_acl_resource resource,
+                    struct esk_slice name) {
+    if (resource == ESK_RESOURCE_CLUSTER) {
+        name = esk_slice_text(ESK_CLUSTER_RESOURCE_NAME);
+    }
+    return esk_acl_table_is_open(caller->acls, resource, name) &&
+           (resource != ESK_RESOURCE_SUBJECT ||
+            (esk_acl_table_is_open(caller->acls, ESK_RESOURCE_TOPIC, name) &&
+             esk_acl_table_is_open(caller->acls, ESK_RESOURCE_TOPIC, topic_of_subject(name))));
+}
+
 enum esk_rule esk_authorize(const struct esk_caller *caller, enum esk_acl_operation operation,
                             enum esk_acl_resource resource, struct esk_slice name,
                             struct esk_buffer *acl) {
-    return resource == ESK_RESOURCE_SUBJECT
-               ? decide_subject(caller, operation, esk_subject_unretained(name), acl)
-               : decide(caller, operation, resource, name, acl);
+    const bool is_subject = resource == ESK_RESOURCE_SUBJECT;
+    name = is_subject ? esk_subject_unretained(name) : name;
+    enum esk_rule rule = is_subject ? decide_subject(caller, operation, name, acl)
+                                    : decide(caller, operation, resource, name, acl);
+    return rule == ESK_RULE_NONE && operation != ESK_ACL_NONE && is_open(caller, resource, name)
+               ? ESK_RULE_ALLOW
+               : rule;
 }
 
 bool esk_caller_is_denied_subject_itself(const struct esk_caller *caller,
@@ -285,7 +301,7 @@ bool esk_caller_has_allow(const struct esk_caller *caller, enum esk_acl_operatio
                           enum esk_acl_resource resource) {
     struct wanted_acl allow = {.permission = ESK_ACL_ALLOW};
     esk_caller_each_acl(caller, operation, resource, stop_at_wanted, &allow);
-    return allow.is_found;
+    return allow.is_found || is_open(caller, resource, esk_slice("", 0));
 }
 
 /* Clears the name in `context` when it finds a literal ALLOW for that name. */
@@ -335,7 +351,7 @@ static bool is_denied_entirely(const struct esk_caller *caller, const struct esk
 }
 
 bool esk_caller_may_write_somewhere(const struct esk_caller *caller) {
-    bool may = caller->admin;
+    bool may = caller->admin || is_open(caller, ESK_RESOURCE_TOPIC, esk_slice("", 0));
     for (uint32_t i = 0; !may && caller->key != NULL && i < caller->key->about.grant_count; i++) {
         const struct esk_acl acl =
             esk_acl_of_grant(&caller->key->about.grants[i], esk_slice("", 0));

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The authorizer of all three protocols. It applies these rules in order:
  *
- *   1. An admin key may do everything, and so may every caller while authentication is off.
+ *   1. Admin keys and super users may do everything, as may all while authentication is off.
  *   2. A matching DENY refuses.
  *   3. A matching ALLOW permits.
  *   4. A key's grants permit operations on topics.
  *   5. For a key, ownership decides about groups and transactional ids, except with --strict-acls.
+ *   6. With --allow-without-acl, a resource to which no ACL applies is treated as in rule 3.
  *
  * The node that received a request decides, because only that node knows the principal and the
  * client's address. A forwarded request carries the result. No function blocks. Any thread may call

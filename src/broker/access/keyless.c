@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Creates the callers that have no API key: the users that a certificate or a token names, and
- * User:ANONYMOUS. */
+/* Creates the callers that have no API key: the users that a certificate, a token or a file names,
+ * and User:ANONYMOUS. */
 #include "broker/access/caller.h"
 
 #include "base/assert.h"
@@ -12,6 +12,7 @@ struct esk_caller eski_caller_without_key(const struct esk_broker_shard *shard,
                                           enum esk_principal_source source, struct esk_slice name) {
     return (struct esk_caller){
         .owner = esk_principal_owner(source, name),
+        .admin = esk_super_users_have(shard->broker->options.super_users, name),
         .acls = shard->catalogue.acls.table,
         .keys = shard->broker->options.auth_required ? &shard->catalogue.keys : NULL,
         .source = source,
@@ -32,7 +33,7 @@ static struct esk_caller caller_of(const struct esk_broker_shard *shard,
 enum esk_err esk_broker_caller_keyless(const struct esk_broker_shard *shard,
                                        enum esk_principal_source source, struct esk_slice name,
                                        struct esk_caller *caller, struct esk_error *error) {
-    ESK_ASSERT(source == ESK_PRINCIPAL_CERTIFICATE || source == ESK_PRINCIPAL_TOKEN);
+    ESK_ASSERT(source >= ESK_PRINCIPAL_CERTIFICATE);
     struct esk_error reason;
     *caller = (struct esk_caller){0};
     if (esk_principal_name_check(name, &reason) != ESK_OK) {

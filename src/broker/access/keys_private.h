@@ -26,7 +26,9 @@ static inline struct esk_caller eski_caller_of_key(const struct esk_broker_shard
     return (struct esk_caller){
         .key_id = key->about.id,
         .owner = key->about.owner,
-        .admin = key->admin,
+        .admin = key->admin ||
+                 (!key->shares_name &&
+                  esk_super_users_have(shard->broker->options.super_users, key->about.name)),
         .key = esk_key_retain(key),
         .acls = shard->catalogue.acls.table,
         .has_strict_acls = shard->broker->options.has_strict_acls,

@@ -16,7 +16,10 @@ enum esk_err esk_caller_check_login(const struct esk_broker_shard *shard,
                                     const struct esk_caller *caller, struct esk_error *error) {
     const struct esk_broker *broker = shard->broker;
     if (broker->options.auth_required) {
-        return caller->source != ESK_PRINCIPAL_ANONYMOUS
+        /* Unlike an ACL, --super-users and --allow-without-acl are this node's own choice. */
+        return caller->source != ESK_PRINCIPAL_ANONYMOUS || caller->admin ||
+                       esk_acl_table_is_open(caller->acls, ESK_RESOURCE_CLUSTER,
+                                             esk_slice_text(ESK_CLUSTER_RESOURCE_NAME))
                    ? ESK_OK
                    : esk_fail(error, ESK_ERR_FORBIDDEN,
                               "this request needs a login, whatever ACLs allow to User:ANONYMOUS");

@@ -77,7 +77,7 @@ bool esk_stored_caller_may(const struct esk_broker_shard *shard, struct esk_slic
     while (end < stored.size && stored.data[end] != ESK_USER_GROUP_SEPARATOR) {
         end++;
     }
-    if ((source != ESK_PRINCIPAL_CERTIFICATE && source != ESK_PRINCIPAL_TOKEN) ||
+    if (source < ESK_PRINCIPAL_CERTIFICATE || source > ESK_PRINCIPAL_FILE ||
         esk_broker_caller_keyless(shard, (enum esk_principal_source)source,
                                   esk_slice(stored.data + AT_NAME, end - AT_NAME), &caller,
                                   &error) != ESK_OK) {

@@ -87,6 +87,8 @@ struct esk_broker_options {
 
     /* The groups of users whose members are admins, separated by commas. Borrowed; may be NULL. */
     const char *admin_groups;
+    const char *super_users; /* See esk_super_users_have. Borrowed; may be NULL. */
+    bool allows_without_acl; /* Every user may use a resource to which no ACL applies. */
 
     uint64_t transaction_timeout_ms_max;
     /* How long the first rebalance of an empty classic group waits for more members to join. */

@@ -20,7 +20,7 @@ static void begin_effect(struct eski_effect *effect) {
                           effect->entry.kind == ESK_CATALOGUE_NODE_REMOVED ||
                           effect->entry.kind == ESK_CATALOGUE_LEVEL_RAISED;
     if (shard->owned != NULL &&
-        (is_about_groups || effect->entry.kind == ESK_CATALOGUE_BROKER_SETTINGS ||
+        (is_about_groups || esk_change_sets_topic_defaults(&effect->entry) ||
          effect->entry.kind == ESK_CATALOGUE_MIRROR_SWITCHED)) {
         eski_replica_reconciler_apply(effect);
     }

@@ -85,6 +85,9 @@ void eski_shards_create(struct esk_broker *broker, uint32_t journal_count) {
         if (options->has_user_groups) {
             esk_acl_table_enable_groups(shard->catalogue.acls.table);
         }
+        if (broker->options.allows_without_acl) {
+            esk_acl_table_open_by_default(shard->catalogue.acls.table);
+        }
         if (i < journal_count) {
             create_owned(shard);
         }

@@ -30,15 +30,69 @@ static enum esk_err check_topics(const struct esk_catalogue *catalogue, struct e
 
 /* Writes the new topic defaults to operation->stored, and sets *differs if they have changed. */
 static enum esk_err merge_defaults(struct esk_broker_settings_change *operation,
+                                   const struct esk_topic_config_change *defaults,
                                    const struct esk_catalogue *catalogue, bool *differs,
                                    struct esk_error *error) {
     const struct esk_slice before = esk_topic_defaults(&catalogue->broker_settings);
     struct esk_topic_config config;
-    enum esk_err err = esk_topic_config_apply(&before, operation->topic_defaults,
-                                              &operation->stored, &config, error);
+    enum esk_err err =
+        esk_topic_config_apply(&before, defaults, &operation->stored, &config, error);
     const struct esk_slice after = esk_buffer_slice(&operation->stored);
     *differs = !esk_slice_equal(before, after);
     return err == ESK_OK && *differs ? check_topics(catalogue, after, error) : err;
+}
+
+static uint64_t find_due(const struct esk_broker *broker, const struct esk_catalogue *catalogue,
+                         struct esk_broker_settings_change *operation) {
+    const struct esk_broker_settings *settings = &catalogue->broker_settings;
+    const struct esk_slice current = esk_topic_defaults(settings);
+    struct esk_buffer wanted = {0};
+    esk_setting_values_write(&operation->topic_defaults->values, &wanted);
+    uint64_t differing = esk_topic_defaults_difference(current, esk_buffer_slice(&wanted)) &
+                         operation->topic_defaults->values.given &
+                         ~ESK_SETTING_BIT(ESK_SETTING_SEAL_EXPIRED);
+    esk_buffer_fini(&wanted);
+    uint64_t from_run_time =
+        esk_topic_defaults_difference(current, esk_slice("", 0)) & ~settings->from_option;
+    bool is_first = catalogue->nodes.count == 0 || catalogue->nodes.all[0].id == broker->node;
+    operation->overruled = is_first ? differing & from_run_time : differing;
+    return differing & ~operation->overruled;
+}
+
+uint64_t esk_option_defaults_due(const struct esk_broker_shard *shard,
+                                 struct esk_broker_settings_change *operation) {
+    return find_due(shard->broker, &shard->catalogue, operation);
+}
+
+static struct esk_catalogue_change entry_with_origin(struct esk_broker_settings_change *operation,
+                                                     uint64_t from_option) {
+    operation->stored_origin.size = 0;
+    return esk_option_defaults_entry(esk_buffer_slice(&operation->stored), from_option,
+                                     &operation->stored_origin);
+}
+
+static enum esk_err decide_option(struct esk_change *change, const struct esk_catalogue *catalogue,
+                                  struct esk_catalogue_change *entry, struct esk_error *error) {
+    struct esk_broker_settings_change *operation =
+        ESK_CONTAINER(change, struct esk_broker_settings_change, change);
+    const struct esk_broker_settings *settings = &catalogue->broker_settings;
+    const uint64_t due = find_due(operation->broker, catalogue, operation);
+    struct esk_topic_config_change defaults = *operation->topic_defaults;
+    defaults.values.given &= due & ESK_SETTING_BIT(ESK_SETTING_RETENTION_MS)
+                                 ? due | ESK_SETTING_BIT(ESK_SETTING_SEAL_EXPIRED)
+                                 : due;
+    bool differs = false;
+    operation->stored.size = 0;
+    enum esk_err err = esk_require_level(operation->broker, ESK_LEVEL_DEPLOYMENT, "a topic default",
+                                         ESK_ERR_INVALID, error);
+    err = err == ESK_OK ? merge_defaults(operation, &defaults, catalogue, &differs, error) : err;
+    if (err == ESK_OK && differs) {
+        const struct esk_node_throttles throttles = esk_node_throttles(settings, ESK_WHOLE_CLUSTER);
+        *entry = esk_broker_has_level(operation->broker, ESK_LEVEL_OPTION_DEFAULTS)
+                     ? entry_with_origin(operation, settings->from_option | due)
+                     : esk_broker_settings_entry(&throttles, esk_buffer_slice(&operation->stored));
+    }
+    return err;
 }
 
 static enum esk_err decide_settings(struct esk_change *change,
@@ -50,7 +104,8 @@ static enum esk_err decide_settings(struct esk_change *change,
     bool differs = false;
     operation->stored.size = 0;
     if (node == ESK_WHOLE_CLUSTER) {
-        enum esk_err err = merge_defaults(operation, catalogue, &differs, error);
+        enum esk_err err =
+            merge_defaults(operation, operation->topic_defaults, catalogue, &differs, error);
         if (err != ESK_OK) {
             return err;
         }
@@ -69,8 +124,14 @@ static enum esk_err decide_settings(struct esk_change *change,
                                      "setting a broker config", ESK_ERR_INVALID, error) != ESK_OK) {
         return ESK_ERR_INVALID;
     }
+    const uint64_t from_option = catalogue->broker_settings.from_option;
     if (differs && !operation->is_dry_run) {
         *entry = esk_broker_settings_entry(&throttles, esk_buffer_slice(&operation->stored));
+    } else if (!operation->is_dry_run && node == ESK_WHOLE_CLUSTER &&
+               (from_option & operation->topic_defaults->values.given)) {
+        /* The values stay, but now count as set at run time. */
+        *entry =
+            entry_with_origin(operation, from_option & ~operation->topic_defaults->values.given);
     }
     return ESK_OK;
 }
@@ -79,6 +140,7 @@ static void settings_changed(struct esk_change *change, enum esk_err err) {
     struct esk_broker_settings_change *operation =
         ESK_CONTAINER(change, struct esk_broker_settings_change, change);
     esk_buffer_fini(&operation->stored);
+    esk_buffer_fini(&operation->stored_origin);
     operation->done(operation, err);
 }
 
@@ -86,8 +148,11 @@ void esk_broker_settings_change(struct esk_broker_shard *shard,
                                 struct esk_broker_settings_change *operation) {
     operation->broker = shard->broker;
     esk_buffer_init(&operation->stored);
+    esk_buffer_init(&operation->stored_origin);
     /* A shorter retention, or a move without its throttle, is a way to free a full disk. */
-    operation->change = (struct esk_change){
-        .decide = decide_settings, .done = settings_changed, .frees_room = true};
+    operation->change =
+        (struct esk_change){.decide = operation->is_from_option ? decide_option : decide_settings,
+                            .done = settings_changed,
+                            .frees_room = true};
     esk_change_submit(shard, &operation->change);
 }

@@ -16,14 +16,21 @@ struct esk_broker_settings_change {
     struct esk_node_throttles throttles;
     const struct esk_topic_config_change *topic_defaults; /* Used only for the whole cluster. */
     bool is_dry_run;
+    /* The defaults come from --topic-default, and yield to those that were set at run time. Only
+     * the member with the lowest id stores them, so that nodes do not undo each other's values. */
+    bool is_from_option;
+    uint64_t overruled; /* Output with is_from_option: the settings that keep another value. */
     void (*done)(struct esk_broker_settings_change *operation, enum esk_err err);
     struct esk_change change; /* Internal, except that change.error describes a failure. */
     struct esk_broker *broker;
-    struct esk_buffer stored;
+    struct esk_buffer stored, stored_origin;
 };
 /* Changes the settings. `done` receives ESK_ERR_INVALID if the new defaults would give a topic an
  * invalid configuration, or if the cluster has not reached the feature level. */
 void esk_broker_settings_change(struct esk_broker_shard *shard,
                                 struct esk_broker_settings_change *operation);
+/* Returns the settings that a change with is_from_option would store now, and sets `overruled`. */
+uint64_t esk_option_defaults_due(const struct esk_broker_shard *shard,
+                                 struct esk_broker_settings_change *operation);
 
 #endif

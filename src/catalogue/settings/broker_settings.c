@@ -2,6 +2,7 @@
 /* Stores the dynamic broker configs; see broker_settings.h. */
 #include "catalogue/settings/broker_settings.h"
 
+#include "base/assert.h"
 #include "model/topic_config.h"
 
 void esk_broker_settings_fini(struct esk_broker_settings *settings) {
@@ -47,6 +48,47 @@ struct esk_catalogue_change esk_broker_settings_entry(const struct esk_node_thro
                             throttles->rates[ESK_THROTTLE_LOG_DIRS], topic_defaults}};
 }
 
+static struct esk_setting_values values_of(struct esk_slice stored) {
+    struct esk_setting_values values;
+    ESK_ASSERT(esk_setting_values_read(stored, &values, NULL) == ESK_OK);
+    return values;
+}
+
+struct esk_catalogue_change esk_option_defaults_entry(struct esk_slice topic_defaults,
+                                                      uint64_t from_option,
+                                                      struct esk_buffer *room) {
+    struct esk_setting_values values = values_of(topic_defaults);
+    values.given &= from_option;
+    esk_setting_values_write(&values, room);
+    return (struct esk_catalogue_change){
+        .kind = ESK_CATALOGUE_OPTION_DEFAULTS,
+        .option_defaults = {topic_defaults, esk_buffer_slice(room)}};
+}
+
+uint64_t esk_topic_defaults_difference(struct esk_slice one, struct esk_slice other) {
+    const struct esk_setting_values a = values_of(one), b = values_of(other);
+    uint64_t difference = a.given ^ b.given;
+    for (enum esk_setting_id id = 0; id < ESK_SETTING_COUNT; id++) {
+        /* No default is a list, and `number` covers the bits of a ratio. */
+        difference |= a.of[id].number != b.of[id].number ? a.given & ESK_SETTING_BIT(id) : 0;
+    }
+    return difference;
+}
+
+enum esk_err esk_option_defaults_apply(struct esk_broker_settings *settings,
+                                       const struct esk_catalogue_option_defaults *entry,
+                                       struct esk_error *error) {
+    struct esk_setting_values all, own;
+    enum esk_err err = esk_setting_values_read(entry->topic_defaults, &all, error);
+    err = err == ESK_OK ? esk_setting_values_read(entry->from_option, &own, error) : err;
+    if (err == ESK_OK) {
+        esk_block_release(settings->topic_defaults);
+        settings->topic_defaults = all.given != 0 ? esk_block_copy(entry->topic_defaults) : NULL;
+        settings->from_option = own.given & all.given;
+    }
+    return err;
+}
+
 void esk_broker_settings_remove_node(struct esk_broker_settings *settings, uint32_t node) {
     uint32_t position = position_of(settings, node);
     if (position < settings->throttle_count) {
@@ -85,6 +127,8 @@ enum esk_err esk_broker_settings_apply(struct esk_broker_settings *settings,
         settings->throttles[position] = throttles;
     }
     if (entry->node == ESK_WHOLE_CLUSTER) {
+        settings->from_option &=
+            ~esk_topic_defaults_difference(esk_topic_defaults(settings), entry->topic_defaults);
         esk_block_release(settings->topic_defaults);
         settings->topic_defaults = values.given != 0 ? esk_block_copy(entry->topic_defaults) : NULL;
     }
@@ -111,5 +155,14 @@ void esk_broker_settings_snapshot(const struct esk_broker_settings *settings,
     }
     for (uint32_t i = 0; i < settings->throttle_count; i++) {
         emit_settings(settings, settings->throttles[i].node, emit, context);
+    }
+    if (settings->from_option != 0) {
+        struct esk_buffer room = {0}, payload = {0};
+        const struct esk_catalogue_change change =
+            esk_option_defaults_entry(esk_topic_defaults(settings), settings->from_option, &room);
+        esk_catalogue_encode(&payload, &change);
+        emit(context, esk_buffer_slice(&payload));
+        esk_buffer_fini(&payload);
+        esk_buffer_fini(&room);
     }
 }

@@ -145,14 +145,17 @@ static enum esk_err apply_settings(struct esk_catalogue *catalogue,
 }
 
 static enum esk_err apply_broker_settings(struct esk_catalogue *catalogue,
-                                          const struct esk_catalogue_broker_settings *entry,
+                                          const struct esk_catalogue_change *change,
                                           struct esk_error *error) {
-    enum esk_err err = esk_broker_settings_apply(&catalogue->broker_settings, entry, error);
+    struct esk_broker_settings *settings = &catalogue->broker_settings;
+    enum esk_err err = change->kind == ESK_CATALOGUE_OPTION_DEFAULTS
+                           ? esk_option_defaults_apply(settings, &change->option_defaults, error)
+                           : esk_broker_settings_apply(settings, &change->broker_settings, error);
     size_t position = 0;
     void *value;
-    while (err == ESK_OK && entry->node == ESK_WHOLE_CLUSTER &&
+    while (err == ESK_OK && esk_change_sets_topic_defaults(change) &&
            esk_u64_map_next(&catalogue->by_id, &position, NULL, &value)) {
-        resolve_config(value, entry->topic_defaults);
+        resolve_config(value, esk_topic_defaults(settings));
     }
     return err;
 }
@@ -250,7 +253,8 @@ static enum esk_err apply_current(struct esk_catalogue *catalogue,
     case ESK_CATALOGUE_TOPIC_SETTINGS:
         return apply_settings(catalogue, &change->topic_settings, error);
     case ESK_CATALOGUE_BROKER_SETTINGS:
-        return apply_broker_settings(catalogue, &change->broker_settings, error);
+    case ESK_CATALOGUE_OPTION_DEFAULTS:
+        return apply_broker_settings(catalogue, change, error);
     case ESK_CATALOGUE_PARTITIONS_ADDED:
         return apply_added(catalogue, &change->partitions_added, error);
     case ESK_CATALOGUE_CLUSTER_IDENTIFIED:

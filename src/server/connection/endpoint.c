@@ -2,6 +2,8 @@
 /* Parses and resolves address strings, and opens listening sockets for them. */
 #include "server/connection/endpoint.h"
 
+#include "base/memory.h"
+
 #include <errno.h>
 #include <netdb.h>
 #include <netinet/in.h>
@@ -68,6 +70,9 @@ static enum esk_err bind_to(const struct addrinfo *info, const char *where, int 
     }
     int on = 1;
     (void)setsockopt(*fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    if (*where == ':' && info->ai_family == AF_INET6) { /* Overrides net.ipv6.bindv6only. */
+        (void)setsockopt(*fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){0}, sizeof(int));
+    }
     if (bind(*fd, info->ai_addr, info->ai_addrlen) == 0 && listen(*fd, BACKLOG) == 0) {
         return ESK_OK;
     }
@@ -156,10 +161,22 @@ enum esk_err esk_endpoint_look_up(const char *where, struct addrinfo **found,
                                   gai_strerror(result));
 }
 
+/* Returns the host for which an empty host stands. One IPv6 socket serves both families. */
+static const char *any_host(void) {
+    int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return "0.0.0.0";
+    }
+    close(fd);
+    return "[::]";
+}
+
 enum esk_err esk_endpoint_listen(const char *where, struct esk_server_addresses *addresses,
                                  struct esk_sockets *sockets, struct esk_error *error) {
     struct addrinfo *found = NULL;
-    enum esk_err err = esk_endpoint_look_up(where, &found, error);
+    char *whole = esk_text_format("%s%s", *where == ':' ? any_host() : "", where);
+    enum esk_err err = esk_endpoint_look_up(whole, &found, error);
+    free(whole);
     if (err) {
         return err;
     }

@@ -8,13 +8,14 @@
 #include <stdint.h>
 
 struct esk_connection;
+struct esk_file_user;
 struct esk_protocol_server;
 
 struct esk_listener {
     const char *name; /* Unique in this broker. The nodes of a cluster use the same names. */
     struct esk_protocol_server *protocol;
     const char *protocol_name; /* "http", "binary" or "kafka". */
-    const char *bind;          /* "ADDR:PORT", "[ADDR]:PORT" or "NAME:PORT". */
+    const char *bind;          /* "ADDR:PORT", "[ADDR]:PORT", "NAME:PORT" or ":PORT". */
     /* "HOST:PORT" for clients; NULL advertises the address that each client connected to. */
     const char *advertised;
     /* The listener stands for its protocol where a node has only one address for each protocol. */
@@ -22,6 +23,8 @@ struct esk_listener {
     /* A client without credentials acts as User:ANONYMOUS, although the broker requires
      * authentication. */
     bool allows_anonymous;
+    const struct esk_file_user *users; /* See security/file_users.h; may be NULL. */
+    const char *mechanisms;            /* The SASL mechanisms, separated by "+"; NULL offers all. */
 
     /* esk_server_listen sets the remaining members in its copy. */
     uint16_t port;

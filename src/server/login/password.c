@@ -13,6 +13,8 @@
 
 #include "broker/access/keys.h"
 #include "broker/core/shards.h"
+#include "security/file_users.h"
+#include "server/connection/listener.h"
 
 #include <stdlib.h>
 
@@ -56,24 +58,42 @@ static atomic_uint *pending_of(struct esk_logins *logins, const struct eski_logi
     return &logins->pending[source->user_bucket % ESKI_PENDING_SLOTS];
 }
 
+/* A user of the listener's file, or else a key. Both are NULL for an unknown user. */
+struct user {
+    const struct esk_file_user *listed;
+    struct esk_key *key;
+};
+
 static const struct esk_scram_verifier *find_user(const struct esk_login *login,
-                                                  struct esk_key **key) {
-    return esk_broker_key_find(login->shard, login->user, key, NULL) == ESK_OK
-               ? (*key)->about.verifiers
+                                                  struct user *user) {
+    *user = (struct user){.listed = esk_file_user_find(
+                              esk_connection_listener(login->connection)->users, login->user)};
+    if (user->listed != NULL) {
+        return user->listed->verifiers;
+    }
+    return esk_broker_key_find(login->shard, login->user, &user->key, NULL) == ESK_OK
+               ? user->key->about.verifiers
                : of_unknown_user;
+}
+
+static enum esk_err set_caller(const struct esk_login *login, const struct user *user) {
+    if (user->listed != NULL) {
+        return eski_login_keyless(login, ESK_PRINCIPAL_FILE, user->listed->name);
+    }
+    *login->caller = esk_broker_caller_of(login->shard, user->key);
+    return ESK_OK;
 }
 
 /* Finds the key again, because it may have been revoked or given a new password meanwhile. */
 static enum esk_err admit(const struct waiting_login *waiting) {
     const struct esk_login *login = &waiting->login;
-    struct esk_key *key;
+    struct user user;
     const struct eski_digest checked = digest_of(login, waiting->verifiers);
-    const struct eski_digest current = digest_of(login, find_user(login, &key));
+    const struct eski_digest current = digest_of(login, find_user(login, &user));
     if (!esk_secret_equal(checked.bytes, current.bytes, sizeof checked.bytes)) {
         return eski_login_password(login);
     }
-    *login->caller = esk_broker_caller_of(login->shard, key);
-    return ESK_OK;
+    return set_caller(login, &user);
 }
 
 static void on_checked(struct esk_mail *mail) {
@@ -178,14 +198,13 @@ enum esk_err eski_login_password(const struct esk_login *login) {
     if (!eski_throttle_admits(&logins->throttle, &source, now_ns)) {
         return eski_login_throttled_error(login);
     }
-    struct esk_key *key;
-    const struct esk_scram_verifier *verifiers = find_user(login, &key);
+    struct user user;
+    const struct esk_scram_verifier *verifiers = find_user(login, &user);
     const struct eski_digest digest = digest_of(login, verifiers);
     if (!is_next || !eski_digests_have(&logins->passwords, &digest)) {
         send_to_worker(login, &source, verifiers);
         return ESK_ERR_AGAIN;
     }
     eski_throttle_record(&logins->throttle, &source, true, now_ns);
-    *login->caller = esk_broker_caller_of(login->shard, key);
-    return ESK_OK;
+    return set_caller(login, &user);
 }

@@ -2,9 +2,12 @@
 /* Signs and checks session tokens; see session.h. */
 #include "server/login/session.h"
 
+#include "base/assert.h"
 #include "base/time_units.h"
 #include "broker/access/keys.h"
 #include "broker/core/shards.h"
+#include "security/file_users.h"
+#include "server/connection/listener.h"
 #include "server/login/login_private.h"
 #include "wire/json/base64.h"
 
@@ -24,28 +27,35 @@ void esk_logins_share_sessions(struct esk_logins *logins, const struct esk_clust
     }
 }
 
-static void sign(const uint8_t *session_key, const uint8_t *fields, const struct esk_key *key,
+static void sign(const uint8_t *session_key, const uint8_t *fields,
+                 const struct esk_scram_verifier *verifiers,
                  uint8_t signature[ESK_SECRET_HASH_BYTES]) {
     uint8_t text[AT_SIGNATURE + ESK_SCRAM_HASHES * ESK_SCRAM_DIGEST_BYTES_MAX];
     uint8_t *end = mempcpy(text, fields, AT_SIGNATURE);
     for (unsigned hash = 0; hash < ESK_SCRAM_HASHES; hash++) {
-        if (key->about.verifiers[hash].iterations != 0) {
-            end = mempcpy(end, key->about.verifiers[hash].stored_key, esk_scram_digest_bytes(hash));
+        if (verifiers[hash].iterations != 0) {
+            end = mempcpy(end, verifiers[hash].stored_key, esk_scram_digest_bytes(hash));
         }
     }
     esk_secret_sign(session_key, esk_slice(text, (size_t)(end - text)), signature);
 }
 
 struct esk_session_token esk_logins_open_session(const struct esk_logins *logins,
-                                                 const struct esk_key *key) {
+                                                 const struct esk_connection *connection,
+                                                 const struct esk_caller *caller) {
+    const struct esk_key *key = caller->key;
+    const struct esk_file_user *user =
+        esk_file_user_find(esk_connection_listener(connection)->users, esk_caller_name(caller));
+    ESK_ASSERT(key != NULL || user != NULL);
     struct esk_session_token token = {PREFIX, esk_wall_ms(logins->platform) + LIFETIME_MS};
-    if (esk_key_has_expired(key, token.expires_ms)) {
+    if (key != NULL && esk_key_has_expired(key, token.expires_ms)) {
         token.expires_ms = key->about.expires_ms;
     }
     uint8_t fields[FIELDS_BYTES];
-    esk_store_u64(fields + AT_KEY_ID, key->about.id);
+    esk_store_u64(fields + AT_KEY_ID, key != NULL ? key->about.id : user->owner);
     esk_store_u64(fields + AT_EXPIRY, (uint64_t)token.expires_ms);
-    sign(logins->session_keys[0], fields, key, fields + AT_SIGNATURE);
+    sign(logins->session_keys[0], fields, key != NULL ? key->about.verifiers : user->verifiers,
+         fields + AT_SIGNATURE);
     esk_base64_encode(esk_slice(fields, sizeof fields), token.text + PREFIX_BYTES);
     return token;
 }
@@ -54,23 +64,36 @@ bool eski_login_is_session(struct esk_slice secret) {
     return secret.size == ESK_SESSION_TOKEN_BYTES && memcmp(secret.data, PREFIX, PREFIX_BYTES) == 0;
 }
 
-/* Returns the key for which the fields were signed, or NULL. */
-static struct esk_key *find_signed_key(const struct esk_login *login, const uint8_t *fields) {
-    char id[ESK_KEY_ID_BYTES];
-    struct esk_key *key;
-    esk_key_id_format(esk_load_u64(fields + AT_KEY_ID), id);
-    if (esk_broker_key_find(login->shard, esk_slice_text(id), &key, NULL) != ESK_OK ||
-        key->about.id != esk_load_u64(fields + AT_KEY_ID)) {
-        return NULL;
-    }
+static bool is_signed(const struct esk_login *login, const uint8_t *fields,
+                      const struct esk_scram_verifier *verifiers) {
     for (size_t i = 0; i < ESK_CLUSTER_KEYS_MAX; i++) {
         uint8_t signature[ESK_SECRET_HASH_BYTES];
-        sign(login->logins->session_keys[i], fields, key, signature);
+        sign(login->logins->session_keys[i], fields, verifiers, signature);
         if (esk_secret_equal(signature, fields + AT_SIGNATURE, sizeof signature)) {
-            return key;
+            return true;
         }
     }
-    return NULL;
+    return false;
+}
+
+/* Sets the login's caller to the user for whom the fields were signed, or returns false. */
+static bool set_signed_caller(const struct esk_login *login, const uint8_t *fields) {
+    const uint64_t id = esk_load_u64(fields + AT_KEY_ID);
+    for (const struct esk_file_user *user = esk_connection_listener(login->connection)->users;
+         user != NULL; user = user->next) {
+        if (user->owner == id && is_signed(login, fields, user->verifiers)) {
+            return eski_login_keyless(login, ESK_PRINCIPAL_FILE, user->name) == ESK_OK;
+        }
+    }
+    char text[ESK_KEY_ID_BYTES];
+    struct esk_key *key;
+    esk_key_id_format(id, text);
+    if (esk_broker_key_find(login->shard, esk_slice_text(text), &key, NULL) != ESK_OK ||
+        key->about.id != id || !is_signed(login, fields, key->about.verifiers)) {
+        return false;
+    }
+    *login->caller = esk_broker_caller_of(login->shard, key);
+    return true;
 }
 
 enum esk_err eski_login_session(const struct esk_login *login) {
@@ -79,15 +102,14 @@ enum esk_err eski_login_session(const struct esk_login *login) {
     uint8_t fields[FIELDS_BYTES];
     size_t size;
     bool is_whole = esk_base64_decode(text, fields, &size) && size == sizeof fields;
-    struct esk_key *key = is_whole ? find_signed_key(login, fields) : NULL;
     uint64_t now_ms = (uint64_t)esk_wall_ms(login->logins->platform);
-    if (key == NULL || esk_load_u64(fields + AT_EXPIRY) <= now_ms) {
+    if (!is_whole || esk_load_u64(fields + AT_EXPIRY) <= now_ms ||
+        !set_signed_caller(login, fields)) {
         return esk_fail(login->error, ESK_ERR_UNAUTHENTICATED,
                         "the session has ended; sign in again");
     }
     struct esk_loop *loop = esk_broker_shard_loop(login->shard);
     uint64_t left_ms = esk_load_u64(fields + AT_EXPIRY) - now_ms;
-    *login->caller = esk_broker_caller_of(login->shard, key);
     login->caller->expiry =
         esk_expiry_create(loop, esk_loop_now_ns(loop) + left_ms * ESK_NS_PER_MS);
     return ESK_OK;

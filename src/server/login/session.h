@@ -18,8 +18,10 @@ struct esk_session_token {
 
 /* Derives the signing keys from the cluster's keys. Call it before any login. */
 void esk_logins_share_sessions(struct esk_logins *logins, const struct esk_cluster_keys *keys);
-/* Returns a token for a key that the client has proved. Call it in the loop that holds the key. */
+/* Returns a token for a caller with a key or from the listener's file, in the connection's loop. A
+ * token of the second kind is valid only in this process. */
 struct esk_session_token esk_logins_open_session(const struct esk_logins *logins,
-                                                 const struct esk_key *key);
+                                                 const struct esk_connection *connection,
+                                                 const struct esk_caller *caller);
 
 #endif

@@ -24,9 +24,11 @@ bool esk_logins_is_token(const struct esk_logins *logins, struct esk_slice secre
     return false;
 }
 struct esk_session_token esk_logins_open_session(const struct esk_logins *logins,
-                                                 const struct esk_key *key) {
+                                                 const struct esk_connection *connection,
+                                                 const struct esk_caller *caller) {
     (void)logins;
-    (void)key;
+    (void)connection;
+    (void)caller;
     return (struct esk_session_token){0};
 }
 bool esk_login_has_certificate(const struct esk_connection *connection) {

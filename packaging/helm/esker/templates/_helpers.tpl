@@ -54,7 +54,7 @@ Kubernetes cannot add numbers in it, so a pod's index becomes the last digit of 
 {{- define "esker.outside" -}}
 {{- $external := .Values.external -}}
 {{- with include "esker.firstNodePort" . -}}
-{{ if $external.domain }}$(POD_NAME).{{ $external.domain }}{{ else }}$(HOST_IP){{ end }}:{{ div . 10 }}$(POD_INDEX)
+{{ if $external.domain }}$(POD_NAME).{{ $external.domain }}{{ else if $.Values.ipv6 }}[$(HOST_IP)]{{ else }}$(HOST_IP){{ end }}:{{ div . 10 }}$(POD_INDEX)
 {{- else -}}
 $(POD_NAME).{{ required "external.domain must name the DNS domain in which clients find the pods" $external.domain }}:{{ int ($external.kafkaPort | default 9094) }}
 {{- end -}}

@@ -106,7 +106,14 @@ spec:
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args:
             - --node-name=$(POD_NAME)
+            {{- if .Values.ipv6 }}
+            - --bind=:9000
+            - --bind-binary=:9001
+            - --bind-kafka=:9092
+            - --cluster-bind=:9003
+            {{- else }}
             - --cluster-bind=0.0.0.0:9003
+            {{- end }}
             - --cluster-advertise={{ $host }}:9003
             - --cluster-key=/run/secrets/cluster-key/key
             {{- if gt (int .Values.replicas) 1 }}
@@ -126,7 +133,7 @@ spec:
             - --bootstrap-key-file=/run/secrets/admin-key/key
             {{- end }}
             {{- if (.Values.external).enabled }}
-            - --listener=name=outside,protocol=kafka,bind=0.0.0.0:9094,advertise={{ include "esker.outside" . }}
+            - --listener=name=outside,protocol=kafka,bind={{ if not .Values.ipv6 }}0.0.0.0{{ end }}:9094,advertise={{ include "esker.outside" . }}
             {{- end }}
             {{- if $zoneImage }}
             - --config=/run/zone/esker.conf

@@ -309,11 +309,10 @@ void eski_replica_reconciler_apply(struct eski_effect *effect) {
                 add_topic(reconciliation_pass, &topic->groups);
             }
         }
-    } else if (effect->entry.kind == ESK_CATALOGUE_BROKER_SETTINGS) {
+    } else if (esk_change_sets_topic_defaults(&effect->entry)) {
         size_t position = 0;
         void *topic; /* The cluster's defaults may change the configuration of any topic. */
-        while (effect->entry.broker_settings.node == ESK_WHOLE_CLUSTER &&
-               esk_map_next(&effect->shard->catalogue.by_name, &position, NULL, &topic)) {
+        while (esk_map_next(&effect->shard->catalogue.by_name, &position, NULL, &topic)) {
             add_topic(reconciliation_pass, &((struct esk_topic *)topic)->groups);
         }
     } else {

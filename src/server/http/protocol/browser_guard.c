@@ -91,11 +91,15 @@ static bool is_listed_host(const struct esk_http *http, struct esk_slice name) {
     return false;
 }
 
-/* Returns whether a pattern of the list is the name, or is "*" followed by the name's end. */
+/* Returns whether a pattern of the list is the name, or is "*" followed by the name's end. The
+ * pattern "*." matches the names without a dot, which nobody can register. */
 static bool is_allowed_name(const char *list, struct esk_slice name) {
     for (size_t size; *(list += strspn(list, ", ")) != '\0'; list += size) {
         size = strcspn(list, ", ");
         size_t star = *list == '*';
+        if (star && size == 2 && memchr(name.data, '.', name.size) != NULL) {
+            continue;
+        }
         const struct esk_slice pattern =
             esk_slice(list + star, size - star - (list[size - 1] == '.'));
         size_t skipped = star && name.size > pattern.size ? name.size - pattern.size : 0;

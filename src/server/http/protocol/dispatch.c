@@ -6,6 +6,7 @@
 #include "server/http/protocol/browser_guard_private.h"
 #include "server/http/protocol/decompress_private.h"
 #include "server/http/protocol/reservation_private.h"
+#include "server/http/protocol/rest_proxy_private.h"
 
 #include "base/min_max.h"
 #include "broker/metadata/replica_set.h"
@@ -311,6 +312,18 @@ static bool inject_failure(struct esk_request *request) {
     return false;
 }
 
+static void refuse_without_route(struct esk_request *request) {
+    const char *route = eski_rest_proxy_replacement(request->path);
+    const char *advice = route ? "; instead of the API of Confluent's REST Proxy, use " : "";
+    route = route ? route : "";
+    if (request->response.allow) {
+        esk_respond_error_text(request, ESK_ERR_METHOD, "method not allowed; allowed: %s%s%s",
+                               request->response.allow, advice, route);
+    } else {
+        esk_respond_error_text(request, ESK_ERR_NOT_FOUND, "no such path%s%s", advice, route);
+    }
+}
+
 void eski_request_dispatch(struct esk_request *request, struct esk_slice body) {
     const struct esk_route *route = request->route;
     if (request->refusal) {
@@ -318,12 +331,7 @@ void eski_request_dispatch(struct esk_request *request, struct esk_slice body) {
         return;
     }
     if (!route) {
-        if (request->response.allow) {
-            esk_respond_error_text(request, ESK_ERR_METHOD, "method not allowed; allowed: %s",
-                                   request->response.allow);
-        } else {
-            esk_respond_error_text(request, ESK_ERR_NOT_FOUND, "no such path");
-        }
+        refuse_without_route(request);
         return;
     }
     if (inject_failure(request)) {

@@ -7,6 +7,7 @@
 #include "server/kafka/access/handlers.h"
 
 #include "base/time_units.h"
+#include "server/connection/listener.h"
 #include "server/kafka/access/sasl_private.h"
 #include "server/kafka/protocol/server.h"
 #include "server/login/login.h"
@@ -148,6 +149,8 @@ static void answer_token(struct esk_kafka_call *call, struct esk_slice token) {
                                     .token = token,
                                     .hash = exchange->mechanism->hash,
                                     .scram = &exchange->scram,
+                                    .file_users =
+                                        esk_connection_listener(call->session->connection)->users,
                                     .reply = esk_slice_text("")};
     enum esk_err err = token.size <= ESKI_SASL_TOKEN_BYTES_MAX
                            ? exchange->mechanism->step(step)
@@ -180,19 +183,24 @@ void esk_kafka_sasl_handshake(struct esk_kafka_call *call) {
     struct esk_kafka_session *session = call->session;
     const struct mechanism *chosen = NULL;
     struct esk_slice names[MECHANISM_COUNT];
+    struct esk_kafka_sasl_handshake_response response = {.mechanisms = {names, 0}};
+    const char *offered = esk_connection_listener(session->connection)->mechanisms;
     for (size_t i = 0; i < MECHANISM_COUNT; i++) {
-        names[i] = esk_slice_text(mechanisms[i].name);
-        chosen = esk_slice_equal(names[i], request->mechanism) ? &mechanisms[i] : chosen;
+        const struct esk_slice name = esk_slice_text(mechanisms[i].name);
+        if (offered == NULL || strstr(offered, mechanisms[i].name) != NULL) {
+            names[response.mechanisms.count++] = name;
+            chosen = esk_slice_equal(name, request->mechanism) ? &mechanisms[i] : chosen;
+        }
     }
-    struct esk_kafka_sasl_handshake_response response = {.mechanisms = {names, MECHANISM_COUNT}};
     if (session->sasl != NULL) {
         response.error_code = ESK_KAFKA_ERR_ILLEGAL_SASL_STATE;
         esk_kafka_close_after_response(call,
                                        "the client sent a SaslHandshake during authentication");
     } else if (chosen == NULL) {
         response.error_code = ESK_KAFKA_ERR_UNSUPPORTED_SASL_MECHANISM;
-        esk_kafka_close_after_response(call,
-                                       "the SASL mechanism must be PLAIN, SCRAM or OAUTHBEARER");
+        esk_kafka_close_after_response(
+            call, offered != NULL ? "the listener does not offer this SASL mechanism"
+                                  : "the SASL mechanism must be PLAIN, SCRAM or OAUTHBEARER");
     } else {
         struct exchange *exchange = esk_alloc_zeroed(1, sizeof *exchange);
         exchange->mechanism = chosen;

@@ -11,7 +11,8 @@
 /* State kept between the two steps of SCRAM. The API key is stored by id, so the second step sees
  * any change to the key or its verifier. */
 struct eski_scram {
-    uint64_t key_id;         /* The API key's id; 0 before the first step. */
+    uint64_t key_id; /* The API key's id, unless `file_user` is set. */
+    const struct esk_file_user *file_user;
     struct esk_slice header; /* The GS2 header. This slice and the next three point into `text`. */
     struct esk_slice transcript; /* The messages so far that the client's proof must cover. */
     struct esk_slice nonce, escaped_user;
@@ -23,6 +24,7 @@ struct eski_sasl_step {
     struct esk_slice token;
     enum esk_scram_hash hash;
     struct eski_scram *scram;
+    const struct esk_file_user *file_users; /* Those of the listener; may be NULL. */
     /* The mechanism sets the remaining members. */
     struct esk_slice reply;
     bool is_last; /* The client has sent its last token. */

@@ -8,6 +8,7 @@
 #include "server/kafka/access/sasl_private.h"
 
 #include "broker/access/keys.h"
+#include "security/file_users.h"
 #include "server/kafka/protocol/server.h"
 #include "wire/json/base64.h"
 
@@ -55,12 +56,11 @@ struct esk_slice eski_sasl_unescape(struct esk_kafka_call *call, struct esk_slic
 }
 
 /* Builds the server-first message, and saves the transcript that the client's proof must cover. */
-static enum esk_err challenge(struct eski_sasl_step *step, const struct esk_key *key,
-                              size_t header_bytes, struct esk_slice user,
-                              struct esk_slice client_nonce) {
+static enum esk_err challenge(struct eski_sasl_step *step,
+                              const struct esk_scram_verifier *verifier, size_t header_bytes,
+                              struct esk_slice user, struct esk_slice client_nonce) {
     struct esk_kafka_call *call = step->call;
     struct eski_scram *scram = step->scram;
-    const struct esk_scram_verifier *verifier = &key->about.verifiers[step->hash];
     uint8_t bits[NONCE_BYTES];
     esk_random_bytes(call->options->platform, bits, sizeof bits);
     struct esk_slice nonce =
@@ -74,7 +74,6 @@ static enum esk_err challenge(struct eski_sasl_step *step, const struct esk_key 
         return refuse_form(step, "a nonce or extension that is too long");
     }
     memcpy(scram->text, both.data, both.size);
-    scram->key_id = key->about.id;
     scram->escaped_user = esk_slice(scram->text + (user.data - step->token.data), user.size);
     scram->header = esk_slice(scram->text, header_bytes);
     scram->transcript = esk_slice(scram->text + header_bytes, both.size - header_bytes);
@@ -101,7 +100,14 @@ static enum esk_err answer_first(struct eski_sasl_step *step) {
     }
     struct esk_key *key;
     step->user = eski_sasl_unescape(step->call, user);
-    if (esk_broker_key_find(step->call->broker, step->user, &key, NULL) != ESK_OK) {
+    const struct esk_file_user *listed = esk_file_user_find(step->file_users, step->user);
+    bool has_key = esk_broker_key_find(step->call->broker, step->user, &key, NULL) == ESK_OK;
+    /* As in Kafka, a user of the configuration may have another password for SCRAM. */
+    if (listed != NULL && !(has_key && key->about.verifiers[step->hash].is_from_client)) {
+        step->scram->file_user = listed;
+        return challenge(step, &listed->verifiers[step->hash], header_bytes, user, nonce);
+    }
+    if (!has_key) {
         return refuse_credentials(step);
     }
     if (key->about.verifiers[step->hash].iterations == 0) {
@@ -109,7 +115,8 @@ static enum esk_err answer_first(struct eski_sasl_step *step) {
                         "the key has no credential for this mechanism: replace the key, give it "
                         "one, or use PLAIN");
     }
-    return challenge(step, key, header_bytes, user, nonce);
+    step->scram->key_id = key->about.id;
+    return challenge(step, &key->about.verifiers[step->hash], header_bytes, user, nonce);
 }
 
 /* Compares only the end of the nonce, because librdkafka before 2.6.1 prepends its own nonce a
@@ -143,23 +150,32 @@ static enum esk_err answer_final(struct eski_sasl_step *step) {
         esk_slice(step->token.data, step->token.size - rest.size - strlen(",p="));
     struct esk_slice transcript = concatenate(call, scram->transcript, ",", proved);
     char id[ESK_KEY_ID_BYTES];
-    struct esk_key *key;
+    struct esk_key *key = NULL;
     esk_key_id_format(scram->key_id, id);
-    if (esk_broker_key_find(call->broker, esk_slice_text(id), &key, NULL) != ESK_OK ||
-        !esk_scram_is_proof(step->hash, &key->about.verifiers[step->hash], transcript,
-                            esk_slice(proof, proof_bytes))) {
+    const struct esk_scram_verifier *verifiers = NULL;
+    if (scram->file_user != NULL) {
+        verifiers = scram->file_user->verifiers;
+    } else if (esk_broker_key_find(call->broker, esk_slice_text(id), &key, NULL) == ESK_OK) {
+        verifiers = key->about.verifiers;
+    }
+    if (verifiers == NULL || !esk_scram_is_proof(step->hash, &verifiers[step->hash], transcript,
+                                                 esk_slice(proof, proof_bytes))) {
         return refuse_credentials(step);
     }
     uint8_t signature[ESK_SCRAM_DIGEST_BYTES_MAX];
-    esk_scram_sign(step->hash, &key->about.verifiers[step->hash], transcript, signature);
+    esk_scram_sign(step->hash, &verifiers[step->hash], transcript, signature);
     step->reply =
         concatenate(call, esk_slice_text("v"), "=",
                     to_base64(call, esk_slice(signature, esk_scram_digest_bytes(step->hash))));
     step->is_last = true;
+    if (key == NULL) {
+        return esk_broker_caller_keyless(call->broker, ESK_PRINCIPAL_FILE, step->user,
+                                         &step->caller, &step->error);
+    }
     step->caller = esk_broker_caller_of(call->broker, key);
     return ESK_OK;
 }
 
 enum esk_err eski_sasl_scram(struct eski_sasl_step *step) {
-    return step->scram->key_id == 0 ? answer_first(step) : answer_final(step);
+    return step->scram->nonce.size == 0 ? answer_first(step) : answer_final(step);
 }

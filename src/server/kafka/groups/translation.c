@@ -87,6 +87,25 @@ static bool add_rule(void *rules, const struct esk_acl *acl) {
     return ((const struct esk_buffer *)rules)->size <= READABLE_BYTES_MAX;
 }
 
+/* With --allow-without-acl, adds all topics except those that ACLs keep from the caller. */
+static void add_open_topics(const struct esk_kafka_call *call, struct esk_buffer *rules) {
+    const struct esk_caller *caller = call->caller;
+    if (!esk_acl_table_is_open(caller->acls, ESK_RESOURCE_TOPIC, esk_slice("", 0))) {
+        return;
+    }
+    const struct esk_acl *acl;
+    esk_texts_add(rules, esk_slice_text("*"));
+    for (size_t at = 0; rules->size <= READABLE_BYTES_MAX &&
+                        (acl = esk_acl_table_next(caller->acls, &at)) != NULL;) {
+        if (acl->resource == ESK_RESOURCE_TOPIC &&
+            esk_authorize_topic(caller, call->need->topic, acl->name, NULL) != ESK_OK) {
+            struct esk_acl denied = *acl;
+            denied.permission = ESK_ACL_DENY;
+            (void)add_rule(rules, &denied);
+        }
+    }
+}
+
 struct esk_slice eski_kafka_readable(struct esk_kafka_call *call) {
     const struct esk_caller *caller = call->caller;
     const struct esk_key *key = caller->key;
@@ -97,9 +116,10 @@ struct esk_slice eski_kafka_readable(struct esk_kafka_call *call) {
     }
     if (!caller->admin) {
         esk_caller_each_acl(caller, call->need->topic, ESK_RESOURCE_TOPIC, add_rule, &rules);
+        add_open_topics(call, &rules);
     }
-    /* A caller is an admin without a key if authentication is off. */
-    if ((caller->admin && key == NULL) || rules.size > READABLE_BYTES_MAX) {
+    /* An admin has no such grant if it is a super user, or if authentication is off. */
+    if ((caller->admin && (key == NULL || !key->admin)) || rules.size > READABLE_BYTES_MAX) {
         rules.size = 0;
         esk_texts_add(&rules, esk_slice_text("*"));
     }

@@ -48,6 +48,7 @@ struct esk_kafka_options {
     const struct esk_kafka_api *apis; /* Ends with an entry whose name is NULL; borrowed. */
     /* Partitions of a topic that Metadata creates; 0 disables automatic creation. */
     uint32_t auto_create_partitions;
+    uint32_t default_partitions; /* For CreateTopics; 0 selects auto_create_partitions, or 1. */
     uint32_t connections_per_address_max;
     uint32_t idle_ms;                /* A connection closes after this long without a request. */
     uint32_t session_ms;             /* Time until a client must re-authenticate; 0 means never. */

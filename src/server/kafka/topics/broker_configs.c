@@ -86,7 +86,7 @@ static void add_server_configs(struct config_list *list) {
     add_text(list, "auto.create.topics.enable", ESKI_CONFIG_BOOLEAN,
              kafka_options->auto_create_partitions > 0 ? "true" : "false", "--auto-create-topics");
     add_number(list, "num.partitions", ESKI_CONFIG_INT, eski_default_partitions(list->call),
-               "--auto-create-topics, or 1");
+               "--default-partitions");
     add_number(list, "connections.max.idle.ms", ESKI_CONFIG_LONG, kafka_options->idle_ms,
                "--kafka-idle-timeout");
     add_number(list, "connections.max.reauth.ms", ESKI_CONFIG_LONG, kafka_options->session_ms,

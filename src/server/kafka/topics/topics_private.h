@@ -181,6 +181,9 @@ int32_t eski_controller(struct esk_kafka_call *call);
 
 /* Returns the partition count for a new topic whose request specifies none. */
 static inline uint32_t eski_default_partitions(const struct esk_kafka_call *call) {
+    if (call->options->default_partitions > 0) {
+        return call->options->default_partitions;
+    }
     return call->options->auto_create_partitions > 0 ? call->options->auto_create_partitions : 1;
 }
 

@@ -149,6 +149,9 @@ static void write_decision(struct check_call *call, struct esk_json_writer *writ
     const struct esk_caller *user = &call->caller;
     const enum esk_rule rule = call->rule;
     const char *reason = call->has_expired ? "The key has expired." : rules[rule].reason;
+    if (rule == ESK_RULE_ALLOW && call->acl.size == 0) {
+        reason = "No ACL applies to the resource, and --allow-without-acl is set.";
+    }
     esk_json_write_key(writer, "allowed");
     if (rule == ESK_RULE_OWNERSHIP && call->resource == ESK_RESOURCE_TRANSACTIONAL_ID) {
         /* Only the transaction coordinator knows the owner. */

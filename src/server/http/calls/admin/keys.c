@@ -445,7 +445,9 @@ void eski_whoami_run(struct esk_request *request) {
                     esk_broker_auth_required(request->broker) ? "required" : "off");
     esk_json_write_key(&writer, "admin");
     esk_json_write_bool(&writer, request->caller.admin);
-    if (!request->caller.admin && esk_acl_table_count(request->caller.acls) > 0) {
+    if (!request->caller.admin &&
+        (esk_acl_table_count(request->caller.acls) > 0 ||
+         esk_acl_table_is_open(request->caller.acls, ESK_RESOURCE_TOPIC, esk_slice("", 0)))) {
         esk_json_write_key(&writer, "acls_apply");
         esk_json_write_bool(&writer, true);
     }

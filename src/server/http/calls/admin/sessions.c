@@ -7,12 +7,15 @@
 void eski_session_create_run(struct esk_request *request) {
     const struct esk_logins *logins = esk_request_options(request)->logins;
     /* A session that could open the next session would never end. */
-    if (logins == NULL || request->caller.key == NULL || request->caller.expiry != NULL) {
+    if (logins == NULL ||
+        (request->caller.key == NULL && request->caller.source != ESK_PRINCIPAL_FILE) ||
+        request->caller.expiry != NULL) {
         esk_respond_error_text(request, ESK_ERR_INVALID,
                                "a session needs --auth required, and a password or a key's secret");
         return;
     }
-    const struct esk_session_token token = esk_logins_open_session(logins, request->caller.key);
+    const struct esk_session_token token =
+        esk_logins_open_session(logins, request->connection, &request->caller);
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
     esk_json_write_key(&writer, "token");

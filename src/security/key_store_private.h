@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Converts the key stores of Java and of OpenSSL to PEM. */
+#ifndef ESK_SECURITY_KEY_STORE_PRIVATE_H
+#define ESK_SECURITY_KEY_STORE_PRIVATE_H
+
+#include "base/error.h"
+#include "base/memory.h"
+
+/* Replaces the contents of a PKCS #12 file by its certificates and keys in PEM, and leaves other
+ * contents alone. A key stays encrypted with `password`, which may be NULL. Returns ESK_ERR_INVALID
+ * for a wrong password, for a key in a trust store, and for JKS. Blocks for milliseconds. */
+enum esk_err eski_key_store_to_pem(const char *path, const char *password, bool is_trust_store,
+                                   struct esk_buffer *contents, struct esk_error *error);
+
+#endif

@@ -1,0 +1,57 @@
+# SPDX-License-Identifier: Apache-2.0
+"""--topic-default, which stores cluster-wide defaults at the start."""
+import pytest
+
+from harness.waiting import until
+
+
+def defaults(broker):
+    answer = broker.client().get("/cluster/defaults").json
+    return {name: answer["config"][name] for name in answer["changed"]}
+
+
+def differing(broker):
+    broker.wait_for_event("ready")
+    return [line["setting"] for line in broker.events("topic-default-differs")]
+
+
+def test_defaults_outlast_the_option_and_yield_to_those_of_the_run_time(make_broker):
+    broker = make_broker("--topic=prices:2:compact", start=False)
+    broker.start("--topic-default=retention_ms=1h segment_ms=5", "--topic-default=segment.bytes=8k")
+    stored = {"retention_ms": 3600000, "segment_ms": 5, "segment_bytes": 8192}
+    assert defaults(broker.restart()) == stored
+    changed = {"segment_ms": 6}
+    for config in (changed, {"segment_bytes": 8192}):
+        assert broker.client().put("/cluster/defaults", {"config": config}).status == 200
+    broker.kill9()
+    broker.start("--topic-default=log.retention.ms=7 segment_ms=7 segment_bytes=7000")
+    assert defaults(broker) == stored | changed | {"retention_ms": 7}
+    assert differing(broker) == ["segment_bytes", "segment_ms"]
+    config = broker.client().get("/topics/prices").json["config"]
+    assert (config["retention_ms"], config["cleanup_policy"]) == (7, "compact")
+
+
+def test_a_joining_node_only_warns(make_cluster):
+    cluster = make_cluster(1, "--topic-default=retention_ms=5")
+    second = cluster.add("--topic-default=retention_ms=6 segment_ms=6")
+    assert differing(second) == differing(second.restart()) == ["retention_ms", "segment_ms"]
+    assert defaults(second) == {"retention_ms": 5}
+    cluster[1].restart("--topic-default=retention_ms=7")
+    until(lambda: defaults(second) == {"retention_ms": 7})
+
+
+@pytest.mark.hooks
+def test_defaults_are_stored_before_the_feature_option_defaults(make_cluster, monkeypatch):
+    monkeypatch.setenv("ESKER_PREVIOUS_RELEASE", "4")
+    node = make_cluster(1, "--topic-default=retention_ms=5")[1]
+    assert differing(node) == []
+    assert differing(node.restart("--topic-default=retention_ms=6")) == ["retention_ms"]
+    assert defaults(node) == {"retention_ms": 5}
+
+
+@pytest.mark.parametrize("item, cause", [
+    ("replicas=3", "no topic setting with a cluster-wide default"), ("retention_ms", "no value"),
+    ("segment_bytes=1k", "segment_bytes must be"), (" ", "empty")])
+def test_a_wrong_default_is_refused(make_broker, item, cause):
+    broker = make_broker(f"--topic-default={item}", start=False).start(ready=False)
+    assert broker.wait_exit() == 2 and cause in broker.log_text()
