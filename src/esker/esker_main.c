@@ -2,6 +2,7 @@
 /* The program esker: reads its options and runs the broker. */
 #include "base/standard_files.h"
 #include "esker/ephemeral.h"
+#include "esker/kafka/config.h"
 #include "esker/log_output.h"
 #include "esker/machine.h"
 #include "esker/node.h"
@@ -16,12 +17,10 @@
 #include <stdio.h>
 #include <unistd.h>
 
-static int print(void text(struct esk_buffer *out)) {
-    struct esk_buffer out;
-    esk_buffer_init(&out);
-    text(&out);
-    bool written = fwrite(out.data, 1, out.size, stdout) == out.size && fflush(stdout) == 0;
-    esk_buffer_fini(&out);
+/* Prints the text, and frees it. */
+static int print(struct esk_buffer *out) {
+    bool written = fwrite(out->data, 1, out->size, stdout) == out->size && fflush(stdout) == 0;
+    esk_buffer_fini(out);
     return written ? ESK_EXIT_CLEAN : ESK_EXIT_FAILURE;
 }
 
@@ -33,7 +32,8 @@ static int print_failure(const struct esk_error *error, int code) {
     return code;
 }
 
-static int serve(struct esk_options *options, const struct esk_listener_plans *listeners) {
+static int serve(struct esk_options *options, const struct esk_listener_plans *listeners,
+                 const struct esk_kafka_config *kafka) {
     struct esk_ephemeral ephemeral;
     struct esk_error error;
     if (esk_ephemeral_init(&ephemeral, options, &error) != ESK_OK) {
@@ -45,7 +45,8 @@ static int serve(struct esk_options *options, const struct esk_listener_plans *l
     log = esk_log_to_stderr(level, options->values[ESK_OPTION_LOG_FORMAT].number == 1);
     esk_machine_prepare(&log);
     esk_stop_serve(&log);
-    esk_options_warn(options, environ, &log);
+    esk_options_warn(options, &log);
+    esk_kafka_config_warn(kafka, environ, &log);
     int code = options->values[ESK_OPTION_STOP_ON_EOF].number && esk_stop_on_eof(&error) != ESK_OK
                    ? print_failure(&error, ESK_EXIT_FAILURE)
                    : esk_startup_run(options, listeners, &log);
@@ -53,32 +54,55 @@ static int serve(struct esk_options *options, const struct esk_listener_plans *l
     return code;
 }
 
-static int run(int argc, char **argv) {
-    struct esk_options options;
+static int configure_and_serve(struct esk_options *options) {
+    struct esk_kafka_config kafka;
     struct esk_listener_plans listeners = {0};
+    struct esk_buffer out = {0};
     struct esk_error error;
-    int code;
-    enum esk_err err = esk_options_parse(&options, argc, argv, environ, &error);
-    bool asks = err == ESK_OK && (options.values[ESK_OPTION_HELP].number ||
-                                  options.values[ESK_OPTION_VERSION].number);
-    if (err == ESK_OK && !asks) {
-        err = esk_tls_check(&options, &error);
-        err = err == ESK_OK ? esk_ephemeral_check(&options, &error) : err;
-        err = err == ESK_OK ? esk_oidc_options_check(&options, &error) : err;
-        err = err == ESK_OK ? esk_listener_plans_init(&listeners, &options, &error) : err;
-        err = err == ESK_OK ? esk_user_files_load(&listeners, &error) : err;
-        err = err == ESK_OK ? esk_node_options_check(&options, &error) : err;
+    int code = ESK_EXIT_USAGE;
+    enum esk_err err = esk_kafka_config_apply(&kafka, options, environ, &error);
+    err = err == ESK_OK ? esk_tls_check(options, &error) : err;
+    err = err == ESK_OK ? esk_ephemeral_check(options, &error) : err;
+    err = err == ESK_OK ? esk_oidc_options_check(options, &error) : err;
+    err = err == ESK_OK ? esk_listener_plans_init(&listeners, options, &error) : err;
+    err = err == ESK_OK ? esk_user_files_load(&listeners, &error) : err;
+    err = err == ESK_OK ? esk_node_options_check(options, &error) : err;
+    if (options->values[ESK_OPTION_PRINT_CONFIG].number) {
+        esk_kafka_config_print(&kafka, err == ESK_OK, &out);
+        code = print(&out);
+    } else if (err == ESK_OK) {
+        code = serve(options, &listeners, &kafka);
     }
     if (err != ESK_OK) {
+        struct esk_buffer lines = {0};
+        esk_kafka_config_refusals(&kafka, &lines);
+        if (lines.size > 0) {
+            esk_log_output_write((const char *)lines.data, lines.size);
+        }
+        esk_buffer_fini(&lines);
         code = print_failure(&error, ESK_EXIT_USAGE);
-    } else if (options.values[ESK_OPTION_HELP].number) {
-        code = print(esk_options_help);
-    } else if (asks) {
-        code = print(esk_options_version);
-    } else {
-        code = serve(&options, &listeners);
     }
     esk_listener_plans_fini(&listeners);
+    esk_kafka_config_fini(&kafka);
+    return code;
+}
+
+static int run(int argc, char **argv) {
+    struct esk_options options;
+    struct esk_buffer out = {0};
+    struct esk_error error;
+    int code;
+    if (esk_options_parse(&options, argc, argv, environ, &error) != ESK_OK) {
+        code = print_failure(&error, ESK_EXIT_USAGE);
+    } else if (options.values[ESK_OPTION_HELP].number) {
+        esk_options_help(&out);
+        code = print(&out);
+    } else if (options.values[ESK_OPTION_VERSION].number) {
+        esk_options_version(&out);
+        code = print(&out);
+    } else {
+        code = configure_and_serve(&options);
+    }
     esk_options_fini(&options);
     return code;
 }

@@ -4,6 +4,7 @@
 
 #include "catalogue/nodes/node_listeners.h"
 #include "esker/node.h"
+#include "security/principal.h"
 
 #include <stdlib.h>
 
@@ -14,13 +15,19 @@ static void log_open(const struct esk_listeners *listeners, const struct esk_lis
                                        esk_field_text("listener", plan->settings.name)};
     size_t count = plan->short_option != NULL ? 2 : 3;
     esk_log_line(listeners->log, ESK_LOG_INFO, "listening", "a listener is open", fields, count);
-    if (plan->settings.allows_anonymous) {
+    const struct esk_broker_options *options =
+        esk_broker_shard_options(esk_broker_shard(listeners->broker, 0));
+    bool is_open =
+        plan->settings.allows_anonymous &&
+        (options->allows_without_acl ||
+         esk_super_users_have(options->super_users, esk_slice_text(ESK_PRINCIPAL_ANONYMOUS_NAME)));
+    if (plan->settings.allows_anonymous && !is_open) {
         esk_log_line(listeners->log, ESK_LOG_INFO, "anonymous-listener",
                      "clients without credentials act as User:ANONYMOUS, with only what ACLs allow",
                      fields, count);
     }
     if (!esk_server_address_is_loopback(address) && plan->tls.client_authorities == NULL &&
-        !listeners->requires_auth) {
+        (is_open || !listeners->requires_auth)) {
         esk_log_line(listeners->log, ESK_LOG_WARN, "unprotected",
                      "anyone who can reach this address may read, write and delete without a key",
                      fields, count);

@@ -85,6 +85,7 @@ static enum esk_err read_setting(struct esk_options *options, char *line,
                         name);
     }
     bool set = given[option].is_overridden;
+    options->values[option].is_from_file = !set;
     struct esk_options checked = {0};
     size_t used = strlen(where);
     snprintf(where + used, sizeof(where) - used, "%s", name);

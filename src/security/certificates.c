@@ -140,7 +140,10 @@ static enum esk_err read_key(const char *path, const char *password, gnutls_x509
         int result = gnutls_x509_privkey_import2(key, &datum, GNUTLS_X509_FMT_PEM, password, 0);
         if (result == GNUTLS_E_DECRYPTION_FAILED) {
             err = esk_fail(error, ESK_ERR_INVALID, "--tls-key: %s is encrypted; %s", path,
-                           password != NULL ? "its password is wrong" : "remove its password");
+                           password != NULL
+                               ? "its password is wrong, or it is an EC key of keytool; convert "
+                                 "that to PEM with openssl pkcs12 -nodes, and then with openssl ec"
+                               : "remove its password");
         } else if (result < 0) {
             err = esk_fail(error, ESK_ERR_INVALID, "--tls-key: %s holds no valid key in PEM: %s",
                            path, gnutls_strerror(result));

@@ -1,10 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Several listeners, each with its own address, TLS and authentication."""
+import pathlib
 import signal
 import socket
 import ssl
-import pathlib
-import socket
 import subprocess
 
 import pytest
@@ -161,7 +160,8 @@ def test_settings_without_effect_get_warnings(make_broker):
     assert len(broker.events("listening", door="kafka")) == 1
     [ignored] = broker.events("kafka-variables-ignored", level="warn")
     assert set(ignored["variables"].split(", ")) >= {
-        "KAFKA_ADVERTISED_LISTENERS (use --listener)", "KAFKA_CFG_LOG_DIRS (use --data-dir)"}
+        "KAFKA_ADVERTISED_LISTENERS", "KAFKA_CFG_LOG_DIRS"}
+    assert "--kafka-env" in str(ignored)
     assert "KAFKA_PROCESS_ROLES" in ignored["without_option"]
     assert not any(text in broker.log_text() for text in ("a secret", "_SERVICE_", "KAFKA_PORT"))
 

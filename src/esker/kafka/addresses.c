@@ -1,0 +1,181 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the names, addresses and security protocols of Kafka's listeners, with the defaults of
+ * Kafka and of its images. */
+#include "esker/kafka/listeners_private.h"
+
+#include "esker/options_private.h"
+
+#include <ctype.h>
+#include <limits.h>
+#include <strings.h>
+#include <unistd.h>
+
+const char *eski_kafka_prefixed(struct esk_kafka_config *config,
+                                const struct eski_kafka_listener *listener, const char *name) {
+    return eski_kafka_name(config,
+                           eski_kafka_text(config, "listener.name.%s.%s", listener->name, name));
+}
+
+struct eski_kafka_setting *eski_kafka_take_for(struct esk_kafka_config *config,
+                                               const struct eski_kafka_listener *listener,
+                                               const char *name) {
+    return eski_kafka_take(config, eski_kafka_prefixed(config, listener, name))
+               ?: eski_kafka_take(config, name);
+}
+
+static bool is_for_controllers(struct esk_kafka_config *config, const char *name) {
+    /* Bitnami's older images name the controller's listener themselves. */
+    const char *names = eski_kafka_value(
+        eski_kafka_take(config, "controller.listener.names")
+            ?: eski_kafka_take(config, "control.plane.listener.name"),
+        eski_kafka_find(config, "zookeeper.connect") == NULL ? "CONTROLLER" : NULL);
+    const char *listed;
+    do {
+        listed = eski_kafka_item(config, &names, ",");
+    } while (listed != NULL && strcasecmp(listed, name) != 0);
+    return listed != NULL;
+}
+
+/* Parses a list of NAME://HOST:PORT, without the controllers' listeners. */
+static struct eski_kafka_listener *parse(struct esk_kafka_config *config,
+                                         struct eski_kafka_setting *setting, const char *list) {
+    struct eski_kafka_listener *first = NULL, **end = &first;
+    for (char *name; (name = eski_kafka_item(config, &list, ",")) != NULL;) {
+        char *at = name;
+        for (; isalnum((unsigned char)*at) || *at == '_' || *at == '-'; at++) {
+            *at = (char)toupper((unsigned char)*at);
+        }
+        if (at == name || strncmp(at, "://", 3) != 0 || strpbrk(at, ";${}\n") != NULL ||
+            !eski_option_is_address(at + 3, true)) {
+            eski_kafka_mark(config, setting, ESKI_REFUSED,
+                            "'%.100s' is no listener. Write NAME://HOST:PORT, without quotes or "
+                            "placeholders, and put commas between listeners.",
+                            name);
+            return NULL;
+        }
+        *at = '\0';
+        at += strlen("://");
+        if (!is_for_controllers(config, name)) {
+            /* In Java, 0.0.0.0 includes IPv6. */
+            bool is_any = strncmp(at, "0.0.0.0:", 8) == 0 || strncmp(at, "[::]:", 5) == 0;
+            *end = esk_arena_alloc(&config->arena, sizeof **end);
+            **end = (struct eski_kafka_listener){.name = name,
+                                                 .bind = is_any ? strrchr(at, ':') : at,
+                                                 .tls_keys = "",
+                                                 .users_key = "",
+                                                 .sasl_key = ""};
+            end = &(*end)->next;
+        }
+    }
+    return first;
+}
+
+static struct eski_kafka_listener *read_bound(struct esk_kafka_config *config) {
+    struct eski_kafka_setting *setting = eski_kafka_take(config, "listeners"),
+                              *advertised = eski_kafka_take(config, "advertised.listeners");
+    struct eski_kafka_listener *all;
+    if (setting != NULL) {
+        all = parse(config, setting, setting->value);
+    } else if (advertised != NULL && advertised->is_variable) {
+        /* Apache's and Confluent's images bind the advertised ports on all addresses. */
+        all = parse(config, setting = advertised, advertised->value);
+        for (struct eski_kafka_listener *each = all; each != NULL; each = each->next) {
+            each->bind = strrchr(each->bind, ':');
+        }
+        /* Bitnami's image keeps its one listener, whatever port a mapping gives it. */
+        if (all != NULL && all->next == NULL &&
+            strncmp(advertised->origin, "KAFKA_CFG_", 10) == 0) {
+            all->bind = ":9092";
+        }
+    } else {
+        struct eski_kafka_setting *host = eski_kafka_take(config, "host.name"),
+                                  *port = eski_kafka_take(config, "port");
+        all = parse(config, setting = port ?: host,
+                    eski_kafka_text(config, "PLAINTEXT://%s:%s", eski_kafka_value(host, ""),
+                                    eski_kafka_value(port, "9092")));
+    }
+    if (all == NULL) {
+        eski_kafka_mark(config, setting, ESKI_REFUSED,
+                        "It has no listener for clients. Add one, or remove this broker.");
+    }
+    return all;
+}
+
+/* Returns the advertised listeners of a configuration that lacks advertised.listeners. */
+static const char *implied_advertised(struct esk_kafka_config *config,
+                                      const struct eski_kafka_listener *first) {
+    struct eski_kafka_setting *host = eski_kafka_take(config, "advertised.host.name"),
+                              *port = eski_kafka_take(config, "advertised.port");
+    if (host != NULL || port != NULL) {
+        return eski_kafka_text(config, "%s://%s:%s", first->name, eski_kafka_value(host, ""),
+                               eski_kafka_value(port, strrchr(first->bind, ':') + 1));
+    }
+    /* Apache's image and confluent-local serve the host if they are not configured. */
+    bool is_configured = config->has_file || config->is_bitnami ||
+                         strcmp(first->bind, ":9092") != 0 ||
+                         eski_kafka_find(config, "listeners") != NULL ||
+                         eski_kafka_find(config, "zookeeper.connect") != NULL;
+    return is_configured ? "" : "PLAINTEXT://localhost:9092";
+}
+
+static void read_advertised(struct esk_kafka_config *config, struct eski_kafka_listener *all) {
+    struct eski_kafka_setting *setting = eski_kafka_find(config, "advertised.listeners");
+    const char *list = setting != NULL ? setting->value : implied_advertised(config, all);
+    for (const struct eski_kafka_listener *each = parse(config, setting, list); each != NULL;
+         each = each->next) {
+        struct eski_kafka_listener *bound = all;
+        while (bound != NULL && strcmp(bound->name, each->name) != 0) {
+            bound = bound->next;
+        }
+        char host[HOST_NAME_MAX + 1] = "";
+        if (bound == NULL) {
+            eski_kafka_mark(config, setting, ESKI_REFUSED,
+                            "Add its listener %s to listeners, or remove it here.", each->name);
+        } else if (*each->bind != ':') {
+            bound->advertised = each->bind;
+        } else if (strcmp(each->bind, strrchr(bound->bind, ':')) != 0 &&
+                   gethostname(host, HOST_NAME_MAX) == 0) {
+            bound->advertised = eski_kafka_text(config, "%s%s", host, each->bind);
+        }
+    }
+}
+
+static void read_protocol(struct esk_kafka_config *config, struct eski_kafka_listener *listener) {
+    struct eski_kafka_setting *map = eski_kafka_take(config, "listener.security.protocol.map");
+    const char *rest = eski_kafka_value(map, NULL), *protocol = listener->name;
+    for (const char *pair; (pair = eski_kafka_item(config, &rest, ",")) != NULL;) {
+        const char *name = eski_kafka_item(config, &pair, ":"),
+                   *value = eski_kafka_item(config, &pair, ":");
+        if (value == NULL || *pair != '\0' || strpbrk(name, "\"'") != NULL) {
+            eski_kafka_mark(
+                config, map, ESKI_REFUSED,
+                "Write NAME:PROTOCOL without quotes, and put commas between the pairs.");
+        } else if (strcasecmp(name, listener->name) == 0) {
+            protocol = value;
+        }
+    }
+    listener->has_sasl = strncasecmp(protocol, "SASL_", 5) == 0;
+    protocol += listener->has_sasl ? 5 : 0;
+    listener->has_tls = strcasecmp(protocol, "SSL") == 0;
+    if (!listener->has_tls && strcasecmp(protocol, "PLAINTEXT") != 0) {
+        eski_kafka_mark(config, map, ESKI_REFUSED,
+                        "Map the listener %s to PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL in "
+                        "listener.security.protocol.map.",
+                        listener->name);
+    }
+}
+
+struct eski_kafka_listener *eski_kafka_read_listeners(struct esk_kafka_config *config) {
+    struct eski_kafka_listener *all = read_bound(config);
+    for (struct eski_kafka_listener *each = all; each != NULL; each = each->next) {
+        read_protocol(config, each);
+        /* Without a host or a port, Esker advertises the address that the client has reached. */
+        if (*each->bind != ':' && strcmp(strrchr(each->bind, ':'), ":0") != 0) {
+            each->advertised = each->bind;
+        }
+    }
+    if (all != NULL) {
+        read_advertised(config, all);
+    }
+    return all;
+}

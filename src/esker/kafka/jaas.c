@@ -1,0 +1,133 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The syntax is that of javax.security.auth.login.Configuration, with C's two kinds of comments:
+ *
+ *   SECTION { MODULE FLAG NAME="VALUE"...; ... }; */
+#include "esker/kafka/jaas.h"
+
+#include "esker/properties.h"
+
+#include <fnmatch.h>
+
+#define BLANKS " \t\r\n\\" /* YAML's folding leaves the backslashes of continued lines behind. */
+#define MODULES "org.apache.kafka.common.security."
+#define USER_PREFIX "user_"
+
+struct scanner {
+    const char *at;
+    struct esk_arena arena;
+};
+
+static void skip_blanks(struct scanner *scanner) {
+    for (const char *end;;) {
+        scanner->at += strspn(scanner->at, BLANKS);
+        if (strncmp(scanner->at, "//", 2) == 0) {
+            scanner->at += strcspn(scanner->at, "\n");
+        } else if (strncmp(scanner->at, "/*", 2) == 0 &&
+                   (end = strstr(scanner->at + 2, "*/")) != NULL) {
+            scanner->at = end + 2;
+        } else {
+            return;
+        }
+    }
+}
+
+static bool take_sign(struct scanner *scanner, char sign) {
+    skip_blanks(scanner);
+    bool is_there = *scanner->at == sign;
+    scanner->at += is_there && sign != '\0';
+    return is_there;
+}
+
+/* Returns the next word or quoted text, or NULL. */
+static const char *take_word(struct scanner *scanner) {
+    skip_blanks(scanner);
+    const char quote = *scanner->at;
+    if (quote != '"' && quote != '\'') {
+        const struct esk_slice word =
+            esk_slice(scanner->at, strcspn(scanner->at, BLANKS "{};=\"'/"));
+        scanner->at += word.size;
+        return word.size > 0 ? esk_arena_text(&scanner->arena, word) : NULL;
+    }
+    struct esk_buffer text = {0};
+    for (scanner->at++; *scanner->at != quote && strchr("\n", *scanner->at) == NULL;
+         scanner->at++) {
+        scanner->at += *scanner->at == '\\' && scanner->at[1] != '\0';
+        esk_buffer_append(&text, scanner->at, 1);
+    }
+    const char *word =
+        *scanner->at == quote ? esk_arena_text(&scanner->arena, esk_buffer_slice(&text)) : NULL;
+    scanner->at += word != NULL;
+    esk_buffer_fini(&text);
+    return word;
+}
+
+void esk_jaas_add_user(struct esk_buffer *users, const char *name, const char *password) {
+    esk_property_encode(users, name);
+    esk_buffer_u8(users, '=');
+    esk_property_encode(users, password);
+    esk_buffer_u8(users, '\n');
+}
+
+static enum esk_err fail_syntax(struct esk_error *error) {
+    return esk_fail(error, ESK_ERR_INVALID,
+                    "the JAAS syntax is wrong; write MODULE required NAME=\"VALUE\", and end each "
+                    "module with a semicolon");
+}
+
+/* Only checks the syntax if `users` is NULL. */
+static enum esk_err read_module(struct scanner *scanner, struct esk_buffer *users,
+                                struct esk_error *error) {
+    const char *module = take_word(scanner);
+    if (module == NULL || take_word(scanner) == NULL) {
+        return fail_syntax(error);
+    }
+    if (users != NULL && fnmatch(MODULES "*", module, 0) != 0) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "Esker runs no login modules; list the users in " MODULES
+                        "plain.PlainLoginModule");
+    }
+    while (!take_sign(scanner, ';')) {
+        const char *name = take_word(scanner);
+        const char *value = name != NULL && take_sign(scanner, '=') ? take_word(scanner) : NULL;
+        if (value == NULL) {
+            return fail_syntax(error);
+        }
+        if (users == NULL || strcmp(module, MODULES "plain.PlainLoginModule") != 0 ||
+            fnmatch(USER_PREFIX "*", name, 0) != 0) {
+            continue;
+        }
+        if (fnmatch("*${*}*", value, 0) == 0) {
+            return esk_fail(error, ESK_ERR_INVALID,
+                            "a password has a placeholder, which Esker does not resolve; write the "
+                            "password itself");
+        }
+        esk_jaas_add_user(users, name + strlen(USER_PREFIX), value);
+    }
+    return ESK_OK;
+}
+
+enum esk_err esk_jaas_read_users(const char *text, const char *section, struct esk_buffer *users,
+                                 struct esk_error *error) {
+    struct scanner scanner = {.at = text};
+    enum esk_err err = ESK_OK;
+    bool is_found = section == NULL;
+    while (err == ESK_OK && !take_sign(&scanner, '\0')) {
+        const char *name = section != NULL ? take_word(&scanner) : NULL;
+        if (section == NULL) {
+            err = read_module(&scanner, users, error);
+        } else if (name == NULL || !take_sign(&scanner, '{')) {
+            err = fail_syntax(error);
+        } else {
+            bool is_wanted = strcmp(name, section) == 0;
+            is_found |= is_wanted;
+            while (err == ESK_OK && !take_sign(&scanner, '}')) {
+                err = read_module(&scanner, is_wanted ? users : NULL, error);
+            }
+            (void)take_sign(&scanner, ';');
+        }
+    }
+    esk_arena_fini(&scanner.arena);
+    return err == ESK_OK && !is_found
+               ? esk_fail(error, ESK_ERR_NOT_FOUND, "add the section %s to the JAAS file", section)
+               : err;
+}

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the users of Kafka's PlainLoginModule from a JAAS configuration. */
+#ifndef ESK_ESKER_KAFKA_JAAS_H
+#define ESK_ESKER_KAFKA_JAAS_H
+
+#include "base/error.h"
+#include "base/memory.h"
+
+/* Appends the users of a file's section to `users`, as lines for a listener's file of users. If
+ * `section` is NULL, the text has only login modules, like sasl.jaas.config. Returns
+ * ESK_ERR_NOT_FOUND if the section is missing, and ESK_ERR_INVALID for wrong syntax or a login
+ * module that is not Kafka's. No message quotes the text. */
+enum esk_err esk_jaas_read_users(const char *text, const char *section, struct esk_buffer *users,
+                                 struct esk_error *error);
+void esk_jaas_add_user(struct esk_buffer *users, const char *name, const char *password);
+
+#endif

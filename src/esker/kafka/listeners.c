@@ -1,0 +1,247 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Turns Kafka's listeners and its authorizer into options. Esker's other protocols reach the same
+ * data, so their listeners take the host and the protection of Kafka's strictest listener. */
+#include "esker/kafka/listeners_private.h"
+
+#include <fnmatch.h>
+
+struct translation {
+    struct esk_kafka_config *config;
+    struct eski_kafka_listener *listeners;
+    struct eski_kafka_listener strictest;
+    const char *given; /* The user's --listener, which may be empty. */
+    const char *text;  /* The new value of --listener. */
+    bool requires_auth;
+};
+
+static const char *port_of(const char *address) {
+    return strrchr(address, ':');
+}
+
+static const char *host_of(struct esk_kafka_config *config, const char *address) {
+    return eski_kafka_text(config, "%.*s", (int)(port_of(address) - address), address);
+}
+
+/* Orders listeners by their protection, and then by how many addresses they bind. */
+static int rank_of(const struct eski_kafka_listener *listener) {
+    const char *bind = listener->bind;
+    bool is_loopback = strncmp(bind, "127.", 4) == 0 || strncmp(bind, "localhost:", 10) == 0 ||
+                       strncmp(bind, "[::1]", 5) == 0;
+    return listener->has_sasl << 4 | listener->has_client_certificates << 3 |
+           listener->has_tls << 2 | (*bind == ':') << 1 | !is_loopback;
+}
+
+/* If one listener has SASL and another has the stricter TLS, the result has both. */
+static struct eski_kafka_listener find_strictest(const struct eski_kafka_listener *all) {
+    struct eski_kafka_listener best = *all;
+    for (const struct eski_kafka_listener *each = all; each != NULL; each = each->next) {
+        best = rank_of(each) > rank_of(&best) ? *each : best;
+    }
+    for (const struct eski_kafka_listener *each = all; each != NULL; each = each->next) {
+        if (each->has_tls + each->has_client_certificates >
+            best.has_tls + best.has_client_certificates) {
+            best.has_tls = true;
+            best.has_client_certificates = each->has_client_certificates;
+            best.tls_keys = each->tls_keys;
+        }
+    }
+    best.next = NULL;
+    return best;
+}
+
+static void apply_authorizer(struct esk_kafka_config *config, bool has_sasl) {
+    struct eski_kafka_setting *authorizer = eski_kafka_take(config, "authorizer.class.name");
+    if (authorizer == NULL) {
+        if (has_sasl) {
+            eski_kafka_give(config,
+                            eski_kafka_find(config, "listeners")
+                                ?: eski_kafka_find(config, "advertised.listeners"),
+                            ESK_OPTION_AUTH, "required");
+            eski_kafka_give(config, NULL, ESK_OPTION_SUPER_USERS, "*");
+        }
+        return;
+    }
+    if (fnmatch("kafka.security.*AclAuthorizer", authorizer->value, 0) != 0 &&
+        strcmp(authorizer->value, "org.apache.kafka.metadata.authorizer.StandardAuthorizer") != 0) {
+        eski_kafka_mark(config, authorizer, ESKI_REFUSED,
+                        "Esker runs no Java classes. Name "
+                        "org.apache.kafka.metadata.authorizer.StandardAuthorizer, and write the "
+                        "rules as ACLs.");
+    }
+    eski_kafka_give(config, authorizer, ESK_OPTION_AUTH, "required");
+    eski_kafka_give(config, authorizer, ESK_OPTION_STRICT_ACLS, "true");
+    struct eski_kafka_setting *super_users = eski_kafka_take(config, "super.users");
+    if (super_users != NULL && strcmp(super_users->value, "*") == 0) {
+        eski_kafka_mark(config, super_users, ESKI_REFUSED,
+                        "Kafka has no wildcard here. List the users, as in User:alice;User:bob.");
+    } else if (super_users != NULL) {
+        eski_kafka_give(config, super_users, ESK_OPTION_SUPER_USERS, super_users->value);
+    }
+    const char *name = "allow.everyone.if.no.acl.found";
+    if (eski_kafka_flag(config, name, false)) {
+        eski_kafka_give(config, eski_kafka_find(config, name), ESK_OPTION_ALLOW_WITHOUT_ACL,
+                        "true");
+    }
+}
+
+/* Returns whether a listener of the user has a key and a value that match the pattern. */
+static bool is_given(const struct translation *translation, const char *key, const char *pattern) {
+    struct esk_kafka_config *config = translation->config;
+    const char *rest = translation->given;
+    for (const char *pair; (pair = eski_kafka_item(config, &rest, ",;\n")) != NULL;) {
+        const char *name = eski_kafka_item(config, &pair, "="),
+                   *value = eski_kafka_item(config, &pair, "=");
+        if (value != NULL && strcmp(name, key) == 0 && fnmatch(pattern, value, FNM_CASEFOLD) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_port_given(const struct translation *translation, const char *address) {
+    return strcmp(port_of(address), ":0") != 0 &&
+           is_given(translation, "bind",
+                    eski_kafka_text(translation->config, "*%s", port_of(address)));
+}
+
+static void add(struct translation *translation, const char *protocol,
+                const struct eski_kafka_listener *listener) {
+    struct esk_kafka_config *config = translation->config;
+    const char *login = "";
+    if (translation->requires_auth && listener->has_sasl) {
+        login = eski_kafka_text(config, "%s%s", listener->users_key,
+                                strcmp(protocol, "kafka") == 0 ? listener->sasl_key : "");
+    } else if (translation->requires_auth && listener->has_client_certificates) {
+        login = config->is_users[ESK_OPTION_TLS_CLIENT_USERS] ? "" : ",tls-client-users=on";
+    } else if (translation->requires_auth && !config->is_users[ESK_OPTION_AUTH]) {
+        login = ",auth=off";
+    }
+    translation->text = eski_kafka_text(config, "%sname=%s,protocol=%s,bind=%s%s%s%s%s;",
+                                        translation->text, listener->name, protocol, listener->bind,
+                                        listener->advertised != NULL ? ",advertise=" : "",
+                                        listener->advertised ?: "", listener->tls_keys, login);
+}
+
+static void add_kafka_listeners(struct translation *translation) {
+    struct esk_kafka_config *config = translation->config;
+    struct eski_kafka_setting *setting =
+        eski_kafka_find(config, "listeners") ?: eski_kafka_find(config, "advertised.listeners");
+    const char *bind = eski_kafka_users_option(config, ESK_OPTION_BIND_KAFKA),
+               *advertised = eski_kafka_users_option(config, ESK_OPTION_ADVERTISE_KAFKA);
+    if (bind != NULL) {
+        if (setting != NULL) {
+            eski_kafka_mark(
+                config, setting, ESKI_IGNORED,
+                "--bind-kafka overrides it, with the protection of its strictest listener.");
+        }
+        bool keeps_advertised = translation->listeners->next == NULL &&
+                                eski_kafka_find(config, "advertised.listeners") != NULL;
+        bool is_off = strcmp(bind, "none") == 0;
+        translation->listeners = is_off ? NULL : &translation->strictest;
+        translation->strictest.bind =
+            is_off ? translation->strictest.bind : eski_kafka_text(config, "%s", bind);
+        translation->strictest.advertised =
+            keeps_advertised ? translation->strictest.advertised : NULL;
+    } else if (setting == NULL && is_given(translation, "protocol", "kafka")) {
+        translation->listeners = NULL; /* Only Kafka's default asks for a further listener. */
+    }
+    for (struct eski_kafka_listener *each = translation->listeners; each != NULL;
+         each = each->next) {
+        if (advertised != NULL && each->next != NULL) {
+            eski_kafka_mark(
+                config, setting, ESKI_REFUSED,
+                "--advertise-kafka cannot apply to several listeners. Use advertised.listeners.");
+        } else if (advertised != NULL) {
+            each->advertised = eski_kafka_text(config, "%s", advertised);
+        }
+        if (is_given(translation, "name", each->name) || is_port_given(translation, each->bind)) {
+            eski_kafka_mark(config, setting, ESKI_IGNORED, "--listener overrides the listener %s.",
+                            each->name);
+        } else {
+            add(translation, "kafka", each);
+        }
+    }
+    eski_kafka_replace(config, NULL, ESK_OPTION_BIND_KAFKA, "none");
+    eski_kafka_replace(config, NULL, ESK_OPTION_ADVERTISE_KAFKA, NULL);
+}
+
+/* Replaces the option's listener by a protected one. An address of the user stays, and so does the
+ * built-in default, which is on loopback. */
+static void add_other(struct translation *translation, enum esk_option option, const char *name,
+                      const char *protocol) {
+    struct esk_kafka_config *config = translation->config;
+    const struct esk_option_value *value = &config->options->values[option];
+    if (value->text == NULL || strcmp(value->text, "none") == 0) {
+        return;
+    }
+    struct eski_kafka_listener listener = translation->strictest;
+    bool keeps_address = config->is_users[option] || value->is_default;
+    listener.name = name;
+    listener.advertised = NULL;
+    listener.bind = eski_kafka_text(config, "%s%s",
+                                    host_of(config, keeps_address ? value->text : listener.bind),
+                                    port_of(value->text));
+    bool is_closed = is_given(translation, "name", name) ||
+                     is_port_given(translation, listener.bind) ||
+                     (value->is_default && is_given(translation, "protocol", protocol));
+    for (const struct eski_kafka_listener *each = translation->listeners;
+         each != NULL && !config->is_users[option]; each = each->next) {
+        if (strcmp(port_of(each->bind), port_of(listener.bind)) == 0) {
+            eski_kafka_mark(config, NULL, ESKI_IGNORED,
+                            "The listener %s has the port of --%s. Give that option another port.",
+                            each->name, esk_option_table[option].name);
+            listener.bind = "127.0.0.1:0";
+        }
+    }
+    if (!is_closed) {
+        add(translation, protocol, &listener);
+    }
+    eski_kafka_replace(config, NULL, option, NULL);
+}
+
+/* Keeps the protection against DNS rebinding on all addresses. */
+static void allow_hosts(struct esk_kafka_config *config, const struct eski_kafka_listener *all) {
+    const char *hosts = "*.";
+    for (; all != NULL; all = all->next) {
+        const char *host = all->advertised != NULL ? host_of(config, all->advertised) : "";
+        if (strchr(host, '.') != NULL && strpbrk(host, "[*") == NULL &&
+            host[strspn(host, "0123456789.")] != '\0') {
+            hosts = eski_kafka_text(config, "%s,%s", hosts, host);
+        }
+    }
+    eski_kafka_give(config, NULL, ESK_OPTION_ALLOWED_HOSTS, hosts);
+}
+
+void eski_kafka_apply_listeners(struct esk_kafka_config *config) {
+    struct translation translation = {.config = config,
+                                      .listeners = eski_kafka_read_listeners(config),
+                                      .given = eski_kafka_users_option(config, ESK_OPTION_LISTENER)
+                                                   ?: "",
+                                      .text = ""};
+    if (translation.listeners == NULL) {
+        return;
+    }
+    for (struct eski_kafka_listener *each = translation.listeners; each != NULL;
+         each = each->next) {
+        if (each->has_tls) {
+            eski_kafka_apply_tls(config, each);
+        }
+        if (each->has_sasl) {
+            eski_kafka_apply_sasl(config, each);
+        }
+    }
+    translation.strictest = find_strictest(translation.listeners);
+    apply_authorizer(config, translation.strictest.has_sasl);
+    translation.requires_auth =
+        strcmp(config->options->values[ESK_OPTION_AUTH].text, "required") == 0;
+    add_kafka_listeners(&translation);
+    add_other(&translation, ESK_OPTION_BIND, "http", "http");
+    add_other(&translation, ESK_OPTION_BIND_BINARY, "binary", "binary");
+    add_other(&translation, ESK_OPTION_BIND_REGISTRY, "registry", "http");
+    if (!translation.requires_auth ||
+        !(translation.strictest.has_sasl || config->is_users[ESK_OPTION_AUTH])) {
+        allow_hosts(config, translation.listeners);
+    }
+    eski_kafka_replace(config, NULL, ESK_OPTION_LISTENER,
+                       eski_kafka_text(config, "%s%s", translation.text, translation.given));
+}
