@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# Builds Esker's image from a clone, for the engine's architecture. `./do package` makes the same
-# image without an engine, and reads its settings from the last stage.
+# Builds Esker's images from a clone, for the engine's architecture. `./do package` makes the same
+# images without an engine, and reads their settings from the last two stages.
 FROM debian:12-slim AS build
 WORKDIR /source
 COPY tools/install-packages.sh tools/
@@ -14,7 +14,20 @@ RUN cmake --preset release -DCMAKE_C_FLAGS_RELWITHDEBINFO="$OPTIMIZATION -DNDEBU
 RUN python3 -B packaging/package.py --image-root build/release /image && \
     chown 10001:10001 /image/var/lib/esker
 
-FROM scratch
+FROM build AS build-kafka
+RUN python3 -B packaging/package.py --kafka-image-root build/release /kafka-image
+
+# `--target kafka` builds the image that takes the place of Kafka's images. Its entry point changes
+# to the user who owns the data's volume.
+FROM scratch AS kafka
+COPY --from=build-kafka /kafka-image /
+USER 0:0
+ENV PATH=/usr/bin ESKER_CONFIG=/etc/esker.conf ESKER_KAFKA_ENV=true
+EXPOSE 8081/tcp 9000/tcp 9001/tcp 9092/tcp
+VOLUME /var/lib/esker
+ENTRYPOINT ["/usr/bin/start-esker"]
+
+FROM scratch AS esker
 COPY --from=build /image /
 USER 10001:10001
 ENV PATH=/usr/bin ESKER_CONFIG=/etc/esker.conf

@@ -26,7 +26,10 @@ class Installation:
         run("cmake", "--install", build, "--prefix", self.tree)
         self.split_symbols()
         run("chmod", "-R", "a+rX,go-w", self.tree)
-        self.libraries = self.find_libraries()
+        # The broker loads libcurl itself, for a bucket or OIDC, and cjose for OIDC.
+        self.libraries = self.find_libraries(
+            {self.tree / name for name in PROGRAMS},
+            self.locate("libcurl-gnutls.so.4", "libcurl.so.4"), self.locate("libcjose.so.0"))
         if not any("llhttp" in path.name for path in self.libraries):
             add_notices(self.tree, {"node-llhttp"})  # It is compiled in.
         add_crate_notices(self.tree, "/usr/bin/rustc" if sysroot else "rustc")
@@ -52,11 +55,10 @@ class Installation:
                 return path
         sys.exit(f"the library {names[0]} is not in {self.library_folders()[0]}; install it")
 
-    def find_libraries(self) -> dict[Path, str]:
-        """Maps each library that the programs load to its package."""
-        # The broker loads libcurl itself, for a bucket or OIDC, and cjose for OIDC.
-        found = {self.locate("libcurl-gnutls.so.4", "libcurl.so.4"), self.locate("libcjose.so.0")}
-        unread = found | {self.tree / name for name in PROGRAMS}
+    def find_libraries(self, programs: set[Path], *loaded: Path) -> dict[Path, str]:
+        """Maps each library that the programs need or load to its package."""
+        found = set(loaded)
+        unread = found | programs
         while unread:
             needed = re.findall(r"\(NEEDED\).*\[(.+)\]", run("readelf", "--dynamic", *unread))
             unread = set(map(self.locate, needed)) - found

@@ -23,15 +23,16 @@ def digest(content: bytes) -> str:
 
 
 def image_options() -> str:
-    """Returns the image's /etc/esker.conf, in which the listeners accept any address."""
+    """Returns the image's /etc/esker.conf, in which the listeners accept any address.
+    src/esker/kafka/config.c recognises its lines."""
     options = (HERE / "esker.conf").read_text().replace("127.0.0.1", "0.0.0.0")
     return re.sub(r"#(\w+-kafka =)", r"\1", options)
 
 
-def image_settings() -> dict[str, object]:
-    """Returns the settings of the Dockerfile's last stage."""
-    stage = (HERE.parent / "Dockerfile").read_text().rpartition("\nFROM ")[2]
-    lines = dict(re.findall(r"(?m)^([A-Z]+) (.+)", stage))
+def image_settings(name: str) -> dict[str, object]:
+    """Returns the settings of a stage of the Dockerfile."""
+    stage = (HERE.parent / "Dockerfile").read_text().split(f" AS {name}\n")[1]
+    lines = dict(re.findall(r"(?m)^([A-Z]+) (.+)", stage.partition("\nFROM ")[0]))
     return {"User": lines["USER"], "Entrypoint": json.loads(lines["ENTRYPOINT"]),
             "Env": lines["ENV"].split(), "Volumes": {lines["VOLUME"]: {}},
             "ExposedPorts": {port: {} for port in lines["EXPOSE"].split()}}
@@ -58,6 +59,12 @@ def make_image_root(installed: Installation, root: Path) -> None:
 
 
 def make_image(installed: Installation, work: Path, out: Path) -> Path:
+    make_image_root(installed, work / "root")
+    layer = tar_of(work / "root", {DATA: (IMAGE_USER, IMAGE_USER)})
+    return pack_image(installed, layer, "esker", work, out)
+
+
+def pack_image(installed: Installation, layer: bytes, stage: str, work: Path, out: Path) -> Path:
     """An OCI image layout of one layer, with the list that older `docker load` reads instead."""
     layout = work / "layout"
 
@@ -68,8 +75,7 @@ def make_image(installed: Installation, work: Path, out: Path) -> Path:
         write(layout / blob_path(content), content)
         return {"mediaType": OCI + kind, "digest": digest(content), "size": len(content)}
 
-    make_image_root(installed, work / "root")
-    layer = tar_of(work / "root")
+    suffix = "" if stage == "esker" else f"-{stage}"
     packed = gzip.compress(layer, 6)
     config = json.dumps({
         "created": datetime.datetime.now(datetime.UTC).isoformat(timespec="seconds"),
@@ -77,7 +83,7 @@ def make_image(installed: Installation, work: Path, out: Path) -> Path:
         "os": "linux",
         "rootfs": {"type": "layers", "diff_ids": [digest(layer)]},
         "config": {
-            **image_settings(),
+            **image_settings(stage),
             "Labels": {"org.opencontainers.image.title": "esker",
                        "org.opencontainers.image.version": installed.version},
         },
@@ -88,7 +94,8 @@ def make_image(installed: Installation, work: Path, out: Path) -> Path:
         "config": add_blob("config.v1+json", config),
         "layers": [add_blob("layer.v1.tar+gzip", packed)],
     }).encode())
-    names = {tag: f"localhost/esker:{tag}" for tag in (installed.version, "latest")}
+    names = {tag: f"localhost/esker:{tag}"
+             for tag in (installed.version + suffix, "latest" + suffix)}
     manifests = [manifest | {"annotations": {"org.opencontainers.image.ref.name": tag,
                                              "io.containerd.image.name": name}}
                  for tag, name in names.items()]
@@ -97,6 +104,6 @@ def make_image(installed: Installation, work: Path, out: Path) -> Path:
     write(layout / "manifest.json", json.dumps(
         [{"Config": blob_path(config), "RepoTags": list(names.values()),
           "Layers": [blob_path(packed)]}]))
-    made = out / f"{installed.name}.oci.tar"
+    made = out / f"{installed.name}{suffix}.oci.tar"
     write(made, tar_of(layout))
     return made

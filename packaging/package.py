@@ -13,6 +13,7 @@ import tempfile
 from pathlib import Path
 
 from installation import Installation
+from kafka_image import OWNERS, make_kafka_image, make_kafka_image_root
 from oci_image import make_image, make_image_root
 from package_files import DOCUMENTS, HERE, LIBRARY, PROGRAMS, run, tar_of, write
 from python_wheel import make_wheel
@@ -77,6 +78,8 @@ def main() -> None:
     parser.add_argument("out", type=Path, help="the folder for the packages")
     parser.add_argument("--image-root", action="store_true",
                         help="write only the image's files, unpacked, as the Dockerfile needs them")
+    parser.add_argument("--kafka-image-root", action="store_true",
+                        help="do the same for the image tagged -kafka, as root")
     arguments = parser.parse_args()
     missing = [tool for tool in ("dpkg-shlibdeps", "patchelf") if not shutil.which(tool)]
     if missing:
@@ -89,7 +92,13 @@ def main() -> None:
         if arguments.image_root:
             make_image_root(installed, arguments.out)
             return
-        for make in (make_deb, make_tarball, make_wheel, make_image, make_symbols):
+        if arguments.kafka_image_root:
+            make_kafka_image_root(installed, arguments.out)
+            for folder, owner in OWNERS.items():
+                os.chown(arguments.out / folder, *owner)
+            return
+        for make in (make_deb, make_tarball, make_wheel, make_image, make_kafka_image,
+                     make_symbols):
             made = make(installed, Path(work, make.__name__), arguments.out)
             print(f"{made.stat().st_size / 1e6:5.1f} MB  {made}")
     write_checksums(installed.version, arguments.out)

@@ -27,10 +27,10 @@ def write(path: Path, content: str | bytes, mode: int = 0o644) -> None:
     path.chmod(mode)
 
 
-def tar_of(folder: Path) -> bytes:
-    """Archives the folder's contents. Root owns all but the image's data directory."""
+def tar_of(folder: Path, owners: dict[str, tuple[int, int]] | None = None) -> bytes:
+    """Archives the folder's contents. Root owns all paths that `owners` lacks."""
     def set_owner(entry: tarfile.TarInfo) -> tarfile.TarInfo:
-        entry.uid = entry.gid = IMAGE_USER if entry.name == DATA else 0
+        entry.uid, entry.gid = (owners or {}).get(entry.name, (0, 0))
         entry.uname = entry.gname = ""
         entry.mtime = int(entry.mtime)
         return entry

@@ -7,7 +7,8 @@ set -eu
 root=$(CDPATH= cd -- "$(dirname -- "$0")/.." && pwd)
 sysroot=$root/build/arm64-sysroot
 packages="$(sh "$root/tools/install-packages.sh" --list-libraries) libstdc++6 libcmocka-dev
-    libcurl4-gnutls-dev libstd-rust-web-dev"
+    libcurl4-gnutls-dev libstd-rust-web-dev
+    $(sh "$root/tools/install-packages.sh" --list-image-tools)"
 rust=$(dpkg-query -W -f '${Version}' rustc-web)
 [ "$(cat "$sysroot/recipe" 2>/dev/null)" != "$packages $rust" ] || exit 0
 

@@ -107,6 +107,7 @@ def run_parts(steps: Steps, preset: str, parts: list[str]) -> None:
                 "fuzz": ["sh", "tools/fuzz_briefly.sh"],
                 "containers": ["env", "ESKER_TEST_CONTAINERS=1", f"ESKER_CASES={CASES}",
                                "/usr/bin/python3", "-B", "tools/run_pytest.py", "-qsrs",
+                               "tests/further/kafka_image_test.py",
                                "tests/further/container_engine_test.py"]}
     if "containers" in parts:
         steps.run("packages for containers", "sh", "tools/install-packages.sh", "containers")

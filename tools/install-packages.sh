@@ -15,6 +15,8 @@ set -eu
 libraries="libc6-dev libgnutls28-dev libsimdjson-dev libisal-dev libxxhash-dev liblz4-dev
     libzstd-dev libsnappy-dev zlib1g-dev libunistring-dev libpcre2-dev libcjose-dev libssl-dev"
 [ "${1:-}" != --list-libraries ] || exec echo $libraries
+image_tools="busybox bash netcat-openbsd util-linux" # for packaging/kafka_image.py
+[ "${1:-}" != --list-image-tools ] || exec echo $image_tools
 
 [ "${ESKER_SKIP_PACKAGES:-0}" = 1 ] && exit 0
 
@@ -58,10 +60,11 @@ for group in "$@"; do
         ;;
     test)
         wanted="$wanted libcmocka-dev python3-pytest python3-requests curl procps util-linux
-            gnutls-bin kcat python3-pip python3-jwt python3-cryptography python3-confluent-kafka"
+            gnutls-bin kcat python3-pip python3-jwt python3-cryptography python3-confluent-kafka
+            openssl"
         ;;
     package)
-        wanted="$wanted dpkg-dev patchelf git"
+        wanted="$wanted dpkg-dev patchelf git $image_tools"
         ;;
     arm64)
         if [ "$system-$(uname -m)" != debian-12-x86_64 ]; then
@@ -71,11 +74,11 @@ for group in "$@"; do
         wanted="$wanted g++-aarch64-linux-gnu qemu-user mmdebstrap cargo-web rustc-web"
         ;;
     containers)
-        wanted="$wanted podman runc netavark aardvark-dns"
+        wanted="$wanted podman runc netavark aardvark-dns dpkg-dev patchelf $image_tools"
         ;;
     check)
         wanted="$wanted dpkg-dev patchelf mmdebstrap umoci iproute2 iptables git openssl"
-        wanted="$wanted libfaketime"
+        wanted="$wanted libfaketime $image_tools"
         wanted="$wanted libuv1-dev" # the upgrade tests build fc3bc13, which needs it
         wanted="$wanted clang llvm ccache python3-venv $fuzzer"
         wanted="$wanted shellcheck fish zsh mandoc groff-base jq strace qemu-user"

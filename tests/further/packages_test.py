@@ -127,7 +127,7 @@ def test_the_image_runs_as_its_configuration_says(packages, data_root):
     need("umoci")
     layout, bundle = data_root / "layout", data_root / "bundle"
     layout.mkdir()
-    run("tar", "-C", layout, "-xf", *packages.glob("*.oci.tar"))
+    run("tar", "-C", layout, "-xf", *packages.glob("*64.oci.tar"))
     tag = (ROOT / "VERSION").read_text().strip()
     assert run("umoci", "list", "--layout", layout).split() == [tag, "latest"]
     run("umoci", "unpack", "--image", f"{layout}:{tag}", bundle)
