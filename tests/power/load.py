@@ -18,7 +18,6 @@ from harness.transactions import Producer, committed_values
 from harness.waiting import until
 from power.disk import Power
 
-STEPS_MAX = 40  # On a full disk, the flush that cuts the power may never come.
 TIMEOUT_S = 5  # On a full disk, a request may wait for room.
 
 
@@ -62,9 +61,9 @@ class Load(abc.ABC):
     @abc.abstractmethod
     def check(self, client: Any) -> None: ...
 
-    def run(self, broker: Any, seed: int) -> None:
+    def run(self, broker: Any, seed: int, steps: int) -> None:
         client, dice = broker.client(TIMEOUT_S), random.Random(seed)
-        for _ in range(STEPS_MAX):
+        for _ in range(steps):
             if self.power.is_off:
                 return
             try:

@@ -6,15 +6,17 @@ import random
 from typing import Any
 
 from harness.cluster import Cluster
-from harness.waiting import until
+from harness.waiting import TIMEOUT_S, until
 from power.disk import Disk, Power
 from power.load import Administration, Load, Log, Table, Transactions, require
 
 OPTIONS = ("--shards", "2", "--journal-file-bytes", "4MiB", "--memory", "64MiB",
            "--retention-interval", "500ms")
 SITUATIONS = ("load", "recovery", "full disk", "load", "load")
-# A cut comes after at most this many flushes for each broker.
-LOAD_FLUSHES_MAX = 250
+# The most steps of each client before a cut. The long runs fill and recycle journal files.
+STEPS = (40, 40, 250)
+# These bound the number of flushes that each broker makes before a cut.
+FLUSHES_PER_STEP = 7
 RECOVERY_FLUSHES_MAX = 30
 
 
@@ -106,12 +108,14 @@ class Site:
     def cut_under_load(self, is_full: bool) -> None:
         for disk in self.disks if is_full else []:
             disk.fill(self.dice.choice([0, 64 << 10, 1 << 20]))
-        self.power.cut_after(self.dice.randrange(LOAD_FLUSHES_MAX * len(self.disks)))
+        steps = STEPS[0] if is_full else self.dice.choice(STEPS)
+        self.power.cut_after(self.dice.randrange(steps * FLUSHES_PER_STEP * len(self.disks)))
         with concurrent.futures.ThreadPoolExecutor(len(self.loads)) as pool:
-            runs = [pool.submit(load.run, self.dice.choice(self.brokers), self.dice.getrandbits(31))
-                    for load in self.loads]
+            runs = [pool.submit(load.run, self.dice.choice(self.brokers), self.dice.getrandbits(31),
+                                steps) for load in self.loads]
             try:
-                until(lambda: self.power.is_cut_due or all(run.done() for run in runs), "the cut")
+                until(lambda: self.power.is_cut_due or all(run.done() for run in runs), "the cut",
+                      5 * TIMEOUT_S)
             finally:
                 self.cut_power()
         for run in runs:
