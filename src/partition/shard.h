@@ -59,6 +59,8 @@ struct esk_log_shard_options {
      * peers_context. The name is borrowed until the next loop iteration. The function may be
      * NULL. */
     const char *(*topic_of)(void *context, uint64_t group_id, uint32_t *partition);
+    /* Likewise returns a node's name, or else its address, or else "". */
+    const char *(*node_name_of)(void *context, uint32_t node);
     /* Called in the loop with peers_context when a leader has deleted the records in the offsets
      * [first_offset, end_offset). Must not call the partition. May be NULL. */
     void (*records_removed)(void *context, uint64_t group_id, uint64_t first_offset,

@@ -125,7 +125,8 @@ def test_the_cluster_is_unavailable_while_a_majority_waits_for_a_copy(cluster):
     until(lambda: reasons(client).get("commits_stuck", "").startswith(f"node {leader.node} "),
           lambda: reasons(client))
     assert client.get("/cluster/health").json["verdict"] == "unavailable"
-    leader.wait_for_event("commits-stuck", topic="t", node=3, cause="its replica is catching up")
+    leader.wait_for_event("commits-stuck", topic="t", node=3, cause="its replica is catching up",
+                          name=cluster[3].cluster_address)
     throttle(leader, "t", 10**9)
     until(lambda: write(client) == 200 and "commits_stuck" not in reasons(client))
 

@@ -57,7 +57,7 @@ def test_authentication_is_turned_on_and_off_node_by_node(make_cluster):
         "ResourceTypeFilter": 1, "PatternTypeFilter": 1, "Operation": 1, "PermissionType": 1,
     }])["FilterResults"]
     assert result["ErrorCode"] == Errors.CLUSTER_AUTHORIZATION_FAILED
-    with pytest.raises(AssertionError, match="node 1 requires"):
+    with pytest.raises(AssertionError, match=r"\(node 1\) requires"):
         set_password(kafka, "bootstrap", "mine")
     guesser = cluster[3].kafka()
     guesser.call("SaslHandshake", 1, Mechanism="SCRAM-SHA-256")

@@ -62,7 +62,7 @@ def test_the_cluster_page_explains_a_tight_disk_and_its_move(make_disk, make_clu
     throttle(cluster[1], "t", 1000)
     disks[0].leave(150 << 20)
     tab = visit(cluster[1], "/cluster", hurry=True)
-    tab.wait("document.body.innerText.includes('node 1 stays above 80 %: no other node has room')")
+    tab.wait("document.body.innerText.includes('(node 1) stays above 80 %: no other node has')")
     tab.wait("""[...document.querySelectorAll('[aria-label="Disk use"] path.others')]
                 .some(part => part.getBBox().width > 75)""")
     cluster.add(data_dir=make_disk(1000).data_dir)
@@ -73,7 +73,8 @@ def test_a_replica_that_catches_up_shows_the_remaining_bytes_and_time(cluster, v
     begin_slow_copy(cluster, "t")
     tab = visit(cluster[1], "/topics/t/replicas", hurry=True)
     tab.rows("Replicas", 1)
-    tab.wait(r"/^out of sync: node 3, \d+ KiB to copy, about \S+ min/.test(rows('Replicas')[0][1])")
+    tab.wait(r"/^out of sync: \S+ \(node 3\), \d+ KiB to copy, about \S+ min/"
+             ".test(rows('Replicas')[0][1])")
 
 
 def test_an_open_transaction_is_listed_and_can_be_aborted(broker, client, visit):

@@ -4,7 +4,8 @@ import re
 
 import pytest
 
-from harness.incidents import INCIDENTS, hanging_transaction, stuck_consumer
+from harness.certificates import Authority
+from harness.incidents import INCIDENTS, commit, hanging_transaction, stuck_consumer
 from harness.transactions import Producer
 from harness.waiting import until
 
@@ -38,6 +39,21 @@ def test_an_id_that_looks_like_an_option_stays_out_of_the_remedy(broker, client)
         Producer(broker.kafka(), name).send("t", "open")
     until(lambda: re.search("(?s)transaction --a has .* 2 such .*`esk txn abort ID`",
                             broker.esk("status", "--stuck-after", "1ms").stdout))
+
+
+def test_every_node_reports_the_problems_of_the_others(make_cluster, tmp_path):
+    cluster, old = make_cluster(1), Authority(tmp_path).expired_server()
+    cluster.add("--node-name", "elm", "--listener",
+                f"name=outside,protocol=binary,bind={cluster.reserve_address()},"
+                f"tls-cert={old.certificate},tls-key={old.key}")
+    client = cluster.settle()[1].client()
+    client.create_topic("orders")
+    client.produce("orders", "unread")
+    commit(client, "billing", 0)
+    Producer(cluster.settle().leader("orders").kafka(), "job").send("orders", "open")
+    expected = r"(?s)certificate of elm \(node 2\).*transaction job .* of orders .*group billing"
+    until(lambda: all(re.search(expected, node.esk("status", "--stuck-after", "1ms").stdout)
+                      for node in cluster))
 
 
 def test_a_shared_kafka_address_is_a_warning(make_cluster):

@@ -13,6 +13,7 @@
 
 #include "base/min_max.h"
 #include "base/mutation.h"
+#include "broker/metadata/replica_set.h"
 #include "platform/descriptors.h"
 #include "storage/space/disk_full.h"
 #include "storage/space/pool.h"
@@ -75,6 +76,10 @@ static const char *topic_of(void *context, uint64_t group_id, uint32_t *partitio
                                                                                         : NULL;
 }
 
+static const char *node_name_of(void *shard, uint32_t node) {
+    return esk_broker_node_name(shard, node);
+}
+
 void eski_shard_options(struct esk_broker *broker, uint32_t index, const char *journal,
                         struct esk_log_shard_options *options) {
     const struct esk_broker_options *given = &broker->options;
@@ -121,6 +126,7 @@ void eski_shard_options(struct esk_broker *broker, uint32_t index, const char *j
         .peers = given->network != NULL ? &eski_peer_ops : NULL,
         .peers_context = &broker->shards[index],
         .topic_of = topic_of,
+        .node_name_of = node_name_of,
         .records_removed = esk_broker_records_removed,
     };
 }

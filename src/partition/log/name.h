@@ -26,4 +26,10 @@ static inline struct eski_partition_name eski_partition_name(const struct esk_lo
     return eski_partition_name_in(shard, shard->options.peers_context, group_id);
 }
 
+static inline const char *eski_node_name(const struct esk_log_shard *shard, uint32_t node) {
+    return shard->options.node_name_of != NULL
+               ? shard->options.node_name_of(shard->options.peers_context, node)
+               : "";
+}
+
 #endif

@@ -378,6 +378,8 @@ static void log_damage(const struct eski_install_snapshot *install, bool is_refu
                        : "a leader's segment is damaged, and no intact copy is available; see "
                          "docs/guides/recovery.md",
             esk_field_u64("node", esk_replica_node(install->leader)),
+            esk_field_text("name", eski_node_name(install->partition->shard,
+                                                  esk_replica_node(install->leader))),
             esk_field_text("topic", name.topic), esk_field_u64("partition", name.partition),
             esk_field_u64("group", install->partition->group_id),
             esk_field_u64("offset", install->writer.damage_offset),

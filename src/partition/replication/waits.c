@@ -49,7 +49,9 @@ static void log_stuck_leader(const struct esk_partition *partition, bool awaits_
     ESK_LOG(partition->shard->options.log, ESK_LOG_WARN, "commits-stuck",
             "a partition has committed nothing for 5 s, because it waits for a node",
             esk_field_text("topic", name.topic), esk_field_u64("partition", name.partition),
-            esk_field_u64("node", node), esk_field_text("cause", cause));
+            esk_field_u64("node", node),
+            esk_field_text("name", eski_node_name(partition->shard, node)),
+            esk_field_text("cause", cause));
 }
 
 /* `next` is the entry that has waited since the last tick, or NULL. */

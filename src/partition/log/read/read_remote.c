@@ -7,6 +7,8 @@
 
 #include "base/mutation.h"
 #include "base/time_units.h"
+#include "model/node_label.h"
+#include "partition/log/name.h"
 
 #include <inttypes.h>
 
@@ -20,10 +22,10 @@ static enum esk_err look_up(struct esk_partition *partition, struct esk_tier_cac
         return ESK_OK;
     }
     if (shard->reads.tier == NULL) {
-        esk_fail(error, ESK_ERR_COLD_STORAGE,
-                 "offset %" PRIu64 " is in tiered storage, and node %" PRIu32
-                 " runs without --tier",
-                 lookup->offset, shard->options.node);
+        esk_fail(
+            error, ESK_ERR_COLD_STORAGE,
+            "offset %" PRIu64 " is in tiered storage, and %s runs without --tier", lookup->offset,
+            esk_node_label(shard->options.node, eski_node_name(shard, shard->options.node)).text);
         return ESK_ERR_COLD_STORAGE;
     }
     ESK_ASSERT(lookup->end_offset <= eski_files_start(partition));
