@@ -29,6 +29,8 @@ def test_a_lone_stale_node_says_what_it_cannot_know(make_cluster, tmp_path):
     assert client.get("/topics/orders").json["unconfirmed_partitions"] == [0]
     for command in "consume orders", "topic list --json", "search orders --contains ack":
         assert lone.esk(*command.split(), check=False).stderr.count("is unconfirmed") == 1
+    search = lone.esk("search", "orders", "--contains", "ack", check=False)
+    assert search.returncode == 3 and "no record matches" not in search.stderr
     status = lone.esk("status")
     assert "have not answered for at least" in status.stdout and status.stderr == ""
 

@@ -146,6 +146,12 @@ int esk_search(struct esk_session *session) {
     }
     esk_buffer_fini(&search.conditions);
     code = eski_consume_fini(consumer, code);
+    if (code == ESK_EXIT_DONE && session->is_unconfirmed && consumer->left > 0) {
+        return esk_print_error(EXIT_SEARCH_FAILED,
+                               "the search is incomplete: it covered %" PRIu64
+                               " offsets of %s, up to an unconfirmed end",
+                               search.scanned, consumer->topic);
+    }
     if (code == ESK_EXIT_DONE && consumer->printed == 0) {
         return esk_print_error(EXIT_NO_MATCH, "no record matches in %" PRIu64 " offsets of %s",
                                search.scanned, consumer->topic);
