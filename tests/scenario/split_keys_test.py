@@ -32,6 +32,10 @@ def test_only_topics_whose_clients_disagree_are_named(broker, client):
     assert "partitioner=murmur2" in event["remedy"]
     assert [each["topic"] for each in broker.events("keys-split")] == ["http-first", "kafka-first"]
     assert client.get("/readyz").status == 200
+    assert "the keys of kafka-first into" in broker.esk("status", "--require", "healthy").stdout
+    assert b"the keys of a topic into" in client.get("/cluster/health").body
+    broker.esk("topic", "delete", "kafka-first", "http-first")
+    assert "warning" not in broker.esk("status").stdout
 
 
 @pytest.mark.slow
@@ -45,3 +49,5 @@ def test_a_leader_notices_the_keys_that_another_node_forwards(cluster):
     leader = cluster[rows[wrong]["leader"]]
     until(lambda: write_with_kafka(leader, "t", wrong))
     assert "murmur2_random" in leader.wait_for_event("keys-split")["remedy"]
+    named = f"`keys-split` on {leader.cluster_address} (node {leader.node})"
+    until(lambda: named in cluster[other].esk("status").stdout)

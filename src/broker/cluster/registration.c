@@ -39,7 +39,7 @@ struct esk_heartbeat_stats eski_own_heartbeat_stats(const struct esk_broker_shar
         .wall_ms = esk_broker_has_level(broker, ESK_LEVEL_REPAIR)
                        ? esk_broker_clock_reading_ms(broker)
                        : 0,
-        .conditions = esk_broker_sent_conditions(broker),
+        .conditions = esk_broker_sent_conditions(shard0),
         .is_full = !esk_broker_has_room(broker),
         .free_bytes = atomic_load(&broker->registration->free_bytes),
         .total_bytes = esk_broker_has_level(broker, ESK_LEVEL_DISK_BALANCE)

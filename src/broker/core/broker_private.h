@@ -142,6 +142,7 @@ struct esk_broker {
     atomic_bool serving;
     atomic_bool disk_fills_up;     /* The disk will be full within hours. Shard 0 writes it. */
     atomic_uint raised_conditions; /* See esk_broker_set_condition. */
+    atomic_uint_fast64_t split_keys_group; /* A Raft group of esk_split_keys_topic, or 0. */
     atomic_bool is_failing, failed;
     struct esk_error failure; /* Written after is_failing is set and before `failed` is set. */
     atomic_uint waiting;    /* Shards that have not finished the current step of a start or stop. */

@@ -23,6 +23,12 @@ bool esk_topic_splits_keys(const struct esk_broker_shard *shard, const struct es
            now >= atomic_load(&samples->own_elsewhere);
 }
 
+const struct esk_topic *esk_split_keys_topic(const struct esk_broker_shard *shard) {
+    const struct esk_topic *topic =
+        esk_catalogue_topic_of(&shard->catalogue, atomic_load(&shard->broker->split_keys_group));
+    return topic != NULL && topic->serving && esk_topic_splits_keys(shard, topic) ? topic : NULL;
+}
+
 const char *esk_split_keys_remedy(const struct esk_topic *topic) {
     return topic->config.partitioner == ESK_PARTITIONER_MURMUR2
                ? "Let the Kafka clients hash with murmur2 as Java does; in librdkafka, set "
@@ -44,8 +50,11 @@ static void observe(struct esk_broker_shard *shard, const struct esk_topic *topi
         return;
     }
     atomic_store(deadline, until);
-    if (esk_topic_splits_keys(shard, topic) && now >= atomic_load(&samples->warned) &&
-        now >= atomic_exchange(&samples->warned, until)) {
+    if (!esk_topic_splits_keys(shard, topic)) {
+        return;
+    }
+    atomic_store(&shard->broker->split_keys_group, esk_partition_group(&topic->groups, 0));
+    if (now >= atomic_load(&samples->warned) && now >= atomic_exchange(&samples->warned, until)) {
         ESK_LOG(shard->broker->options.log, ESK_LOG_WARN, "keys-split",
                 "Kafka clients put this topic's keys into other partitions than HTTP and ES01 do, "
                 "so the records of one key lose their order",

@@ -17,6 +17,8 @@ void esk_split_keys_sample(struct esk_broker_shard *shard, uint64_t group_id, ui
 void esk_split_keys_note_kafka(struct esk_broker_shard *shard, uint64_t group_id);
 /* Returns whether both kinds of client have written keys in the last hour, and disagree. */
 bool esk_topic_splits_keys(const struct esk_broker_shard *shard, const struct esk_topic *topic);
+/* Returns the topic in which this node has most recently noticed that, or NULL if it has ended. */
+const struct esk_topic *esk_split_keys_topic(const struct esk_broker_shard *shard);
 /* Returns the sentence that says how to make the clients agree. */
 const char *esk_split_keys_remedy(const struct esk_topic *topic);
 

@@ -8,6 +8,7 @@
 #include "broker/access/authorizer.h"
 #include "broker/cluster/health/conditions.h"
 #include "broker/core/broker_private.h"
+#include "broker/metadata/split_keys.h"
 #include "broker/report/health_private.h"
 #include "broker/tier/tier.h"
 
@@ -128,6 +129,12 @@ static const char *detail_of(const struct eski_health_job *job, enum esk_reason 
     if (reason == ESK_REASON_KAFKA_ADDRESS_SHARED && !query->hides_addresses) {
         esk_buffer_append(out, list->nodes[0]->shared_address.data,
                           list->nodes[0]->shared_address.size);
+    }
+    const struct esk_topic *split =
+        reason == ESK_REASON_KEYS_SPLIT ? esk_split_keys_topic(job->home) : NULL;
+    if (split != NULL && query->caller != NULL &&
+        esk_caller_sees_topic(query->caller, esk_slice_text(split->name))) {
+        return split->name;
     }
     if (reason == ESK_REASON_OBJECT_STORE_FAILING && query->caller != NULL &&
         query->caller->admin &&

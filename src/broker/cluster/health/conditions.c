@@ -5,6 +5,7 @@
 #include "broker/cluster/health/clocks.h"
 #include "broker/cluster/registration_private.h"
 #include "broker/core/broker_private.h"
+#include "broker/metadata/split_keys.h"
 #include "transport/cluster.h"
 
 uint32_t esk_broker_conditions(const struct esk_broker *broker) {
@@ -57,11 +58,17 @@ uint32_t esk_broker_conditions(const struct esk_broker *broker) {
     return conditions | atomic_load(&broker->raised_conditions);
 }
 
-uint32_t esk_broker_sent_conditions(const struct esk_broker *broker) {
-    const uint32_t newest = ESK_CONDITION_CERTIFICATE_EXPIRED | ESK_CONDITION_STORE_FAILING;
-    uint32_t conditions = esk_broker_conditions(broker);
-    return esk_broker_has_level(broker, ESK_LEVEL_SERVICE_HEALTH) ? conditions
-                                                                  : conditions & ~newest;
+uint32_t esk_broker_shard_conditions(const struct esk_broker_shard *shard) {
+    uint32_t conditions = esk_broker_conditions(shard->broker);
+    return esk_split_keys_topic(shard) != NULL ? conditions | ESK_CONDITION_KEYS_SPLIT : conditions;
+}
+
+uint32_t esk_broker_sent_conditions(const struct esk_broker_shard *shard) {
+    const uint32_t newest =
+        ESK_CONDITION_CERTIFICATE_EXPIRED | ESK_CONDITION_STORE_FAILING | ESK_CONDITION_KEYS_SPLIT;
+    uint32_t conditions = esk_broker_shard_conditions(shard);
+    return esk_broker_has_level(shard->broker, ESK_LEVEL_SERVICE_HEALTH) ? conditions
+                                                                         : conditions & ~newest;
 }
 
 void esk_broker_set_condition(struct esk_broker *broker, enum esk_node_condition condition,

@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 struct esk_broker;
+struct esk_broker_shard;
 
 /* These bits are sent between nodes, so a bit never changes its meaning. */
 enum esk_node_condition {
@@ -33,6 +34,7 @@ enum esk_node_condition {
     ESK_CONDITION_DISK_FILLING = 1 << 24,
     ESK_CONDITION_CERTIFICATE_EXPIRED = 1 << 27,
     ESK_CONDITION_STORE_FAILING = 1 << 29,
+    ESK_CONDITION_KEYS_SPLIT = 1 << 30,
     /* The bits below are not sent. The overview derives them from each node's status and address.
      */
     ESK_CONDITION_DOWN = 1 << 1,
@@ -46,8 +48,10 @@ enum esk_node_condition {
 
 /* Returns the conditions that hold for this node now. Any thread may call it; it does not block. */
 uint32_t esk_broker_conditions(const struct esk_broker *broker);
+/* Adds the conditions that need the catalogue. It runs in the shard's loop. */
+uint32_t esk_broker_shard_conditions(const struct esk_broker_shard *shard);
 /* Returns those of them that all nodes of the cluster understand. */
-uint32_t esk_broker_sent_conditions(const struct esk_broker *broker);
+uint32_t esk_broker_sent_conditions(const struct esk_broker_shard *shard);
 /* Raises or clears a condition that another component detects. Any thread may call it. */
 void esk_broker_set_condition(struct esk_broker *broker, enum esk_node_condition condition,
                               bool holds);

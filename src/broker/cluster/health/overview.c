@@ -75,7 +75,7 @@ static void list_nodes(const struct esk_broker_shard *shard, bool has_room,
         node->disk = esk_broker_disk_use(shard->broker, node->id);
         if (node->member->id == shard->broker->node) {
             node->status.is_full = !has_room;
-            node->status.conditions = esk_broker_conditions(shard->broker);
+            node->status.conditions = esk_broker_shard_conditions(shard);
             if (node->status.conditions & ESK_CONDITION_DISK_STALLED) {
                 node->liveness = node->status.liveness = ESK_NODE_STALLED;
             }
