@@ -7,6 +7,7 @@ from harness.waiting import until
 from interop.clients import TRICKLING, driver
 
 ROUNDS, PARTITIONS, INTERVAL_MS = 10, 6, 100
+PATIENCE_S = 240  # On a busy machine, a JVM takes a minute to start.
 
 
 def results(output):
@@ -20,7 +21,7 @@ def await_sends(outputs):
     counts = {output: max(results(output), default=0) + PARTITIONS for output in outputs}
     for output, count in counts.items():
         until(lambda output=output, count=count: results(output).keys() >= set(range(count)),
-              f"the sends of {output.name}")
+              f"the sends of {output.name}", PATIENCE_S)
         assert set(results(output).values()) == {"sent"}, output.name
 
 
