@@ -13,6 +13,7 @@
 #include "esker/stop.h"
 #include "esker/tls.h"
 #include "esker/user_files.h"
+#include "observe/log_repeats.h"
 
 #include <stdio.h>
 #include <unistd.h>
@@ -43,6 +44,7 @@ static int serve(struct esk_options *options, const struct esk_listener_plans *l
     /* Static, because threads that are never joined may log until the process exits. */
     static struct esk_log log;
     log = esk_log_to_stderr(level, options->values[ESK_OPTION_LOG_FORMAT].number == 1);
+    esk_log_repeats_limit();
     esk_machine_prepare(&log);
     esk_stop_serve(&log);
     esk_options_warn(options, &log);

@@ -4,6 +4,7 @@
 #include "observe/log.h"
 
 #include "observe/log_control.h"
+#include "observe/log_repeats.h"
 
 #include <inttypes.h>
 #include <pthread.h>
@@ -220,7 +221,7 @@ static void format_time(int64_t wall_ms, char *out, size_t size) {
 
 static struct line format_line(const struct esk_log *log, enum esk_log_level level,
                                const char *event, const char *text, const struct esk_field *fields,
-                               size_t count) {
+                               size_t count, uint64_t suppressed) {
     char time_text[40];
     format_time(log->wall_ms(log->context), time_text, sizeof(time_text));
     struct line line;
@@ -240,11 +241,13 @@ static struct line format_line(const struct esk_log *log, enum esk_log_level lev
         append(&line, ": ", 2);
         append_escaped(&line, text, false);
     }
-    for (size_t i = 0; i < count; i++) {
+    const struct esk_field last = esk_field_u64("repeats_omitted", suppressed);
+    for (size_t i = 0; i < count + (suppressed > 0); i++) {
+        const struct esk_field *field = i < count ? &fields[i] : &last;
         if (log->json) {
-            append_json_field(&line, &fields[i]);
+            append_json_field(&line, field);
         } else {
-            append_plain_field(&line, &fields[i]);
+            append_plain_field(&line, field);
         }
     }
     memcpy(line.bytes + line.size, log->json ? "}\n" : "\n", 2);
@@ -259,10 +262,11 @@ void esk_log_line(const struct esk_log *log, enum esk_log_level level, const cha
     }
     bool is_written = level <= esk_log_get_level(log) || strcmp(event, "audit") == 0;
     bool is_kept = level <= ESK_LOG_WARN;
-    if (!is_written && !is_kept) {
+    uint64_t suppressed = 0;
+    if (is_kept ? !esk_log_repeats_admit(log, event, fields, count, &suppressed) : !is_written) {
         return;
     }
-    const struct line line = format_line(log, level, event, text, fields, count);
+    const struct line line = format_line(log, level, event, text, fields, count, suppressed);
     if (is_written) {
         log->write(log->context, line.bytes, line.size);
     }
@@ -282,7 +286,7 @@ void esk_log_set_level(const struct esk_log *log, enum esk_log_level level) {
     atomic_store(&level_override, (int)level);
     const struct esk_field field = esk_field_text("log_level", esk_log_level_names[level]);
     const struct line line = format_line(log, ESK_LOG_INFO, "log-level-set",
-                                         "an admin has set the log level", &field, 1);
+                                         "an admin has set the log level", &field, 1, 0);
     log->write(log->context, line.bytes, line.size);
 }
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "observe/log.h"
 
+#include "observe/log_repeats.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -10,10 +12,11 @@
 
 static char written[2 * ESK_LOG_LINE_BYTES];
 static size_t writes;
+static int64_t passed_ms;
 
 static int64_t clock_ms(void *context) {
     (void)context;
-    return 1764485040123;
+    return 1764485040123 + passed_ms;
 }
 
 static void keep(void *context, const char *line, size_t size) {
@@ -103,12 +106,37 @@ static void long_values_are_cut_inside_their_quotes(void **state) {
     }
 }
 
+static size_t count_written(const char *event, uint64_t lines, uint64_t partitions) {
+    const struct esk_log log = make(false);
+    for (uint64_t i = 0; i < lines; i++) {
+        ESK_LOG(&log, ESK_LOG_WARN, event, "text", esk_field_u64("partition", i % partitions),
+                esk_field_u64("free_bytes", i));
+    }
+    return writes;
+}
+
+static void repeated_warnings_are_counted_instead_of_written(void **state) {
+    (void)state;
+    esk_log_repeats_limit();
+    assert_int_equal(count_written("repeated", 1000, 1), 1 + ESK_LOG_REPEATS_BURST);
+    assert_int_equal(count_written("lost", 1000, 1000), 1000);
+    assert_int_equal(count_written("audit", 1000, 1), 1000);
+    passed_ms = ESK_LOG_REPEAT_MS;
+    assert_int_equal(count_written("repeated", 10, 1), 1);
+    assert_non_null(strstr(written, " repeats_omitted=899\n"));
+    passed_ms = -86400000; /* A clock that is set back does not silence the event for a day. */
+    assert_int_equal(count_written("repeated", 10, 1), 0);
+    passed_ms += ESK_LOG_REPEAT_MS;
+    assert_int_equal(count_written("repeated", 10, 1), 1);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(lines_have_event_text_and_fields),
         cmocka_unit_test(lines_above_the_level_are_dropped),
         cmocka_unit_test(any_bytes_stay_one_line_and_valid),
         cmocka_unit_test(long_values_are_cut_inside_their_quotes),
+        cmocka_unit_test(repeated_warnings_are_counted_instead_of_written),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
