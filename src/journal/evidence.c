@@ -134,17 +134,16 @@ enum esk_err eski_evidence_check(struct esk_journal_recovery *recovery, struct e
 /* Writes and syncs the evidence file. If the disk is full, the old evidence normally remains valid.
  * With `withdraws` it does not, because a journal file that it describes is about to be shortened
  * or dropped. The evidence file is then truncated to zero, which needs no space. */
-static enum esk_err store_evidence(struct esk_journal *journal,
+static enum esk_err store_evidence(struct esk_platform *platform, const char *folder,
+                                   struct eski_evidence_writer *writer,
                                    const struct eski_evidence *evidence, bool withdraws,
                                    struct esk_error *error) {
-    struct eski_evidence_writer *writer = &journal->evidence;
-    struct esk_platform *platform = journal->options.platform;
     uint8_t bytes[ESKI_EVIDENCE_BYTES] = {0};
     const struct esk_slice slice = esk_slice(bytes, sizeof(bytes));
     bool is_first = writer->file == NULL;
     enum esk_err err = ESK_OK;
     if (is_first) {
-        char *path = evidence_path(journal->folder);
+        char *path = evidence_path(folder);
         err = esk_file_open(platform, path, ESK_FILE_WRITE | ESK_FILE_CREATE, &writer->file, error);
         free(path);
     }
@@ -160,7 +159,18 @@ static enum esk_err store_evidence(struct esk_journal *journal,
     if (err == ESK_OK && esk_file_sync(writer->file, error) != ESK_OK) {
         return ESK_ERR_IO;
     }
-    return err == ESK_OK && is_first ? eski_folder_sync(platform, journal->folder, error) : err;
+    return err == ESK_OK && is_first ? eski_folder_sync(platform, folder, error) : err;
+}
+
+enum esk_err eski_evidence_drop_files(const struct esk_journal_recovery *recovery,
+                                      struct esk_error *error) {
+    struct eski_evidence_writer writer = {0};
+    const struct eski_evidence evidence = {.sequence = recovery->sequence};
+    enum esk_err err = recovery->has_evidence ? store_evidence(recovery->platform, recovery->folder,
+                                                               &writer, &evidence, true, error)
+                                              : ESK_OK;
+    esk_file_close(writer.file);
+    return err;
 }
 
 static bool is_allowed(const struct esk_journal *journal) {
@@ -175,7 +185,9 @@ enum esk_err eski_evidence_reset(struct esk_journal *journal, uint64_t sequence,
         return ESK_OK;
     }
     journal->evidence.requested = (struct eski_evidence){.sequence = sequence};
-    enum esk_err err = store_evidence(journal, &journal->evidence.requested, true, error);
+    enum esk_err err =
+        store_evidence(journal->options.platform, journal->folder, &journal->evidence,
+                       &journal->evidence.requested, true, error);
     return err == ESK_ERR_NO_SPACE ? ESK_OK : err;
 }
 
@@ -206,8 +218,8 @@ static void write_ended(struct esk_mail *mail) {
 static void write_in_worker(struct esk_mail *mail) {
     struct evidence_write *write = ESK_CONTAINER(mail, struct evidence_write, mail);
     struct eski_evidence_writer *writer = &write->journal->evidence;
-    write->result =
-        store_evidence(write->journal, &write->evidence, write->withdraws, &write->error);
+    write->result = store_evidence(write->journal->options.platform, write->journal->folder, writer,
+                                   &write->evidence, write->withdraws, &write->error);
     if (write->result != ESK_OK && !eski_is_resource_shortage(write->result)) {
         atomic_store(&writer->has_failed, true);
     }

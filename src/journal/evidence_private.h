@@ -34,6 +34,9 @@ bool eski_evidence_decode(struct esk_slice bytes, struct eski_evidence *evidence
  * with a description, if frames or files are missing. A missing or damaged evidence file skips the
  * check and is rewritten later. */
 enum esk_err eski_evidence_check(struct esk_journal_recovery *recovery, struct esk_error *error);
+/* Removes the files and their sizes from the evidence of a journal that is not open yet. */
+enum esk_err eski_evidence_drop_files(const struct esk_journal_recovery *recovery,
+                                      struct esk_error *error);
 /* Writes evidence that records only a durable sequence and no files. A full disk is not an
  * error. */
 enum esk_err eski_evidence_reset(struct esk_journal *journal, uint64_t sequence,

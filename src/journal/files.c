@@ -166,6 +166,7 @@ static void prepared(struct esk_mail *mail) {
         prepare->file->stale = false;
         journal->rotation.next = prepare->file;
         journal->rotation.prepare_no_space = false;
+        journal->rotation.is_short_of_space = prepare->file->prepared_bytes < prepare->fill_bytes;
         journal->rotation.number_next++;
     } else if (eski_is_resource_shortage(prepare->result)) {
         ESK_REACHED(JOURNAL_NO_SPACE);

@@ -29,6 +29,7 @@ struct eski_file {
     uint64_t generation;
     uint64_t position;       /* The byte position after the last frame. */
     uint64_t prepared_bytes; /* The size written in advance; 0 if the file grows with each frame. */
+    uint64_t reserved_bytes; /* The space that a growing file has from the start (start_room.h). */
     uint64_t last_sequence;  /* The sequence number of the last frame. */
     uint32_t excess_bytes;   /* By how much the largest frame exceeds ESK_ENTRY_BYTES_MAX. */
     /* The file's release waits until the frame with this sequence number is durable. */
@@ -72,6 +73,7 @@ struct eski_prepare {
     uint64_t spare;         /* The number of the spare to reuse; 0 to create a new file. */
     uint64_t fill_bytes;    /* Extend the file to this size with zeros; may be 0. */
     bool fresh;             /* Discard whatever an interrupted preparation left. */
+    uint64_t claimed_bytes; /* The result of claim_room. */
     struct esk_slice head;  /* The first frames to write, in block-aligned memory. */
     struct eski_file *file; /* The resulting file; it has no descriptors after a failure. */
     enum esk_err result;

@@ -22,6 +22,9 @@
  * data. Other groups must checkpoint before the old files can be removed. This value causes a
  * checkpoint every 4 ms, which covers thousands of groups in a minute. */
 #define ERASE_FULLNESS 0.45
+/* The minimum while the disk is nearly full. Checkpoints then run without a pause, so that the
+ * journal reuses its files instead of adding more. */
+#define SHORT_FULLNESS 0.5
 /* After a Raft group is forgotten, erasing its data from the journal waits at least
  * erase_interval_ms / ERASE_SOON, so that one erasure covers a burst of deletions. A group that is
  * forgotten during that wait joins the erasure that is already scheduled. */
@@ -99,6 +102,14 @@ bool esk_journal_has_room(const struct esk_journal *journal, enum esk_err *err) 
     return true;
 }
 
+uint64_t esk_journal_frames_left(const struct esk_journal *journal) {
+    const struct eski_file *current = journal->rotation.current;
+    uint64_t end = ESK_MAX(current->prepared_bytes, current->reserved_bytes);
+    return journal->rotation.prepare_no_space
+               ? (end - ESK_MIN(end, current->position)) / ESKI_BLOCK_BYTES
+               : UINT64_MAX;
+}
+
 uint64_t esk_journal_no_room_count(const struct esk_journal *journal) {
     return journal->no_room_count;
 }
@@ -115,6 +126,10 @@ bool esk_journal_is_erasing(const struct esk_journal *journal) {
 
 double esk_journal_fullness(const struct esk_journal *journal) {
     double fullness = (double)journal->held_bytes / (double)journal->options.held_bytes_max;
+    if (journal->rotation.is_short_of_space &&
+        journal->held_bytes > journal->rotation.current->position) {
+        fullness = ESK_MAX(fullness, SHORT_FULLNESS);
+    }
     if (esk_journal_is_erasing(journal) && fullness < ERASE_FULLNESS) {
         return ERASE_FULLNESS;
     }

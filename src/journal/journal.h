@@ -150,6 +150,8 @@ bool esk_journal_relocate(struct esk_journal *journal, uint64_t group_id,
 bool esk_journal_has_room(const struct esk_journal *journal, enum esk_err *err);
 /* Returns how many attempts found the disk full. Retries keep the count rising while it is full. */
 uint64_t esk_journal_no_room_count(const struct esk_journal *journal);
+/* Returns how many small frames still fit if no next file can be prepared, or else UINT64_MAX. */
+uint64_t esk_journal_frames_left(const struct esk_journal *journal);
 
 /* Returns the monotonic time since which writes have been in flight without any completing, or 0 if
  * none is in flight. A write that found the disk full counts as completed. Any thread may call

@@ -89,6 +89,7 @@ struct eski_journal_rotation {
     struct eski_prepare prepare;
     bool preparing;
     bool prepare_no_space;
+    bool is_short_of_space; /* The last prepared file is smaller than was asked for. */
     uint64_t spares[ESKI_SPARES_MAX];
     size_t spare_count;
     uint64_t number_next;

@@ -146,17 +146,6 @@ static void build_head(struct esk_journal *journal, const struct esk_raft_group_
     head_end(head);
 }
 
-/* Returns true if the disk has space for new files, so that files from earlier runs need not be
- * recycled. Those files may hold recently deleted data. In a copied folder they may also share
- * blocks with the original, so that overwriting them needs new space. */
-static bool can_renew(const struct esk_journal *journal) {
-    uint64_t free_bytes = 0;
-    uint64_t total_bytes = 0;
-    return esk_path_space(journal->options.platform, journal->folder, &free_bytes, &total_bytes,
-                          NULL) == ESK_OK &&
-           free_bytes >= 2 * journal->options.file_bytes;
-}
-
 /* Chooses an existing file to reuse, so that a start needs no space on a full disk. The order of
  * preference is a leftover ESKI_NEXT_NAME, a spare, and a discarded file after the journal's end.
  * Sets *number to the spare's number, or to 0 if no spare is used. */
@@ -188,7 +177,7 @@ static enum esk_err make_file(struct esk_journal *journal, const struct head *he
     struct eski_prepare prepare = {
         .header = journal->rotation.header,
         .spare = spare,
-        .fresh = journal->erasure.renewed,
+        .fresh = journal->erasure.renewed && journal->rotation.current->reserved_bytes == 0,
         .head = esk_slice(head->bytes, head->size),
         .file = journal->rotation.current,
     };
@@ -206,6 +195,11 @@ static enum esk_err make_file(struct esk_journal *journal, const struct head *he
     const struct esk_journal_options *options = &journal->options;
     for (unsigned tries = 0; options->make_room != NULL &&
                              options->make_room(options->room_context, &tries, &err, error);) {
+        err = eski_prepare_run(journal, &prepare, error);
+    }
+    /* A copy-on-write file system must free a reused file's blocks before it can replace them. */
+    if (err == ESK_ERR_NO_SPACE && !prepare.fresh) {
+        prepare.fresh = true;
         err = eski_prepare_run(journal, &prepare, error);
     }
     return err;
@@ -259,6 +253,7 @@ static struct esk_journal *create(const struct esk_journal_options *options,
     journal->rotation.number_next = recovery->number_max + 2;
     journal->commit.sequence_next = recovery->sequence + 1;
     journal->rotation.current = eski_file_create(journal, recovery->number_max + 1);
+    journal->rotation.current->reserved_bytes = recovery->reserved_bytes;
     journal->rotation.header.generation = recovery->generation + !ESK_MUTATED(NO_GENERATION);
     journal->rotation.current->generation = journal->rotation.header.generation;
     if (recovery->file_count > 0) {
@@ -322,7 +317,7 @@ enum esk_err esk_journal_open(const struct esk_journal_options *options,
         err = eski_evidence_reset(journal, recovery->sequence, error);
     }
     if (err == ESK_OK) {
-        journal->erasure.renewed = can_renew(journal);
+        journal->erasure.renewed = eski_recovery_can_renew(recovery, options->file_bytes);
         err = pick_spare(journal, recovery, &spare, error);
     }
     adopt_files(journal, recovery);

@@ -178,10 +178,12 @@ enum esk_err eski_release_run(struct esk_journal *journal, uint64_t number, bool
 }
 
 /* Sets *target to the size for a file that currently has `bytes`. That is the usual size unless the
- * disk is nearly full. The file then grows by at most a quarter of the free space, but at least to
- * FILE_BYTES_LEAST. */
-static enum esk_err plan_size(struct esk_journal *journal, uint64_t bytes, uint64_t usual,
-                              uint64_t *target, struct esk_error *error) {
+ * disk is nearly full. The file then grows by at most a quarter of the free space and by what
+ * claim_room grants, but at least to FILE_BYTES_LEAST. */
+static enum esk_err plan_size(struct esk_journal *journal, struct eski_prepare *prepare,
+                              uint64_t bytes, uint64_t *target, struct esk_error *error) {
+    const struct esk_journal_options *options = &journal->options;
+    uint64_t usual = prepare->fill_bytes;
     uint64_t least = ESK_MIN(usual, FILE_BYTES_LEAST);
     uint64_t free_bytes, total_bytes;
     *target = usual;
@@ -190,11 +192,17 @@ static enum esk_err plan_size(struct esk_journal *journal, uint64_t bytes, uint6
     }
     enum esk_err err = esk_path_space(journal->options.platform, journal->folder, &free_bytes,
                                       &total_bytes, error);
-    uint64_t share = free_bytes / 4 / ESKI_BLOCK_BYTES * ESKI_BLOCK_BYTES;
-    if (err != ESK_OK || share >= usual - bytes) {
+    if (err != ESK_OK) {
         return err;
     }
-    *target = ESK_MAX(bytes + share, least);
+    uint64_t share = ESK_MIN(free_bytes / 4, usual - bytes);
+    if (options->claim_room != NULL) {
+        share = prepare->claimed_bytes = options->claim_room(options->room_context, share);
+    }
+    if (share == usual - bytes) {
+        return ESK_OK;
+    }
+    *target = ESK_MAX(bytes + share / ESKI_BLOCK_BYTES * ESKI_BLOCK_BYTES, least);
     if (*target > bytes && *target - bytes > free_bytes) {
         return esk_fail(error, ESK_ERR_NO_SPACE, "%" PRIu64 " bytes are free, %" PRIu64 " needed",
                         free_bytes, *target - bytes);
@@ -257,7 +265,7 @@ static enum esk_err write_next(struct esk_journal *journal, struct eski_prepare 
     }
     bytes = bytes / ESKI_BLOCK_BYTES * ESKI_BLOCK_BYTES;
     if (err == ESK_OK && prepare->fill_bytes > 0) {
-        err = plan_size(journal, bytes, prepare->fill_bytes, &target, error);
+        err = plan_size(journal, prepare, bytes, &target, error);
         if (err == ESK_OK && target > bytes) {
             err = fill(journal, file, bytes, target, error);
             /* Give the disk's last free space back to other writers. */
@@ -317,6 +325,9 @@ enum esk_err eski_prepare_run(struct esk_journal *journal, struct eski_prepare *
     }
     if (err == ESK_OK) {
         err = write_next(journal, prepare, next, &file->prepared_bytes, error);
+    }
+    if (prepare->claimed_bytes > 0) {
+        journal->options.release_room(journal->options.room_context, prepare->claimed_bytes);
     }
     if (err == ESK_OK) {
         err = open_descriptors(journal, file, next, error);

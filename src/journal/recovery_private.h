@@ -40,7 +40,15 @@ struct esk_journal_recovery {
     uint64_t sequence;          /* The sequence number of the last accepted frame. */
     uint64_t oldest_file;       /* The oldest_file field of the last accepted frame. */
     uint64_t number_max;        /* The highest file number seen. */
+    /* The state of start_room.c. */
+    uint64_t reserved_bytes; /* The space that is allocated in ESKI_NEXT_NAME. */
+    bool reuses_files;       /* The disk is too full to replace the files of earlier runs. */
 };
+
+/* Returns true if the disk has space for new files of file_bytes, so that files from earlier runs
+ * need not be recycled. Those files may hold recently deleted data. In a copied folder they may
+ * also share blocks with the original, so that overwriting them needs new space. */
+bool eski_recovery_can_renew(const struct esk_journal_recovery *recovery, uint64_t file_bytes);
 
 /* Applies the records of an intact frame to the recovery's groups. */
 enum esk_err eski_recovery_take_frame(struct esk_journal_recovery *recovery, struct eski_file *file,

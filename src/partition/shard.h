@@ -103,6 +103,8 @@ enum esk_err esk_log_shard_checkpoint_all(struct esk_log_shard *shard,
 void esk_log_shard_pack_open_entries(const struct esk_log_shard *shard, struct esk_buffer *entries);
 enum esk_err esk_log_shard_unpack_open_entries(struct esk_log_shard *shard,
                                                struct esk_slice entries, struct esk_error *error);
+/* Returns the recovered journal, which is borrowed until esk_log_shard_open. */
+struct esk_journal_recovery *esk_log_shard_journal_recovery(const struct esk_log_shard *shard);
 /* Raises the terms of single-replica groups and begins the journal's next generation. Groups for
  * which no partition was recovered are dropped from the journal. */
 enum esk_err esk_log_shard_open(struct esk_log_shard *shard, struct esk_error *error);

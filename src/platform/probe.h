@@ -19,6 +19,8 @@ struct esk_process_stats {
 struct esk_probe {
     /* Returns the disk space that a file occupies, or that a folder and its contents occupy. */
     uint64_t (*path_bytes)(const char *path);
+    /* Returns the inodes that the path's file system has left, or UINT64_MAX if it has no limit. */
+    uint64_t (*free_inodes)(const char *path);
     void (*process)(struct esk_process_stats *stats);
 };
 

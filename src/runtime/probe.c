@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -48,6 +49,11 @@ static uint64_t bytes_below(int parent, const char *name, unsigned depth) {
 
 static uint64_t path_bytes(const char *path) {
     return bytes_below(AT_FDCWD, path, 0);
+}
+
+static uint64_t free_inodes(const char *path) {
+    struct statvfs status;
+    return statvfs(path, &status) == 0 && status.f_files > 0 ? status.f_favail : UINT64_MAX;
 }
 
 static uint64_t count_descriptors(void) {
@@ -94,4 +100,5 @@ static void read_process(struct esk_process_stats *stats) {
     };
 }
 
-const struct esk_probe esk_runtime_probe = {.path_bytes = path_bytes, .process = read_process};
+const struct esk_probe esk_runtime_probe = {
+    .path_bytes = path_bytes, .free_inodes = free_inodes, .process = read_process};

@@ -102,10 +102,11 @@ def test_a_disk_that_fills_up_is_logged_before_anything_is_refused(make_broker, 
     client = broker.client()
     client.create_topic("t")
     client.produce("t", "first")
+    until(lambda: client.get("/status").json["disk"]["refuses_below_bytes"] < 5 << 20)
     assert not broker.events("disk-nearly-full")
     filler = small_disk / "taken"
     with filler.open("wb", buffering=0) as file:
-        while shutil.disk_usage(small_disk).free > 34 << 20:  # 10 % above the reserve is 36 MiB
+        while shutil.disk_usage(small_disk).free > 23 << 20:  # 10 % above the watermark is 24 MiB
             file.write(bytes(1 << 20))
     warning = broker.wait_for_event("disk-nearly-full")
     assert (warning["level"], int(warning["total_bytes"])) == ("warn", 200 << 20)

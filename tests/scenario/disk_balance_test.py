@@ -138,7 +138,7 @@ def test_new_nodes_relieve_a_full_cluster(make_disk, make_cluster):
     cluster = make_cluster(0)
     disks = add_nodes(cluster, make_disk, 100, 100, 100)
     client = cluster.settle()[1].client()
-    fill_topic(client, "t", 12, 4)
+    fill_topic(client, "t", 12, 3)
     write_until(client, "t", 507)
     disks += add_nodes(cluster, make_disk, 100, 100, 100)
     until(lambda: max(disk.used_percent for disk in disks) <= 80)

@@ -117,8 +117,7 @@ def test_a_full_disk_beside_a_dead_node_can_be_freed(make_disk, make_cluster, re
     client.create_topic("t", segment_bytes=MIB)
     cluster[1].esk("cluster", "move", "t", "0", "1", "2", "3", "--wait")
     cluster[3].kill9()
-    ballast = cluster[2].data_dir / "ballast"
-    until(lambda: write(client, "t", quarters=4) != 200 and ballast.stat().st_blocks == 0)
+    until(lambda: write(client, "t", quarters=4) != 200 and cluster[2].events("produce_no_space"))
     cluster[1].restart()
     client = cluster[1].client()
     write_until(client, "t", 507)
@@ -156,6 +155,28 @@ def test_a_full_disk_beside_a_node_without_room_for_a_snapshot_can_be_freed(make
     else:
         lower_the_retention(client, disks)
     until(lambda: write(client, "t") == 200)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("memory", ["64MiB", "1GiB"], ids=["snapshot", "backlog"])
+def test_a_trim_frees_a_full_follower_that_is_far_behind_beside_a_dead_one(make_disk, make_cluster,
+                                                                           memory):
+    cluster = make_cluster(0)
+    for mib in 240, 64, 240, 240, 240:
+        cluster.add("--memory", memory, data_dir=make_disk(mib).data_dir)
+    client = cluster.settle()[1].client()
+    client.create_topic("t", segment_bytes=MIB)
+    cluster[1].esk("cluster", "move", "t", "0", "1", "2", "3", "--wait")
+    until(lambda: write(client, "t", quarters=2) and end_of(client) >= 4 * 70)
+    end = end_of(client)
+    cluster[3].kill9()
+    until(lambda: cluster[1].esk("cluster", "move", "t", "0", "1", "4", "5",
+                                 check=False).returncode == 0)
+    for before in 4, end - 1:  # The first trim frees too little.
+        cluster[1].esk("topic", "trim", "t", "--before", str(before), check=False)
+    until(lambda: client.get("/cluster/topics/t").json["partitions"][0]["replicas"] == [1, 4, 5])
+    write_until(client, "t", 200)
+    assert client.consume("t", 0, end - 1)["records"][0]["offset"] == end - 1
 
 
 @pytest.mark.parametrize(("shards", "is_node"), [

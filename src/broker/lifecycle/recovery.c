@@ -15,6 +15,7 @@
 #include "base/mutation.h"
 #include "broker/metadata/replica_set.h"
 #include "platform/descriptors.h"
+#include "storage/space/account.h"
 #include "storage/space/disk_full.h"
 #include "storage/space/pool.h"
 
@@ -60,6 +61,21 @@ static bool make_room(void *context, unsigned *tries, enum esk_err *err, struct 
     return esk_storage_retry_no_space(&broker->storage, tries, err, error);
 }
 
+/* A journal file takes at most an eighth of the space above the watermark, so that the journals
+ * leave most of a small disk to the segments. */
+static uint64_t claim_room(void *context, uint64_t bytes) {
+    const struct esk_broker *broker = context;
+    uint64_t share = esk_account_measure(&broker->storage).bytes / 8;
+    const struct esk_space space = {ESK_MIN(bytes, share), 0};
+    esk_account_claim(broker->storage.account, space);
+    return space.bytes;
+}
+
+static void release_room(void *context, uint64_t bytes) {
+    const struct esk_broker *broker = context;
+    esk_account_release(broker->storage.account, (struct esk_space){bytes, 0});
+}
+
 static const char *topic_of(void *context, uint64_t group_id, uint32_t *partition) {
     const struct esk_broker_shard *shard = context;
     const struct esk_topic *topic = esk_catalogue_topic_of(&shard->catalogue, group_id);
@@ -103,6 +119,8 @@ void eski_shard_options(struct esk_broker *broker, uint32_t index, const char *j
                 .log = given->log,
                 .erase_interval_ms = given->journal_erase_interval_ms,
                 .make_room = make_room,
+                .claim_room = claim_room,
+                .release_room = release_room,
                 .room_context = broker,
             },
         .tail_bytes_max = budgets->tail_bytes,
@@ -519,6 +537,7 @@ static void create_ballast(struct esk_broker *broker) {
     broker->storage.ballast = esk_ballast_create(
         options->platform, path, options->reserve_step_bytes, options->reserve_bytes_max);
     esk_ballast_keep_headroom(broker->storage.ballast);
+    esk_ballast_adopt(broker->storage.ballast);
     free(path);
 }
 
@@ -530,6 +549,7 @@ static enum esk_err open_storage(struct esk_broker *broker, struct esk_error *er
     broker->storage.folder = broker->groups_folder;
     broker->storage.log = options->log;
     broker->storage.feature_level = &broker->feature_level;
+    broker->storage.account = esk_account_create(options->probe);
     create_ballast(broker);
     enum esk_err err = esk_folder_make(options->platform, broker->groups_folder, error);
     if (err == ESK_OK) {
@@ -555,6 +575,9 @@ static enum esk_err open_journals(struct esk_broker *broker, uint64_t layout, ui
     broker->layout = layout;
     eski_shards_create(broker, count);
     enum esk_err err = recover(broker, founded, carried, error);
+    if (err == ESK_OK) {
+        err = eski_start_room_reserve(broker, error);
+    }
     if (err == ESK_OK && eski_trusts_catalogue(broker)) {
         err = set_leftovers_aside(broker, error);
     }

@@ -37,6 +37,7 @@
 #include "platform/disk_timer.h"
 #include "platform/fair_queue.h"
 #include "security/budget_table.h"
+#include "storage/space/account.h"
 #include "storage/space/pool.h"
 
 #include <stdlib.h>
@@ -184,6 +185,7 @@ static void destroy(struct esk_broker *broker) {
     if (broker->storage.ballast != NULL) {
         esk_ballast_destroy(broker->storage.ballast);
     }
+    esk_account_destroy(broker->storage.account);
     esk_file_close(broker->lock);
     esk_descriptors_guard_destroy(broker->guard);
     esk_disk_timer_destroy(broker->disk_timer);

@@ -89,4 +89,10 @@ enum esk_err eski_layout_recover(struct esk_broker *broker, struct esk_error *er
 /* Every kind of RPC, by its number (rpc_kinds.c). */
 extern const struct esk_rpc_kind *const eski_rpc_kinds[ESK_RPC_NUMBER_LIMIT];
 
+/* --- start_room.c --- */
+
+/* Allocates the first file of each recovered journal, if necessary at the cost of the broker's
+ * spare files. Blocks. The text of ESK_ERR_NO_SPACE says how much to free. */
+enum esk_err eski_start_room_reserve(const struct esk_broker *broker, struct esk_error *error);
+
 #endif

@@ -5,6 +5,7 @@
 
 #include "base/time_units.h"
 #include "broker/core/broker_private.h"
+#include "storage/space/account.h"
 
 #include <stdlib.h>
 
@@ -31,7 +32,8 @@ static void measured(struct esk_mail *mail) {
     struct esk_node_stats *node_stats = ESK_CONTAINER(mail, struct esk_node_stats, mail);
     const struct esk_broker *broker = node_stats->home->broker;
     struct esk_platform *platform = broker->options.platform;
-    node_stats->accepts_produces = esk_broker_has_room(broker) && !is_short(&node_stats->disk);
+    node_stats->accepts_produces = esk_broker_has_room(broker) && !is_short(&node_stats->disk) &&
+                                   !node_stats->disk.lacks_inodes;
     node_stats->time_ms = esk_wall_ms(platform);
     node_stats->started_ms = broker->started_ms;
     node_stats->uptime_ms = (esk_monotonic_ns(platform) - broker->started_ns) / ESK_NS_PER_MS;
@@ -52,6 +54,11 @@ static void measure(struct esk_mail *mail) {
     struct esk_node_stats *node_stats = ESK_CONTAINER(mail, struct esk_node_stats, mail);
     const struct esk_broker *broker = node_stats->home->broker;
     struct esk_disk_stats *disk = &node_stats->disk;
+    const struct esk_probe *probe = broker->options.probe;
+    const struct esk_space watermark = esk_account_watermark(&broker->storage);
+    disk->refuses_below_bytes = watermark.bytes;
+    disk->lacks_inodes =
+        probe != NULL && probe->free_inodes(broker->data_folder) <= watermark.inodes;
     struct esk_error ignored;
     if (esk_path_space(broker->options.platform, broker->data_folder, &disk->free_bytes,
                        &disk->total_bytes, &ignored) != ESK_OK ||
@@ -71,8 +78,7 @@ void esk_broker_collect_node_stats(struct esk_broker_shard *shard,
                                    struct esk_node_stats *node_stats) {
     node_stats->home = shard;
     node_stats->process = (struct esk_process_stats){0};
-    node_stats->disk =
-        (struct esk_disk_stats){.refuses_below_bytes = shard->broker->options.reserve_step_bytes};
+    node_stats->disk = (struct esk_disk_stats){0};
     node_stats->mail.run = measure;
     eski_operation_begin(shard);
     esk_post(shard->broker->helpers, &node_stats->mail);

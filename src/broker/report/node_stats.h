@@ -15,9 +15,10 @@ struct esk_disk_stats {
     uint64_t journal_bytes;
     uint64_t pool_bytes; /* Files kept for reuse, which are deleted before any write is refused. */
     uint64_t reserve_bytes;
-    /* If free_bytes plus pool_bytes is below this, the ballast (the file that reserves disk space)
-     * cannot be recreated, so produces stay refused. */
+    /* The watermark (storage/space/account.h). Produces are refused while free_bytes plus
+     * pool_bytes is below it. */
     uint64_t refuses_below_bytes;
+    bool lacks_inodes; /* The free inodes are at their own watermark. */
 };
 
 struct esk_node_stats {

@@ -36,8 +36,9 @@ static void print_disk(struct esk_session *session, const struct esk_json_value 
     esk_session_colour(session, percent < FULL_PERCENT ? ESK_COLOUR_GOOD : ESK_COLOUR_WARNING);
     esk_buffer_format(out, "%.0f%% full", percent);
     esk_session_colour(session, ESK_COLOUR_END);
-    esk_buffer_format(out, ", %s of %s free; produces need %s\n", size_of(disk, "free_bytes").text,
-                      size_of(disk, "total_bytes").text, size_of(disk, "refuses_below_bytes").text);
+    esk_buffer_format(out, ", %s of %s free; produces stop below %s\n",
+                      size_of(disk, "free_bytes").text, size_of(disk, "total_bytes").text,
+                      size_of(disk, "refuses_below_bytes").text);
     for (size_t i = 0; i < sizeof(parts) / sizeof(*parts); i++) {
         esk_buffer_format(out, "  %-12s%s\n", parts[i][0], size_of(disk, parts[i][1]).text);
     }

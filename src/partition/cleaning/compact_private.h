@@ -50,7 +50,8 @@ struct eski_compaction {
     struct esk_aborted aborted;
     /* The write time of the newest record in the segments that are being rewritten as one. */
     int64_t written_ms;
-    bool complete; /* All input segments below offset map_end were rewritten. */
+    bool complete;       /* All input segments below offset map_end were rewritten. */
+    bool has_progressed; /* This round has replaced a segment or advanced the cleaned offset. */
     /* Another round is needed: retention dropped an input, or there is now space for skipped
      * inputs. */
     bool again;

@@ -63,12 +63,14 @@ static void round_finished(struct eski_compaction *compaction) {
     bool complete = compaction->err == ESK_OK && compaction->complete;
     if (complete && compaction->map_end > partition->cleaned.offset) {
         partition->cleaned.offset = compaction->map_end;
+        compaction->has_progressed = true;
         if (is_only_copy(partition)) {
             eski_producers_trim_aborted(&partition->producers, compaction->map_end);
         }
     }
-    if ((complete || compaction->again) && !eski_cleaning_is_stopping(compaction->pass.shard) &&
-        !eski_is_removed(partition)) {
+    /* After a round that changed nothing, the same round would be planned again. */
+    if (((complete && compaction->has_progressed) || compaction->again) &&
+        !eski_cleaning_is_stopping(compaction->pass.shard) && !eski_is_removed(partition)) {
         eski_compact_plan(compaction);
     } else {
         eski_compact_partition_done(compaction);
@@ -200,6 +202,7 @@ void eski_compact_plan(struct eski_compaction *compaction) {
     struct esk_log_shard *shard = compaction->pass.shard;
     int64_t now_ms = esk_partition_time_ms(compaction->partition);
     compaction->again = compaction->is_short_of_space = compaction->has_skipped = false;
+    compaction->has_progressed = false;
     eski_compaction_count_backlog(compaction->partition);
     if (!choose_range(compaction, now_ms)) {
         finish_partition(compaction);
@@ -336,6 +339,8 @@ static void swap(struct eski_compaction *compaction, size_t first) {
     eski_segments_adopt(partition, first, compaction->group_count, result)->compacted = true;
     compaction->records_removed += result->records_removed;
     compaction->bytes_freed += freed;
+    compaction->has_progressed = true;
+    eski_claims_update(partition);
     esk_counter_add(&shard->metrics.compaction_records, result->records_removed);
     esk_counter_add(&shard->metrics.compaction_bytes, freed);
     ESK_REACHED(COMPACTION);

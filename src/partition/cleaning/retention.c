@@ -219,6 +219,7 @@ void eski_log_start_applied(struct esk_partition *partition) {
                             : 0);
     }
     eski_segments_drop(partition, count);
+    eski_claims_update(partition);
     esk_counter_add(&shard->metrics.cleanup_bytes, bytes);
     shard->removing++;
     struct eski_retention *retention = running(shard);
@@ -339,30 +340,20 @@ static bool is_retained_here(const struct esk_partition *partition) {
            eski_partition_takes_entries(partition);
 }
 
-/* Tells full followers what has expired, without an entry. If another voter is dead, no entry
- * commits until such a follower has made room. The log start of a tiered partition must follow its
- * manifest, so it always waits for the entry. */
-static void announce_expired(struct esk_partition *partition) {
-    bool unsettled = false;
-    bool is_due = esk_raft_group_role(partition->group) == ESK_ROLE_LEADER &&
-                  eski_majority_lacks_room(partition) && eski_manifest_of(partition) == NULL;
-    if (partition->replica != NULL) {
-        partition->replica->expired_offset =
-            is_due ? wanted_start(partition, esk_partition_time_ms(partition), &unsettled) : 0;
-    }
-}
-
 static void check_partition(struct eski_retention *retention, struct esk_partition *partition) {
     if (partition->machine != NULL || !(partition->settings.cleanup_policy & ESK_CLEANUP_DELETE)) {
         return;
     }
-    announce_expired(partition);
-    if (!eski_partition_takes_entries(partition)) {
+    if (!eski_partition_takes_entries(partition) && !eski_is_blocked_leader(partition)) {
         return;
     }
     bool unsettled = false;
     int64_t now_ms = esk_partition_time_ms(partition);
     uint64_t start = wanted_start(partition, now_ms, &unsettled);
+    eski_log_start_want(partition, start);
+    if (!eski_partition_takes_entries(partition)) {
+        return;
+    }
     if (unsettled) {
         request_checkpoint(retention, partition,
                            retention->pass.everything || partition->settings.seal_expired);

@@ -145,12 +145,12 @@ static enum esk_err apply_roll(struct esk_partition *partition, const struct esk
     /* During replay (no journal is open), the newest record's time stands in for the clock. */
     segment->begun_ms =
         partition->shard->journal == NULL ? partition->newest_ms : esk_partition_time_ms(partition);
+    eski_claims_add_segment(partition);
     ESK_REACHED(SEGMENT_ROLL);
     return ESK_OK;
 }
 
-/* Reports the records from first_offset up to the log start. Markers after them do not count. */
-static void report_removed(struct esk_partition *partition, uint64_t first_offset) {
+void eski_removed_records_report(struct esk_partition *partition, uint64_t first_offset) {
     const struct esk_log_shard_options *options = &partition->shard->options;
     if (!eski_is_leading(partition) || options->records_removed == NULL) {
         return;
@@ -169,7 +169,7 @@ static enum esk_err apply_log_start(struct esk_partition *partition, const struc
     if (err == ESK_OK && offset > partition->log_start) {
         uint64_t old_start = partition->log_start;
         partition->log_start = ESK_MIN(offset, partition->next_offset);
-        report_removed(partition, old_start);
+        eski_removed_records_report(partition, old_start);
         eski_producers_trim_aborted(&partition->producers, partition->log_start);
         partition->shard->cleaner->log_start_applied(partition);
     }

@@ -145,6 +145,8 @@ void eski_summaries_update(struct esk_partition *partition);
 /* Applies a committed entry, in normal operation or in recovery. Takes entry->block. */
 enum esk_err eski_apply(struct esk_partition *partition, struct eski_entry *entry,
                         struct esk_error *error);
+/* Reports the records from first_offset up to the log start. Markers after them do not count. */
+void eski_removed_records_report(struct esk_partition *partition, uint64_t first_offset);
 
 /* --- clock.c: the partition's clock --- */
 

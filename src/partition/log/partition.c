@@ -101,6 +101,7 @@ void eski_partition_destroy(struct esk_partition *partition) {
     esk_list_remove(&partition->times.search);
     ESK_ASSERT(partition->recovery == NULL);
     eski_tail_bytes_release(shard, partition->tail.bytes);
+    eski_claims_release(partition);
     esk_tail_fini(&partition->tail);
     if (partition->group != NULL) {
         esk_raft_group_destroy(partition->group);
@@ -168,6 +169,7 @@ void eski_tail_bytes_release(struct esk_log_shard *shard, uint64_t bytes) {
     uint64_t reserved = ESK_MIN(bytes, shard->admission.reserved_bytes);
     shard->admission.reserved_bytes -= reserved;
     esk_ballast_give(shard->options.storage->ballast, reserved);
+    esk_account_release(shard->options.storage->account, (struct esk_space){bytes, 0});
 }
 
 void eski_partition_retain(struct esk_partition *partition) {
@@ -357,6 +359,7 @@ void esk_partition_configure(struct esk_partition *partition,
                              const struct esk_topic_config *settings) {
     eski_assert_in_loop(partition->shard);
     partition->settings = *settings;
+    eski_claims_update(partition);
 }
 
 const struct esk_raft_group *esk_partition_raft_group(const struct esk_partition *partition) {

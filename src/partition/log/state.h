@@ -137,6 +137,7 @@ struct esk_partition {
     /* A repair owns the files, so no compaction, deletion or concurrent flush may begin. */
     bool is_repairing;
 
+    struct eski_partition_claims claims;
     struct eski_flush_state flush;
     struct esk_checkpoint checkpoint; /* The newest durable checkpoint. */
     /* The link in the list of partitions for which the running retention pass waits. */

@@ -351,6 +351,7 @@ static enum esk_err recover_snapshot(struct esk_partition *partition, struct esk
     if (partition->machine == NULL) {
         ESK_REACHED(PRODUCERS_SNAPSHOT_USED);
     }
+    partition->claims.snapshot_bytes = size;
     err = eski_applied_decode(partition, index, esk_slice(payload, size), error);
     free(payload);
     return err;

@@ -9,7 +9,6 @@
 #include "base/mutation.h"
 #include "model/record_batch.h"
 #include "storage/space/ballast.h"
-#include "storage/space/disk_full.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -44,15 +43,27 @@ enum esk_err eski_partition_checkpoint_all(struct esk_partition *partition,
     return partition->recovery->has_rebuilt_state ? eski_rebuild_store(partition, error) : ESK_OK;
 }
 
+/* Flushes a tail to free its memory. On a full disk the tails stay in memory instead, where the
+ * size of the journal bounds them. */
+static enum esk_err flush_tail(struct esk_partition *partition, struct esk_error *error) {
+    bool is_optional = !partition->recovery->has_rebuilt_state;
+    enum esk_err err = eski_partition_cut(partition, error);
+    if (err != ESK_OK) {
+        return err;
+    }
+    err = eski_partition_checkpoint_all(partition, &(struct esk_raft_group_state){0}, error);
+    partition->shard->admission.no_room_count += err == ESK_ERR_NO_SPACE;
+    return err == ESK_ERR_NO_SPACE && is_optional ? ESK_OK : err;
+}
+
 /* Reserves `size` bytes of ballast and returns false if that fails. A full disk must not prevent
  * the start, nor cause an allocation attempt for each entry, because a failing allocation may take
  * milliseconds. */
-static bool reserve_room(struct esk_log_shard *shard, uint32_t size) {
-    struct esk_ballast *ballast = shard->options.storage->ballast;
-    enum esk_err err = esk_ballast_take(ballast, size);
-    if (err == ESK_ERR_AGAIN &&
-        esk_storage_grow_ballast(shard->options.storage, size, NULL) == ESK_OK) {
-        err = esk_ballast_take(ballast, size);
+static bool reserve_room(const struct esk_storage *storage, uint32_t size) {
+    enum esk_err err = esk_ballast_take(storage->ballast, size);
+    if (err == ESK_ERR_AGAIN && !esk_account_is_short(storage->account) &&
+        esk_account_update(storage, size, (struct esk_space){0}, NULL) == ESK_OK) {
+        err = esk_ballast_take(storage->ballast, size);
     }
     return err == ESK_OK;
 }
@@ -66,16 +77,15 @@ static enum esk_err make_room(struct esk_partition *partition, uint32_t size,
     /* A salvaged shard must not flush: a flush truncates files, which may hold more than the
      * damaged journal does. */
     while (err == ESK_OK && shard->admission.tail_bytes + size > shard->options.tail_bytes_max &&
-           !shard->is_salvaged &&
+           !shard->is_salvaged && shard->admission.no_room_count == 0 &&
            (oldest = esk_deadlines_min(&shard->segment_writer.oldest)) != NULL) {
-        struct esk_raft_group_state ignored;
         ESK_REACHED(REPLAY_MOVES);
-        err = eski_partition_checkpoint_all(
-            ESK_CONTAINER(oldest, struct esk_partition, flush.oldest), &ignored, error);
+        err = flush_tail(ESK_CONTAINER(oldest, struct esk_partition, flush.oldest), error);
         esk_deadlines_remove(&shard->segment_writer.oldest, oldest);
     }
     shard->admission.tail_bytes += size;
-    if (err == ESK_OK && reserve_room(shard, size)) {
+    esk_account_claim(shard->options.storage->account, (struct esk_space){size, 0});
+    if (err == ESK_OK && reserve_room(shard->options.storage, size)) {
         shard->admission.reserved_bytes += size;
     }
     return err;

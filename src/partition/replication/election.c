@@ -120,7 +120,7 @@ static void start_campaign(struct esk_partition *partition) {
     replica->campaigns += replica->campaigns < DOUBLINGS;
     replica->is_first_candidate = false;
     if (self == NULL || !self->votes || partition->shard->replicas.is_leaving ||
-        esk_raft_group_is_lost(partition->group) || eski_full_majority_abstains(partition)) {
+        esk_raft_group_is_lost(partition->group)) {
         query_leader(partition);
         eski_pacing_yield(partition);
     } else {

@@ -105,14 +105,12 @@ bool eski_election_tick(struct esk_partition *partition);
 
 /* --- full_majority.c: unblocking entries that a majority has no room for --- */
 
-/* Notes the voters that block this leader's last entries beside a full voter, and resigns if the
- * full voters are a majority. Returns true while the entries wait for a full voter. */
+/* Notes the voters that block this leader's last entries, and raises the log start for them.
+ * Returns true while the entries wait for a voter that is full or needs a snapshot. */
 bool eski_full_majority_tick(struct esk_partition *partition);
 /* Handles DISK_FULL and OVERDRAW. */
 void eski_full_majority_receive(struct esk_partition *partition,
                                 const struct eski_replica_message *message);
-/* Returns whether this replica leaves the election to the full voters. */
-bool eski_full_majority_abstains(const struct esk_partition *partition);
 
 /* --- lost.c: detecting a replica whose committed entries the leader lacks --- */
 

@@ -107,7 +107,7 @@ void eski_raft_messages_send(struct esk_partition *partition) {
     struct eski_replica_message message = {
         .kind = ESKI_REPLICA_RAFT,
         .shared_index = replica->shared_index,
-        .log_start = ESK_MAX(replica->expired_offset, partition->log_start),
+        .log_start = partition->log_start,
         .time_ms = eski_is_elected(partition) ? (uint64_t)esk_partition_time_ms(partition) : 0,
     };
     const struct esk_raft_message *raft = &message.raft;

@@ -10,7 +10,6 @@
 #include "storage/header_check.h"
 #include "storage/incoming.h"
 #include "storage/segment/range.h"
-#include "storage/space/pool.h"
 
 #include <stdlib.h>
 
@@ -62,7 +61,15 @@ static void close_file(struct eski_snapshot_writer *writer) {
     writer->file = NULL;
 }
 
+static void release_claim(struct eski_snapshot_writer *writer, uint64_t bytes) {
+    if (bytes > 0) {
+        writer->claimed_bytes -= bytes;
+        esk_account_release(writer->storage->account, (struct esk_space){bytes, 0});
+    }
+}
+
 void eski_snapshot_writer_fini(struct eski_snapshot_writer *writer) {
+    release_claim(writer, writer->claimed_bytes);
     close_file(writer);
     free(writer->snapshot.segments);
     free(writer->damaged);
@@ -156,30 +163,28 @@ static enum esk_err write_chunk(struct eski_snapshot_writer *writer, struct esk_
                                             writer->stage, error)
                   : esk_segment_append(writer->file, writer->segment_position, &bytes, 1, 0, error);
         writer->segment_position += bytes.size;
+        release_claim(writer, bytes.size);
     }
     return err;
 }
 
-/* Checks that the whole snapshot fits on the disk. A copy that ran out of space would consume the
- * ballast, which is reserved for committed entries. */
+/* Claims the space for the whole snapshot, so that neither produces nor other copies take it. */
 static enum esk_err prepare_disk(struct eski_snapshot_writer *writer, struct esk_error *error) {
     const struct esk_storage *storage = writer->storage;
     uint64_t bytes = eski_snapshot_batch_bytes(&writer->snapshot);
-    uint64_t free_bytes = 0;
-    uint64_t total_bytes;
     enum esk_err err = esk_incoming_discard(storage, writer->group_id, error);
-    if (err == ESK_OK) {
-        err = esk_path_space(storage->platform, storage->folder, &free_bytes, &total_bytes, error);
+    if (err != ESK_OK) {
+        return err;
     }
-    if (err == ESK_OK && free_bytes < bytes) {
-        free_bytes += esk_pool_empty(storage->pool);
+    writer->lacking_bytes = esk_account_claim_copy(storage, bytes);
+    if (writer->lacking_bytes > 0) {
+        return esk_fail(error, ESK_ERR_NO_SPACE,
+                        "%s has no room for %llu bytes; free %llu bytes, or trim the partition",
+                        storage->folder, (unsigned long long)bytes,
+                        (unsigned long long)writer->lacking_bytes);
     }
-    if (err == ESK_OK && free_bytes < bytes) {
-        writer->lacking_bytes = bytes - free_bytes;
-        err = esk_fail(error, ESK_ERR_NO_SPACE, "%s has no room for %llu bytes", storage->folder,
-                       (unsigned long long)bytes);
-    }
-    return err;
+    writer->claimed_bytes = bytes;
+    return ESK_OK;
 }
 
 /* Returns true if a snapshot file must be stored. An incoming folder always needs that file,
@@ -293,6 +298,7 @@ enum esk_err eski_snapshot_writer_adopt(const struct eski_snapshot_writer *write
     if (err == ESK_OK && machine != NULL && machine->ops->restored != NULL) {
         machine->ops->restored(machine);
     }
+    eski_claims_update(partition);
     eski_partition_check(partition);
     return err;
 }

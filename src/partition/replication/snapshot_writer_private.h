@@ -25,8 +25,9 @@ struct eski_snapshot_writer {
     bool has_begun, has_new_names;
     /* If above 0, the free disk space fell short by this much at the start. */
     uint64_t lacking_bytes;
-    bool is_dry_run; /* The chunks are verified, but nothing is written. */
-    size_t segment;  /* The index in snapshot.segments of the segment being written. */
+    uint64_t claimed_bytes; /* What the account of disk space holds for the unwritten batches. */
+    bool is_dry_run;        /* The chunks are verified, but nothing is written. */
+    size_t segment;         /* The index in snapshot.segments of the segment being written. */
     uint64_t segment_position;
     struct esk_segment *file;
     struct esk_slice chunk; /* The borrowed bytes to write next, all of the current segment. */

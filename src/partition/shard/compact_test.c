@@ -415,6 +415,24 @@ static void a_full_disk_leaves_the_partition_as_it_is(void **state) {
     expect_newest(world, RECORDS);
 }
 
+static void a_pass_ends_although_small_segments_cannot_be_merged(void **state) {
+    struct world *world = *state;
+    struct pass pass;
+    assert_int_equal(world_start(world), ESK_OK);
+    for (uint8_t key = 0; key < RECORDS; key++) {
+        write_with_key(world, key, key, 400);
+    }
+    run_pass(world, &pass);
+    advance(world, UINT64_C(5000000000));
+    world->partitions[0]->settings.segment_bytes *= 4;
+    fill_disk(world, 100);
+    run_pass(world, &pass);
+    assert_int_equal(pass.pass.segments_compacted, 0);
+    world->fake.disk.capacity = 1u << 30;
+    run_pass(world, &pass);
+    assert_true(pass.pass.segments_compacted > 0);
+}
+
 static void a_compaction_that_keeps_failing_is_retried_less_often(void **state) {
     struct world *world = *state;
     struct pass pass;
@@ -630,6 +648,7 @@ int main(void) {
         TEST(a_full_disk_is_compacted_with_the_room_of_the_ballast),
         TEST(a_segment_that_does_not_fit_is_compacted_after_later_ones),
         TEST(a_full_disk_leaves_the_partition_as_it_is),
+        TEST(a_pass_ends_although_small_segments_cannot_be_merged),
         TEST(a_compaction_that_keeps_failing_is_retried_less_often),
         TEST(retention_waits_for_a_running_rewrite),
         TEST(emptied_segments_expire_only_with_later_records),

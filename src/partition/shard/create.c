@@ -67,6 +67,7 @@ static void bootstrap_replica(struct esk_log_shard *shard, const struct esk_part
     struct bootstrap *bootstrap = esk_alloc_zeroed(1, sizeof(*bootstrap));
     eski_partition_create_raft_group(partition, &bootstrap->state);
     store_bootstrap(partition, bootstrap);
+    eski_claims_update(partition);
     if (partition->replica != NULL) {
         eski_replication_bootstrap(partition, spec->campaigns_first);
     }

@@ -196,7 +196,8 @@ static void a_follower_without_room_for_what_it_lacks_discards_its_files(void **
     (void)state;
     struct fake_disk *disk = &on_node(3)->fake.disk;
     compact_without_node_3(44);
-    disk->capacity = disk->used + 10 * BATCH_BYTES;
+    disk->capacity =
+        disk->used + esk_account_watermark(&on_node(3)->storage).bytes + 10 * BATCH_BYTES;
     set_dead(3, false);
     while (records_at(3)->log_start == 0) {
         assert_true(net.now_ms < 60000);

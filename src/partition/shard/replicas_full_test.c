@@ -44,11 +44,11 @@ static void a_trim_frees_a_majority_that_cannot_store_the_last_batch(void **stat
     static struct write blocked;
     uint64_t count = block_the_log(&blocked);
     pass_with_heartbeats(4000);
-    assert_int_equal(blocked.err, ESK_ERR_OUTCOME_UNKNOWN);
+    assert_int_equal(outcome_of(&blocked), ESK_OK);
     assert_int_equal(leader_of(RECORDS), 1);
     trim_to(WRITTEN - 10);
     pass_with_heartbeats(5000);
-    write_numbers(count, count + 5);
+    write_numbers(count + 1, count + 5);
     expect_everywhere(WRITTEN - 10, count + 5);
 }
 
@@ -118,6 +118,34 @@ static void a_trim_frees_a_full_follower_beside_a_dead_one(void **state) {
     expect_numbers(on_node(2), RECORDS, WRITTEN - 10, count + 5);
 }
 
+/* Node 2 lacks more than the leader has in memory, and the leader's files do not fit on its disk.
+ */
+static void a_trim_frees_a_full_follower_that_is_far_behind(void **state) {
+    (void)state;
+    static struct write blocked, trim;
+    const uint64_t count = 5 * WRITTEN;
+    write_numbers(0, WRITTEN);
+    pass_ms(3000);
+    on_node(2)->fake.disk.capacity = on_node(2)->fake.disk.used + 50000;
+    write_numbers(WRITTEN, count);
+    set_dead(3, true);
+    write_begin(on_node(1), RECORDS, &blocked, count, 400);
+    pass_with_heartbeats(15000);
+    assert_int_equal(records_at(1)->next_offset, count);
+    trim = (struct write){.submit.done = write_done};
+    esk_partition_trim(records_at(1), count - 10, &trim.submit);
+    assert_int_equal(outcome_of(&trim), ESK_ERR_OUTCOME_UNKNOWN);
+    pass_with_heartbeats(20000);
+
+    /* The repeated trim reaches the replica that was dead, too. */
+    trim_to(count - 10);
+    set_dead(3, false);
+    write_numbers(count + 1, count + 5);
+    pass_with_heartbeats(5000);
+    assert_int_equal(records_at(3)->log_start, count - 10);
+    expect_everywhere(count - 10, count + 5);
+}
+
 /* Node 3 counts as alive and not full, but acknowledges nothing. */
 static void a_trim_frees_a_full_follower_beside_a_stalled_one(void **state) {
     (void)state;
@@ -141,8 +169,8 @@ static void a_trim_frees_a_full_follower_beside_a_stalled_one(void **state) {
     write_numbers(count + 5, count + 6);
 }
 
-/* Node 3 is so full that it cannot store a vote, so the leader's resignation elects nobody. */
-static void a_leader_that_resigned_in_vain_has_the_last_batch_stored(void **state) {
+/* Node 3 is so full that it can store nothing at all. */
+static void one_of_two_full_followers_suffices_for_the_last_batch(void **state) {
     (void)state;
     static struct write blocked, refused;
     set_level(ESK_LEVEL_FULL_VOTERS);
@@ -159,7 +187,7 @@ static void a_leader_that_resigned_in_vain_has_the_last_batch_stored(void **stat
     write_numbers(count + 1, count + 5);
 }
 
-/* Node 1 is alone in the new set, so the nodes 2 and 3 cannot elect a leader without it. */
+/* Node 1 is alone in the new set, but the batch needs the old set too. */
 static void a_joint_configuration_ends_although_the_old_majority_is_full(void **state) {
     (void)state;
     static struct write blocked;
@@ -189,8 +217,9 @@ int main(void) {
         ON_THREE(a_leader_refuses_what_a_majority_cannot_store),
         ON_THREE(retention_frees_a_full_follower_beside_a_dead_one),
         ON_THREE(a_trim_frees_a_full_follower_beside_a_dead_one),
+        ON_THREE(a_trim_frees_a_full_follower_that_is_far_behind),
         ON_THREE(a_trim_frees_a_full_follower_beside_a_stalled_one),
-        ON_THREE(a_leader_that_resigned_in_vain_has_the_last_batch_stored),
+        ON_THREE(one_of_two_full_followers_suffices_for_the_last_batch),
         ON_THREE(a_joint_configuration_ends_although_the_old_majority_is_full),
     };
     int failed = cmocka_run_group_tests_name("through the journal", tests, NULL, NULL);

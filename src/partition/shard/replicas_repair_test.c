@@ -508,7 +508,7 @@ static void leave_follower_behind(void) {
  * discards its own files. */
 static void limit_disk_of_follower(void) {
     struct fake_disk *disk = &on_node(3)->fake.disk;
-    disk->capacity = disk->used + 18000;
+    disk->capacity = disk->used + esk_account_watermark(&on_node(3)->storage).bytes + 18000;
     records_at(3)->replica->needs_replacement = true;
 }
 

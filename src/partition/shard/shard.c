@@ -82,6 +82,10 @@ uint64_t esk_log_shard_stored_replica(const struct esk_log_shard *shard, uint64_
     return state == NULL ? 0 : state->replica;
 }
 
+struct esk_journal_recovery *esk_log_shard_journal_recovery(const struct esk_log_shard *shard) {
+    return shard->recovery;
+}
+
 void esk_log_shard_destroy(struct esk_log_shard *shard) {
     eski_repairs_fini(shard);
     eski_replication_fini(shard);
@@ -92,6 +96,7 @@ void esk_log_shard_destroy(struct esk_log_shard *shard) {
         eski_partition_recovery_end(partition);
         eski_partition_destroy(partition);
     }
+    esk_account_release(shard->options.storage->account, shard->admission.claims.space);
     if (shard->recovery != NULL) {
         esk_journal_recovery_destroy(shard->recovery);
     }
@@ -129,6 +134,7 @@ enum esk_err esk_log_shard_open(struct esk_log_shard *shard, struct esk_error *e
         if (err == ESK_OK) {
             eski_partition_set_state(partition, ESKI_PARTITION_STARTING);
             eski_partition_create_raft_group(partition, &states[i++]);
+            eski_claims_update(partition);
         }
     }
     if (err == ESK_OK) {
@@ -141,6 +147,7 @@ enum esk_err esk_log_shard_open(struct esk_log_shard *shard, struct esk_error *e
         return err;
     }
     shard->options.salvage = NULL;
+    esk_account_measure(shard->options.storage);
     eski_producer_state_sort_and_trim(&shard->producers);
     shard->writer = esk_worker_create(shard->platform, "writer", 1);
     return ESK_OK;

@@ -17,9 +17,6 @@
 /* The bytes that a rewrite writes between two syncs. This equals the size of a tail flush, so that
  * neither stalls the other. */
 #define SYNC_BYTES (4u << 20)
-/* The free disk space that a rewrite normally leaves to other writers, equal to the ballast's
- * initial size. */
-#define FREE_BYTES (16u << 20)
 
 /* The state of one rewrite. */
 struct rewrite {
@@ -80,9 +77,9 @@ static enum esk_err measure_input(struct rewrite *rewrite, const struct esk_comp
 }
 
 /* Checks that the kept records fit on the disk in addition to the inputs. Measuring them costs one
- * more read of the inputs, so it is done only if a full copy would not fit. A rewrite normally
- * leaves a margin for other writers. A rewrite that frees space may use the margin and the
- * unclaimed ballast, because a compacted topic has no other way to shrink on a full disk. */
+ * more read of the inputs, so it is done only if a full copy would not fit. The watermark leaves
+ * room for one rewrite. If another program has taken that room, a rewrite that frees space may use
+ * the unclaimed ballast, because a compacted topic has no other way to shrink. */
 static enum esk_err check_space(struct rewrite *rewrite, struct esk_error *error) {
     const struct esk_storage *storage = rewrite->storage;
     uint64_t free_bytes = 0;
@@ -94,17 +91,15 @@ static enum esk_err check_space(struct rewrite *rewrite, struct esk_error *error
     }
     enum esk_err err =
         esk_path_space(storage->platform, storage->folder, &free_bytes, &total_bytes, error);
-    uint64_t margin = ESK_MIN(total_bytes / 64, FREE_BYTES);
-    if (err != ESK_OK || free_bytes >= input_bytes + margin) {
+    if (err != ESK_OK || free_bytes >= input_bytes + ESK_SEGMENT_HEADER_BYTES) {
         return err;
     }
     free_bytes += esk_pool_empty(storage->pool);
     for (size_t i = 0; err == ESK_OK && i < rewrite->count; i++) {
         err = measure_input(rewrite, &rewrite->inputs[i], &surviving_bytes, error);
     }
-    uint64_t needed = surviving_bytes + margin;
+    uint64_t needed = surviving_bytes + ESK_SEGMENT_HEADER_BYTES;
     if (surviving_bytes < input_bytes) {
-        needed = surviving_bytes + ESK_SEGMENT_HEADER_BYTES;
         free_bytes += esk_ballast_unclaimed(storage->ballast);
     }
     if (err == ESK_OK && free_bytes < needed) {

@@ -390,7 +390,9 @@ static enum esk_err cut(struct esk_segment *segment, struct esk_file *file, uint
         return err;
     }
     const struct esk_slice mark = esk_slice(end_mark, sizeof(end_mark));
-    return write_part(segment, file, &mark, 1, end, error);
+    err = write_part(segment, file, &mark, 1, end, error);
+    /* The end of the file marks the end of the batches too, so a start needs no space here. */
+    return err == ESK_ERR_NO_SPACE ? ESK_OK : err;
 }
 
 enum esk_err esk_segment_cut(struct esk_segment *segment, uint64_t bytes, struct esk_error *error) {

@@ -26,6 +26,7 @@
 
 struct esk_pool;
 struct esk_ballast;
+struct esk_account;
 
 #define ESK_SEGMENT_HEADER_BYTES 4096
 #define ESK_SEGMENT_WRITE_BYTES (128 * 1024) /* The size of one paced write. */
@@ -37,6 +38,7 @@ struct esk_storage {
     const char *folder;    /* <data-dir>/groups, with one subfolder of 16 hex digits per group. */
     struct esk_pool *pool; /* Files kept for reuse. */
     struct esk_ballast *ballast;
+    struct esk_account *account;
     const struct esk_log *log;        /* May be NULL. */
     const atomic_uint *feature_level; /* Limits the formats written; NULL allows all. */
     bool is_incoming;                 /* Paths lead to the incoming folders (incoming.h). */

@@ -32,7 +32,9 @@ struct esk_ballast {
     atomic_uint_fast64_t limit;
     atomic_bool refused; /* The last growth failed, or the ballast was spent. */
     atomic_flag turn;
-    uint64_t allocated; /* The file's size, guarded by `turn`. */
+    /* The bytes that this run has allocated, and the size of an earlier run's file until it is
+     * replaced. Both change only under `turn`. */
+    atomic_uint_fast64_t allocated, adopted;
 };
 
 struct esk_ballast *esk_ballast_create(struct esk_platform *platform, const char *path,
@@ -114,6 +116,32 @@ static uint64_t whole_steps(const struct esk_ballast *ballast, uint64_t bytes) {
     return size;
 }
 
+uint64_t esk_ballast_growth(struct esk_ballast *ballast, uint64_t more) {
+    uint64_t target = whole_steps(ballast, atomic_load(&ballast->admitted) + more);
+    uint64_t present = whole_steps(ballast, ballast->allocated);
+    return target > present ? target - present : 0;
+}
+
+uint64_t esk_ballast_lacking(struct esk_ballast *ballast) {
+    return ballast->allocated > 0 ? 0 : ballast->step_bytes - ballast->adopted;
+}
+
+uint64_t esk_ballast_step_bytes(const struct esk_ballast *ballast) {
+    return ballast->step_bytes;
+}
+
+void esk_ballast_adopt(struct esk_ballast *ballast) {
+    struct esk_file *file = NULL;
+    uint64_t size = 0;
+    if (esk_file_open(ballast->platform, ballast->path, ESK_FILE_WRITE, &file, NULL) == ESK_OK &&
+        esk_file_size(file, &size, NULL) == ESK_OK &&
+        (size <= ballast->step_bytes ||
+         esk_file_truncate(file, ballast->step_bytes, NULL) == ESK_OK)) {
+        ballast->adopted = ESK_MIN(size, ballast->step_bytes);
+    }
+    esk_file_close(file);
+}
+
 /* Fills a part of the file with random bytes, which a compressing file system cannot store in less
  * space. */
 static enum esk_err write_noise(struct esk_ballast *ballast, struct esk_file *file, uint64_t from,
@@ -167,6 +195,7 @@ static enum esk_err extend(struct esk_ballast *ballast, uint64_t target, struct 
     } else if (file) { /* Undo a partial allocation. A failure only leaves the file longer. */
         esk_file_truncate(file, ballast->allocated, NULL);
     }
+    ballast->adopted = 0;
     esk_file_close(file);
     return err;
 }
@@ -233,6 +262,7 @@ enum esk_err esk_ballast_spend(struct esk_ballast *ballast, struct esk_error *er
     lock_file(ballast);
     atomic_store(&ballast->refused, true);
     atomic_store(&ballast->limit, 0);
+    ballast->adopted = 0;
     if (ballast->allocated > 0) {
         ESK_REACHED(BALLAST_USED);
     }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The ballast is a preallocated file that guarantees disk space for admitted writes. A committed
+/* The ballast is a preallocated file that guarantees disk space for admitted writes, even if
+ * another program takes what the account (account.h) has left free. A committed
  * entry cannot be rejected, so the bytes that are admitted but not yet written never exceed the
  * ballast. Produce requests take bytes from an atomic counter on any loop, and writers give them
  * back. The file starts at 16 MiB, grows in steps up to 512 MiB, and shrinks when idle. On a full
@@ -37,10 +38,19 @@ uint64_t esk_ballast_unclaimed(struct esk_ballast *ballast);
  * Returns 0 if at most half is taken, the ballast is at its maximum, or the last growth failed. Any
  * loop may call it. */
 uint64_t esk_ballast_wanted(struct esk_ballast *ballast);
+/* Returns the bytes that esk_ballast_grow would allocate beyond the first step. Any thread may call
+ * this function and the next two. */
+uint64_t esk_ballast_growth(struct esk_ballast *ballast, uint64_t more);
+/* Returns the bytes that the file lacks of its first step. */
+uint64_t esk_ballast_lacking(struct esk_ballast *ballast);
+uint64_t esk_ballast_step_bytes(const struct esk_ballast *ballast);
 
+/* Counts the file of an earlier run, after shrinking it to one step. Blocks; call it before the
+ * first growth. A file that cannot be used counts as empty. */
+void esk_ballast_adopt(struct esk_ballast *ballast);
 /* Grows the file, on a worker, to cover the admitted bytes plus `more`, up to bytes_max. Grows by
  * one step if the disk has no space for all of that. After ESK_ERR_NO_SPACE it may be called again
- * at any time; the partition layer does so on a timer through esk_storage_grow_ballast.
+ * at any time; the partition layer does so on a timer through esk_account_update.
  * ESK_ERR_AGAIN means that bytes_max is reached and writers must give bytes back first. */
 enum esk_err esk_ballast_grow(struct esk_ballast *ballast, uint64_t more, struct esk_error *error);
 /* Frees the ballast's disk blocks, so that the admitted writes succeed. Runs on a worker. */

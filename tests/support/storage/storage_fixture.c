@@ -2,12 +2,15 @@
 /* Sets up a storage on the fake disk, and makes batches for it. */
 #include "support/storage/storage_fixture.h"
 
+#include "storage/space/account.h"
+
 void storage_start(struct esk_storage *storage, struct fake_disk *disk, uint64_t pool_bytes) {
     struct esk_error error;
     *storage = (struct esk_storage){
         .platform = &disk->platform,
         .folder = "/data/groups",
         .ballast = esk_ballast_create(&disk->platform, "/data/reserve", 64, 1024),
+        .account = esk_account_create(NULL),
     };
     enum esk_err err =
         esk_pool_create(&disk->platform, "/data/pool", pool_bytes, &storage->pool, &error);
@@ -17,6 +20,7 @@ void storage_start(struct esk_storage *storage, struct fake_disk *disk, uint64_t
 void storage_stop(struct esk_storage *storage) {
     esk_pool_destroy(storage->pool);
     esk_ballast_destroy(storage->ballast);
+    esk_account_destroy(storage->account);
 }
 
 struct fixture *fixture_create(uint64_t pool_bytes) {

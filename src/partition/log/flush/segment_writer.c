@@ -42,6 +42,8 @@
 /* For this long after a follower refused an append for lack of space (100 ms), the leader is
  * expected to resend it, so checkpoints run without a pause to free space. */
 #define REFUSED_NS UINT64_C(100000000)
+/* The last quarter of the smallest journal file has room for twice this many checkpoints. */
+#define CHECKPOINTS_THAT_FIT 32
 /* The least time between warnings about a full disk: 10 s. */
 #define LOG_INTERVAL_NS UINT64_C(10000000000)
 
@@ -92,7 +94,9 @@ static void checkpoint_durable(struct esk_journal_append *append) {
     uint64_t position = append->position;
     partition->checkpoint = checkpoint->state.checkpoint;
     if (partition->log_start < partition->checkpoint.log_start_offset) {
+        uint64_t old_start = partition->log_start;
         partition->log_start = partition->checkpoint.log_start_offset;
+        eski_removed_records_report(partition, old_start);
     }
     partition->flush.is_checkpointing = false;
     ESK_ASSERT(shard->segment_writer.checkpoints_out > 0);
@@ -177,7 +181,6 @@ enum esk_err eski_segment_writer_complete(struct eski_tail_flush *flush) {
         eski_shard_fail(shard, &error);
     } else if (err == ESK_OK) {
         shard->segment_writer.stuck = false;
-        shard->segment_writer.logged_ns = 0;
         if (checkpoint && !shard->failed) {
             /* The journal releases the entries up to a checkpoint, so all of them must be applied.
              */
@@ -381,9 +384,21 @@ static bool is_room_awaited(const struct esk_log_shard *shard) {
            (refused_ns != 0 && esk_loop_now_ns(shard->loop) < refused_ns + REFUSED_NS);
 }
 
+/* Returns whether checkpoints would use up a journal that cannot grow before they free any of its
+ * files. They then wait, and leave the room to the entries that delete data. */
+static bool would_exhaust_journal(const struct esk_log_shard *shard) {
+    size_t count = shard->segment_writer.oldest.count;
+    return count > CHECKPOINTS_THAT_FIT && count > esk_journal_frames_left(shard->journal);
+}
+
 /* Returns whether the next checkpoint is due. If it is not, starts the timer for it where
  * needed. */
 static bool try_begin_checkpoint(struct esk_log_shard *shard) {
+    if (would_exhaust_journal(shard)) {
+        esk_timer_start(shard->loop, &shard->segment_writer.timer,
+                        esk_loop_now_ns(shard->loop) + RETRY_NS);
+        return false;
+    }
     if (shard->stopping || is_room_awaited(shard) ||
         shard->admission.tail_bytes * 4 > shard->options.tail_bytes_max * 3) {
         return true;
@@ -512,7 +527,7 @@ void eski_segment_writer_kick(struct esk_log_shard *shard) {
         shard->flushes_end) {
         return;
     }
-    if (needs_concurrency(shard)) {
+    if (needs_concurrency(shard) && !would_exhaust_journal(shard)) {
         start_syncs(shard);
     }
     if (!shard->segment_writer.flushing) {

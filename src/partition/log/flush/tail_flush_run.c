@@ -213,6 +213,10 @@ enum esk_err eski_tail_flush_finish(struct eski_tail_flush *flush, bool *checkpo
     }
     finish_tail(flush);
     eski_tail_drop_direct_writes(partition);
+    if (flush->store_snapshot) {
+        partition->claims.snapshot_bytes = flush->snapshot.size;
+    }
+    eski_claims_update(partition);
     eski_partition_check(partition);
     partition->flush.names_dirty = flush->sync_names && !makes_names_durable(flush);
     if (flush->sync && !eski_is_removed(partition)) {

@@ -93,7 +93,7 @@ static void on_durable(struct esk_journal_append *append) {
     shard->admission.in_journal--;
     eski_direct_writer_on_durable(pending);
     if (append->records > 0) {
-        eski_ballast_begin(shard);
+        eski_space_update_if_due(shard);
     }
     if (pending->is_void) {
         eski_pending_destroy(pending);

@@ -113,11 +113,11 @@ struct eski_replica {
     /* The target of a leadership transfer (Raft thesis, 3.10), or 0, and the transfer's
      * deadline. */
     uint64_t transferee, transfer_deadline_ns;
-    /* The log start that retention calls for, if full disks may keep that entry from committing. */
-    uint64_t expired_offset;
-    /* Since when full voters have blocked the entries after blocked_index, or 0; and until when
-     * this replica does not campaign after resigning for that reason (full_majority.c). */
-    uint64_t blocked_since_ns, blocked_index, abstains_until_ns;
+    /* The log start that a trim or retention calls for, in case its entry cannot commit. */
+    uint64_t wanted_log_start;
+    /* Since when voters without room have blocked the entries after blocked_index, or 0
+     * (full_majority.c). */
+    uint64_t blocked_since_ns, blocked_index;
 
     /* Follower state. */
     uint64_t election_term; /* The term in which campaign_ns was set. */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Admits submits when there is space in the journal, in the memory for tails, and in the ballast.
+/* Admits submits when there is space in the journal, in the memory for tails, in the ballast, and
+ * above the watermark (claims.c).
  *
  * A submit that waits for space makes all later submits of the shard wait too. Admitted bytes stay
  * reserved in the ballast until they are in a segment. On a full disk, writes fail with
@@ -33,8 +34,6 @@
 #define REFUSAL_WAITS_NS UINT64_C(2000000000)
 /* How often a full disk is checked for free space when no submit waits: 1 s. */
 #define FULL_RETRY_NS ESK_NS_PER_S
-/* The most uncommitted bytes of a group. A single entry may exceed this limit. */
-#define OPEN_BYTES_MAX (4u << 20)
 
 static void count_tail_bytes(struct esk_log_shard *shard, uint64_t size) {
     shard->admission.tail_bytes += size;
@@ -43,9 +42,14 @@ static void count_tail_bytes(struct esk_log_shard *shard, uint64_t size) {
     eski_batch_cache_trim(shard);
 }
 
-/* Reserves space for a batch of `size` bytes, or for an entry without a batch if `size` is 0.
- * Returns ESK_OK if the entry is admitted and ESK_ERR_AGAIN if it must wait. */
-static enum esk_err try_to_admit(struct esk_log_shard *shard, uint64_t size, bool frees_room) {
+/* Looks for space even after ESK_ERR_NO_SPACE, because some may have been freed. */
+static void request_space(struct esk_log_shard *shard, uint64_t size, struct esk_space files) {
+    shard->admission.refused = (struct eski_wanted_space){size, files};
+    eski_space_request(shard);
+}
+
+/* Takes `size` bytes of the ballast if the journal and the memory for tails have room too. */
+static enum esk_err take_ballast(struct esk_log_shard *shard, uint64_t size, bool frees_room) {
     if (shard->failed) {
         return ESK_ERR_UNAVAILABLE;
     }
@@ -71,17 +75,30 @@ static enum esk_err try_to_admit(struct esk_log_shard *shard, uint64_t size, boo
     shard->segment_writer.waits_since_ns = 0;
     err = esk_ballast_take(shard->options.storage->ballast, size);
     if (err == ESK_OK) {
-        shard->admission.reserved_bytes += size;
-        count_tail_bytes(shard, size);
-        uint64_t ahead = esk_ballast_wanted(shard->options.storage->ballast);
-        if (ahead > 0) {
-            eski_ballast_change(shard, false, ahead);
-        }
         return ESK_OK;
     }
-    /* Try to grow the ballast even after ESK_ERR_NO_SPACE, because space may have been freed. */
-    eski_ballast_change(shard, false, size);
-    return err;
+    request_space(shard, size, (struct esk_space){0});
+    /* The ballast does not grow below the watermark, so waiting for that would never end. */
+    return esk_account_is_short(shard->options.storage->account) ? ESK_ERR_NO_SPACE : err;
+}
+
+/* Reserves space for a batch of `size` bytes, or for an entry without a batch if `size` is 0.
+ * Returns ESK_OK if the entry is admitted and ESK_ERR_AGAIN if it must wait. */
+static enum esk_err try_to_admit(struct esk_partition *partition, uint64_t size, bool frees_room) {
+    struct esk_log_shard *shard = partition->shard;
+    enum esk_err err = take_ballast(shard, size, frees_room);
+    if (err != ESK_OK || size == 0) {
+        return err;
+    }
+    err = eski_claims_admit(partition, size);
+    if (err != ESK_OK) {
+        esk_ballast_give(shard->options.storage->ballast, size);
+        request_space(shard, size, eski_claims_first_files(partition));
+        return err;
+    }
+    shard->admission.reserved_bytes += size;
+    count_tail_bytes(shard, size);
+    return ESK_OK;
 }
 
 static uint64_t no_room_count(const struct esk_log_shard *shard) {
@@ -94,7 +111,7 @@ static uint64_t no_room_count(const struct esk_log_shard *shard) {
 static enum esk_err admit(struct esk_log_shard *shard, struct esk_submit *submit) {
     uint64_t size = esk_entry_has_batch(submit->kind) ? submit->block->size : 0;
     enum esk_err err = eski_partition_takes_entries(submit->partition)
-                           ? try_to_admit(shard, size, submit->frees_room)
+                           ? try_to_admit(submit->partition, size, submit->frees_room)
                            : eski_leadership_refusal(submit->partition);
     if (err != ESK_ERR_NO_SPACE) {
         return err;
@@ -114,7 +131,7 @@ static void watch_room(struct esk_log_shard *shard) {
                     esk_loop_now_ns(shard->loop) + FULL_RETRY_NS);
 }
 
-/* The journal and the flushes retry by themselves, and this timer retries the ballast. Space counts
+/* The journal and the flushes retry by themselves, and this timer measures the disk. Space counts
  * as available when none of them has failed since the last poll. */
 void eski_room_poll(struct esk_timer *timer) {
     struct esk_log_shard *shard = ESK_CONTAINER(timer, struct esk_log_shard, admission.full_timer);
@@ -122,9 +139,9 @@ void eski_room_poll(struct esk_timer *timer) {
         return;
     }
     uint64_t tries = no_room_count(shard);
-    if (tries != shard->admission.no_room_seen || shard->admission.growing) {
+    if (tries != shard->admission.no_room_seen || shard->admission.job.is_running) {
         shard->admission.no_room_seen = tries;
-        eski_ballast_change(shard, false, shard->admission.grow_bytes);
+        eski_space_request(shard);
         watch_room(shard);
         return;
     }
@@ -143,15 +160,16 @@ static void log_no_space(struct esk_log_shard *shard, enum esk_err err) {
     }
     if (err == ESK_ERR_NO_SPACE && esk_counter_get(&shard->metrics.is_full) == 0) {
         esk_counter_set(&shard->metrics.is_full, 1);
-        shard->admission.no_room_seen = 0;
+        shard->admission.no_room_seen = UINT64_MAX;
         watch_room(shard);
     }
     if (err == ESK_ERR_NO_SPACE && now >= shard->admission.no_space_logged_ns) {
         shard->admission.no_space_logged_ns = now + LOG_NO_SPACE_NS;
-        ESK_LOG(shard->options.log, ESK_LOG_WARN, "produce_no_space",
-                "the disk is full: produces are refused until there is room; add space, or delete "
-                "records",
-                esk_field_u64("shard", shard->options.journal.shard));
+        ESK_LOG(
+            shard->options.log, ESK_LOG_WARN, "produce_no_space",
+            "the disk is full, or has no inodes left: produces are refused until there is room; "
+            "add space, or delete records",
+            esk_field_u64("shard", shard->options.journal.shard));
     }
 }
 
@@ -161,32 +179,26 @@ static void wait_for_room(struct esk_log_shard *shard) {
     eski_segment_writer_kick(shard);
 }
 
-/* Returns whether a follower takes a batch into its journal although it cannot reserve space in a
- * segment, because the batch would otherwise block the group for good. That is so if the leader
- * says so, or in a joint configuration, in which the full voters cannot elect a leader that drops
- * the batch (replication/full_majority.c). The leader refuses further batches by now. */
+/* Returns whether a follower takes a batch below the watermark, because the batch would otherwise
+ * block the group for good (replication/full_majority.c). The leader refuses further batches. */
 static bool must_overdraw(const struct esk_partition *partition, uint64_t index) {
-    const struct eski_replica *replica = partition->replica;
-    bool is_joint = false;
     enum esk_err err;
-    for (uint32_t i = 0; i < replica->peer_count; i++) {
-        is_joint |= replica->peers[i].votes_in_old != replica->peers[i].votes_in_new;
-    }
-    return (index <= replica->overdraw_index ||
-            (is_joint && eski_majority_lacks_room(partition))) &&
+    return index <= partition->replica->overdraw_index &&
            esk_journal_has_room(partition->shard->journal, &err);
 }
 
 enum esk_err eski_admit_arrived(const struct eski_pending_entry *pending) {
-    const struct esk_partition *partition = pending->partition;
+    struct esk_partition *partition = pending->partition;
     uint8_t kind = pending->entry.entry.kind;
     bool may_free_room =
         pending->batch_bytes == 0 && (partition->machine == NULL || partition->applies_durably ||
                                       kind == ESK_ENTRY_CONFIGURATION);
     enum esk_err err = kind == ESK_ENTRY_TERM
                            ? ESK_OK
-                           : try_to_admit(partition->shard, pending->batch_bytes, may_free_room);
+                           : try_to_admit(partition, pending->batch_bytes, may_free_room);
     if (err == ESK_ERR_NO_SPACE && must_overdraw(partition, pending->entry.entry.index)) {
+        esk_account_claim(partition->shard->options.storage->account,
+                          (struct esk_space){pending->batch_bytes, 0});
         count_tail_bytes(partition->shard, pending->batch_bytes);
         return ESK_OK;
     }
@@ -199,9 +211,10 @@ enum esk_err eski_admit_arrived(const struct eski_pending_entry *pending) {
 }
 
 bool eski_admission_prepare(struct esk_log_shard *shard, uint64_t size) {
-    enum esk_err err = try_to_admit(shard, size, false);
+    enum esk_err err = take_ballast(shard, size, false);
     if (err == ESK_OK) {
-        eski_tail_bytes_release(shard, size);
+        esk_ballast_give(shard->options.storage->ballast, size);
+        shard->admission.admitted++; /* The ballast must not shrink before the batch takes it. */
     } else {
         shard->admission.refused_leader_ns = esk_loop_now_ns(shard->loop);
         eski_segment_writer_kick(shard);
@@ -214,6 +227,9 @@ static void complete_admission(struct esk_submit *submit, enum esk_err err) {
         eski_submit_now(submit);
         return;
     }
+    /* One very large batch does not make the disk count as full until that batch would fit. */
+    struct eski_wanted_space *refused = &submit->partition->shard->admission.refused;
+    refused->batch_bytes = ESK_MIN(refused->batch_bytes, ESKI_OPEN_BYTES_MAX);
     log_no_space(submit->partition->shard, err);
     /* A leader with a full disk transfers its leadership. */
     eski_partition_mark_ready(submit->partition);
@@ -283,12 +299,14 @@ static void enter_shard(struct esk_submit *submit) {
     wait_for_room(shard);
 }
 
+uint64_t eski_shard_open_bytes_max(const struct esk_log_shard *shard) {
+    return ESK_MIN(shard->options.journal.held_bytes_max / 4, shard->options.tail_bytes_max / 2);
+}
+
 static bool group_has_room(const struct esk_partition *partition, const struct esk_submit *submit) {
     const struct esk_log_shard *shard = partition->shard;
-    uint64_t journal_max = shard->options.journal.held_bytes_max / 4;
-    uint64_t memory_max = shard->options.tail_bytes_max / 2;
-    uint64_t shard_max = ESK_MIN(journal_max, memory_max);
-    uint64_t group_max = ESK_MIN(shard_max / 4, OPEN_BYTES_MAX);
+    uint64_t shard_max = eski_shard_open_bytes_max(shard);
+    uint64_t group_max = ESK_MIN(shard_max / 4, ESKI_OPEN_BYTES_MAX);
     uint64_t bytes = partition->replica->backlog.open_bytes + partition->leadership.waiting_bytes;
     if (partition->replica->transferee != 0 || !eski_majority_lives(partition)) {
         return false;

@@ -1,11 +1,44 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A shard's state for write admission (admission.c, submit.c): waiting submits, the ballast, and
- * the detection of a full disk. */
+/* A shard's state for write admission (admission.c, submit.c): waiting submits, claims of space,
+ * and the detection of a full disk. */
 #ifndef ESK_PARTITION_LOG_WRITE_ADMISSION_H
 #define ESK_PARTITION_LOG_WRITE_ADMISSION_H
 
 #include "base/list.h"
 #include "platform/platform.h"
+#include "storage/space/account.h"
+
+/* The most uncommitted bytes of a group. A single entry may exceed this limit. */
+#define ESKI_OPEN_BYTES_MAX (4u << 20)
+
+/* What a partition adds to the watermark, apart from its batches (claims.c). */
+struct eski_partition_claims {
+    struct esk_space files;
+    uint64_t snapshot_bytes; /* The size of its last snapshot. */
+    uint64_t compaction_bytes, replicated_bytes;
+    bool has_records; /* A batch was admitted, now or in an earlier run. */
+};
+
+struct eski_shard_claims {
+    struct esk_space space;
+    uint64_t compaction_bytes, replicated_bytes; /* The sums over the partitions. */
+    uint64_t step_bytes; /* At least the largest compaction_bytes of a partition. */
+};
+
+struct eski_wanted_space {
+    uint64_t batch_bytes;
+    struct esk_space files;
+};
+
+/* A job that updates the account of disk space or shrinks the ballast (space.c). */
+struct eski_space_job {
+    struct esk_mail mail;
+    bool is_running, shrinks;
+    struct eski_wanted_space wanted;
+    uint64_t next_ns; /* When the next measurement is due; 0 before the first job. */
+    enum esk_err err;
+    struct esk_error error;
+};
 
 struct eski_write_admission {
     struct esk_link waiting; /* The submits that wait for space. */
@@ -21,18 +54,14 @@ struct eski_write_admission {
     bool stall_armed;
     bool was_stalled; /* The result of the last stall check. */
 
-    bool growing;       /* The ballast is being resized, in either direction. */
-    bool shrinking;     /* That resize is a shrink. */
-    bool ballast_begun; /* The creation of the ballast file has been requested. */
     /* The count of admitted submits, now and at the last retention pass. */
     uint64_t admitted, admitted_before;
-    struct esk_mail grow_mail;
-    uint64_t grow_bytes;
-    enum esk_err grow_err;
-    struct esk_error grow_error;
+    struct eski_shard_claims claims;
+    struct eski_space_job job;
+    struct eski_wanted_space refused; /* What the last batch that found no room needed. */
     struct esk_timer room_timer;
     struct esk_timer full_timer;
-    uint64_t no_room_count; /* The ballast resizes and flushes that failed for lack of space. */
+    uint64_t no_room_count; /* The updates and flushes that failed for lack of space. */
     /* The count of such failures, including the journal's, at the last poll. */
     uint64_t no_room_seen;
     uint64_t no_space_logged_ns; /* The earliest time for the next warning about a full disk. */

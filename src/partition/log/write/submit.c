@@ -239,12 +239,29 @@ void eski_submit_log_start(struct esk_partition *partition, uint64_t offset,
     eski_submit_internal(partition, ESK_ENTRY_LOG_START, eski_offset_payload(offset), submit);
 }
 
+bool eski_is_blocked_leader(const struct esk_partition *partition) {
+    return partition->replica != NULL && partition->replica->blocked_since_ns != 0 &&
+           esk_raft_group_role(partition->group) == ESK_ROLE_LEADER;
+}
+
+void eski_log_start_want(struct esk_partition *partition, uint64_t offset) {
+    if (partition->replica != NULL && offset > partition->replica->wanted_log_start) {
+        partition->replica->wanted_log_start = offset;
+    }
+}
+
 void esk_partition_trim(struct esk_partition *partition, uint64_t offset,
                         struct esk_submit *submit) {
     struct esk_log_shard *shard = partition->shard;
     eski_assert_in_loop(shard);
     ESK_ASSERT(partition->machine == NULL);
     *submit = (struct esk_submit){.partition = partition, .done = submit->done};
+    if (eski_is_blocked_leader(partition) && !eski_is_leading(partition) &&
+        !esk_partition_is_mirrored(partition) && offset <= partition->next_offset) {
+        eski_log_start_want(partition, offset);
+        eski_submit_fail(submit, ESK_ERR_OUTCOME_UNKNOWN);
+        return;
+    }
     if (!eski_partition_takes_entries(partition) || shard->stopping || shard->failed) {
         eski_submit_fail(submit, eski_leadership_refusal(partition));
         return;
@@ -254,11 +271,14 @@ void esk_partition_trim(struct esk_partition *partition, uint64_t offset,
     }
     /* A caller whose offset is beyond the log end has awaited a read barrier. */
     enum esk_err err = esk_offset_check(offset, 0, partition->next_offset, true);
-    if (err != ESK_OK || offset <= partition->log_start) {
+    /* A replica may have raised its log start alone, so only an entry confirms a trim up to it. */
+    bool is_done = offset == 0 || (offset <= partition->log_start && partition->replica == NULL);
+    if (err != ESK_OK || is_done) {
         esk_partition_refuse(partition, submit, err);
         return;
     }
     ESK_REACHED(TRIM);
+    eski_log_start_want(partition, offset);
     if (ESK_MUTATED(TRIM_BEFORE_DURABLE)) {
         eski_submit_fail(submit, ESK_OK);
         submit = NULL;

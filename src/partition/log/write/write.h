@@ -31,6 +31,10 @@ void eski_submit_roll(struct esk_partition *partition, struct esk_submit *submit
 /* Submits a new log start, and a roll if that frees the active segment. `submit` may be NULL. */
 void eski_submit_log_start(struct esk_partition *partition, uint64_t offset,
                            struct esk_submit *submit);
+/* Returns whether this replica is elected, but its last entries wait for a voter without room. */
+bool eski_is_blocked_leader(const struct esk_partition *partition);
+/* Notes a log start that such a leader may adopt without an entry (replication/full_majority.c). */
+void eski_log_start_want(struct esk_partition *partition, uint64_t offset);
 /* Fails a client's submit and returns true if the partition is mirrored. */
 bool eski_submit_refuse_mirrored(struct esk_submit *submit);
 /* These two functions complete a submit by calling `done` from a mail. eski_submit_fail first
@@ -56,13 +60,27 @@ void eski_waiting_kick(struct esk_log_shard *shard);
 void eski_room_poll(struct esk_timer *timer);
 /* Fails the waiting submits of partitions that were removed or no longer lead. */
 void eski_waiting_drop_refused(struct esk_log_shard *shard);
+/* Returns the most uncommitted bytes of all groups of the shard. */
+uint64_t eski_shard_open_bytes_max(const struct esk_log_shard *shard);
 
-/* --- ballast.c: resizing the ballast --- */
+/* --- claims.c: what the partitions add to the watermark --- */
 
-/* Shrinks the ballast, or grows it so that `bytes` more fit. Does nothing during another change. */
-void eski_ballast_change(struct esk_log_shard *shard, bool shrink, uint64_t bytes);
-/* Creates the ballast. Called when records become durable, so the first response does not wait. */
-void eski_ballast_begin(struct esk_log_shard *shard);
+/* Recomputes the partition's claims after its files or settings have changed. */
+void eski_claims_update(struct esk_partition *partition);
+/* Returns the space for the files that the partition's first batch creates, or none after that. */
+struct esk_space eski_claims_first_files(const struct esk_partition *partition);
+/* Claims those files and a batch, with the errors of esk_account_try_claim. */
+enum esk_err eski_claims_admit(struct esk_partition *partition, uint64_t batch_bytes);
+void eski_claims_add_segment(struct esk_partition *partition);
+void eski_claims_release(struct esk_partition *partition);
+
+/* --- space.c: measuring the disk and resizing the ballast; a busy shard ignores these calls --- */
+
+/* Looks for the space in admission.refused, and then retries the waiting submits. */
+void eski_space_request(struct esk_log_shard *shard);
+/* Measures the disk and grows the ballast before writes must wait for that. Called when records
+ * become durable, so that the first response does not wait for the ballast's creation. */
+void eski_space_update_if_due(struct esk_log_shard *shard);
 /* Shrinks the ballast if nothing was admitted since the last call. Called once per retention
  * pass. */
 void eski_ballast_shrink_if_idle(struct esk_log_shard *shard);

@@ -1,0 +1,120 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Derives the watermark (storage/space/account.h) from what a shard holds. Besides its admitted
+ * batches, a shard claims room for the following:
+ * - small journal files, so that commits, deletions and the next start can be written;
+ * - each partition's states in the journal, and the files that its next checkpoint and roll create;
+ * - one step of compaction, because a shard rewrites one segment at a time;
+ * - the entries that leaders appended before they learned that this disk is full.
+ *
+ * The figures are estimates for blocks of 4 KiB. The ballast covers what they miss. */
+#include "partition/log/log.h"
+
+#include "base/min_max.h"
+#include "storage/space/ballast.h"
+
+#define BLOCK_BYTES UINT64_C(4096)
+#define JOURNAL_SHARE 4  /* A journal claims this share of the ballast's step, which is 4 MiB. */
+#define JOURNAL_INODES 8 /* They also serve for compaction and for replacing small files. */
+#define STATE_BYTES 2048 /* A group's states at a start and a roll, and a share of a frame. */
+#define INDEX_SHARE 128  /* An index is smaller than this share of its segment. */
+/* A partition's uncommitted entries are taken to be at most this share of its records. */
+#define REPLICATED_SHARE 8
+#define SEGMENTS_VISITED_MAX 64
+
+/* A folder, and a segment file with its header and its last, partly filled block. */
+static const struct esk_space new_segment = {3 * BLOCK_BYTES, 2};
+/* An index, a snapshot of the producers, and a timeline. */
+static const struct esk_space small_files = {3 * BLOCK_BYTES, 3};
+
+static struct esk_space sum(struct esk_space a, struct esk_space b) {
+    return (struct esk_space){a.bytes + b.bytes, a.inodes + b.inodes};
+}
+
+/* Claims or releases only the difference, because a release takes effect at the next measurement.
+ */
+static void replace(const struct esk_log_shard *shard, struct esk_space *old,
+                    struct esk_space next) {
+    struct esk_account *account = shard->options.storage->account;
+    uint64_t bytes = ESK_MIN(old->bytes, next.bytes);
+    uint64_t inodes = ESK_MIN(old->inodes, next.inodes);
+    esk_account_claim(account, (struct esk_space){next.bytes - bytes, next.inodes - inodes});
+    esk_account_release(account, (struct esk_space){old->bytes - bytes, old->inodes - inodes});
+    *old = next;
+}
+
+/* Returns the size of the partition's newest segments, up to bytes_max. */
+static uint64_t recent_bytes(const struct esk_partition *partition, uint64_t bytes_max) {
+    size_t count = ESK_MIN(partition->segment_count, (size_t)SEGMENTS_VISITED_MAX);
+    uint64_t bytes = 0;
+    for (size_t i = 1; i <= count && bytes < bytes_max; i++) {
+        bytes += partition->segments[partition->segment_count - i]->bytes;
+    }
+    return ESK_MIN(bytes, bytes_max);
+}
+
+static struct esk_space files_to_write(const struct esk_partition *partition) {
+    struct esk_space files = {STATE_BYTES + partition->claims.snapshot_bytes, 0};
+    if (partition->machine != NULL) {
+        return sum(files, (struct esk_space){2 * BLOCK_BYTES, 2}); /* A folder and a snapshot. */
+    }
+    if (!partition->claims.has_records) {
+        return files;
+    }
+    for (size_t i = partition->segment_count; i-- > 0 && !partition->segments[i]->stored;) {
+        files.bytes += partition->segments[i]->bytes / INDEX_SHARE;
+        files = partition->segments[i]->on_disk ? files : sum(files, new_segment);
+    }
+    return sum(files, small_files);
+}
+
+/* Sets the partition's parts of the claim that the shard makes for all its partitions. */
+static void set_shared(struct esk_partition *partition, uint64_t compaction_bytes,
+                       uint64_t replicated_bytes) {
+    struct esk_log_shard *shard = partition->shard;
+    struct eski_partition_claims *own = &partition->claims;
+    struct eski_shard_claims *all = &shard->admission.claims;
+    all->compaction_bytes = all->compaction_bytes - own->compaction_bytes + compaction_bytes;
+    all->replicated_bytes = all->replicated_bytes - own->replicated_bytes + replicated_bytes;
+    own->compaction_bytes = compaction_bytes;
+    own->replicated_bytes = replicated_bytes;
+    all->step_bytes = ESK_MAX(all->step_bytes, compaction_bytes);
+    all->step_bytes = ESK_MIN(all->step_bytes, all->compaction_bytes);
+    uint64_t open_bytes_max = eski_shard_open_bytes_max(shard);
+    uint64_t bytes = esk_ballast_step_bytes(shard->options.storage->ballast) / JOURNAL_SHARE +
+                     all->step_bytes + ESK_MIN(all->replicated_bytes, open_bytes_max);
+    replace(shard, &all->space, (struct esk_space){bytes, JOURNAL_INODES});
+}
+
+void eski_claims_update(struct esk_partition *partition) {
+    const struct esk_topic_config *settings = &partition->settings;
+    bool is_compacted = (settings->cleanup_policy & ESK_CLEANUP_COMPACT) != 0;
+    uint64_t replicated_max = partition->replica != NULL ? ESKI_OPEN_BYTES_MAX : 0;
+    partition->claims.has_records |= partition->next_offset > 0;
+    replace(partition->shard, &partition->claims.files, files_to_write(partition));
+    set_shared(partition, recent_bytes(partition, is_compacted ? settings->segment_bytes : 0),
+               recent_bytes(partition, replicated_max * REPLICATED_SHARE) / REPLICATED_SHARE);
+}
+
+struct esk_space eski_claims_first_files(const struct esk_partition *partition) {
+    return partition->claims.has_records ? (struct esk_space){0} : sum(new_segment, small_files);
+}
+
+enum esk_err eski_claims_admit(struct esk_partition *partition, uint64_t batch_bytes) {
+    const struct esk_space files = eski_claims_first_files(partition);
+    enum esk_err err = esk_account_try_claim(partition->shard->options.storage->account,
+                                             sum(files, (struct esk_space){batch_bytes, 0}));
+    if (err == ESK_OK) {
+        partition->claims.files = sum(partition->claims.files, files);
+        partition->claims.has_records = true;
+    }
+    return err;
+}
+
+void eski_claims_add_segment(struct esk_partition *partition) {
+    replace(partition->shard, &partition->claims.files, sum(partition->claims.files, new_segment));
+}
+
+void eski_claims_release(struct esk_partition *partition) {
+    replace(partition->shard, &partition->claims.files, (struct esk_space){0});
+    set_shared(partition, 0, 0);
+}

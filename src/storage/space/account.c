@@ -1,0 +1,191 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps the account of disk space without a lock. Its counters only grow, so a measurement becomes
+ * a limit on the total that is ever claimed: what was released before it, plus what it found free.
+ * A write during the measurement is at worst counted twice. */
+#include "storage/space/account.h"
+
+#include "base/min_max.h"
+#include "storage/space/ballast.h"
+#include "storage/space/disk_full.h"
+#include "storage/space/pool.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define UNLIMITED (UINT64_C(1) << 60)
+/* Some writes have no claim, such as the file system's own metadata. The disk is therefore measured
+ * again when a quarter of the space above the watermark has been claimed. */
+#define STALE_SHARE 4
+/* After a refusal, this share of the ballast's step (1 MiB) must be free above the watermark, so
+ * that produces do not stop and resume with every block. */
+#define RESUME_SHARE 16
+
+struct resource {
+    atomic_uint_fast64_t claimed, released;
+    atomic_uint_fast64_t limit; /* The highest value of `claimed` that fits on the disk. */
+};
+
+struct esk_account {
+    const struct esk_probe *probe;
+    struct resource bytes, inodes;
+    atomic_uint_fast64_t stale_bytes; /* The value of bytes.claimed at which to measure again. */
+    atomic_bool is_short;
+};
+
+struct esk_account *esk_account_create(const struct esk_probe *probe) {
+    struct esk_account *account = esk_alloc_zeroed(1, sizeof(*account));
+    account->probe = probe;
+    atomic_init(&account->bytes.limit, UNLIMITED);
+    atomic_init(&account->inodes.limit, UNLIMITED);
+    return account;
+}
+
+void esk_account_destroy(struct esk_account *account) {
+    free(account);
+}
+
+static uint64_t excess(uint64_t amount, uint64_t bound) {
+    return amount > bound ? amount - bound : 0;
+}
+
+static void add(atomic_uint_fast64_t *counter, uint64_t amount) {
+    if (amount > 0) { /* Most claims have no inodes, and all cores share the counters. */
+        atomic_fetch_add(counter, amount);
+    }
+}
+
+static bool try_claim(struct resource *resource, uint64_t amount) {
+    uint_fast64_t claimed = atomic_load(&resource->claimed);
+    while (claimed + amount <= atomic_load(&resource->limit)) {
+        if (amount == 0 ||
+            atomic_compare_exchange_weak(&resource->claimed, &claimed, claimed + amount)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum esk_err esk_account_try_claim(struct esk_account *account, struct esk_space space) {
+    if (atomic_load(&account->is_short)) {
+        return ESK_ERR_NO_SPACE;
+    }
+    if (!try_claim(&account->inodes, space.inodes)) {
+        return ESK_ERR_AGAIN;
+    }
+    if (!try_claim(&account->bytes, space.bytes)) {
+        add(&account->inodes.released, space.inodes);
+        return ESK_ERR_AGAIN;
+    }
+    return ESK_OK;
+}
+
+void esk_account_claim(struct esk_account *account, struct esk_space space) {
+    add(&account->bytes.claimed, space.bytes);
+    add(&account->inodes.claimed, space.inodes);
+}
+
+void esk_account_release(struct esk_account *account, struct esk_space space) {
+    add(&account->bytes.released, space.bytes);
+    add(&account->inodes.released, space.inodes);
+}
+
+bool esk_account_is_short(struct esk_account *account) {
+    return atomic_load(&account->is_short);
+}
+
+bool esk_account_is_stale(struct esk_account *account) {
+    return atomic_load(&account->bytes.claimed) > atomic_load(&account->stale_bytes);
+}
+
+/* --- Measuring the disk --- */
+
+static uint64_t outstanding(struct resource *resource) {
+    uint64_t released = atomic_load(&resource->released);
+    return atomic_load(&resource->claimed) - released;
+}
+
+struct esk_space esk_account_watermark(const struct esk_storage *storage) {
+    struct esk_account *account = storage->account;
+    return (struct esk_space){outstanding(&account->bytes) + esk_ballast_lacking(storage->ballast),
+                              outstanding(&account->inodes)};
+}
+
+/* A disk that cannot be measured counts as unlimited, and only the ballast protects it. */
+static struct esk_space free_space(const struct esk_storage *storage) {
+    const struct esk_probe *probe = storage->account->probe;
+    uint64_t inodes = probe != NULL ? probe->free_inodes(storage->folder) : UNLIMITED;
+    uint64_t bytes = 0, total_bytes = 0;
+    enum esk_err err =
+        esk_path_space(storage->platform, storage->folder, &bytes, &total_bytes, NULL);
+    return (struct esk_space){err == ESK_OK && total_bytes > 0 ? ESK_MIN(bytes, UNLIMITED)
+                                                               : UNLIMITED,
+                              ESK_MIN(inodes, UNLIMITED)};
+}
+
+struct esk_space esk_account_measure(const struct esk_storage *storage) {
+    struct esk_account *account = storage->account;
+    struct esk_space limit = {atomic_load(&account->bytes.released),
+                              atomic_load(&account->inodes.released)};
+    uint64_t lacking_bytes = esk_ballast_lacking(storage->ballast);
+    const struct esk_space unused = free_space(storage);
+    limit.bytes += excess(unused.bytes, lacking_bytes);
+    limit.inodes += unused.inodes;
+    atomic_store(&account->bytes.limit, limit.bytes);
+    atomic_store(&account->inodes.limit, limit.inodes);
+    uint64_t claimed_bytes = atomic_load(&account->bytes.claimed);
+    const struct esk_space room = {excess(limit.bytes, claimed_bytes),
+                                   excess(limit.inodes, atomic_load(&account->inodes.claimed))};
+    atomic_store(&account->stale_bytes, claimed_bytes + room.bytes / STALE_SHARE);
+    return room;
+}
+
+static bool fits(struct esk_space needed, struct esk_space room) {
+    return needed.bytes < room.bytes && needed.inodes < room.inodes;
+}
+
+enum esk_err esk_account_update(const struct esk_storage *storage, uint64_t batch_bytes,
+                                struct esk_space files, struct esk_error *error) {
+    struct esk_ballast *ballast = storage->ballast;
+    struct esk_space needed = {files.bytes + batch_bytes + esk_ballast_growth(ballast, batch_bytes),
+                               files.inodes};
+    if (atomic_load(&storage->account->is_short)) {
+        needed.bytes += esk_ballast_step_bytes(ballast) / RESUME_SHARE;
+    }
+    struct esk_space room = esk_account_measure(storage);
+    if (!fits(needed, room)) {
+        esk_pool_empty(storage->pool);
+        enum esk_err err = esk_ballast_shrink(ballast, error);
+        if (err != ESK_OK) {
+            return err;
+        }
+        room = esk_account_measure(storage);
+    }
+    atomic_store(&storage->account->is_short, !fits(needed, room));
+    if (!fits(needed, room)) {
+        return esk_fail(error, ESK_ERR_NO_SPACE,
+                        "%s has only %" PRIu64 " bytes and %" PRIu64 " inodes above the watermark",
+                        storage->folder, room.bytes, room.inodes);
+    }
+    uint64_t more = esk_ballast_wanted(ballast);
+    if (more < batch_bytes || esk_ballast_growth(ballast, more) > room.bytes / STALE_SHARE) {
+        more = batch_bytes;
+    }
+    bool grows = esk_ballast_growth(ballast, more) > 0;
+    enum esk_err err = esk_storage_grow_ballast(storage, more, error);
+    if (grows) {
+        esk_account_measure(storage);
+    }
+    return err;
+}
+
+uint64_t esk_account_claim_copy(const struct esk_storage *storage, uint64_t bytes) {
+    if (esk_account_measure(storage).bytes < bytes && esk_pool_empty(storage->pool) > 0) {
+        esk_account_measure(storage);
+    }
+    if (bytes == 0 || try_claim(&storage->account->bytes, bytes)) {
+        return 0;
+    }
+    /* The disk may be below the watermark already, or another claim may have ended just now. */
+    uint64_t needed_bytes = esk_account_watermark(storage).bytes + bytes;
+    return excess(needed_bytes, free_space(storage).bytes + 1) + 1;
+}

@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The account of disk space. Whatever the broker may still have to write has a claim here: admitted
+ * batches, each partition's next files, a step of compaction, and copies in progress. The sum of
+ * the claims, plus what the ballast lacks of its first step, is the watermark. Work that can be
+ * refused gets a claim only from the free space above the watermark, so the broker never fills its
+ * own disk.
+ *
+ * Loops decide by the last measurement, which workers renew. The account cannot foresee other
+ * programs, nor see a quota that statvfs does not report. The ballast (ballast.h) covers those. */
+#ifndef ESK_STORAGE_SPACE_ACCOUNT_H
+#define ESK_STORAGE_SPACE_ACCOUNT_H
+
+#include "platform/probe.h"
+#include "storage/segment/segment.h"
+
+/* An amount of disk space. */
+struct esk_space {
+    uint64_t bytes;
+    uint64_t inodes;
+};
+
+/* Creates an account that grants everything until its first measurement. Without a probe, it
+ * ignores inodes. */
+struct esk_account *esk_account_create(const struct esk_probe *probe);
+void esk_account_destroy(struct esk_account *account);
+
+/* --- Calls that any thread may make, and that do not block --- */
+
+/* Claims space above the watermark. Returns ESK_ERR_AGAIN if that needs an esk_account_update
+ * first, and ESK_ERR_NO_SPACE if the last update found too little. */
+enum esk_err esk_account_try_claim(struct esk_account *account, struct esk_space space);
+/* Claims space for a write that cannot be refused. */
+void esk_account_claim(struct esk_account *account, struct esk_space space);
+/* Ends a claim, because its data is written or is no longer needed. */
+void esk_account_release(struct esk_account *account, struct esk_space space);
+/* Returns whether the last update found too little space. */
+bool esk_account_is_short(struct esk_account *account);
+/* Returns whether so much was claimed since the last measurement that another one is due. */
+bool esk_account_is_stale(struct esk_account *account);
+
+/* --- Calls that block, and run on a worker --- */
+
+struct esk_space esk_account_watermark(const struct esk_storage *storage);
+/* Measures the disk, and returns the free space above the watermark. */
+struct esk_space esk_account_measure(const struct esk_storage *storage);
+/* Measures the disk, and makes room for a batch of batch_bytes and for the `files` that it needs.
+ * Both may be 0. Grows the ballast as far as the watermark allows. If space is short, it empties
+ * the pool and shrinks the ballast instead. After ESK_ERR_NO_SPACE, esk_account_try_claim fails
+ * until an update succeeds. Also returns the errors of esk_ballast_grow. */
+enum esk_err esk_account_update(const struct esk_storage *storage, uint64_t batch_bytes,
+                                struct esk_space files, struct esk_error *error);
+/* Claims the bytes for a copy of files, and returns 0. If they do not fit above the watermark even
+ * without the pool, it claims nothing and returns how many are lacking. */
+uint64_t esk_account_claim_copy(const struct esk_storage *storage, uint64_t bytes);
+
+#endif

@@ -1,0 +1,185 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A broker never fills its own disk, and starts on a disk that is full."""
+import contextlib
+import itertools
+import os
+import re
+import shutil
+import subprocess
+
+import pytest
+
+from harness.releases import released_broker
+from harness.small_disks import MIB, RECORD, write, write_until
+from harness.waiting import until
+
+pytestmark = pytest.mark.root
+
+
+def watermark(client):
+    return client.get("/status").json["disk"]["refuses_below_bytes"]
+
+
+def free_bytes(disk):
+    return shutil.disk_usage(disk.folder).free
+
+
+def write_to_each(client, topic, partitions):
+    records = [{"value": "v", "partition": partition} for partition in partitions]
+    return client.post(f"/topics/{topic}/produce", {"records": records}).status
+
+
+def limit_inodes(disk, count):
+    subprocess.run(["mount", "-o", f"remount,nr_inodes={count}", disk.folder], check=True)
+
+
+def take_all_blocks(disk):
+    if free_bytes(disk) > 0:
+        disk.leave(0)
+
+
+def take_all_inodes(disk):
+    limit_inodes(disk, 2000)
+    with contextlib.suppress(OSError):
+        for number in itertools.count():
+            (disk.folder / f"empty-{number}").touch()
+
+
+def start_full(broker):
+    broker.start(ready=False).wait_for_event("ready")
+    return broker.client()
+
+
+@pytest.mark.parametrize("count", [600, pytest.param(3000, marks=pytest.mark.slow)])
+def test_first_records_of_many_partitions_leave_room_for_retention(make_disk, make_broker, count):
+    disk = make_disk(100)
+    broker = make_broker(data_dir=disk.data_dir)
+    client = broker.client()
+    client.create_topic("large")
+    client.create_topic("wide", count)
+    until(lambda: write(client, "large", quarters=4)
+          and free_bytes(disk) < watermark(client) + 3 * MIB)
+    assert write_to_each(client, "wide", range(count)) != 200
+    write_until(client, "large", 507)
+    assert broker.stop() == 0
+    assert (disk.data_dir / "ballast").stat().st_size == 16 * MIB
+    assert free_bytes(disk) > 4 * MIB
+
+    client = start_full(broker)
+    assert client.put("/topics/large/config", {"retention_ms": 1, "segment_ms": 1}).status == 200
+    until(lambda: client.post("/admin/run-retention") and free_bytes(disk) > 30 * MIB)
+    write_until(client, "large", 200)
+    assert not broker.events("disk-full")
+
+
+def test_the_watermark_follows_what_the_broker_holds(make_disk, make_broker):
+    disk = make_disk(100)
+    broker = make_broker("--journal-file-bytes", "64MiB", data_dir=disk.data_dir)
+    client = broker.client()
+    client.create_topic("t")
+    assert [write(client, "t", quarters=4) for _ in range(30)] == 30 * [200]
+    until(lambda: watermark(client) < 9 * MIB)
+    assert re.search(r"produces stop below 8\.\d+ MiB", broker.esk("status").stdout)
+
+    client.create_topic("wide", 200)
+    assert write_to_each(client, "wide", range(200)) == 200
+    assert watermark(client) > 10 * MIB
+    assert client.put("/topics/t/config", {"cleanup_policy": "compact"}).status == 200
+    until(lambda: watermark(client) > 40 * MIB)
+    for topic in "t", "wide":
+        assert client.delete(f"/topics/{topic}").status == 200
+    until(lambda: watermark(client) < 9 * MIB)
+
+
+def test_produces_stop_before_the_inodes_run_out(make_disk, make_broker):
+    disk = make_disk(100)
+    limit_inodes(disk, 200)
+    broker = make_broker(data_dir=disk.data_dir)
+    client = broker.client()
+    client.create_topic("wide", 100)
+    statuses = [write_to_each(client, "wide", [partition]) for partition in range(100)]
+    assert (statuses[0], statuses[-1]) == (200, 507)
+    assert broker.stop() == 0
+    assert os.statvfs(disk.folder).f_favail > 0 and not broker.events("disk-full")
+
+
+@pytest.mark.parametrize("exhaust", [take_all_blocks, take_all_inodes])
+def test_a_broker_starts_reads_and_deletes_on_a_disk_that_another_program_fills(
+        make_disk, make_broker, exhaust):
+    disk = make_disk(100)
+    broker = make_broker(data_dir=disk.data_dir)
+    client = broker.client()
+    client.create_topic("large")
+    client.create_topic("wide", 300)
+    write_until(client, "large", 200)
+    assert write_to_each(client, "wide", range(300)) == 200
+    until(lambda: len({path.parent for path in disk.data_dir.glob("journal/*/*2.journal")}) == 2)
+    for _ in range(6 if exhaust is take_all_blocks else 1):
+        broker.kill9()
+        (disk.data_dir / "ballast").unlink(missing_ok=True)
+        exhaust(disk)
+        client = start_full(broker)
+        assert client.values("wide", 299) == ["v"]
+    assert client.values("large") == 4 * [RECORD]
+    folder = min(disk.data_dir.glob("groups/*/*.segment")).parent
+    assert client.delete("/topics/large").status == 200
+    until(lambda: not folder.exists())
+
+
+@pytest.mark.hooks
+def test_a_broker_starts_above_a_quota_that_statvfs_does_not_show(make_broker):
+    faults = "write:1-:EDQUOT:*/groups/*"
+    broker = make_broker("--shards", "1", "--write-once-bytes", "0",
+                         environment={"ESKER_FAULTS": faults})
+    client = broker.client()
+    client.create_topic("t")
+    client.produce("t", "kept")
+    until(lambda: list(broker.data_dir.glob("journal/*/*2.journal")))
+    broker.kill9()
+    [journal] = broker.data_dir.glob("journal/*")
+    (journal / f"{9:016x}.spare").write_bytes(bytes(MIB))
+    broker.environment = {"ESKER_FAULTS": f"{faults};allocate:1-:EDQUOT"}
+    client = start_full(broker)
+    assert client.values("t") == ["kept"]
+    assert client.delete("/topics/t").status == 200
+
+
+def test_a_start_without_any_room_says_how_much_to_free(make_disk, make_broker):
+    disk = make_disk(64)
+    broker = make_broker(data_dir=disk.data_dir)
+    broker.client().create_topic("t")
+    broker.client().produce("t", "kept")
+    assert broker.stop() == 0
+    for path in [*disk.data_dir.glob("ballast"), *disk.data_dir.glob("journal/*/*.spare"),
+                 *disk.data_dir.glob("journal/*/next.tmp")]:
+        path.unlink()
+    for path in disk.data_dir.glob("journal/*/*.journal"):
+        os.truncate(path, -(-len(path.read_bytes().rstrip(b"\0")) // 4096) * 4096)
+    take_all_blocks(disk)
+    assert broker.start(ready=False).wait_exit() == 1
+    mib = int(re.search(r"no data is lost: free (\d+) MiB", broker.log_text())[1])
+    taken = disk.folder / "taken"
+    os.truncate(taken, taken.stat().st_size - mib * MIB)
+    client = start_full(broker)
+    assert client.values("t") == ["kept"]
+    assert client.delete("/topics/t").status == 200
+
+
+@pytest.mark.slow
+def test_a_folder_that_release_0_5_has_filled_can_be_freed(make_disk, make_broker):
+    disk = make_disk(160)
+    broker = make_broker(data_dir=disk.data_dir, start=False)
+    broker.program = released_broker("db85eeb")
+    client = broker.start().client()
+    client.create_topic("large")
+    client.create_topic("wide", 3000)
+    until(lambda: write(client, "large", quarters=4) and free_bytes(disk) < 3 * MIB)
+    assert write_to_each(client, "wide", range(3000)) == 200
+    broker.wait_for_event("disk-full")
+    broker.kill9()
+
+    broker.program = None
+    client = start_full(broker)
+    assert client.values("wide", 2999) == ["v"]
+    assert client.delete("/topics/large").status == 200
+    write_until(client, "wide", 200)
