@@ -4,12 +4,13 @@ import subprocess
 
 import pytest
 
-from harness.broker import TIMEOUT_S
+from harness.broker import TIMEOUT_S, esker_binary
 from harness.kafka_config import AUTHORIZER, PLAIN_MODULE, options_for, print_config, variables
 
 LOCAL = "PLAINTEXT://127.0.0.1:0"
 SASL = {"listeners": "SASL_PLAINTEXT://:1", "sasl_enabled_mechanisms": "PLAIN"}
 JAAS = "listener_name_sasl__plaintext_plain_sasl_jaas_config"
+JAAS_FILE = "-Djava.security.auth.login.config"
 
 
 def test_the_settings_take_effect(make_broker, tmp_path):
@@ -100,6 +101,13 @@ def test_a_file_that_may_be_misread_is_refused(tmp_path, contents, cause):
     ({"authorizer_class_name": AUTHORIZER, "super_users": "*"}, "no wildcard"),
     ({"authoriser_class_name": AUTHORIZER}, "Correct its name"),
     ({"ssl_enabled_protocols": "TLSv1.3"}, "Add TLSv1.2"),
+    ({"listeners ": " SSL://:1"}, "Set ssl.keystore.location"),
+    ({"listeners: a": "hidden"}, "equals sign after KAFKA_LISTENERS."),
+    ({"listeners": "A://:1,ssl.key.password=hidden"}, "is no listener"),
+    ({"listener_security_protocol_map": "A:SSL,\u00a0PLAINTEXT:SSL"}, "invisible"),
+    ({"security_inter_broker_protocol": "SASL_SSL"}, "No listener has this protocol"),
+    (SASL | {JAAS: f'{PLAIN_MODULE} user_a="";'}, "password is empty"),
+    (SASL | {"opts": f"{JAAS_FILE}=/first {JAAS_FILE}=/last"}, "/last"),
     ({"log_dirs": '"/data"'}, "without quotes"),
     ({"delete_topic_enable": "false"}, "ACL"),
     ({"log_retention_hours": "1 # hour"}, "whole number"),
@@ -112,11 +120,37 @@ def test_a_setting_that_cannot_be_honoured_is_refused(settings, remedy):
 
 @pytest.mark.parametrize("sign", [
     {"controller_quorum_voters": "1@a:1,2@b:1"}, {"process_roles": "broker"}, {"broker_id": 2},
-    {"offsets_topic_replication_factor": 3}])
-def test_one_of_several_brokers_needs_a_cluster(sign):
-    node = ["--cluster-bind=:9003", "--cluster-advertise=a:9003", "--cluster-key=key"]
+    {"offsets_topic_replication_factor": 3}, {"transaction_state_log_min_isr": 2},
+    {"broker_id_command": "hostname"}])
+def test_one_of_several_brokers_needs_a_cluster(sign, tmp_path):
+    node = ["--cluster-bind=:9003", "--cluster-advertise=a:9003", "--cluster-key=key",
+            f"--data-dir={tmp_path}"]
     assert "ESKER_JOIN=" in print_config(*node, **sign).stderr
     assert options_for(*node, "--join=a:9003,b:9003", **sign)
+    (tmp_path / "esker.meta").touch()
+    assert options_for(*node, **sign)
+
+
+@pytest.mark.parametrize("mode, remedy", [("700", "no certificate"), ("0", "Permission denied")])
+def test_a_mounted_file_is_never_skipped(mode, remedy):
+    """The mount namespace looks like an image, whose user has named another --config."""
+    if subprocess.run(["unshare", "-rm", "true"], check=False).returncode != 0:
+        pytest.skip("needs user namespaces")
+    script = f"""exec 3<"$0"; mount -t tmpfs none /mnt; mount -t tmpfs none /etc
+        echo shards=1 | tee /etc/esker.conf /etc/own.conf; mkdir -p /mnt/shared/config
+        echo listeners=SSL://:1 >/mnt/shared/config/server.properties; chmod {mode} /mnt/shared
+        setpriv --bounding-set=-all /dev/fd/3 --kafka-env --print-config --config=/etc/own.conf"""
+    done = subprocess.run(["unshare", "-rm", "sh", "-ec", script, esker_binary()], text=True,
+                          capture_output=True, timeout=TIMEOUT_S, check=False)
+    assert remedy in done.stderr
+
+
+def test_a_protection_without_effect_is_reported():
+    assert "AUTH: ignored. It protects no" in print_config(ssl_client_auth="required").stdout
+
+
+def test_strict_acls_apply_without_an_authorizer():
+    assert "super-users = *" not in options_for("--strict-acls", **SASL)
 
 
 def test_kafkas_data_stays_untouched(make_broker):
@@ -129,7 +163,7 @@ def test_kafkas_data_stays_untouched(make_broker):
 
 
 def test_the_printed_configuration_has_each_outcome_and_no_secret():
-    text = print_config("--tier-endpoint=https://me:hidden@store.example/a", **SASL, other="hidden",
+    text = print_config("--tier-endpoint=https://me:hidden/@store?hidden", **SASL, other="hidden",
                         jmx_port=1, **{JAAS: f'{PLAIN_MODULE} user_a="hidden";'}).stdout
     assert "hidden" not in text and "users=/run/secrets/SASL_PLAINTEXT.users,sasl=PLAIN" in text
     for outcome in ("LISTENERS: applied", "JMX_PORT: not needed", "OTHER: ignored"):

@@ -36,21 +36,25 @@ static bool is_for_controllers(struct esk_kafka_config *config, const char *name
     return listed != NULL;
 }
 
+static size_t name_size(const char *text) {
+    return strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-");
+}
+
 /* Parses a list of NAME://HOST:PORT, without the controllers' listeners. */
 static struct eski_kafka_listener *parse(struct esk_kafka_config *config,
                                          struct eski_kafka_setting *setting, const char *list) {
     struct eski_kafka_listener *first = NULL, **end = &first;
     for (char *name; (name = eski_kafka_item(config, &list, ",")) != NULL;) {
         char *at = name;
-        for (; isalnum((unsigned char)*at) || *at == '_' || *at == '-'; at++) {
+        for (; name_size(at) > 0; at++) {
             *at = (char)toupper((unsigned char)*at);
         }
         if (at == name || strncmp(at, "://", 3) != 0 || strpbrk(at, ";${}\n") != NULL ||
             !eski_option_is_address(at + 3, true)) {
             eski_kafka_mark(config, setting, ESKI_REFUSED,
-                            "'%.100s' is no listener. Write NAME://HOST:PORT, without quotes or "
+                            "'%.*s' is no listener. Write NAME://HOST:PORT, without quotes or "
                             "placeholders, and put commas between listeners.",
-                            name);
+                            (int)strcspn(name, "= \n"), name); /* A secret may follow. */
             return NULL;
         }
         *at = '\0';
@@ -146,10 +150,10 @@ static void read_protocol(struct esk_kafka_config *config, struct eski_kafka_lis
     for (const char *pair; (pair = eski_kafka_item(config, &rest, ",")) != NULL;) {
         const char *name = eski_kafka_item(config, &pair, ":"),
                    *value = eski_kafka_item(config, &pair, ":");
-        if (value == NULL || *pair != '\0' || strpbrk(name, "\"'") != NULL) {
-            eski_kafka_mark(
-                config, map, ESKI_REFUSED,
-                "Write NAME:PROTOCOL without quotes, and put commas between the pairs.");
+        if (value == NULL || *pair != '\0' || name[name_size(name)] != '\0') {
+            eski_kafka_mark(config, map, ESKI_REFUSED,
+                            "Write NAME:PROTOCOL without quotes or invisible characters, and put "
+                            "commas between the pairs.");
         } else if (strcasecmp(name, listener->name) == 0) {
             protocol = value;
         }

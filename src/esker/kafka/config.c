@@ -16,12 +16,13 @@ static void find_users_options(struct esk_kafka_config *config) {
     const struct esk_option_value *values = config->options->values;
     const char *file = values[ESK_OPTION_CONFIG].text;
     /* The Debian package has the same file, but only an image has no distribution. */
-    config->is_in_image =
-        file != NULL && strcmp(file, IMAGE_FILE) == 0 && access("/etc/os-release", F_OK) != 0;
+    config->is_in_image = access(IMAGE_FILE, F_OK) == 0 && access("/etc/os-release", F_OK) != 0;
+    const bool is_images_file =
+        config->is_in_image && file != NULL && strcmp(file, IMAGE_FILE) == 0;
     for (unsigned i = 0; i < ESK_OPTION_COUNT; i++) {
         config->is_users[i] =
             values[i].text != NULL && !values[i].is_default &&
-            !(config->is_in_image && values[i].is_from_file && image_defaults[i] != NULL &&
+            !(is_images_file && values[i].is_from_file && image_defaults[i] != NULL &&
               strcmp(values[i].text, image_defaults[i]) == 0);
     }
 }
@@ -38,9 +39,9 @@ enum esk_err esk_kafka_config_apply(struct esk_kafka_config *config, struct esk_
         config->settings = NULL;
         return ESK_ERR_INVALID;
     }
-    eski_kafka_check_single(config);
     eski_kafka_apply_values(config);
     eski_kafka_apply_data(config);
+    eski_kafka_check_single(config);
     eski_kafka_apply_listeners(config);
     for (const struct eski_kafka_setting *each = config->settings; each != NULL;
          each = each->next) {

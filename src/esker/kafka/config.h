@@ -14,7 +14,7 @@ struct esk_kafka_config {
     struct eski_kafka_setting *settings;
     struct eski_kafka_secret *secrets;
     bool is_users[ESK_OPTION_COUNT]; /* The user has given the option, so it stays. */
-    bool is_in_image;                /* The options come from the file in one of Esker's images. */
+    bool is_in_image;                /* The broker runs in one of Esker's images. */
     bool is_bitnami;
     bool has_file;
 };

@@ -101,6 +101,10 @@ static enum esk_err read_module(struct scanner *scanner, struct esk_buffer *user
                             "a password has a placeholder, which Esker does not resolve; write the "
                             "password itself");
         }
+        if (*value == '\0') {
+            return esk_fail(error, ESK_ERR_INVALID,
+                            "a password is empty; set it, or remove its user");
+        }
         esk_jaas_add_user(users, name + strlen(USER_PREFIX), value);
     }
     return ESK_OK;

@@ -57,6 +57,9 @@ static void apply_authorizer(struct esk_kafka_config *config, bool has_sasl) {
                             eski_kafka_find(config, "listeners")
                                 ?: eski_kafka_find(config, "advertised.listeners"),
                             ESK_OPTION_AUTH, "required");
+        }
+        /* If all were super users, the user's --strict-acls would have no effect. */
+        if (has_sasl && strcmp(config->options->values[ESK_OPTION_STRICT_ACLS].text, "true") != 0) {
             eski_kafka_give(config, NULL, ESK_OPTION_SUPER_USERS, "*");
         }
         return;
@@ -212,6 +215,32 @@ static void allow_hosts(struct esk_kafka_config *config, const struct eski_kafka
     eski_kafka_give(config, NULL, ESK_OPTION_ALLOWED_HOSTS, hosts);
 }
 
+/* Reports the settings that promise a protection which no listener has. */
+static void check_unused_protection(struct esk_kafka_config *config,
+                                    const struct eski_kafka_listener *strictest) {
+    struct eski_kafka_setting *setting = eski_kafka_find(config, "security.inter.broker.protocol");
+    const char *protocol = eski_kafka_value(setting, "");
+    if ((strcasestr(protocol, "SASL") != NULL && !strictest->has_sasl) ||
+        (strcasestr(protocol, "SSL") != NULL && !strictest->has_tls)) {
+        eski_kafka_mark(
+            config, setting, ESKI_REFUSED,
+            "No listener has this protocol. Add one to listeners, or remove the setting.");
+    }
+    const char *patterns = "*client.auth *ssl.keystore.location *ssl.keystore.filename "
+                           "*ssl.keystore.key *plain.sasl.jaas.config sasl.jaas.config "
+                           "sasl.enabled.mechanisms client.passwords super.users";
+    for (const char *pattern; (pattern = eski_kafka_item(config, &patterns, " ")) != NULL;) {
+        for (setting = config->settings; setting != NULL; setting = setting->next) {
+            if (setting->outcome == ESKI_NOT_NEEDED && setting->row->outcome == ESKI_APPLIED &&
+                fnmatch(pattern, setting->name, 0) == 0 && strcmp(setting->value, "none") != 0) {
+                eski_kafka_mark(config, setting, ESKI_IGNORED,
+                                "It protects no listener for clients. Check the listeners' names "
+                                "and protocols, and the authorizer.");
+            }
+        }
+    }
+}
+
 void eski_kafka_apply_listeners(struct esk_kafka_config *config) {
     struct translation translation = {.config = config,
                                       .listeners = eski_kafka_read_listeners(config),
@@ -232,6 +261,7 @@ void eski_kafka_apply_listeners(struct esk_kafka_config *config) {
     }
     translation.strictest = find_strictest(translation.listeners);
     apply_authorizer(config, translation.strictest.has_sasl);
+    check_unused_protection(config, &translation.strictest);
     translation.requires_auth =
         strcmp(config->options->values[ESK_OPTION_AUTH].text, "required") == 0;
     add_kafka_listeners(&translation);

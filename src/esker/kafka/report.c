@@ -38,23 +38,30 @@ void esk_kafka_config_refusals(const struct esk_kafka_config *config, struct esk
     print_settings(config, ESKI_REFUSED, "esker: ", out);
 }
 
-/* Appends a value without the credentials of a URL, and with lasting paths for the secrets. */
+/* Appends a value without a URL's credentials and query, and with lasting paths for secrets. */
 static void print_value(const struct esk_kafka_config *config, const char *text,
                         struct esk_buffer *out) {
+    bool is_url = false;
     while (*text != '\0') {
         const struct eski_kafka_secret *secret = config->secrets;
         const struct esk_slice word = esk_slice(text, strcspn(text, ","));
         while (secret != NULL && !esk_slice_equal(word, esk_slice_text(secret->path))) {
             secret = secret->next;
         }
+        const bool is_at_host = strncmp(text, "://", 3) == 0 && text[3] != '/';
+        /* A password may contain a slash, as the secret keys of S3 do. */
         const char *host =
-            strncmp(text, "://", 3) == 0 ? memrchr(text, '@', 3 + strcspn(text + 3, "/")) : NULL;
+            is_at_host && text[3 + strcspn(text + 3, ":@/")] != '/' ? strrchr(text, '@') : NULL;
+        is_url |= is_at_host;
         if (secret != NULL) {
             esk_buffer_format(out, SECRET_PATH, secret->kind);
             text += word.size;
         } else if (host != NULL) {
             esk_buffer_append_text(out, "://CREDENTIALS");
             text = host;
+        } else if (is_url && *text == '?') {
+            esk_buffer_append_text(out, "?QUERY");
+            return;
         } else {
             esk_buffer_append(out, text++, 1);
         }

@@ -6,6 +6,7 @@
 #include "esker/options_private.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <fnmatch.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -190,8 +191,12 @@ const char *eski_kafka_secret_file(struct esk_kafka_config *config, const char *
     return (*end)->path;
 }
 
+bool eski_kafka_may_exist(const char *path) {
+    return access(path, F_OK) == 0 || errno == EACCES;
+}
+
 const char *eski_kafka_bitnami_file(struct esk_kafka_config *config, const char *name) {
     const char *path = eski_kafka_text(config, "/opt/bitnami/kafka/config/%s", name);
     const char *on_volume = path + strlen("/opt");
-    return access(on_volume, F_OK) == 0 ? on_volume : access(path, F_OK) == 0 ? path : NULL;
+    return eski_kafka_may_exist(on_volume) ? on_volume : eski_kafka_may_exist(path) ? path : NULL;
 }

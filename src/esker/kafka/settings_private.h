@@ -72,6 +72,8 @@ void eski_kafka_give(struct esk_kafka_config *config, struct eski_kafka_setting 
 /* Returns the path of a file with these contents. `kind` names the file in --print-config. */
 const char *eski_kafka_secret_file(struct esk_kafka_config *config, const char *kind,
                                    const char *contents);
+/* Returns true also if a directory hides the file, whose protection must not be skipped. */
+bool eski_kafka_may_exist(const char *path);
 /* Returns the path of a file in one of the folders for Bitnami's configuration, or NULL. */
 const char *eski_kafka_bitnami_file(struct esk_kafka_config *config, const char *name);
 

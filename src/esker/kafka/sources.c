@@ -5,7 +5,6 @@
 #include "esker/properties.h"
 
 #include <fnmatch.h>
-#include <unistd.h>
 
 #define PREFIX "KAFKA_"
 #define BITNAMI_PREFIX "KAFKA_CFG_"
@@ -19,8 +18,13 @@ static bool matches_any(const char *text, const char *const *patterns) {
 }
 
 static bool configures_kafka(const char *variable) {
-    static const char *const read[] = {"KAFKA_?*=*",     "HOSTNAME_COMMAND=*",   "PORT_COMMAND=*",
-                                       "RACK_COMMAND=*", "CUSTOM_INIT_SCRIPT=*", NULL};
+    static const char *const read[] = {"KAFKA_?*=*",
+                                       "HOSTNAME_COMMAND=*",
+                                       "PORT_COMMAND=*",
+                                       "RACK_COMMAND=*",
+                                       "CUSTOM_INIT_SCRIPT=*",
+                                       "BROKER_ID_COMMAND=*",
+                                       NULL};
     /* Kubernetes sets these in every pod beside a service whose name begins with kafka. */
     static const char *const service_links[] = {"*_SERVICE_HOST=*", "*_SERVICE_PORT*=*",
                                                 "*_PORT=tcp://*", "*_PORT_[0-9]*_TCP*=*", NULL};
@@ -46,8 +50,16 @@ void eski_kafka_read_variables(struct esk_kafka_config *config, char *const *env
             continue;
         }
         char *raw = eski_kafka_text(config, "%s", *environment);
-        const char *origin = strsep(&raw, "="), *name = name_of(config, origin);
-        /* The images copy the values into a file of properties, so its escapes apply. */
+        /* The images copy each variable into a file of properties, so its escapes apply, and
+         * blanks may surround the equals sign. */
+        const char *origin = strsep(&raw, "=");
+        origin = esk_property_decode(&config->arena, origin) ?: origin;
+        if (origin[strcspn(origin, ": \t\n")] != '\0') {
+            eski_kafka_mark(config, NULL, ESKI_REFUSED, "Write an equals sign after %.*s.",
+                            (int)strcspn(origin, ": \t\n"), origin);
+            continue;
+        }
+        const char *name = name_of(config, origin);
         const char *value = strcmp(name, "create.topics.separator") == 0
                                 ? raw
                                 : esk_property_decode(&config->arena, raw);
@@ -96,7 +108,7 @@ static const char *mounted_file(void) {
         "/mnt/shared/config/server.properties", "/opt/kafka/config/server.properties",
         "/opt/kafka/config/kraft/server.properties", "/etc/kafka/docker/server.properties", NULL};
     const char *const *path = paths;
-    while (*path != NULL && access(*path, F_OK) != 0) {
+    while (*path != NULL && !eski_kafka_may_exist(*path)) {
         path++;
     }
     return *path;

@@ -37,9 +37,11 @@ static void read_mechanisms(struct esk_kafka_config *config, struct eski_kafka_l
 /* Returns false if there is no JAAS file. */
 static bool read_jaas_file(struct esk_kafka_config *config,
                            const struct eski_kafka_listener *listener, struct esk_buffer *users) {
-    const char *rest = strstr(eski_kafka_value(eski_kafka_find(config, "opts"), ""), JAAS_OPTION);
+    const char *rest = NULL, *at_option = eski_kafka_value(eski_kafka_find(config, "opts"), "");
+    while ((at_option = strstr(at_option, JAAS_OPTION)) != NULL) { /* In Java, the last one wins. */
+        rest = at_option += strlen(JAAS_OPTION);
+    }
     struct eski_kafka_setting *setting = rest != NULL ? eski_kafka_take(config, "opts") : NULL;
-    rest = rest != NULL ? rest + strlen(JAAS_OPTION) : NULL;
     const char *path = eski_kafka_item(config, &rest, " \n\"'=")
                            ?: eski_kafka_bitnami_file(config, "kafka_jaas.conf");
     if (path == NULL) {
