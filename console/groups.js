@@ -18,6 +18,7 @@ export const NO_GROUPS =
 
 const RETENTION_WARNING_PERCENT = 80; // as in the alert EskerGroupNearRetention
 const STEADY_SHARE = 0.2; // Rates that differ by less count as equal.
+const COMMIT_PAUSE_MS = 60000; // A younger lag may only be waiting for the next commit.
 const lags = new Trends(13); // a minute of polls
 
 export const withTrends = groups => groups.map(group =>
@@ -30,13 +31,15 @@ function lagOf({ lag, unavailable_partitions }) {
 }
 
 /** The broker's rates decide, because the lag rises and falls between a group's commits. */
-function trendOf({ lag, trend, unavailable_partitions, produced_per_s, consumed_per_s }) {
+function trendOf({ lag, lag_ms, trend, unavailable_partitions, produced_per_s, consumed_per_s }) {
   if (lag === null) return soft('no topics');
   if (unavailable_partitions) return badge('warn', `${count(unavailable_partitions)} unreadable`);
   if (lag === 0) return badge('good', 'no lag');
   if (consumed_per_s == null) return soft('measuring…');
   const growth = (produced_per_s - consumed_per_s) / Math.max(produced_per_s, consumed_per_s);
-  return [sparkline(trend.values), ' ', growth > STEADY_SHARE ? badge('warn', 'growing')
+  const awaitsCommit = consumed_per_s > 0 && lag_ms < COMMIT_PAUSE_MS;
+  const grows = growth > STEADY_SHARE && !awaitsCommit;
+  return [sparkline(trend.values), ' ', grows ? badge('warn', 'growing')
     : growth < -STEADY_SHARE ? badge('good', 'shrinking') : badge('plain', 'steady')];
 }
 

@@ -427,6 +427,11 @@ def test_the_trend_follows_the_brokers_rates_and_ages_have_whole_units(broker, v
       [50, 90, 110, 200].map(consumed_per_s => groupColumns.trend.cell({
         lag: 500, trend: { values: [1, 500], perSecond: 99 }, produced_per_s: 100, consumed_per_s,
       }).at(-1).textContent))""") == ["growing", "steady", "steady", "shrinking"]
+    # Kafka Streams commits every 30 s, and its rate sinks in between.
+    assert tab.run("""import('/console/groups.js').then(({ groupColumns }) =>
+      [29000, 90000].map(lag_ms => groupColumns.trend.cell({
+        lag: 500, lag_ms, trend: { values: [1, 500] }, produced_per_s: 100, consumed_per_s: 55,
+      }).at(-1).textContent))""") == ["steady", "growing"]
     assert tab.run("""import('/console/format.js').then(({ duration }) =>
       [1500, 76000, 600000, 5400000, 604800000n].map(duration))""") == [
         "1.5 s", "1 min 16 s", "10 min", "1 h 30 min", "7 d"]

@@ -22,7 +22,8 @@ def test_a_lone_stale_node_says_what_it_cannot_know(make_cluster, tmp_path):
     cluster[2].kill9()
     client = lone.start().client()
 
-    for path in "/topics", "/topics/absent", "/topics/orders/records/0/0/value", "/subjects":
+    for path in ("/topics", "/topics/absent", "/topics/orders/records/0/0/value", "/subjects",
+                 "/cluster/topics/absent"):
         assert is_marked(client, path), path
     for path in "consume?partition=0&offset=0", "records":
         assert client.get(f"/topics/orders/{path}").json["unconfirmed"]
@@ -33,6 +34,8 @@ def test_a_lone_stale_node_says_what_it_cannot_know(make_cluster, tmp_path):
     assert search.returncode == 3 and "no record matches" not in search.stderr
     status = lone.esk("status")
     assert "have not answered for at least" in status.stdout and status.stderr == ""
+    assert status.stdout.count(" (unconfirmed)\n") == 2
+    assert "esk status shows why" in lone.esk("group", "list", check=False).stderr
 
     refused = lone.esk("topic", "export", "orders", file, check=False)
     assert refused.returncode == 1 and "--allow-stale" in refused.stderr and file.exists()
@@ -43,6 +46,7 @@ def test_a_lone_stale_node_says_what_it_cannot_know(make_cluster, tmp_path):
 
     cluster[1].start()
     cluster.settle()
+    assert "unconfirmed" not in lone.esk("status").stdout
     assert "may lack records" in lone.esk("topic", "import", "audit", file).stderr
     # An export that is resumed keeps the end offsets with which it began.
     (tmp_path / "resumed.part").write_text(file.read_text().splitlines(keepends=True)[0])
@@ -85,6 +89,21 @@ def test_names_and_conditions_as_one_node_dies_and_then_another(make_cluster):
         assert ("unreadable" in described.stderr) == (topic == "orders") == described.returncode
     assert first.esk("status").stdout.endswith("3 nodes; this is n1 (node 1)\n")
     assert "22 partitions (17 internal)" in first.esk("cluster", "nodes").stdout
+
+
+@pytest.mark.hooks
+def test_a_group_with_a_backlog_is_not_stuck_between_its_commits(broker):
+    def after(minutes):
+        broker.environment = {"ESKER_REBOOTED": "1", "ESKER_CLOCK_AHEAD_MS": str(minutes * 60000)}
+        return broker.restart()
+
+    broker.client().create_topic("orders")
+    broker.client().produce("orders", "a", "b", "c")
+    commit(broker.client(), "billing", 1)
+    commit(after(10).client(), "billing", 2)
+    assert after(12).client().get("/groups/billing").json["lag_ms"] > 300000
+    assert "stopped advancing" not in broker.esk("status").stdout
+    assert "stopped advancing" in broker.esk("status", "--stuck-after", "1m").stdout
 
 
 @pytest.mark.slow

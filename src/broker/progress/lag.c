@@ -2,10 +2,12 @@
 /* Computes the lag of groups by fetching first their views and then the log bounds of their topics.
  * Partitions that are deleted in between are omitted. */
 #include "base/min_max.h"
+#include "broker/core/broker_private.h"
 #include "broker/core/steps.h"
 #include "broker/groups/visibility.h"
 #include "broker/progress/log_bounds_private.h"
 #include "groups/consumer_protocol.h"
+#include "model/timeline.h"
 
 #include <stdlib.h>
 
@@ -140,6 +142,15 @@ static int64_t uncommitted_age_ms(const struct eski_log_bounds *bounds,
     return 0;
 }
 
+/* Returns for how long a commit without a rate is known to have held up a record of this age. The
+ * rate of an older commit is 0 even if that commit advanced, so only the time since then counts. */
+static int64_t idle_age_ms(const struct eski_log_bounds *bounds,
+                           const struct esk_offset_view *commit, int64_t record_age_ms) {
+    int64_t commit_age_ms = esk_wall_ms(bounds->shard->broker->options.platform) - commit->time_ms;
+    return commit_age_ms > (int64_t)2 * ESK_RATE_WINDOW_MS ? ESK_MIN(commit_age_ms, record_age_ms)
+                                                           : record_age_ms;
+}
+
 static struct esk_group_lag group_lag(const struct eski_log_bounds *bounds,
                                       const struct baseline *baseline,
                                       const struct esk_group_view *view) {
@@ -171,9 +182,10 @@ static struct esk_group_lag group_lag(const struct eski_log_bounds *bounds,
             total->age_ms = ESK_MAX(total->age_ms, lag.age_ms);
             total->retention_percent = ESK_MAX(total->retention_percent, lag.retention_percent);
             if (view->has_rates && commit->offsets_per_s < IDLE_OFFSETS_PER_S && lag.records > 0 &&
-                commit->offset < ends->stable_offset && lag.age_ms > sum.idle_age_ms) {
-                sum.idle_commit = commit;
-                sum.idle_age_ms = lag.age_ms;
+                commit->offset < ends->stable_offset) {
+                int64_t age_ms = idle_age_ms(bounds, commit, lag.age_ms);
+                sum.idle_commit = age_ms > sum.idle_age_ms ? commit : sum.idle_commit;
+                sum.idle_age_ms = ESK_MAX(age_ms, sum.idle_age_ms);
             }
         }
     }

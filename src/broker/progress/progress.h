@@ -19,8 +19,8 @@ struct esk_group_lag {
     /* Partitions that the total omits because their leaders did not respond. */
     uint32_t unavailable_partitions;
     bool is_unconfirmed; /* No leader has confirmed some log end that this operation used. */
-    /* Of the commits that do not advance although records can be read, the one whose next record is
-     * the oldest, and that record's age. NULL if there is none. */
+    /* Of the commits that do not advance although records can be read, the one that has held up its
+     * next record for the longest time, and that time. NULL if there is none. */
     const struct esk_offset_view *idle_commit;
     int64_t idle_age_ms;
 };

@@ -101,10 +101,12 @@ int esk_session_read(struct esk_session *session, const struct esk_http_answer *
         if (is_object) {
             text = esk_json_field_text(root, "error");
         }
+        const char *hint =
+            answer->is_unconfirmed && session->is_unreachable ? "; esk status shows why" : "";
         return esk_print_error(
             ESK_EXIT_FAILED, "the broker answered %d%s%.*s%s", answer->status,
             text.size ? ": " : "", (int)text.size, text.data ? (const char *)text.data : "",
-            answer->status == 401 ? esk_key_hint(&session->settings.identity) : "");
+            answer->status == 401 ? esk_key_hint(&session->settings.identity) : hint);
     }
     if (!is_object) {
         return esk_print_error(ESK_EXIT_FAILED, "the broker's answer is invalid: %s",

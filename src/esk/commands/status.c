@@ -123,11 +123,13 @@ static void print_status(struct esk_session *session, const struct esk_json_valu
         esk_buffer_append_text(out, "Use an admin key to see topics, memory and disk.\n");
         return;
     }
-    static const char *const counts[] = {"topics", "partitions", "shards"};
-    for (size_t i = 0; i < sizeof(counts) / sizeof(*counts); i++) {
-        esk_buffer_format(out, "%-14s%" PRIu64 "\n", counts[i],
-                          esk_json_field_number(root, counts[i]));
-    }
+    struct esk_json_value flag;
+    const char *mark = esk_json_find(root, "unconfirmed", &flag) ? " (unconfirmed)" : "";
+    esk_buffer_format(out, "topics        %" PRIu64 "%s\n", esk_json_field_number(root, "topics"),
+                      mark);
+    esk_buffer_format(out, "partitions    %" PRIu64 "%s\n",
+                      esk_json_field_number(root, "partitions"), mark);
+    esk_buffer_format(out, "shards        %" PRIu64 "\n", esk_json_field_number(root, "shards"));
     esk_buffer_format(out, "memory        %s resident; %s of the budget of %s\n",
                       size_of(&part, "resident_bytes").text, size_of(&part, "used_bytes").text,
                       size_of(&part, "budget_bytes").text);

@@ -165,19 +165,12 @@ void eski_request_route_after_login(struct esk_request *request) {
  * exceptions describe the node's own state, which needs no leader to confirm it. */
 static bool reads_catalogue(const struct esk_route *route) {
     static const bool is_about_node[ESK_OPERATION_COUNT] = {
-        [ESK_OPERATION_STATUS] = true,
-        [ESK_OPERATION_HISTORY] = true,
-        [ESK_OPERATION_METRICS] = true,
-        [ESK_OPERATION_WHOAMI] = true,
-        [ESK_OPERATION_CLUSTER] = true,
-        [ESK_OPERATION_CLUSTER_TOPIC] = true,
-        [ESK_OPERATION_RAFT] = true,
-        [ESK_OPERATION_READY_PARTITIONS] = true,
-        [ESK_OPERATION_MAY_STOP_PARTITIONS] = true,
-        [ESK_OPERATION_CONNECTION_LIST] = true,
-        [ESK_OPERATION_DIAGNOSTICS] = true,
-        [ESK_OPERATION_LOG_LEVEL_GET] = true,
-        [ESK_OPERATION_TRACE] = true,
+        [ESK_OPERATION_STATUS] = true,           [ESK_OPERATION_HISTORY] = true,
+        [ESK_OPERATION_METRICS] = true,          [ESK_OPERATION_WHOAMI] = true,
+        [ESK_OPERATION_CLUSTER] = true,          [ESK_OPERATION_RAFT] = true,
+        [ESK_OPERATION_READY_PARTITIONS] = true, [ESK_OPERATION_MAY_STOP_PARTITIONS] = true,
+        [ESK_OPERATION_CONNECTION_LIST] = true,  [ESK_OPERATION_DIAGNOSTICS] = true,
+        [ESK_OPERATION_LOG_LEVEL_GET] = true,    [ESK_OPERATION_TRACE] = true,
     };
     return (route->method == ESK_HTTP_GET || route->access == ESK_ACCESS_READ) &&
            route->access != ESK_ACCESS_NONE && !is_about_node[route->operation];

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The routes for the broker's current status and for its history of the last hour. */
 #include "base/version.h"
+#include "broker/metadata/replica_set.h"
 #include "broker/report/health_query.h"
 #include "broker/report/history.h"
 #include "broker/report/node_stats.h"
@@ -23,6 +24,10 @@ static void write_resources(struct esk_json_writer *writer, const struct status_
     eski_write_number(writer, "shards", esk_request_options(call->request)->shard_count);
     eski_write_number(writer, "topics", call->topic_count);
     eski_write_number(writer, "partitions", call->totals.partitions);
+    if (esk_broker_is_isolated(call->request->broker)) {
+        esk_json_write_key(writer, "unconfirmed");
+        esk_json_write_bool(writer, true);
+    }
     esk_json_write_key(writer, "memory");
     esk_json_open_object(writer);
     eski_write_number(writer, "budget_bytes", node_stats->memory_budget_bytes);
