@@ -79,8 +79,7 @@ static const enum esk_mutation witness_notices[] = {ESK_WITNESS_MUTATION_TABLE(E
 static const enum esk_reached impaired_reaches[] = {ESK_REACHED_HAND_OVER};
 static const enum esk_mutation impaired_notices[] = {
     ESK_IMPAIRED_MUTATION_TABLE(ESK_MUTATION_NAME)};
-static const enum esk_reached full_reaches[] = {ESK_REACHED_FOLLOWER_FULL,
-                                                ESK_REACHED_ENTRIES_REPLACED};
+static const enum esk_reached full_reaches[] = {ESK_REACHED_FOLLOWER_FULL};
 static const enum esk_mutation full_notices[] = {ESK_MUTATION_FULL_FOLLOWER_KEEPS_ALL};
 static const enum esk_reached clock_reaches[] = {ESK_REACHED_RETENTION};
 static const enum esk_mutation clock_notices[] = {ESK_CLOCK_MUTATION_TABLE(ESK_MUTATION_NAME)};
