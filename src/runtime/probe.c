@@ -2,6 +2,7 @@
 /* Measures file sizes with stat, and the process through /proc. Files that disappear during a scan
  * are skipped. */
 #include "runtime/probe.h"
+#include "base/memory.h"
 #include "base/time_units.h"
 
 #include <dirent.h>
@@ -51,9 +52,23 @@ static uint64_t path_bytes(const char *path) {
     return bytes_below(AT_FDCWD, path, 0);
 }
 
+static bool can_create_file(const char *folder) {
+    char *path = esk_text_format("%s/inode.tmp", folder);
+    int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (fd >= 0) {
+        close(fd);
+        unlink(path);
+    }
+    free(path);
+    return fd >= 0;
+}
+
+/* Some FUSE file systems create inodes on demand, and always report none as free. */
 static uint64_t free_inodes(const char *path) {
     struct statvfs status;
-    return statvfs(path, &status) == 0 && status.f_files > 0 ? status.f_favail : UINT64_MAX;
+    bool is_limited = statvfs(path, &status) == 0 && status.f_files > 0 &&
+                      (status.f_favail > 0 || !can_create_file(path));
+    return is_limited ? status.f_favail : UINT64_MAX;
 }
 
 static uint64_t count_descriptors(void) {

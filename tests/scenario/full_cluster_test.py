@@ -2,8 +2,10 @@
 """A cluster in which a majority of the disks is full can always be freed."""
 import pytest
 
+from harness.kafka_errors import Errors
 from harness.releases import released_broker
 from harness.small_disks import MIB, write, write_until
+from harness.transactions import Producer
 from harness.waiting import until
 
 pytestmark = pytest.mark.root
@@ -81,6 +83,24 @@ def test_compaction_frees_two_full_disks(make_disk, make_cluster):
     others = [node.client() for node in cluster]
     until(lambda: all(other.post("/admin/run-compaction") for other in others)
           and write(client, "t") == 200)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("sizes_mib", [(200, 80, 80), (80, 80, 80)], ids=["two", "all"])
+def test_compaction_frees_disks_that_filled_in_a_transaction(make_disk, make_cluster, sizes_mib):
+    cluster = make_cluster(0)
+    for mib in sizes_mib:
+        cluster.add("--compaction-interval", "100ms", data_dir=make_disk(mib).data_dir)
+    client = cluster.settle()[1].client()
+    client.create_topic("t", cleanup_policy="compact")
+    cluster[1].esk("cluster", "move", "t", "0", "1", "2", "3", "--wait")
+    producer = Producer(cluster.settle()[1].kafka())
+    until(lambda: producer.send("t", {"key": "a", "value": "committed"}) == Errors.NONE)
+    write_until(client, "t", 507)
+    until(lambda: producer.end(True) == Errors.NONE)
+    for _ in range(10):
+        write_until(client, "t", 200)
+    assert client.values("t")[0] == "committed"
 
 
 @pytest.mark.slow

@@ -9,11 +9,26 @@ import subprocess
 
 import pytest
 
+from harness.kafka_errors import Errors
 from harness.releases import released_broker
 from harness.small_disks import MIB, RECORD, write, write_until
+from harness.transactions import Producer
 from harness.waiting import until
 
 pytestmark = pytest.mark.root
+
+NO_FREE_INODES = """
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <sys/statvfs.h>
+#define REPLACE(name) int name(const char *path, struct name *status) { \
+    int result = ((__typeof__(&name))dlsym(RTLD_NEXT, #name))(path, status); \
+    status->f_files = 1000; \
+    status->f_ffree = status->f_favail = 0; \
+    return result; }
+REPLACE(statvfs)
+REPLACE(statvfs64)
+"""
 
 
 def watermark(client):
@@ -183,3 +198,40 @@ def test_a_folder_that_release_0_5_has_filled_can_be_freed(make_disk, make_broke
     assert client.values("wide", 2999) == ["v"]
     assert client.delete("/topics/large").status == 200
     write_until(client, "wide", 200)
+
+
+def test_a_compacted_topic_whose_active_segment_fills_the_disk_goes_on(make_disk, make_broker):
+    broker = make_broker("--compaction-interval", "100ms", data_dir=make_disk(100).data_dir)
+    client = broker.client()
+    client.create_topic("t", cleanup_policy="compact")
+    for _ in range(45):
+        write_until(client, "t", 200)
+    assert not broker.events("disk-full")
+
+
+@pytest.mark.parametrize("takes_reserve", [False, True])
+def test_a_transaction_ends_below_the_watermark(make_disk, make_broker, takes_reserve):
+    disk = make_disk(100)
+    broker = make_broker(data_dir=disk.data_dir)
+    broker.client().create_topic("t")
+    producer = Producer(broker.kafka())
+    assert producer.send("t", "committed") == Errors.NONE
+    assert broker.stop() == 0
+    if takes_reserve:
+        (disk.data_dir / "ballast").unlink(missing_ok=True)
+    disk.leave(6 * MIB)
+    client, producer.kafka = start_full(broker), broker.kafka()
+    client.create_topic("other")
+    write_until(client, "other", 507)
+    assert producer.end(True) == Errors.NONE
+    until(lambda: client.values("t") == ["committed"])
+
+
+def test_a_file_system_that_never_reports_free_inodes_takes_records(make_broker, tmp_path):
+    library = tmp_path / "statvfs.so"
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", library, "-xc", "-"], input=NO_FREE_INODES,
+                   text=True, check=True)
+    asan_options = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
+    broker = make_broker(environment={"LD_PRELOAD": str(library), "ASAN_OPTIONS": asan_options})
+    broker.client().create_topic("t")
+    assert write(broker.client(), "t") == 200

@@ -17,6 +17,8 @@
 #define BUSY_NS ESK_NS_PER_S
 /* How long a pass waits for a partition's checkpoint before it continues without it: 2 s. */
 #define TIMEOUT_NS UINT64_C(2000000000)
+/* Compacting a smaller active segment would free little more than a roll's new files take. */
+#define URGENT_ROLL_BYTES (256u << 10)
 
 static struct eski_compaction *running(const struct esk_log_shard *shard) {
     return (struct eski_compaction *)shard->cleaning->compaction.running;
@@ -212,6 +214,14 @@ static bool waits_for_senders(struct esk_partition *partition) {
     return false;
 }
 
+/* While produces are refused, no batch rolls the active segment, so its obsolete records would keep
+ * the disk full. */
+static bool must_roll_for_space(const struct esk_partition *partition) {
+    return eski_partition_takes_entries(partition) &&
+           partition->submit.segment_bytes >= URGENT_ROLL_BYTES &&
+           (eski_compaction_is_urgent(partition->shard) || eski_majority_lacks_room(partition));
+}
+
 static bool visit(struct eski_pass *pass, struct esk_partition *partition) {
     eski_summaries_update(partition); /* For an idle partition after a rise of the feature level. */
     eski_compaction_count_backlog(partition);
@@ -220,7 +230,7 @@ static bool visit(struct eski_pass *pass, struct esk_partition *partition) {
         waits_for_senders(partition)) {
         return true;
     }
-    if (eski_open_segment_is_due(partition)) {
+    if (eski_open_segment_is_due(partition) || must_roll_for_space(partition)) {
         eski_submit_roll(partition, NULL);
     }
     if (needs_checkpoint(partition)) {

@@ -90,6 +90,8 @@ void eski_compact_post_removals(struct eski_compaction *compaction);
 
 /* --- compact_round.c: compacting one partition in rounds --- */
 
+/* Returns whether produces lack disk space, even if only another shard has refused one. */
+bool eski_compaction_is_urgent(const struct esk_log_shard *shard);
 /* Begins the partition's next round, or finishes the partition if there is nothing to do. */
 void eski_compact_plan(struct eski_compaction *compaction);
 

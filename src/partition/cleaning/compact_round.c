@@ -122,6 +122,11 @@ static void take_inputs(struct eski_compaction *compaction, int64_t now_ms) {
     }
 }
 
+bool eski_compaction_is_urgent(const struct esk_log_shard *shard) {
+    return esk_counter_get(&shard->metrics.is_full) != 0 ||
+           esk_account_is_short(shard->options.storage->account);
+}
+
 /* Returns whether the uncompacted part of the log is large enough or old enough to compact. A
  * sealed segment loaded at startup counts as very old. */
 static bool is_dirty(const struct eski_compaction *compaction, int64_t now_ms) {
@@ -137,7 +142,7 @@ static bool is_dirty(const struct eski_compaction *compaction, int64_t now_ms) {
     }
     return compaction->inputs[compaction->input_count - 1].end_offset > cleaned_offset &&
            (compaction->pass.everything || waited_ms > partition->settings.max_compaction_lag_ms ||
-            esk_counter_get(&partition->shard->metrics.is_full) != 0 ||
+            eski_compaction_is_urgent(partition->shard) ||
             cleaned_offset < partition->cleaned.offset_wanted ||
             (double)dirty_bytes >= (double)bytes * partition->settings.min_cleanable_dirty_ratio);
 }

@@ -20,6 +20,7 @@
 #include "base/mutation.h"
 #include "base/time_units.h"
 #include "model/entries.h"
+#include "model/record_batch.h"
 #include "observe/limits.h"
 #include "storage/space/ballast.h"
 
@@ -101,6 +102,30 @@ static enum esk_err try_to_admit(struct esk_partition *partition, uint64_t size,
     return ESK_OK;
 }
 
+/* Admits a batch below the watermark, and without a part of the ballast. */
+static void overdraw(struct esk_log_shard *shard, uint64_t size) {
+    esk_account_claim(shard->options.storage->account, (struct esk_space){size, 0});
+    count_tail_bytes(shard, size);
+}
+
+static bool is_marker(const struct esk_block *batch) {
+    return (esk_load_u16(batch->data + ESK_BATCH_AT_ATTRIBUTES) & ESK_BATCH_CONTROL) != 0;
+}
+
+/* Returns whether the submit is the marker of a transaction that has records here. Consumers and
+ * compaction wait for it, so it passes the watermark. There is at most one for each admitted batch.
+ * Full followers of release 0.5 store it when the leader asks them to. */
+static bool ends_open_transaction(const struct esk_submit *submit) {
+    const struct esk_partition *partition = submit->partition;
+    if (!submit->is_idempotent || !is_marker(submit->block) ||
+        (partition->replica != NULL &&
+         !esk_log_shard_has_level(partition->shard, ESK_LEVEL_FULL_VOTERS))) {
+        return false;
+    }
+    uint64_t id = esk_load_u64(submit->block->data + ESK_BATCH_AT_PRODUCER_ID);
+    return esk_participants_find_open(&partition->producers.transactions.participants, id) != NULL;
+}
+
 static uint64_t no_room_count(const struct esk_log_shard *shard) {
     return shard->admission.no_room_count + esk_journal_no_room_count(shard->journal);
 }
@@ -115,6 +140,11 @@ static enum esk_err admit(struct esk_log_shard *shard, struct esk_submit *submit
                            : eski_leadership_refusal(submit->partition);
     if (err != ESK_ERR_NO_SPACE) {
         return err;
+    }
+    enum esk_err journal_err;
+    if (ends_open_transaction(submit) && esk_journal_has_room(shard->journal, &journal_err)) {
+        overdraw(shard, size);
+        return ESK_OK;
     }
     uint64_t now_ns = esk_loop_now_ns(shard->loop);
     uint64_t tries = no_room_count(shard);
@@ -180,10 +210,15 @@ static void wait_for_room(struct esk_log_shard *shard) {
 }
 
 /* Returns whether a follower takes a batch below the watermark, because the batch would otherwise
- * block the group for good (replication/full_majority.c). The leader refuses further batches. */
-static bool must_overdraw(const struct esk_partition *partition, uint64_t index) {
+ * block the group for good (replication/full_majority.c). The leader refuses further batches. It
+ * still appends markers, so a follower takes those like the entries that delete data. */
+static bool must_overdraw(const struct eski_pending_entry *pending) {
+    const struct esk_partition *partition = pending->partition;
+    if (pending->batch_bytes > 0 && is_marker(pending->entry.block)) {
+        return true;
+    }
     enum esk_err err;
-    return index <= partition->replica->overdraw_index &&
+    return pending->entry.entry.index <= partition->replica->overdraw_index &&
            esk_journal_has_room(partition->shard->journal, &err);
 }
 
@@ -196,10 +231,8 @@ enum esk_err eski_admit_arrived(const struct eski_pending_entry *pending) {
     enum esk_err err = kind == ESK_ENTRY_TERM
                            ? ESK_OK
                            : try_to_admit(partition, pending->batch_bytes, may_free_room);
-    if (err == ESK_ERR_NO_SPACE && must_overdraw(partition, pending->entry.entry.index)) {
-        esk_account_claim(partition->shard->options.storage->account,
-                          (struct esk_space){pending->batch_bytes, 0});
-        count_tail_bytes(partition->shard, pending->batch_bytes);
+    if (err == ESK_ERR_NO_SPACE && must_overdraw(pending)) {
+        overdraw(partition->shard, pending->batch_bytes);
         return ESK_OK;
     }
     if (err != ESK_OK) {
@@ -276,7 +309,8 @@ void eski_waiting_drop_refused(struct esk_log_shard *shard) {
 }
 
 static bool majority_cannot_store(const struct esk_submit *submit) {
-    return esk_entry_has_batch(submit->kind) && eski_majority_lacks_room(submit->partition);
+    return esk_entry_has_batch(submit->kind) && eski_majority_lacks_room(submit->partition) &&
+           !ends_open_transaction(submit);
 }
 
 static void enter_shard(struct esk_submit *submit) {
