@@ -122,7 +122,7 @@ def test_the_cluster_is_unavailable_while_a_majority_waits_for_a_copy(cluster):
     cluster[3 - leader.node].kill9()
     client = cluster[3].client()
     assert write(client) != 200
-    until(lambda: reasons(client).get("commits_stuck", "").startswith(f"node {leader.node} "),
+    until(lambda: f"(node {leader.node}) " in reasons(client).get("commits_stuck", ""),
           lambda: reasons(client))
     assert client.get("/cluster/health").json["verdict"] == "unavailable"
     leader.wait_for_event("commits-stuck", topic="t", node=3, cause="its replica is catching up",

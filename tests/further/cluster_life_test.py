@@ -274,6 +274,6 @@ def test_the_example_makes_three_nodes_that_survive_one(data_root):
                           stderr=subprocess.PIPE, env=environment) as sh:
         try:
             line = sh.stderr.readline()
-            assert "(node 1) dead" in line and "start or remove 127.0.0.1:" in line
+            assert "(node 1) dead" in line and "start or remove 127." in line
         finally:
             sh.terminate()

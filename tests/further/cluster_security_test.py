@@ -86,7 +86,7 @@ def test_the_cluster_key_replaces_an_expired_admin_while_a_node_is_dead(make_clu
     cluster[3].restart("--listener", "name=open,protocol=kafka,bind=127.0.0.1:0,auth=off")
     until(lambda: differing(cluster[1]) == ["node 3"])
     cluster.settle()[2].restart("--strict-acls")
-    until(lambda: differing(cluster[1]) == ["nodes 2, 3"])
+    until(lambda: differing(cluster[1]) == ["node 2, node 3"])
     admin = cluster.settle()[1].admin()
     user = admin.post("/admin/keys", {**ADMIN_KEY, "name": "app"}).json
     cluster[3].client(key=user["secret"]).get("/topics")
