@@ -193,6 +193,6 @@ def test_an_idle_node_that_loses_packets_is_named_and_replaced(make_broker, data
         for other in others:
             victim.machine.drop_from(other.machine, 0.2)
         client = others[0].client()
-        until(lambda: reasons(client).get("link_slow", "").startswith(f"node {victim.node} "))
+        until(lambda: f"(node {victim.node}) " in reasons(client).get("link_slow", ""))
         write_until_replaced(others[0], victim, "link_slow", 10)
         victim.machine.heal()
