@@ -98,7 +98,8 @@ class Cluster:
                 alive = {n["node"] for n in view["nodes"]
                          if n["health"] == "alive" and n["state"] != "joining"}
                 counts = view["partitions"]
-                names = counts.keys() - {"total"} if len(alive) == len(view["nodes"]) else []
+                is_whole = len(alive) == len(view["nodes"])
+                names = counts.keys() - {"total", "held_back"} if is_whole else []
                 if alive != running or counts["leaderless"] or any(counts[n] for n in names):
                     return False
             return True
