@@ -107,6 +107,7 @@ def test_nothing_after_the_instant_changes_it(broker, restored):
         client.create_topic(name, segment_bytes=1 << 20, **config)
         write(name, "a")
     client = broker.restart().client()  # now they are in segments alone
+    write("expires", "a")  # Only a file that was created since the start is overwritten.
     client.produce("deleted", "in the journal")
     before = {name: records(client, name) for name in topics}
     backup = begin(broker.client())
@@ -217,7 +218,7 @@ def test_one_that_is_broken_off_leaves_nothing(broker, data_root):
 
 def test_trouble_fails_the_backup_and_no_write(broker, data_root):
     add_weight(broker.client())
-    client = broker.restart().client()
+    client = broker.client()  # Only a file that was created since the start is truncated.
     backup = begin(broker.client())
     for entry in range(len(list(broker.data_dir.rglob("*")))):
         with contextlib.suppress(FileExistsError):

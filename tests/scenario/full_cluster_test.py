@@ -49,7 +49,7 @@ def test_writes_resume_after_lowering_the_retention(make_disk, make_cluster, siz
     write_until(client, "t", 507)
     until(lambda: write(client, "t") and all(
         words in cluster[1].esk("cluster", "nodes").stdout
-        for words in ("on full disks", "UNAVAILABLE")))
+        for words in ("on full disks", "UNWRITABLE")))
     commit(client, 1)
     lower_the_retention(client, disks)
     cluster.settle()

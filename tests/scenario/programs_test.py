@@ -19,6 +19,12 @@ RAISED_DEFAULTS = {  # whatever the old default allowed is still allowed
     "--max-record-bytes BYTES (1 to 64MiB; default: 8MiB)",
     "--max-request-body-bytes BYTES (1KiB to 15MiB; default: 10MiB)":
     "--max-request-body-bytes BYTES (1KiB to 96MiB; default: 10MiB)",
+    "--max-transaction-timeout TIME (1s to 24h; default: 15m)":
+    "--max-transaction-timeout TIME (1s to 2147483647ms; default: 15m)",
+    "--group-min-session-timeout TIME (1ms to 24h; default: 6s)":
+    "--group-min-session-timeout TIME (1ms to 2147483647ms; default: 6s)",
+    "--group-max-session-timeout TIME (1ms to 24h; default: 30m)":
+    "--group-max-session-timeout TIME (1ms to 2147483647ms; default: 30m)",
     "--compaction-interval TIME (10ms to 30d; default: 5m)":
     "--compaction-interval TIME (10ms to 30d; default: 5s)",
     "--kafka-max-connections-per-ip N (1 to 1000000; default: 256)":

@@ -79,7 +79,8 @@ def test_a_pass_over_many_keys_rewrites_the_partition_once(make_broker):
 
 
 def test_a_follower_copies_what_it_lacks_of_a_compacted_partition(make_cluster):
-    """It misses the markers of an aborted and of a committed transaction."""
+    """It misses an aborted transaction, and the marker of a committed one. A log that ends within
+    an aborted transaction is copied whole instead (damaged_transactions_test.py)."""
     cluster = make_cluster(3, "--compaction-interval", "30d")
     client = cluster[1].client()
     client.create_topic("t", cleanup_policy="compact", segment_bytes=65536)
@@ -89,11 +90,11 @@ def test_a_follower_copies_what_it_lacks_of_a_compacted_partition(make_cluster):
     number = next(n for n in range(16) if cluster.leader("$offsets", n) is cluster[1])
     aborted, committed = (Producer(cluster[1].kafka(), name_in_offset_partition(name, number))
                           for name in "ac")
-    for producer in aborted, committed:
-        assert producer.send("t", {"key": producer.name, "value": producer.name}) == Errors.NONE
+    assert committed.send("t", {"key": committed.name, "value": committed.name}) == Errors.NONE
     until(lambda: len({row["applied_index"] for row in cluster.replicas("t").values()}) == 1)
     assert cluster[3].stop() == 0
     cluster.settle()
+    assert aborted.send("t", {"key": aborted.name, "value": aborted.name}) == Errors.NONE
     assert (aborted.end(False), committed.end(True)) == (Errors.NONE, Errors.NONE)
     until(lambda: committed.name in committed_values(cluster[1].kafka(), "t", offset=2000))
     for _ in range(4):
