@@ -5,6 +5,7 @@ One more module, setting_table.js, is made of definitions/topic_settings.toml.
 """
 import json
 import pathlib
+import re
 import tomllib
 
 TYPES = {".html": "text/html", ".css": "text/css", ".js": "text/javascript"}
@@ -33,8 +34,8 @@ def setting_table(definitions: str) -> bytes:
 
 
 def generate(root: pathlib.Path) -> dict[str, str]:
-    files = {path.name: path.read_bytes() for path in sorted((root / "console").iterdir())
-             if path.suffix in TYPES}
+    files = {path.name: re.sub(rb"(?m)^// (?!SPDX).*", b"", path.read_bytes())
+             for path in sorted((root / "console").iterdir()) if path.suffix in TYPES}
     settings = (root / "definitions/topic_settings.toml").read_text("utf-8")
     files["setting_table.js"] = setting_table(settings)
     return {"server/http/calls/console_files.inc": "".join(row(*file) for file in files.items())}
