@@ -34,7 +34,8 @@ const char *esk_split_keys_remedy(const struct esk_topic *topic) {
                ? "Let the Kafka clients hash with murmur2 as Java does; in librdkafka, set "
                  "partitioner=murmur2_random."
                : "Write each key with one kind of client, or move to a topic created with "
-                 "partitioner=murmur2, which hashes as Java does.";
+                 "partitioner=murmur2, which hashes as Java does; librdkafka then needs "
+                 "partitioner=murmur2_random.";
 }
 
 static void observe(struct esk_broker_shard *shard, const struct esk_topic *topic,

@@ -45,8 +45,11 @@ int esk_group_names(struct esk_session *session) {
         return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
     }
     esk_listing_table(&session->out, &root, "owned", owned);
-    esk_buffer_u8(&session->out, '\n');
-    esk_listing_table(&session->out, &root, "configured", configured);
+    struct esk_json_value names;
+    if (esk_json_find(&root, "configured", &names) && esk_json_count(&names) > 0) {
+        esk_buffer_u8(&session->out, '\n');
+        esk_listing_table(&session->out, &root, "configured", configured);
+    }
     return esk_session_flush(session);
 }
 

@@ -20,7 +20,8 @@ static struct esk_formatted size_of(const struct esk_json_value *object, const c
     return esk_formatted_size(esk_json_field_number(object, field));
 }
 
-static void print_disk(struct esk_session *session, const struct esk_json_value *disk) {
+static void print_disk(struct esk_session *session, const struct esk_json_value *disk,
+                       bool accepts_produces) {
     static const char *const parts[][2] = {{"records", "records_bytes"},
                                            {"journal", "journal_bytes"},
                                            {"reuse pool", "pool_bytes"},
@@ -39,6 +40,11 @@ static void print_disk(struct esk_session *session, const struct esk_json_value 
     esk_buffer_format(out, ", %s of %s free; produces stop below %s\n",
                       size_of(disk, "free_bytes").text, size_of(disk, "total_bytes").text,
                       size_of(disk, "refuses_below_bytes").text);
+    if (!accepts_produces && esk_json_field_number(disk, "free_bytes") >=
+                                 esk_json_field_number(disk, "refuses_below_bytes")) {
+        esk_buffer_append_text(out, "              to resume, they need room for a batch and 1 MiB "
+                                    "more, free inodes and quota\n");
+    }
     for (size_t i = 0; i < sizeof(parts) / sizeof(*parts); i++) {
         esk_buffer_format(out, "  %-12s%s\n", parts[i][0], size_of(disk, parts[i][1]).text);
     }
@@ -134,7 +140,7 @@ static void print_status(struct esk_session *session, const struct esk_json_valu
                       size_of(&part, "resident_bytes").text, size_of(&part, "used_bytes").text,
                       size_of(&part, "budget_bytes").text);
     if (esk_json_find(root, "disk", &part)) {
-        print_disk(session, &part);
+        print_disk(session, &part, is_ready);
     }
     esk_cluster_print_status(session);
 }

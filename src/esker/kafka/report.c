@@ -102,9 +102,10 @@ void esk_kafka_config_print(const struct esk_kafka_config *config, bool is_usabl
         }
     }
     for (const struct eski_kafka_secret *each = config->secrets; each != NULL; each = each->next) {
-        esk_buffer_format(
-            out, "# Create " SECRET_PATH " yourself; see docs/reference/access-rules.md.\n",
-            each->kind);
+        esk_buffer_format(out,
+                          "# To use these lines with --config, create " SECRET_PATH
+                          "; see docs/reference/access-rules.md.\n",
+                          each->kind);
     }
     esk_buffer_append_text(out, config->settings != NULL ? "\n" : "");
     for (int outcome = ESKI_REFUSED; outcome >= 0; outcome--) {
@@ -134,7 +135,7 @@ void esk_kafka_config_warn(const struct esk_kafka_config *config, char *const *e
          each = each->next) {
         if (each->outcome == ESKI_IGNORED) {
             ESK_LOG(log, ESK_LOG_WARN, "kafka-setting", each->remark,
-                    esk_field_text("setting", each->origin));
+                    esk_field_text("setting", each->origin), esk_field_text("outcome", "ignored"));
         }
     }
     if (config->options->values[ESK_OPTION_KAFKA_ENV].number == 0) {
