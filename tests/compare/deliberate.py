@@ -23,7 +23,10 @@ DELIBERATE = {
     "AllocateProducerIds": ["*/AllocateProducerIds block"],
     "Telemetry": ["*/DeltaTemporality"],
     "Share groups": ["*/OffsetFetch a share group v7/Topics", "*/ShareFetch unknown topic/*",
-                     "*/ShareAcknowledge never fetched/*/ErrorCode"],
+                     "*/ShareAcknowledge never fetched/*/ErrorCode",
+                     *(f"*/ShareFetch {label}/*/Records/0/{field}"
+                       for label in ("released", "what was left")
+                       for field in ("length", "crc", "count"))],
     "SASL out of order": ["*/SaslAuthenticate too early"],
     "Fields beside an error": [
         "*/Metadata by id too early v11/[BC]*", "*/DescribeClientQuotas as a reader/Entries",

@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Java's share consumer and Kafka's tools for share groups."""
+import random
 import re
 import subprocess
 import threading
 
 from further.kafka_tools_test import run
 from harness.broker import TIMEOUT_S
+from harness.kafka import batch
 from harness.queues import ack, configure, seen, take
 from harness.waiting import until
 from interop.clients import DRIVERS, JAVA, jars
@@ -52,3 +54,13 @@ def test_the_tools(broker, client):
     assert re.search(r"workers +jobs +0 +2 +1", run(broker, f"{group} --describe"))
     run(broker, f"{group} --reset-offsets --topic jobs --to-earliest --execute")
     assert seen(take(client, 1)) == [("a", 1)]
+
+
+def test_java_reads_slices_of_plain_and_compressed_batches(broker, client):
+    client.create_topic("jobs")
+    configure(broker, auto_offset_reset="earliest")
+    values = [random.randbytes(20).hex() for _ in range(2400)]
+    broker.kafka().produce("jobs", batch(*values[:1200]))
+    broker.kafka().produce("jobs", batch(*values[1200:], attributes=1))
+    read = "console-share-consumer --topic jobs --group workers --max-messages 2400"
+    assert run(broker, read).split()[-2400:] == values

@@ -186,6 +186,10 @@ def share_fetch(run, site, log, offset, committed):
                 got for head in wire.decode_batches(page.get("Records") or b"")
                 if not head["attributes"] & wire.CONTROL for got in wire.decode_records(head)
                 if any(row["FirstOffset"] <= got.offset <= row["LastOffset"] for row in acquired)]
+            for head in wire.decode_batches(page.get("Records") or b""):
+                if not head["attributes"] & 7:
+                    sent = {got.offset for got in wire.decode_records(head)}
+                    assert sent <= {got.offset for got in records}, "sent but not acquired"
             offset = after(records, offset)
             yield records, offset
 

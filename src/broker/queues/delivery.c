@@ -6,10 +6,15 @@
 #include "base/min_max.h"
 #include "broker/consume/inflate.h"
 #include "broker/core/broker_private.h"
+#include "model/limits.h"
+#include "observe/limits.h"
 
 #define READS_MAX 128
 /* Acquired ranges that are at most this many offsets apart are fetched with one read. */
 #define BRIDGED_OFFSETS_MAX 64
+/* Clients limit a batch to about this size by default. A larger batch is not sliced in the event
+ * loop, and exceeds the response's limit only for the sake of a single record. */
+#define ORDINARY_BATCH_BYTES_MAX (1u << 20)
 
 static void append_range(struct esk_buffer *ranges, struct esk_queue_range range) {
     struct esk_queue_range *last =
@@ -87,12 +92,143 @@ static enum esk_err deliver_records(struct eski_delivery *delivery) {
     return err;
 }
 
-/* Delivers whole stored batches. The client has to detect offsets that compaction removed from
- * within a batch. */
-static enum esk_err deliver_batches(struct eski_delivery *delivery) {
+/* --- Delivering batches, for ShareFetch --- */
+
+/* Returns how many offsets from `first` up to but excluding `end` are acquired and not yet passed.
+ * The search begins at *range, which it advances for a later call with higher offsets. */
+static uint64_t count_acquired(const struct eski_delivery *delivery, uint32_t *range,
+                               uint64_t first, uint64_t end) {
+    const struct esk_queue_item *item = &delivery->items[delivery->item];
+    uint64_t count = 0;
+    first = ESK_MAX(first, delivery->cursor);
+    while (*range < item->range_count && item->ranges[*range].end <= first) {
+        ++*range;
+    }
+    for (uint32_t i = *range; first < end && i < item->range_count && item->ranges[i].first < end;
+         i++) {
+        count += ESK_MIN(item->ranges[i].end, end) - ESK_MAX(item->ranges[i].first, first);
+    }
+    return count;
+}
+
+/* Returns how many bytes the response, which is not full, has left for this batch. */
+static uint64_t room_for(const struct esk_queue_take *take, const struct esk_batch_header *head) {
+    uint64_t sole_bytes = ESK_MIN(head->size_bytes, ORDINARY_BATCH_BYTES_MAX);
+    return take->records.size > 0 ? take->bytes_max - take->records.size
+                                  : ESK_MAX(take->bytes_max, sole_bytes);
+}
+
+/* Returns whether a slice would be smaller than the stored batch, which may be compressed. Returns
+ * false for malformed records. */
+static bool is_worth_slicing(const struct eski_delivery *delivery,
+                             const struct esk_batch_header *head, struct esk_slice records) {
+    struct esk_record_iterator iterator = esk_record_iterator(records, head->record_count);
+    struct esk_record record;
+    uint64_t size = ESK_BATCH_HEADER_BYTES, room = room_for(delivery->take, head);
+    uint32_t range = delivery->range;
+    for (const uint8_t *start = iterator.at;
+         range < delivery->items[delivery->item].range_count && esk_record_next(&iterator, &record);
+         start = iterator.at) {
+        uint64_t offset = (uint64_t)head->base_offset + (uint32_t)record.offset_delta;
+        if (count_acquired(delivery, &range, offset, offset + 1) > 0) {
+            bool is_first = size == ESK_BATCH_HEADER_BYTES;
+            size += (uint64_t)(iterator.at - start);
+            if (size > room) {
+                return head->size_bytes > (is_first ? size : room);
+            }
+        }
+    }
+    return !iterator.failed && size < head->size_bytes;
+}
+
+/* Delivers a slice: an uncompressed batch with only the acquired records that fit. As after
+ * compaction, the header keeps its offsets, timestamps and producer, so the records are copied
+ * unchanged. */
+static void deliver_slice(struct eski_delivery *delivery, const uint8_t *batch,
+                          const struct esk_batch_header *head, struct esk_slice records) {
+    struct esk_buffer *out = &delivery->take->records;
+    struct esk_record_iterator iterator = esk_record_iterator(records, head->record_count);
+    struct esk_record record;
+    const size_t position = out->size, limit = position + room_for(delivery->take, head);
+    uint32_t count = 0, range = delivery->range;
+    esk_buffer_append(out, batch, ESK_BATCH_HEADER_BYTES);
+    for (const uint8_t *start = iterator.at;
+         range < delivery->items[delivery->item].range_count && esk_record_next(&iterator, &record);
+         start = iterator.at) {
+        uint64_t offset = (uint64_t)head->base_offset + (uint32_t)record.offset_delta;
+        size_t size = (size_t)(iterator.at - start);
+        if (count_acquired(delivery, &range, offset, offset + 1) > 0) {
+            if (out->size + size > limit && (position > 0 || count > 0)) {
+                delivery->lacks_room = true;
+                break;
+            }
+            esk_buffer_append(out, start, size);
+            count++;
+        }
+        (void)pass_records(delivery, offset, offset + 1);
+    }
+    if (!delivery->lacks_room && !iterator.failed) {
+        pass_gap(delivery, esk_batch_end_offset(head));
+    }
+    if (count == 0) {
+        out->size = position;
+        return;
+    }
+    uint8_t *slice = out->data + position;
+    esk_store_u16(slice + ESK_BATCH_AT_ATTRIBUTES,
+                  (uint16_t)(head->attributes & ~ESK_BATCH_CODEC_MASK));
+    esk_store_u32(slice + ESK_BATCH_AT_RECORD_COUNT, count);
+    esk_batch_seal(slice, (uint32_t)(out->size - position));
+}
+
+/* Delivers a batch as it is stored. The client has to detect offsets that compaction removed from
+ * within the batch, and to skip the records that it has not acquired. */
+static void deliver_whole(struct eski_delivery *delivery, const uint8_t *batch,
+                          const struct esk_batch_header *head) {
     struct esk_queue_take *take = delivery->take;
+    if (take->records.size > 0 && head->size_bytes > room_for(take, head)) {
+        delivery->lacks_room = true;
+    } else {
+        (void)pass_records(delivery, (uint64_t)head->base_offset, esk_batch_end_offset(head));
+        esk_buffer_append(&take->records, batch, head->size_bytes);
+    }
+}
+
+/* Returns false, and changes nothing, if the batch is too much work for an event loop. */
+static bool deliver_batch(struct eski_delivery *delivery, const uint8_t *batch,
+                          const struct esk_batch_header *head, bool is_in_loop) {
+    const uint64_t first = (uint64_t)head->base_offset, end = esk_batch_end_offset(head);
+    const struct esk_queue_take *take = delivery->take;
+    uint32_t range = delivery->range;
+    uint64_t acquired = count_acquired(delivery, &range, first, end);
+    if (acquired == 0) {
+        (void)pass_records(delivery, first, end);
+    } else if (acquired == end - first &&
+               (take->records.size > 0 || head->size_bytes <= room_for(take, head))) {
+        deliver_whole(delivery, batch, head);
+    } else if (is_in_loop && (esk_batch_codec(head) != ESK_CODEC_NONE ||
+                              head->size_bytes > ORDINARY_BATCH_BYTES_MAX)) {
+        return false;
+    } else {
+        struct esk_buffer inflated = {0};
+        struct esk_slice records;
+        struct esk_error ignored; /* The CRC is valid, so the client may judge such a batch. */
+        if (esk_batch_records(esk_slice(batch, head->size_bytes), head, ESK_INFLATED_BYTES_MAX,
+                              &inflated, &records, &ignored) == ESK_OK &&
+            is_worth_slicing(delivery, head, records)) {
+            deliver_slice(delivery, batch, head, records);
+        } else {
+            deliver_whole(delivery, batch, head);
+        }
+        esk_buffer_fini(&inflated);
+    }
+    return true;
+}
+
+/* After ESK_ERR_AGAIN, a second call on a helper thread continues at the cursor. */
+static enum esk_err deliver_batches(struct eski_delivery *delivery, bool is_in_loop) {
     struct esk_consume *consume = &delivery->consume;
-    uint64_t end = ESK_MAX(consume->offset, consume->start_offset);
+    uint64_t gap_end = ESK_MAX(consume->offset, consume->start_offset);
     pass_gap(delivery, consume->start_offset);
     for (uint32_t p = 0; p < consume->part_count; p++) {
         const struct esk_read_part *part = &consume->parts[p];
@@ -104,39 +240,24 @@ static enum esk_err deliver_batches(struct eski_delivery *delivery) {
             if (err != ESK_OK) {
                 return err;
             }
-            if (take->records.size > 0 && take->records.size + head.size_bytes > take->bytes_max) {
-                delivery->lacks_room = true;
-                break;
-            }
-            end = esk_batch_end_offset(&head);
-            if (!(head.attributes & ESK_BATCH_CONTROL) && head.record_count > 0 &&
-                pass_records(delivery, (uint64_t)head.base_offset, end) > 0) {
-                esk_buffer_append(&take->records, batch, head.size_bytes);
+            if ((head.attributes & ESK_BATCH_CONTROL) || head.record_count == 0) {
+                gap_end = esk_batch_end_offset(&head);
+            } else if (!deliver_batch(delivery, batch, &head, is_in_loop)) {
+                return ESK_ERR_AGAIN;
             }
         }
     }
-    pass_gap(delivery, end);
+    pass_gap(delivery, gap_end);
     return ESK_OK;
 }
 
-static void on_read(struct esk_consume *consume, enum esk_err err) {
-    struct eski_delivery *delivery = ESK_CONTAINER(consume, struct eski_delivery, consume);
+/* --- Reading the acquired ranges --- */
+
+static void end_read(struct eski_delivery *delivery, enum esk_err err) {
+    struct esk_consume *consume = &delivery->consume;
     struct esk_queue_take *take = delivery->take;
     struct esk_queue_take_item *item = &take->items[delivery->item];
-    const struct esk_topic *topic = eski_serving_topic(delivery->shard, item->topic);
-    uint64_t cursor = delivery->cursor;
-    size_t size = take->records.size;
-    if (err == ESK_OK && take->render != NULL && esk_consume_is_compressed(consume)) {
-        esk_broker_inflate(delivery->shard, consume);
-        return;
-    }
-    if (topic == NULL || topic->topic_id != item->topic_id) {
-        err = eski_unknown_topic(item->topic, &consume->error);
-    } else if (err == ESK_OK) {
-        delivery->items[delivery->item].log_start = consume->start_offset;
-        err = take->render != NULL ? deliver_records(delivery) : deliver_batches(delivery);
-    }
-    if (err == ESK_OK && delivery->cursor == cursor && !delivery->lacks_room) {
+    if (err == ESK_OK && delivery->cursor == delivery->read_offset && !delivery->lacks_room) {
         /* The read made no progress, because the replica is lagging. */
         err = eski_explain(ESK_ERR_UNAVAILABLE, &consume->error);
     }
@@ -144,10 +265,59 @@ static void on_read(struct esk_consume *consume, enum esk_err err) {
         take->request.error = consume->error;
     }
     item->err = err;
-    item->size += take->records.size - size;
-    item->position = take->records.size - item->size;
+    item->size = take->records.size - item->position;
     esk_consume_fini(consume);
     eski_delivery_run(delivery);
+}
+
+static void on_helper_done(struct esk_mail *mail) {
+    struct eski_delivery *delivery = ESK_CONTAINER(mail, struct eski_delivery, mail);
+    esk_broker_memory_release(delivery->shard, esk_consume_bytes(&delivery->consume));
+    end_read(delivery, delivery->helper_err);
+}
+
+static void run_on_helper(struct esk_mail *mail) {
+    struct eski_delivery *delivery = ESK_CONTAINER(mail, struct eski_delivery, mail);
+    delivery->helper_err = deliver_batches(delivery, false);
+    eski_post(delivery->shard, mail, on_helper_done);
+}
+
+/* The stored batches count as request memory while they wait for a helper. If that memory is used
+ * up, their records stay unsent. */
+static void continue_on_helper(struct eski_delivery *delivery) {
+    struct esk_broker_shard *shard = delivery->shard;
+    if (atomic_load(&shard->memory_used) > shard->broker->budgets.request_bytes) {
+        esk_limit_refuse(ESK_LIMIT_REQUEST_MEMORY);
+        delivery->lacks_room = true;
+        end_read(delivery, ESK_OK);
+        return;
+    }
+    esk_broker_memory_count(shard, esk_consume_bytes(&delivery->consume));
+    delivery->mail.run = run_on_helper;
+    esk_post(shard->broker->helpers, &delivery->mail);
+}
+
+static void on_read(struct esk_consume *consume, enum esk_err err) {
+    struct eski_delivery *delivery = ESK_CONTAINER(consume, struct eski_delivery, consume);
+    struct esk_queue_take *take = delivery->take;
+    struct esk_queue_take_item *item = &take->items[delivery->item];
+    const struct esk_topic *topic = eski_serving_topic(delivery->shard, item->topic);
+    if (err == ESK_OK && take->render != NULL && esk_consume_is_compressed(consume)) {
+        esk_broker_inflate(delivery->shard, consume);
+        return;
+    }
+    item->position = take->records.size - item->size;
+    if (topic == NULL || topic->topic_id != item->topic_id) {
+        err = eski_unknown_topic(item->topic, &consume->error);
+    } else if (err == ESK_OK) {
+        delivery->items[delivery->item].log_start = consume->start_offset;
+        err = take->render != NULL ? deliver_records(delivery) : deliver_batches(delivery, true);
+        if (err == ESK_ERR_AGAIN) {
+            continue_on_helper(delivery);
+            return;
+        }
+    }
+    end_read(delivery, err);
 }
 
 static void read_on(struct eski_delivery *delivery) {
@@ -159,6 +329,7 @@ static void read_on(struct eski_delivery *delivery) {
         last++;
     }
     delivery->cursor = ESK_MAX(delivery->cursor, item->ranges[delivery->range].first);
+    delivery->read_offset = delivery->cursor;
     delivery->reads++;
     delivery->consume = (struct esk_consume){
         .topic = take->items[delivery->item].topic,

@@ -22,12 +22,16 @@ struct eski_delivery {
     bool has_passed_gap;  /* Output. */
     /* Internal state, initially zero. */
     size_t closed_count;
-    uint32_t range;  /* The current item's first range that ends after the cursor. */
-    uint64_t cursor; /* All offsets below this have been handled. */
+    uint32_t range;       /* The current item's first range that ends after the cursor. */
+    uint64_t cursor;      /* All offsets below this have been handled. */
+    uint64_t read_offset; /* The cursor when the current read began. */
     unsigned reads;
-    bool lacks_room; /* The next batch does not fit into the response. */
+    bool lacks_room; /* The next batch or record does not fit into the response. */
     struct esk_buffer corrections;
     struct esk_consume consume;
+    /* Lends the delivery and the take's outputs to a helper thread. */
+    struct esk_mail mail;
+    enum esk_err helper_err;
 };
 void eski_delivery_run(struct eski_delivery *delivery);
 

@@ -31,8 +31,7 @@ struct esk_queue_take {
      * ESK_GROUP_START_* value, or a duration in milliseconds. */
     int64_t start;
     bool shows_uncommitted;
-    /* Appends the walk's current record to `records`. If NULL, whole batches are appended as
-     * stored. */
+    /* Appends the walk's current record to `records`. If NULL, record batches are appended. */
     void (*render)(struct esk_queue_take *take, const struct esk_consume_walk *walk,
                    uint8_t deliveries);
     struct esk_queue_take_item *items;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* ShareFetch (KIP-932): applies the acknowledgements, then acquires records. At most MaxRecords are
- * acquired, which satisfies both of Kafka's acquire modes. Batches are sent whole, and the client
- * skips the records that it did not acquire. */
+ * acquired, which satisfies both of Kafka's acquire modes. A batch is reduced to its acquired
+ * records unless it is smaller as stored (broker/queues/delivery.c). */
 #include "server/kafka/shares/exchange_private.h"
 
 #include "broker/access/client_quotas.h"
