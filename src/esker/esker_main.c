@@ -37,6 +37,9 @@ static int serve(struct esk_options *options, const struct esk_listener_plans *l
                  const struct esk_kafka_config *kafka) {
     struct esk_ephemeral ephemeral;
     struct esk_error error;
+    struct esk_hardware machine;
+    esk_machine_read("", &machine);
+    esk_machine_limit_arenas(&machine);
     if (esk_ephemeral_init(&ephemeral, options, &error) != ESK_OK) {
         return print_failure(&error, ESK_EXIT_FAILURE);
     }

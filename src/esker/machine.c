@@ -5,6 +5,7 @@
 #include "esker/machine.h"
 
 #include "base/memory.h"
+#include "base/min_max.h"
 #include "platform/file.h"
 
 #include <inttypes.h>
@@ -27,6 +28,13 @@
  * threshold, which the broker uses if its memory budget is BUDGET_PER_THRESHOLD times as large. */
 #define MMAP_THRESHOLD_BYTES_MAX (16 << 20)
 #define BUDGET_PER_THRESHOLD 64
+/* Each malloc arena retains freed memory, up to the trim threshold at its top alone. glibc allows
+ * eight arenas for each core of the host, however little memory a container has. */
+#define MEMORY_BYTES_PER_ARENA (UINT64_C(4) * TRIM_THRESHOLD_BYTES)
+#define ARENAS_PER_CORE 8
+#define ARENAS_MIN 2
+/* A quarter of this is the shard's request memory, which then holds four batches of 1 MiB. */
+#define BUDGET_BYTES_PER_SHARD (16u << 20)
 
 /* Reads the first line of a small file. Returns false if the file cannot be read. */
 static bool read_line(const char *root, const char *path, char *line, size_t size) {
@@ -204,6 +212,24 @@ void esk_machine_fit_allocator(uint64_t budget_bytes) {
     lower(&threshold, budget_bytes / BUDGET_PER_THRESHOLD);
     mallopt(M_MMAP_THRESHOLD,
             threshold > MMAP_THRESHOLD_BYTES ? (int)threshold : MMAP_THRESHOLD_BYTES);
+}
+
+unsigned esk_machine_shard_count(const struct esk_hardware *machine, uint64_t budget_bytes,
+                                 unsigned journal_count) {
+    uint64_t count = ESK_MAX(budget_bytes / BUDGET_BYTES_PER_SHARD, journal_count);
+    return (unsigned)ESK_MIN(count, machine->cores);
+}
+
+void esk_machine_limit_arenas(const struct esk_hardware *machine) {
+    const char *setting = getenv("MALLOC_ARENA_MAX");
+    long allowed = setting != NULL ? strtol(setting, NULL, 10) : 0;
+    if (allowed <= 0) {
+        allowed = ARENAS_PER_CORE * sysconf(_SC_NPROCESSORS_ONLN);
+    }
+    long count = (long)ESK_MAX(machine->memory_bytes / MEMORY_BYTES_PER_ARENA, ARENAS_MIN);
+    if (count < allowed) {
+        mallopt(M_ARENA_MAX, (int)count);
+    }
 }
 
 void esk_machine_prepare(const struct esk_log *log) {

@@ -16,6 +16,15 @@ struct esk_hardware {
  * that cannot be read imposes no limit. */
 void esk_machine_read(const char *root, struct esk_hardware *machine);
 
+/* Returns the default of --shards: one for each core, as far as the memory budget allows. A small
+ * budget does not reduce the number of journals, each of which needs a shard. */
+unsigned esk_machine_shard_count(const struct esk_hardware *machine, uint64_t budget_bytes,
+                                 unsigned journal_count);
+
+/* Lowers the number of malloc arenas to what the machine's memory allows. Call it before starting
+ * any thread, because glibc reads the limit only once. */
+void esk_machine_limit_arenas(const struct esk_hardware *machine);
+
 /* Raises the open-file limit to its hard limit, and configures malloc to retain the memory that a
  * busy broker constantly reuses. Call it before starting threads. */
 void esk_machine_prepare(const struct esk_log *log);

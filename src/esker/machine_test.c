@@ -5,6 +5,7 @@
 #include "base/memory.h"
 
 #include <malloc.h>
+#include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -153,6 +154,49 @@ static void only_a_large_budget_keeps_large_buffers_in_the_heap(void **state) {
     assert_false(is_mapped_alone(15 << 20));
 }
 
+static void default_shards_fit_the_cores_and_the_budget(void **state) {
+    (void)state;
+    const struct esk_hardware large = {.cores = 64}, small = {.cores = 1};
+    assert_int_equal(esk_machine_shard_count(&large, UINT64_C(4) << 30, 2), 64);
+    assert_int_equal(esk_machine_shard_count(&large, 64 << 20, 2), 4);
+    assert_int_equal(esk_machine_shard_count(&large, 64 << 20, 8), 8);
+    assert_int_equal(esk_machine_shard_count(&small, 64 << 20, 2), 1);
+}
+
+static void *allocate_and_wait(void *barrier) {
+    void *volatile memory = malloc(1);
+    pthread_barrier_wait(barrier);
+    free(memory);
+    return NULL;
+}
+
+static void threads_share_two_arenas_in_a_small_container(void **state) {
+    (void)state;
+    if (!is_mapped_alone(64 << 20)) {
+        skip(); /* A sanitizer has replaced glibc's malloc. */
+    }
+    enum { THREADS = 6 };
+    pthread_t threads[THREADS];
+    pthread_barrier_t barrier;
+    esk_machine_limit_arenas(&(struct esk_hardware){.cores = 64, .memory_bytes = 256 << 20});
+    pthread_barrier_init(&barrier, NULL, THREADS);
+    for (size_t i = 0; i < THREADS; i++) {
+        assert_int_equal(pthread_create(&threads[i], NULL, allocate_and_wait, &barrier), 0);
+    }
+    for (size_t i = 0; i < THREADS; i++) {
+        pthread_join(threads[i], NULL);
+    }
+    pthread_barrier_destroy(&barrier);
+    char *report = NULL;
+    size_t size = 0;
+    FILE *stream = open_memstream(&report, &size);
+    assert_int_equal(malloc_info(0, stream), 0);
+    assert_int_equal(fclose(stream), 0);
+    assert_non_null(strstr(report, "<heap nr=\"1\">"));
+    assert_null(strstr(report, "<heap nr=\"2\">"));
+    free(report);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(without_limits_the_whole_machine_is_available),
@@ -162,6 +206,8 @@ int main(void) {
         cmocka_unit_test(version_1_is_read_per_controller),
         cmocka_unit_test(open_files_are_raised_to_the_hard_limit),
         cmocka_unit_test(only_a_large_budget_keeps_large_buffers_in_the_heap),
+        cmocka_unit_test(default_shards_fit_the_cores_and_the_budget),
+        cmocka_unit_test(threads_share_two_arenas_in_a_small_container),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }

@@ -127,14 +127,16 @@ static const char *ready_file(const struct startup *startup) {
 static void resolve_resources(struct startup *startup) {
     struct esk_hardware machine;
     esk_machine_read("", &machine);
-    startup->shard_count = (uint32_t)number(startup, ESK_OPTION_SHARDS);
-    if (startup->shard_count == 0) {
-        startup->shard_count = ESK_MIN(machine.cores, SHARDS_MAX);
-    }
     startup->memory_bytes = number(startup, ESK_OPTION_MEMORY);
     if (startup->memory_bytes == 0) {
         uint64_t quarter = machine.memory_bytes / 4;
         startup->memory_bytes = ESK_MAX(quarter, MEMORY_BYTES_MIN);
+    }
+    startup->shard_count = (uint32_t)number(startup, ESK_OPTION_SHARDS);
+    if (startup->shard_count == 0) {
+        unsigned count = esk_machine_shard_count(&machine, startup->memory_bytes,
+                                                 (unsigned)number(startup, ESK_OPTION_JOURNALS));
+        startup->shard_count = ESK_MIN(count, SHARDS_MAX);
     }
     esk_machine_fit_allocator(startup->memory_bytes);
 }
