@@ -111,6 +111,8 @@ void eski_segment_index_batch(struct esk_log_shard *shard, struct eski_segment *
 void eski_segment_take_index(struct esk_log_shard *shard, struct eski_segment *segment,
                              struct esk_index *index);
 void eski_segment_drop_index(struct esk_log_shard *shard, struct eski_segment *segment);
+/* Records that a read begins at `offset`, and returns whether `index` can find that offset. */
+bool eski_segment_begin_read(struct eski_segment *segment, uint64_t offset);
 /* Records that the index was used, or that the segment has become `stored`. */
 void eski_segment_touch_index(struct esk_log_shard *shard, struct eski_segment *segment);
 

@@ -56,6 +56,7 @@ static struct esk_log_shard *create(const struct esk_log_shard_options *options)
     esk_list_init(&made->files.recent);
     esk_list_init(&made->last_record_searches);
     esk_list_init(&made->indexes.loaded);
+    esk_list_init(&made->indexes.windows);
     eski_segment_writer_init(made);
     eski_replication_init(made);
     return made;

@@ -106,12 +106,16 @@ bool esk_index_heads_match(const struct esk_index *index, size_t entry, const ui
 
 void esk_index_copy_part(const struct esk_index *index, size_t first, size_t count,
                          struct esk_index *part) {
-    ESK_ASSERT(count > 0 && first + count <= index->head_count);
+    ESK_ASSERT(count > 0 && first + count <= index->count);
     part->entries = esk_alloc(count * sizeof(*part->entries));
-    part->head_crcs = esk_alloc(count * sizeof(*part->head_crcs));
     memcpy(part->entries, index->entries + first, count * sizeof(*part->entries));
-    memcpy(part->head_crcs, index->head_crcs + first, count * sizeof(*part->head_crcs));
-    part->count = part->capacity = part->head_count = count;
+    part->count = part->capacity = count;
+    if (index->head_count > 0) {
+        ESK_ASSERT(first + count <= index->head_count);
+        part->head_crcs = esk_alloc(count * sizeof(*part->head_crcs));
+        memcpy(part->head_crcs, index->head_crcs + first, count * sizeof(*part->head_crcs));
+        part->head_count = count;
+    }
 }
 
 size_t esk_index_count_up_to(const struct esk_index *index, uint64_t offset_delta) {

@@ -203,17 +203,28 @@ static void set_size(struct eski_segment_read *io, uint64_t least) {
     io->size = ESK_MAX(size, least);
 }
 
+/* A read that verifies headers must end where the checksums of a window end. */
+static void seek(struct eski_segment_read *io, const struct eski_segment *segment) {
+    struct esk_index index = segment->index;
+    if (!segment->index_ready && index.head_count > 0 && segment->window_end != UINT64_MAX) {
+        index.head_count = --index.count;
+        io->bytes_end = index.entries[index.count].position;
+        io->end_offset = segment->window_end;
+    }
+    eski_segment_read_seek(io, &index);
+}
+
 static struct eski_segment_read *io_create(struct esk_read *read, struct eski_segment *segment) {
     struct eski_segment_read *io =
         eski_segment_read_create(read->partition, segment, read->next_offset);
     io->read = read;
     io->needs_admission = true;
     io->file = segment->file == NULL ? NULL : esk_segment_retain(segment->file);
-    io->load_index = !segment->index_ready;
+    io->load_index = !eski_segment_begin_read(segment, read->next_offset);
     io->record_bytes = segment->bytes / (segment->end_offset - segment->base_offset + 1) + 1;
     set_size(io, ESKI_SEGMENT_READ_BYTES_MIN);
-    if (segment->index_ready) {
-        eski_segment_read_seek(io, &segment->index);
+    if (!io->load_index) {
+        seek(io, segment);
     }
     return io;
 }

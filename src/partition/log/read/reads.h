@@ -26,6 +26,9 @@ struct eski_kept_indexes {
     /* The `stored` segments that have their index, the least recently used first. */
     struct esk_link loaded;
     uint64_t loaded_bytes;
+    /* Those that have only a window of their index, in the same order. */
+    struct esk_link windows;
+    uint64_t window_bytes;
     uint64_t growing_bytes; /* The indexes of all other segments. */
 };
 

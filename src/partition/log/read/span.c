@@ -120,9 +120,9 @@ bool esk_partition_span(struct esk_partition *partition, uint64_t offset, uint32
     ESK_ASSERT(offset >= partition->log_start);
     ESK_ASSERT(offset < partition->next_offset);
     struct eski_segment *segment = eski_segment_at(partition, offset);
-    if (offset < segment->base_offset || segment->file == NULL || !segment->index_ready ||
-        segment->revision > 0 || bytes_max < SPAN_BYTES_MIN ||
-        eski_batches_in_memory(partition, offset) != NULL) {
+    if (offset < segment->base_offset || segment->file == NULL ||
+        !eski_segment_begin_read(segment, offset) || segment->revision > 0 ||
+        bytes_max < SPAN_BYTES_MIN || eski_batches_in_memory(partition, offset) != NULL) {
         return false;
     }
     struct esk_index_entry first = esk_index_find(&segment->index, offset - segment->base_offset);
