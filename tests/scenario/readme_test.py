@@ -83,6 +83,8 @@ PRINTED = {
            "reference/limits reference/topic-settings",
 }
 PRINTED["0.5"] = PRINTED["0.4"] = PRINTED["0.3"]
+PRINTED["0.6"] = PRINTED["0.5"] + (" guides/moving-from-kafka guides/replacing-kafka-in-compose "
+                                   "reference/access-rules")
 PAGES = [*sorted(ROOT.glob("*.md")), *sorted(ROOT.glob("docs/**/*.md")),
          *sorted(ROOT.glob("tests/*/README.md")), ROOT / "src/README.md",
          *sorted(ROOT.glob("bench/**/README.md")), ROOT / "console/README.md"]

@@ -239,10 +239,16 @@ static enum esk_err drop_if_stray(struct esk_partition *partition,
     if (known || file->revision > 0) {
         ESK_REACHED(COMPACTION_LEFTOVER);
     }
-    return known ? esk_segment_remove_revision(storage, partition->group_id, file->base_offset,
-                                               file->revision, error)
-                 : esk_segment_remove(storage, partition->group_id, file->base_offset,
-                                      file->revision, error);
+    if (!known) {
+        return esk_segment_remove(storage, partition->group_id, file->base_offset, file->revision,
+                                  error);
+    }
+    /* The previous run may have ended between the rename of the index and its sync. A power loss
+     * would then bring back the index that names this file. */
+    enum esk_err err = esk_segment_sync_names(storage, partition->group_id, error);
+    return err != ESK_OK ? err
+                         : esk_segment_remove_revision(storage, partition->group_id,
+                                                       file->base_offset, file->revision, error);
 }
 
 /* Removes unreferenced files: those that retention had started to remove, those that compaction had
