@@ -27,6 +27,6 @@ def test_copies_are_marked_and_a_failure_shows_in_the_overview(make_broker, make
     mirror.wait_until(lambda status: status["state"] == "failed")
     mirror.refresh()
     tab.go("/")
-    tab.see("reporting a failed mirror")
+    tab.see("has a failed mirror")
     tab.go("/cluster")
     tab.see("Topics that are not copied (1)")

@@ -91,7 +91,7 @@ def test_digits_stay_in_row_detail_and_a_copy_over_plain_http(make_broker, visit
     assert tab.run("isSecureContext") is False
     assert column(tab, VALUE, 1) == [value]
     tab.go("/topics/t/0/0")
-    tab.see('"id": 9007199254740993,\n  "price": 1.10,\n  "id": "\\u00e9"')
+    tab.see('"id": 9007199254740993,\n  "price": 1.10,\n  "id": "é"')
     assert tab.copied("Copy value") == value
     assert tab.copied("Copy link") == tab.run("location.href")
 

@@ -79,7 +79,7 @@ def test_fetch_content_builds_the_client_and_nothing_else(try_program, tmp_path)
     assert "libesker.so.0" not in try_program(build_project(tmp_path, lines))
     built = tmp_path / "build/_deps/esker-build"
     assert {path.parent.name for path in built.rglob("*.o")} == {
-        "client", "socket", "tls", "es01", "base", "model"}
+        "client", "socket", "tls", "x509", "es01", "base", "model"}
     assert [path.name for path in built.rglob("*.a")] == ["libesker.a"]
     assert "Total Tests: 0" in run("ctest", "--test-dir", tmp_path / "build", "-N")
     assert "CMAKE_CXX_COMPILER" not in (tmp_path / "build/CMakeCache.txt").read_text()

@@ -88,8 +88,8 @@ def test_a_copy_is_tiered(make_broker, data_root, source):
 
 
 def test_oversized_batches_and_deleted_topics_fail_alone(client, source):
-    large = {"large": message(1, 1, bytes(2**24)), "response": stored(1, HUGE),
-             "inflated": message(1, 1, [message(0, 1, bytes(2**26))])}
+    large = {"large": message(1, 1, bytes(65 << 20)), "response": stored(1, HUGE),
+             "inflated": message(1, 1, [message(0, 1, bytes(65 << 20))])}
     source.logs |= {name: Log(stored(0, "a")) for name in (*large, "deleted", "fine")}
     source.mirror_into(client)
     for name in source.logs:

@@ -144,7 +144,7 @@ def test_tls_s3_and_oidc_work_on_glibc_2_34(top, make_broker, data_root):
 def test_the_checksums_cover_every_package(packages):
     assert run("sha256sum", "--check", "SHA256SUMS", cwd=packages).splitlines() == sorted(
         f"{path.name}: OK" for path in packages.glob("esker*"))
-    assert len(list(packages.glob(f"esker*{VERSION}*"))) == 5
+    assert len(list(packages.glob(f"esker*{VERSION}*"))) == 6
     assert "libgnutls30" in run("dpkg-deb", "--field", *packages.glob("*.deb"), "Depends")
 
 
