@@ -56,7 +56,8 @@ static void persist_some(size_t sector_bytes) {
         bool is_torn = drand48() < tearing && write->position >= SUPERBLOCKS_END;
         for (size_t at = 0; survives && at < write->size; at += sector_bytes) {
             if (!is_torn || drand48() < 0.7) {
-                persist(write, at, sector_bytes);
+                size_t left = write->size - at;
+                persist(write, at, left < sector_bytes ? left : sector_bytes);
             }
         }
     }

@@ -65,7 +65,8 @@ class Disk:
         make_image(self.image, file_system)
 
     def mount(self, program: pathlib.Path, power: Power, seed: int) -> None:
-        sector_bytes = 4096 if self.file_system == "btrfs" else 512  # btrfs assumes that size.
+        # btrfs assumes 4 KiB, and XFS's own log recovery can fail on a torn directory block.
+        sector_bytes = 512 if self.file_system == "ext4" else 4096
         # In its own process group, the server outlasts a Ctrl-C until the disk is unmounted.
         server = self.server = subprocess.Popen(
             [program, self.device, self.image, power.path, str(seed), str(sector_bytes)],

@@ -194,6 +194,9 @@ class Administration(Registers):
             client.post(f"/topics/{name}/produce", {"records": [{"value": "v" * 70_000}]})
 
     def read(self, client: Any) -> dict[str, object]:
+        # A change that was in flight at the cut may commit only after the first election. A node
+        # lists its own copy of the catalogue, but refuses a creation only after a read barrier.
+        until(lambda: client.post("/topics", {"name": self.topic, "partitions": 1}).status == 409)
         names = [topic["name"] for topic in client.get("/topics").json["topics"]]
         offsets = client.get("/groups/readers/offsets").json["offsets"]
         return {"commit": offsets.get(self.topic, {}).get("0"),
