@@ -1,20 +1,28 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Native AIO through raw system calls, because glibc has no wrappers and its aio_write uses a
  * thread pool. With RWF_NOWAIT, a write that would wait for a lock or for room in the device's
- * queue fails with EAGAIN instead of blocking the loop. */
+ * queue fails with EAGAIN instead of blocking the loop.
+ *
+ * That flag does not cover the update of the file's modification time, for which ext4 waits while
+ * it commits its own journal. Such commits are frequent while segments are synced. So after a
+ * submission has blocked, worker threads make the writes for a while. */
 #include "runtime/aio.h"
 
 #include "base/assert.h"
 #include "base/list.h"
+#include "base/time_units.h"
 #include "runtime/runtime_private.h"
 
 #include <errno.h>
 #include <linux/aio_abi.h>
+#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
 #define EVENTS_MAX 32 /* The most writes in flight per loop. A journal has at most 4. */
+#define BLOCKED_NS ESK_NS_PER_MS
+#define PAUSE_NS (2 * ESK_NS_PER_S)
 
 void eski_aio_init(struct eski_aio *aio, int event_fd) {
     aio_context_t context = 0;
@@ -31,8 +39,17 @@ void eski_aio_fini(struct eski_aio *aio) {
     }
 }
 
+/* Returns how often this thread has slept. A thread that is merely preempted does not sleep. */
+static long count_sleeps(void) {
+    struct rusage usage = {0};
+    (void)getrusage(RUSAGE_THREAD, &usage);
+    return usage.ru_nvcsw;
+}
+
 bool eski_aio_write(struct eski_aio *aio, int fd, struct esk_write *write) {
-    if (!aio->context || aio->is_refused || aio->out == EVENTS_MAX) {
+    uint64_t began_ns = eski_monotonic_ns();
+    if (!aio->context || aio->is_refused || aio->out == EVENTS_MAX ||
+        began_ns < aio->paused_until_ns) {
         return false;
     }
     struct iocb call = {
@@ -47,9 +64,14 @@ bool eski_aio_write(struct eski_aio *aio, int fd, struct esk_write *write) {
         .aio_resfd = (uint32_t)aio->event_fd,
     };
     struct iocb *calls[] = {&call};
+    long sleeps = count_sleeps();
     bool begun = syscall(SYS_io_submit, aio->context, 1, calls) == 1;
     aio->out += begun;
     aio->is_refused = !begun && errno != EAGAIN && errno != ENOMEM;
+    uint64_t now_ns = eski_monotonic_ns();
+    if (now_ns - began_ns > BLOCKED_NS && count_sleeps() != sleeps) {
+        aio->paused_until_ns = now_ns + PAUSE_NS;
+    }
     return begun;
 }
 

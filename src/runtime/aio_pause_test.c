@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests that a loop stops submitting writes itself after a submission has blocked it. The program
+ * replaces the C library's syscall(), so no write reaches the kernel. */
+#include "base/time_units.h"
+#include "runtime/aio.h"
+#include "runtime/runtime_private.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <time.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#define SUBMISSION_NS (3 * ESK_NS_PER_MS)
+
+static bool submissions_sleep;
+
+long syscall(long number, ...) {
+    (void)number;
+    uint64_t until_ns = eski_monotonic_ns() + SUBMISSION_NS;
+    for (int i = 0; submissions_sleep && i < 5; i++) {
+        nanosleep(&(struct timespec){.tv_nsec = SUBMISSION_NS}, NULL);
+    }
+    while (eski_monotonic_ns() < until_ns) {
+    }
+    return 1;
+}
+
+/* Returns whether one submission starts a pause. */
+static bool starts_pause(void) {
+    struct eski_aio aio = {.context = 1};
+    uint64_t before_ns = eski_monotonic_ns();
+    assert_true(eski_aio_write(&aio, -1, &(struct esk_write){0}));
+    return aio.paused_until_ns > before_ns;
+}
+
+static void a_submission_that_sleeps_starts_a_pause(void **state) {
+    (void)state;
+    submissions_sleep = true;
+    assert_true(starts_pause());
+}
+
+static void a_submission_that_is_only_slow_starts_no_pause(void **state) {
+    (void)state;
+    submissions_sleep = false;
+    unsigned pauses = 0;
+    for (int i = 0; i < 10; i++) {
+        pauses += starts_pause();
+    }
+    assert_true(pauses < 10); /* A page fault can also make a thread sleep. */
+}
+
+static void writes_are_refused_until_the_pause_ends(void **state) {
+    (void)state;
+    struct eski_aio aio = {.context = 1, .paused_until_ns = UINT64_MAX};
+    assert_false(eski_aio_write(&aio, -1, &(struct esk_write){0}));
+    aio.paused_until_ns = eski_monotonic_ns();
+    assert_true(eski_aio_write(&aio, -1, &(struct esk_write){0}));
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_submission_that_sleeps_starts_a_pause),
+        cmocka_unit_test(a_submission_that_is_only_slow_starts_no_pause),
+        cmocka_unit_test(writes_are_refused_until_the_pause_ends),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
