@@ -5,6 +5,8 @@
 #include "base/min_max.h"
 #include "base/time_units.h"
 
+#include <string.h>
+
 #define TOLERATED_NS (5 * ESK_NS_PER_MS)
 #define BULK_GOAL_NS (40 * ESK_NS_PER_MS)
 #define JOURNAL_BYTES_MIN (128u << 10)
@@ -23,11 +25,17 @@ static void update_peak(struct esk_disk_window *window, double rate) {
 }
 
 /* The base rises only if bulk work cannot have caused the latency. Otherwise a queue would raise
- * the goal, which would allow a longer queue. */
+ * the goal, which would allow a longer queue. It follows the lowest of several samples, because a
+ * base that a short stall had raised could not fall for as long as bulk work fills the queue. */
 static void update_base(struct esk_disk_window *window, double rate, uint64_t latency_ns) {
     if (latency_ns < window->base_ns || window->bytes == ESK_DISK_WINDOW_BYTES_MIN ||
         bytes_in(rate, latency_ns) < ESK_DISK_WINDOW_BYTES_MIN) {
-        latency_ns = ESK_MIN(latency_ns, 2 * window->base_ns + TOLERATED_NS); /* Ignore a stall. */
+        uint64_t *samples_ns = window->base_samples_ns;
+        memmove(samples_ns + 1, samples_ns, (ESK_DISK_BASE_SAMPLES - 1) * sizeof(*samples_ns));
+        samples_ns[0] = ESK_MIN(latency_ns, 2 * window->base_ns + TOLERATED_NS);
+        for (size_t i = 0; i < ESK_DISK_BASE_SAMPLES && samples_ns[i] > 0; i++) {
+            latency_ns = ESK_MIN(latency_ns, samples_ns[i]);
+        }
         window->base_ns = (3 * window->base_ns + latency_ns) / 4;
     }
 }

@@ -22,6 +22,7 @@
 #define ESK_DISK_WINDOW_BYTES_IDLE (1u << 20) /* A cloud volume transfers this in 8 ms. */
 #define ESK_DISK_WINDOW_BYTES_MAX (256u << 20)
 #define ESK_JOURNAL_WINDOW_DIVISOR 4
+#define ESK_DISK_BASE_SAMPLES 8
 
 /* What the disk has completed in a period. */
 struct esk_disk_period {
@@ -35,6 +36,7 @@ struct esk_disk_window {
     uint64_t bytes;
     uint64_t journal_bytes; /* What each journal may have to write. */
     uint64_t base_ns;       /* The latency of the undisturbed disk; 0 until it is measured. */
+    uint64_t base_samples_ns[ESK_DISK_BASE_SAMPLES]; /* The newest is first. */
     /* In bytes per nanosecond: the last two rates, and the fading peak of three periods in a row.
      */
     double rates[2], peak_rate;

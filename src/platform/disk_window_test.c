@@ -58,6 +58,20 @@ static void an_idle_disk_does_not_widen_the_window(void **state) {
     assert_int_equal(window.bytes, ESK_DISK_WINDOW_BYTES_IDLE);
 }
 
+static void a_stall_before_bulk_work_does_not_lengthen_the_queue(void **state) {
+    (void)state;
+    struct esk_disk_window window = {.bytes = ESK_DISK_WINDOW_BYTES_IDLE};
+    for (int i = 0; i < 33; i++) {
+        const struct esk_disk_period period = {100 * MS, 200000, 1, i < 30 ? 2 * MS : 30 * MS,
+                                               false};
+        esk_disk_window_adapt(&window, &period);
+    }
+    (void)run(&window, cloud, 10);
+    for (int i = 0; i < 100; i++) {
+        assert_in_range(run(&window, cloud, 1), 2 * MS, 7 * MS);
+    }
+}
+
 static void busy_processors_do_not_close_the_window(void **state) {
     (void)state;
     struct esk_disk_window window = {.bytes = ESK_DISK_WINDOW_BYTES_IDLE};
@@ -83,6 +97,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_window_keeps_each_disk_busy_with_a_short_queue),
         cmocka_unit_test(an_idle_disk_does_not_widen_the_window),
+        cmocka_unit_test(a_stall_before_bulk_work_does_not_lengthen_the_queue),
         cmocka_unit_test(busy_processors_do_not_close_the_window),
         cmocka_unit_test(bulk_producers_get_a_wide_window_until_a_service_writes),
     };
