@@ -165,7 +165,8 @@ void esk_pipeline_close(struct esk_pipeline *pipeline) {
         return;
     }
     ESK_ASSERT(!pipeline->in_callback);
-    eski_requests_fail_all(pipeline, ESK_CLIENT_CLOSED, "the pipeline was closed");
+    eski_requests_fail_all(pipeline, ESK_CLIENT_CLOSED,
+                           "the pipeline was closed; open a new pipeline");
     eski_channel_fini(&pipeline->channel);
     eski_target_fini(&pipeline->target);
     eski_sequencer_fini(&pipeline->sequencer);

@@ -114,7 +114,8 @@ static enum esk_err download(struct eski_key_source *source, const char *token,
     const struct esk_curl *curl = &source->curl;
     CURL *handle = curl->easy_init();
     if (handle == NULL) {
-        return esk_fail(error, ESK_ERR_UNAVAILABLE, "libcurl is out of memory");
+        return esk_fail(error, ESK_ERR_UNAVAILABLE,
+                        "libcurl is out of memory; give the broker more memory");
     }
     esk_curl_prepare(curl, handle, source->location, !source->is_loopback, source->authorities);
     if (token != NULL) {

@@ -292,7 +292,8 @@ enum esk_err esk_certificates_load(const struct esk_certificate_files *files,
     gnutls_x509_privkey_t key;
     if (gnutls_x509_privkey_init(&key) < 0) {
         free(made);
-        return esk_fail(error, ESK_ERR_IO, "cannot start TLS: there is no memory");
+        return esk_fail(error, ESK_ERR_IO,
+                        "cannot start TLS: there is no memory; give the broker more memory");
     }
     enum esk_err err = fill(made, files, key, error);
     gnutls_x509_privkey_deinit(key);

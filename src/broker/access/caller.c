@@ -43,7 +43,8 @@ void esk_caller_watch(const struct esk_caller *caller, struct esk_key_watch *wat
 
 enum esk_err esk_caller_ended_error(const struct esk_caller *caller, struct esk_error *error) {
     if (caller->key != NULL && caller->key->about.expires_ms != 0) {
-        return esk_fail(error, ESK_ERR_UNAUTHENTICATED, "the key has expired or was revoked");
+        return esk_fail(error, ESK_ERR_UNAUTHENTICATED,
+                        "the key has expired or was revoked; use another key");
     }
     return caller->expiry != NULL && caller->expiry->has_passed
                ? esk_fail(error, ESK_ERR_UNAUTHENTICATED, "the token has expired")

@@ -175,10 +175,12 @@ enum esk_err eski_explain(enum esk_err err, struct esk_error *error) {
         return esk_fail(error, err, "the disk is full: this may be written when there is room");
     }
     if (err == ESK_ERR_UNAVAILABLE) {
-        return esk_fail(error, err, "the broker is starting or shutting down");
+        return esk_fail(error, err,
+                        "the broker is starting or shutting down; try again, or use another node");
     }
     if (err == ESK_ERR_NOT_FOUND) {
-        return esk_fail(error, err, "the topic was deleted meanwhile");
+        return esk_fail(error, err,
+                        "the topic was deleted meanwhile; create the topic again, or use another");
     }
     return esk_fail(error, err, "%s", esk_err_meaning(err));
 }

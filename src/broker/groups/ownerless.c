@@ -114,7 +114,9 @@ enum esk_err eski_consumer_group_authorize(const struct esk_broker_shard *coordi
     enum eski_ownership ownership = eski_consumer_group_ownership(coordinator, group, owner, admin);
     if (ownership == ESKI_FOREIGN &&
         esk_keys_is_keyless_owner(&coordinator->catalogue.keys, owner)) {
-        return esk_fail(error, ESK_ERR_FORBIDDEN, "the ACLs do not allow this use of the group");
+        return esk_fail(
+            error, ESK_ERR_FORBIDDEN,
+            "the ACLs do not allow this use of the group; ask an admin for an ACL on the group");
     }
     if (ownership != ESKI_UNOWNED || admin) {
         return ownership == ESKI_FOREIGN ? eski_foreign_group_error(group, error) : ESK_OK;

@@ -106,7 +106,8 @@ static enum esk_err check_join(const struct eski_consumer_group *group,
         return job->error.code;
     }
     if (ownership == ESKI_UNOWNED && job->action == ESKI_CALL) {
-        return esk_fail(&job->error, ESK_ERR_UNAVAILABLE, "the group was deleted meanwhile");
+        return esk_fail(&job->error, ESK_ERR_UNAVAILABLE,
+                        "the group was deleted meanwhile; join the group again");
     }
     job->needs_owner = ownership == ESKI_UNOWNED;
     for (uint32_t i = 0; i < job->topic_count; i++) {

@@ -54,7 +54,9 @@ enum esk_err eski_dead_letters_check(const struct esk_broker_shard *shard, struc
                                      struct esk_error *error) {
     struct esk_slice topic = esk_broker_dead_letter_topic(shard, group);
     if (topic.size == 0) {
-        return esk_fail(error, ESK_ERR_INVALID, "the group has no dead-letter topic any more");
+        return esk_fail(
+            error, ESK_ERR_INVALID,
+            "the group has no dead-letter topic any more; set one in the group's settings");
     }
     enum esk_err err = check_caller(shard, group, ESK_ACTION_WRITE, topic, error);
     return err ? err : esk_broker_dead_letter_topic_check(shard, topic, error);

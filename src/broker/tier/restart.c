@@ -195,7 +195,9 @@ static enum esk_err choose_resume(struct job *job, struct esk_error *error) {
     log->resume_offset = job->check.restart_offset;
     return ESK_MAX(log->end_offset, log->markers_end_offset) <= log->resume_offset
                ? ESK_OK
-               : esk_fail(error, ESK_ERR_CONFLICT, "another request has restarted the partition");
+               : esk_fail(
+                     error, ESK_ERR_CONFLICT,
+                     "another request has restarted the partition; check the partition's state");
 }
 
 static enum esk_err make_entries(struct job *job, struct esk_error *error) {

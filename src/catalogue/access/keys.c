@@ -69,7 +69,8 @@ enum esk_err esk_keys_find_user(const struct esk_keys *keys, struct esk_slice us
     }
     struct esk_key *named = esk_map_get(&keys->by_name, user);
     if (named == NULL) {
-        return esk_fail(error, ESK_ERR_NOT_FOUND, "no key has this name or id");
+        return esk_fail(error, ESK_ERR_NOT_FOUND,
+                        "no key has this name or id; `esk key list` shows the keys");
     }
     if (!esk_list_empty(&named->same_name_link)) {
         return esk_fail(error, ESK_ERR_CONFLICT, "several keys have this name: use the key's id");

@@ -41,7 +41,9 @@ static enum esk_err ask_twice(const struct termios *usual, struct esk_buffer *pa
     esk_interrupt_end();
     bool is_same = esk_slice_equal(esk_buffer_slice(password), esk_buffer_slice(&again));
     esk_buffer_fini(&again);
-    return is_same ? ESK_OK : esk_fail(error, ESK_ERR_INVALID, "the two passwords differ");
+    return is_same ? ESK_OK
+                   : esk_fail(error, ESK_ERR_INVALID,
+                              "the two passwords differ; type the same password twice");
 }
 
 static int read_password(const char *path, struct esk_buffer *password) {

@@ -80,8 +80,10 @@ static enum esk_err wait_ready(struct esk_http_client *client, short events, uin
             return ESK_OK;
         }
         if (ready == 0 && left == 0) {
-            return esk_fail(error, ESK_ERR_TIMEOUT, "the server sent no answer within %u ms",
-                            client->timeout_ms);
+            return esk_fail(
+                error, ESK_ERR_TIMEOUT,
+                "the server sent no answer within %u ms; check the broker, or raise --timeout",
+                client->timeout_ms);
         }
         if (ready < 0 && errno != EINTR) {
             return esk_fail_errno(error, ESK_ERR_IO, errno, "cannot wait for the server (poll)");

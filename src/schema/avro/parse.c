@@ -40,7 +40,8 @@ static enum esk_err refuse_schema(const struct parser *parser, const char *what,
 static void *allocate(struct parser *parser, size_t count, size_t size) {
     void *memory = esk_arena_alloc_array(&parser->schema->arena, count ? count : 1, size);
     if (memory == NULL) {
-        (void)esk_fail(parser->error, ESK_ERR_TOO_LARGE, "schema: it is too large");
+        (void)esk_fail(parser->error, ESK_ERR_TOO_LARGE,
+                       "schema: it is too large; use fewer types and fields");
         return NULL;
     }
     memset(memory, 0, (count ? count : 1) * size);

@@ -19,7 +19,8 @@ struct table {
 };
 
 static enum esk_err too_complex(struct eski_json_schema *schema) {
-    return esk_fail(schema->error, ESK_ERR_INVALID, "schema: its references are too complex");
+    return esk_fail(schema->error, ESK_ERR_INVALID,
+                    "schema: its references are too complex; use fewer '$ref' keywords");
 }
 
 static struct table *make_table(struct eski_json_schema *schema,

@@ -75,7 +75,8 @@ enum esk_err eski_trust_load(const struct esk_stream_tls_settings *settings,
                              struct esk_stream_tls **tls, struct esk_error *error) {
     gnutls_certificate_credentials_t credentials;
     if (gnutls_certificate_allocate_credentials(&credentials) != 0) {
-        return esk_fail(error, ESK_ERR_LIMIT, "cannot start TLS: there is no memory");
+        return esk_fail(error, ESK_ERR_LIMIT,
+                        "cannot start TLS: there is no memory; give the broker more memory");
     }
     enum esk_err err = check_files(settings, error);
     if (err == ESK_OK && !settings->accepts_any_certificate) {

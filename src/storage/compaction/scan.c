@@ -15,7 +15,7 @@ enum esk_err eski_compaction_advance(struct esk_compaction_progress *progress, u
                                      struct esk_error *error) {
     atomic_fetch_add_explicit(&progress->io_bytes, bytes, memory_order_relaxed);
     return atomic_load_explicit(&progress->stop, memory_order_relaxed)
-               ? esk_fail(error, ESK_ERR_UNAVAILABLE, "the pass was stopped")
+               ? esk_fail(error, ESK_ERR_UNAVAILABLE, "compaction: the pass was stopped")
                : ESK_OK;
 }
 

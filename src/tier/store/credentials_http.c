@@ -47,7 +47,8 @@ static enum esk_err send_request(struct eski_credentials *credentials,
     struct eski_s3_head head = {0};
     CURL *handle = curl->easy_init();
     if (handle == NULL) {
-        return esk_fail(error, ESK_ERR_UNAVAILABLE, "libcurl is out of memory");
+        return esk_fail(error, ESK_ERR_UNAVAILABLE,
+                        "libcurl is out of memory; give the broker more memory");
     }
     struct curl_slist *headers = request->header ? curl->slist_append(NULL, request->header) : NULL;
     answer->size = 0;

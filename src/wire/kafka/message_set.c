@@ -151,7 +151,8 @@ static enum esk_err add_plain(struct conversion *conversion, const struct messag
     enum esk_err err = esk_batch_builder_add(builder, message->key, message->value, NULL, 0);
     return err == ESK_OK
                ? err
-               : esk_fail(conversion->error, err, "the messages do not fit into one batch");
+               : esk_fail(conversion->error, err,
+                          "the messages do not fit into one batch; send fewer messages at a time");
 }
 
 static enum esk_err add_messages(struct conversion *conversion, struct esk_slice set,
@@ -183,7 +184,8 @@ enum esk_err esk_message_set_to_batch(struct esk_slice set, size_t limit_bytes,
     esk_batch_builder_begin(&conversion.builder, -1, set.size + ESK_BATCH_HEADER_BYTES);
     enum esk_err err = add_messages(&conversion, set, false);
     if (err == ESK_OK && conversion.builder.record_count == 0) {
-        err = esk_fail(error, ESK_ERR_CORRUPT, "the message set is empty");
+        err =
+            esk_fail(error, ESK_ERR_CORRUPT, "the message set is empty; send at least one message");
     }
     *batch = err == ESK_OK ? esk_batch_builder_finish(&conversion.builder) : NULL;
     *codec = conversion.codec;

@@ -8,7 +8,8 @@
 #include <stdlib.h>
 
 enum esk_err eski_mirror_deleted(struct esk_error *error) {
-    return esk_fail(error, ESK_ERR_NOT_FOUND, "the mirror has been deleted");
+    return esk_fail(error, ESK_ERR_NOT_FOUND,
+                    "the mirror has been deleted; create the mirror again to copy more");
 }
 
 static void add_topic(struct eski_mirror_table *table, const struct esk_topic *topic) {

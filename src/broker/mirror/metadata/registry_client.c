@@ -178,7 +178,8 @@ enum esk_err esk_registry_client_create(const char *url, long connections,
     }
     if ((made.multi = made.curl.multi_init()) == NULL) {
         made.curl.global_cleanup();
-        return esk_fail(error, ESK_ERR_UNAVAILABLE, "libcurl is out of memory");
+        return esk_fail(error, ESK_ERR_UNAVAILABLE,
+                        "libcurl is out of memory; give the broker more memory");
     }
     made.curl.multi_setopt(made.multi, CURLMOPT_MAXCONNECTS, (long)ESK_REGISTRY_GETS_MAX);
     made.curl.multi_setopt(made.multi, CURLMOPT_MAX_TOTAL_CONNECTIONS, connections);

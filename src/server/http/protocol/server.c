@@ -225,8 +225,9 @@ static void on_expired(struct esk_connection *connection) {
     }
     struct esk_request *request = request_of(connection);
     if (!request) {
-        refuse_and_close(connection, ESK_ERR_TIMEOUT,
-                         "the request's headers took too long to arrive");
+        refuse_and_close(
+            connection, ESK_ERR_TIMEOUT,
+            "the request's headers took too long to arrive; send the headers without a pause");
     } else if (request->state == ESK_REQUEST_BODY) {
         request->keep_alive = false;
         esk_respond_error_text(request, ESK_ERR_TIMEOUT,

@@ -110,7 +110,7 @@ static struct eski_entry_result open_entry_result(struct alteration *alteration,
     eski_entry_result_require_admin(alteration->call, entry_result);
     if (user.size == 0) {
         eski_entry_result_refuse(entry_result, ESK_KAFKA_ERR_UNACCEPTABLE_CREDENTIAL,
-                                 "the user has no name");
+                                 "the user has no name; give a user name");
     }
     if (mechanism < FIRST_MECHANISM || mechanism >= FIRST_MECHANISM + ESK_SCRAM_HASHES) {
         eski_entry_result_refuse(entry_result, ESK_KAFKA_ERR_UNSUPPORTED_SASL_MECHANISM,

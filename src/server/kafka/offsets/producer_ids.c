@@ -63,7 +63,8 @@ static enum esk_err authorize_init(struct esk_kafka_call *call, struct esk_error
     }
     return esk_caller_may_write_somewhere(call->caller)
                ? ESK_OK
-               : esk_fail(error, ESK_ERR_FORBIDDEN, "this user may not write to any topic");
+               : esk_fail(error, ESK_ERR_FORBIDDEN,
+                          "this user may not write to any topic; ask an admin for write access");
 }
 
 void esk_kafka_init_producer_id(struct esk_kafka_call *call) {

@@ -195,7 +195,8 @@ static enum esk_err check_exchange(const struct eski_share_exchange *exchange,
                         "the group belongs to another key, or the ACLs do not allow its use");
     }
     if (exchange->member.size == 0) {
-        return esk_fail(error, ESK_ERR_INVALID, "the member has no id");
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "the member has no id; set MemberId in the request");
     }
     for (size_t i = 0; i < exchange->count && exchange->step.epoch == ESK_SHARE_OPENS; i++) {
         if (exchange->rows[i].has_acknowledgements) {

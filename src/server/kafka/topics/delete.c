@@ -38,7 +38,8 @@ static struct eski_outcome prepare_deletion(struct eski_topic_series *series) {
         return eski_require_topic(call, topic.name);
     }
     if (!esk_broker_topic_find_uuid(call->broker, topic.topic_id.bytes, &view)) {
-        return eski_outcome_refused(call, ESK_KAFKA_ERR_UNKNOWN_TOPIC_ID, "no topic has this id");
+        return eski_outcome_refused(call, ESK_KAFKA_ERR_UNKNOWN_TOPIC_ID,
+                                    "no topic has this id; refresh the metadata");
     }
     series->operation.name = esk_arena_copy(&call->arena, view.name);
     series->operation.uuid = view.uuid;

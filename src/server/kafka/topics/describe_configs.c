@@ -218,7 +218,7 @@ void esk_kafka_list_config_resources(struct esk_kafka_call *call) {
     for (int32_t i = 0; i < request->resource_types.count; i++) {
         if (!eski_is_config_resource(request->resource_types.items[i])) {
             response.error_code = eski_outcome_refused(call, ESK_KAFKA_ERR_UNSUPPORTED_VERSION,
-                                                       "the resource type is unknown")
+                                                       "ResourceType: the resource type is unknown")
                                       .code;
             esk_kafka_answer(call, &response);
             return;

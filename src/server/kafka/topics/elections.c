@@ -43,7 +43,7 @@ static void plan_election(struct elections *own, uint64_t group_id, partition_el
     } else if (esk_broker_status(own->call->broker, replica_set.replicas.nodes[0]).liveness ==
                ESK_NODE_DEAD) {
         refuse_election(result, ESK_KAFKA_ERR_PREFERRED_LEADER_NOT_AVAILABLE,
-                        "the node of the preferred replica is down");
+                        "the node of the preferred replica is down; start that node first");
     } else {
         /* Only the leader knows whether the replica is in sync: during a leadership transfer this
          * node's view names no in-sync replicas at all. */

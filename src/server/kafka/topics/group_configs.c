@@ -74,7 +74,8 @@ static struct eski_outcome refuse_group(struct esk_kafka_call *call, struct esk_
 struct eski_outcome eski_require_group(struct esk_kafka_call *call, struct esk_slice group) {
     struct esk_error error;
     if (group.size == 0) {
-        return eski_outcome_refused(call, ESK_KAFKA_ERR_INVALID_REQUEST, "the group has no name");
+        return eski_outcome_refused(call, ESK_KAFKA_ERR_INVALID_REQUEST,
+                                    "the group has no name; give a group id as the resource name");
     }
     enum esk_rule rule = esk_broker_authorize(call->broker, call->caller, call->need->group,
                                               ESK_RESOURCE_GROUP, group, NULL);
