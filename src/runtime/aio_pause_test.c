@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests that a loop stops submitting writes itself after a submission has blocked it. The program
- * replaces the C library's syscall(), so no write reaches the kernel. */
+ * replaces the C library's syscall() and getrusage(), so no write reaches the kernel. */
 #include "base/time_units.h"
 #include "runtime/aio.h"
 #include "runtime/runtime_private.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
-#include <time.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -15,13 +15,18 @@
 #define SUBMISSION_NS (3 * ESK_NS_PER_MS)
 
 static bool submissions_sleep;
+static long sleep_count;
+
+int getrusage(__rusage_who_t who, struct rusage *usage) {
+    assert_int_equal(who, RUSAGE_THREAD);
+    usage->ru_nvcsw = sleep_count;
+    return 0;
+}
 
 long syscall(long number, ...) {
     (void)number;
     uint64_t until_ns = eski_monotonic_ns() + SUBMISSION_NS;
-    for (int i = 0; submissions_sleep && i < 5; i++) {
-        nanosleep(&(struct timespec){.tv_nsec = SUBMISSION_NS}, NULL);
-    }
+    sleep_count += submissions_sleep;
     while (eski_monotonic_ns() < until_ns) {
     }
     return 1;
@@ -44,11 +49,7 @@ static void a_submission_that_sleeps_starts_a_pause(void **state) {
 static void a_submission_that_is_only_slow_starts_no_pause(void **state) {
     (void)state;
     submissions_sleep = false;
-    unsigned pauses = 0;
-    for (int i = 0; i < 10; i++) {
-        pauses += starts_pause();
-    }
-    assert_true(pauses < 10); /* A page fault can also make a thread sleep. */
+    assert_false(starts_pause());
 }
 
 static void writes_are_refused_until_the_pause_ends(void **state) {
