@@ -104,7 +104,8 @@ def turn(run: Any, row: Row, program: str | None) -> Sample:
         process = Process(broker.pid)
         before = process.thread_seconds()
         seconds = run.arguments.seconds or (1 if run.quick else SECONDS)
-        records = row.load(run, broker, seconds, **row.shape)
+        # On a busy machine, a quick run can end before its first response.
+        records = max(row.load(run, broker, seconds, **row.shape), 1)
         used = [((total - before.get(thread, 0)) * 1e6 / records, thread[0])
                 for thread, total in process.thread_seconds().items()]
         thread_us, name = max(used)

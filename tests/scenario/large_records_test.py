@@ -5,6 +5,7 @@ import json
 import pytest
 
 from harness import bucket, compression, dead_letters, large_records, mirrors, queues
+from harness.broker import is_sanitized
 from harness.es01 import Es01Client
 from harness.kafka_errors import Errors
 from harness.large_records import LARGE, MIB, TOPIC, send, serves, text, total, write
@@ -107,6 +108,8 @@ def test_a_dry_run_names_the_topics_that_allow_too_much(make_broker):
     (17, ()), pytest.param(64, (), marks=pytest.mark.slow),
     pytest.param(64, ("--write-once-bytes", "0"), marks=pytest.mark.slow)])
 def test_a_large_record_replicates_without_an_election(make_cluster, mib, options):
+    if mib == 64 and is_sanitized():
+        pytest.skip("with a sanitizer, one pass over the record can outlast the election timeout")
     cluster = make_cluster(3, *LARGE, *options)
     with_topic(cluster[1])
     leader = cluster.settle().leader("jobs")
