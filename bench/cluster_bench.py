@@ -23,6 +23,7 @@ from lib import Run
 from lib.process import Process
 from lib.run import ROOT
 from peers.clusters import EskerTrio, KafkaTrio, Report, Trio
+from peers.pair import FULL_SPEED_SECONDS
 from peers.peers import Kafka
 from peers.warmup import warm_up
 
@@ -150,7 +151,8 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 
 def main() -> int:
-    with Run("three brokers compared with Kafka", add_options=add_options) as run:
+    with Run("three brokers compared with Kafka", seconds=FULL_SPEED_SECONDS,
+             add_options=add_options) as run:
         subprocess.run([ROOT / "bench" / "peers" / "get.sh", TOOLS], check=True)
         for name in run.arguments.case or CASES:
             CASES[name](run)

@@ -8,7 +8,7 @@ import argparse
 import sys
 
 from lib import Run
-from peers.pair import Case, Pair
+from peers.pair import FULL_SPEED_SECONDS, Case, Pair
 
 # The work, and the goals for Esker's rate and CPU time to Kafka's.
 PRODUCES = (
@@ -57,7 +57,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 
 def main() -> int:
-    with Run("Esker compared with Kafka", seconds=2, rounds=5, quick_seconds=0.2,
+    with Run("Esker compared with Kafka", seconds=FULL_SPEED_SECONDS, quick_seconds=0.2,
              add_options=add_options) as run, Pair(run) as pair:
         chosen = run.arguments.case or CASES
         if "produce" in chosen:

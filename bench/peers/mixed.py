@@ -19,7 +19,7 @@ from typing import Any, TypeVar
 from lib import report
 from lib.disk import Disk
 from lib.run import ROOT
-from peers.pair import Figures
+from peers.pair import FULL_SPEED_SECONDS, Figures
 from peers.peers import Kafka
 from peers.warmup import warm_up
 
@@ -37,7 +37,6 @@ FIGURES = {
     "device_requests_per_second": ("device requests", "/s"),
     "written_per_byte": ("bytes written per byte", ""),
 }
-FULL_SPEED_SECONDS = 10  # In a shorter round, Kafka would only fill the page cache.
 TOPIC_NUMBERS = itertools.count(1)
 
 Rounds = dict[str, list[Figures]]  # by the name of the target; the first is the build under test

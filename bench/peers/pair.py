@@ -15,6 +15,7 @@ from peers.peers import Kafka
 from peers.warmup import warm_up
 
 HERE = pathlib.Path(__file__).resolve().parent
+FULL_SPEED_SECONDS = 10  # In a shorter round, Kafka would only fill the page cache.
 Figures = dict[str, float]
 
 
