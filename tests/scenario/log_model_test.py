@@ -9,11 +9,13 @@ import os
 
 import pytest
 
+from harness.broker import is_sanitized
 from log_model import readers, tables
 from log_model.run import Run
 
 QUICK_SEEDS = [33, 64]
 SLOW_SEEDS = range(1, 31)
+SANITIZED_SEEDS = [*QUICK_SEEDS, *SLOW_SEEDS[:4]]  # A seed takes a minute under ThreadSanitizer.
 
 READ_PATHS = "tail", "batch_cache", "sendfile", "page_cache", "other_shard", "helper", "tier"
 # The counters of the brokers and of the model that the quick seeds together must raise.
@@ -42,6 +44,8 @@ def cases(quick, slow):
 @pytest.fixture
 def run_seed(make_broker, make_cluster, data_root):
     def run(seed):
+        if seed not in (CHOSEN_SEEDS or SANITIZED_SEEDS) and is_sanitized():
+            pytest.skip("only builds without a sanitizer run all slow seeds")
         paths = collections.Counter()
         (data_root / str(seed)).mkdir()
         Run(seed, make_broker, make_cluster, data_root / str(seed), paths).run()
