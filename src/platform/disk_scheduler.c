@@ -131,8 +131,8 @@ static void await_grant(struct esk_disk_scheduler *scheduler, struct waiter *wai
 
 /* --- Permits --- */
 
-struct esk_disk_permit esk_disk_acquire(struct esk_disk_scheduler *scheduler,
-                                        enum esk_disk_work work, size_t wanted_bytes) {
+static struct esk_disk_permit acquire(struct esk_disk_scheduler *scheduler, enum esk_disk_work work,
+                                      size_t wanted_bytes, bool prefers_whole) {
     struct waiter waiter = {.permit.bytes = wanted_bytes};
     if (scheduler == NULL) {
         return waiter.permit;
@@ -142,7 +142,9 @@ struct esk_disk_permit esk_disk_acquire(struct esk_disk_scheduler *scheduler,
     if (now_ns < scheduler->bounded_until_ns) {
         /* With two transfers in the window, the disk works while the next one is prepared. */
         uint64_t units = ESK_MAX(scheduler->window.bytes / 2 / ESK_DISK_PERMIT_BYTES_MIN, 1);
-        waiter.permit.bytes = ESK_MIN(wanted_bytes, units * ESK_DISK_PERMIT_BYTES_MIN);
+        if (!prefers_whole || wanted_bytes > scheduler->window.bytes) {
+            waiter.permit.bytes = ESK_MIN(wanted_bytes, units * ESK_DISK_PERMIT_BYTES_MIN);
+        }
         waiter.permit.is_bounded = true;
     }
     esk_deadlines_push(&scheduler->waiters, &waiter.turn,
@@ -152,6 +154,16 @@ struct esk_disk_permit esk_disk_acquire(struct esk_disk_scheduler *scheduler,
     pthread_mutex_unlock(&scheduler->mutex);
     pthread_cond_destroy(&waiter.granted);
     return waiter.permit;
+}
+
+struct esk_disk_permit esk_disk_acquire(struct esk_disk_scheduler *scheduler,
+                                        enum esk_disk_work work, size_t wanted_bytes) {
+    return acquire(scheduler, work, wanted_bytes, false);
+}
+
+struct esk_disk_permit esk_disk_acquire_whole(struct esk_disk_scheduler *scheduler,
+                                              enum esk_disk_work work, size_t wanted_bytes) {
+    return acquire(scheduler, work, wanted_bytes, true);
 }
 
 void esk_disk_release(struct esk_disk_scheduler *scheduler, struct esk_disk_permit permit) {

@@ -45,6 +45,9 @@ void esk_disk_scheduler_destroy(struct esk_disk_scheduler *scheduler);
 /* Blocks until the first part of a transfer may begin. It is for workers only. */
 struct esk_disk_permit esk_disk_acquire(struct esk_disk_scheduler *scheduler,
                                         enum esk_disk_work work, size_t wanted_bytes);
+/* Works like esk_disk_acquire, but splits the transfer only if it exceeds the whole window. */
+struct esk_disk_permit esk_disk_acquire_whole(struct esk_disk_scheduler *scheduler,
+                                              enum esk_disk_work work, size_t wanted_bytes);
 void esk_disk_release(struct esk_disk_scheduler *scheduler, struct esk_disk_permit permit);
 /* Writes to a file with ESK_FILE_DIRECT, with as many permits as that takes. */
 enum esk_err esk_disk_write(struct esk_disk_scheduler *scheduler, enum esk_disk_work work,

@@ -78,6 +78,20 @@ static void work_that_frees_room_overtakes_reads_and_produces(void **state) {
     esk_disk_scheduler_destroy(scheduler);
 }
 
+static void a_whole_transfer_is_split_only_if_it_exceeds_the_window(void **state) {
+    (void)state;
+    struct esk_disk_permit permits[2];
+    begin(permits);
+    esk_disk_release(scheduler, permits[0]);
+    esk_disk_release(scheduler, permits[1]);
+    permits[0] = esk_disk_acquire_whole(scheduler, ESK_DISK_READ, ESK_DISK_WINDOW_BYTES_IDLE);
+    assert_int_equal(permits[0].bytes, ESK_DISK_WINDOW_BYTES_IDLE);
+    esk_disk_release(scheduler, permits[0]);
+    permits[0] = esk_disk_acquire_whole(scheduler, ESK_DISK_READ, ESK_DISK_WINDOW_BYTES_IDLE + 1);
+    assert_int_equal(permits[0].bytes, HALF);
+    esk_disk_scheduler_destroy(scheduler);
+}
+
 static void a_stream_of_small_transfers_does_not_starve_a_large_one(void **state) {
     (void)state;
     struct esk_disk_permit permits[2];
@@ -125,6 +139,7 @@ static void the_window_is_unbounded_while_no_journal_flushes(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(work_that_frees_room_overtakes_reads_and_produces),
+        cmocka_unit_test(a_whole_transfer_is_split_only_if_it_exceeds_the_window),
         cmocka_unit_test(a_stream_of_small_transfers_does_not_starve_a_large_one),
         cmocka_unit_test(transfers_that_hang_hold_up_no_others),
         cmocka_unit_test(the_window_is_unbounded_while_no_journal_flushes),

@@ -11,4 +11,12 @@ size_t esk_page_cache_bytes(const struct esk_file *file, uint64_t position, size
 /* Turns the kernel's readahead for this open file on or off. */
 void esk_page_cache_set_readahead(const struct esk_file *file, bool is_on);
 
+/* Returns whether the next function may be used. If the device's readahead is long or unknown, a
+ * huge page could make the kernel read further, which would bypass the disk scheduler. */
+bool esk_page_cache_can_load_huge(const struct esk_file *file);
+/* Reads the ESK_HUGE_PAGE_BYTES at a multiple of that size into the page cache, and blocks
+ * meanwhile. That copies nothing, and costs far less CPU than the small pages of a read without
+ * readahead. Returns false if some of the bytes are still missing, as with older kernels. */
+bool esk_page_cache_load_huge(const struct esk_file *file, uint64_t position);
+
 #endif

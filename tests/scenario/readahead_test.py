@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reads of segments that are not in the page cache, which need a real disk."""
+import contextlib
 import os
+import pathlib
 import random
 import shutil
 import subprocess
@@ -21,12 +23,45 @@ def cached_bytes(path):
     return int(subprocess.check_output(["fincore", "-nb", "-o", "RES", path]))
 
 
+def evict(path):
+    with path.open("rb") as file:
+        os.fdatasync(file)
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+def readahead_setting(path):
+    device = path.stat().st_dev
+    return pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/queue/read_ahead_kb")
+
+
 @pytest.fixture
-def cold(tmp_path, make_broker):
+def disk(request, tmp_path):
+    """A folder. With a parameter, it is on a loop device that has that readahead in KiB."""
+    if not hasattr(request, "param"):
+        yield tmp_path
+        return
+    image, folder = tmp_path / "image", tmp_path / "disk"
+    folder.mkdir()
+    for command in ["mkfs.ext4", "-q", image, "4G"], ["mount", "-o", "loop", image, folder]:
+        if not shutil.which(command[0]) or subprocess.run(command, check=False).returncode != 0:
+            pytest.skip("the test cannot mount ext4 on a loop device")
+    with contextlib.ExitStack() as stack:
+        stack.callback(image.unlink)
+        stack.callback(subprocess.run, ["umount", "--lazy", folder], check=True)
+        setting = readahead_setting(folder)
+        if not os.access(setting, os.W_OK):
+            pytest.skip("the test cannot set the loop device's readahead")
+        stack.callback(setting.write_bytes, setting.read_bytes())
+        setting.write_bytes(b"%d" % request.param)
+        yield folder
+
+
+@pytest.fixture
+def cold(disk, make_broker):
     """A broker, and its one segment."""
     if not shutil.which("fincore"):
         pytest.skip("fincore is not installed")
-    broker = make_broker("--scrub-rate", "0", data_dir=tmp_path / "data")
+    broker = make_broker("--scrub-rate", "0", data_dir=disk / "data")
     broker.client().create_topic("t")
     kafka = broker.kafka()
     for records in BATCHES:
@@ -34,9 +69,7 @@ def cold(tmp_path, make_broker):
     broker.restart()
     fetch(broker.kafka(), len(BATCHES) - 1)  # This builds the index.
     [path] = broker.data_dir.glob("groups/*/*.segment")
-    with path.open("rb") as file:
-        os.fdatasync(file)
-        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+    evict(path)
     if cached_bytes(path) > TOTAL / 4:
         pytest.skip("the file system keeps its files in memory")
     yield broker, path
@@ -76,6 +109,29 @@ def test_a_replay_bypasses_the_page_cache_until_a_second_one_follows(cold, most)
     replay(broker, most=most)
     assert metric(broker, DIRECT) == direct
     assert metric(broker, CACHED) > cached
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("disk", [128], indirect=True)
+def test_huge_pages_are_loaded_unless_they_would_start_the_kernels_readahead(cold):
+    has_huge_pages = pathlib.Path("/sys/kernel/mm/transparent_hugepage").exists()
+    if not has_huge_pages or os.sysconf("SC_PAGESIZE") != 4096:
+        pytest.skip("the kernel has no huge pages of 2 MiB")
+    broker, path = cold
+
+    def major_faults():
+        return int(pathlib.Path(f"/proc/{broker.pid}/stat").read_bytes().split()[11])
+
+    def loads_huge_pages():
+        """The segment has four whole huge pages, and loading one is a major page fault."""
+        evict(path)
+        before = major_faults()
+        replay(broker)
+        return major_faults() - before >= 3
+
+    until(loads_huge_pages)  # The disk scheduler's window is too small at first.
+    readahead_setting(path).write_bytes(b"4096")
+    assert not loads_huge_pages()
 
 
 def test_a_buffer_that_is_older_than_a_repair_is_not_served(cold):

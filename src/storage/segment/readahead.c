@@ -25,7 +25,7 @@
 #define REREAD_BYTES (CHUNK_BYTES * 3 / 4)
 /* Limits the chunks in the page cache, which would otherwise evict each other unread. */
 #define CHUNKS_PER_BUFFER 4
-#define PAGE_CACHE_READ_BYTES (1u << 20)
+#define SCRATCH_BYTES (1u << 20)
 #define UNUSED_NS (3 * ESK_NS_PER_S)
 /* For this long after a reason for the page cache, a Raft group's chunks go there. */
 #define SHARED_NS (30 * ESK_NS_PER_S)
@@ -158,17 +158,33 @@ static enum esk_err read_directly(const struct chunk *chunk) {
 }
 
 /* POSIX_FADV_WILLNEED would save a copy, but does not tell when the permit can be released. */
-static enum esk_err read_to_page_cache(const struct chunk *chunk, struct esk_file *file) {
-    uint8_t *scratch = esk_alloc(PAGE_CACHE_READ_BYTES);
+static enum esk_err read_and_discard(struct esk_file *file, uint64_t position, size_t size) {
+    uint8_t *scratch = esk_alloc(SCRATCH_BYTES);
     enum esk_err err = ESK_OK;
-    size_t got = 0;
-    for (uint64_t at = chunk->start; err == ESK_OK && at < chunk->end; at += got) {
-        err = esk_disk_read(chunk->segment->storage->scheduler, file, scratch,
-                            ESK_MIN(chunk->end - at, PAGE_CACHE_READ_BYTES),
-                            ESK_SEGMENT_HEADER_BYTES + at, 0, &got, NULL);
+    for (size_t at = 0, got = 0; err == ESK_OK && at < size; at += got) {
+        err = esk_file_read(file, scratch, ESK_MIN(size - at, SCRATCH_BYTES), position + at, 0,
+                            &got, NULL);
         err = err == ESK_OK && got == 0 ? ESK_ERR_CORRUPT : err;
     }
     free(scratch);
+    return err;
+}
+
+static enum esk_err read_to_page_cache(const struct chunk *chunk, struct esk_file *file) {
+    struct esk_disk_scheduler *scheduler = chunk->segment->storage->scheduler;
+    enum esk_err err = ESK_OK;
+    for (uint64_t at = chunk->start; err == ESK_OK && at < chunk->end;) {
+        uint64_t size = chunk->end - at, position = ESK_SEGMENT_HEADER_BYTES + at;
+        bool is_huge = size == CHUNK_BYTES && esk_page_cache_can_load_huge(file);
+        const struct esk_disk_permit permit =
+            is_huge ? esk_disk_acquire_whole(scheduler, ESK_DISK_READ, size)
+                    : esk_disk_acquire(scheduler, ESK_DISK_READ, size);
+        if (!is_huge || permit.bytes < size || !esk_page_cache_load_huge(file, position)) {
+            err = read_and_discard(file, position, permit.bytes);
+        }
+        esk_disk_release(scheduler, permit);
+        at += permit.bytes;
+    }
     return err;
 }
 
@@ -241,6 +257,10 @@ static void request(struct esk_readahead *readahead, const struct eski_segment_r
                             .end = ESK_MIN(start + CHUNK_BYTES, reading->bytes_end)};
     if ((reading->flags & ESK_READ_ONCE) && is_direct(readahead, segment->group_id)) {
         chunk->buffer = take_buffer(readahead, segment->group_id);
+    }
+    if (chunk->buffer == NULL) { /* The following chunks are then whole huge pages of the file. */
+        uint64_t skipped = (ESK_SEGMENT_HEADER_BYTES + start) % CHUNK_BYTES;
+        chunk->end = ESK_MIN(chunk->end, start + CHUNK_BYTES - skipped);
     }
     readahead->chunk_count++;
     esk_list_append(&segment->chunks, &chunk->link);
