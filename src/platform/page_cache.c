@@ -6,6 +6,7 @@
 #include "base/min_max.h"
 #include "platform/huge_page.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -68,7 +69,12 @@ bool esk_page_cache_load_huge(const struct esk_file *file, uint64_t position) {
     bool is_read = madvise(mapping, size, MADV_HUGEPAGE) == 0 &&
                    madvise(mapping, size, MADV_RANDOM) == 0 &&
                    madvise(mapping + size - PAGE_BYTES, PAGE_BYTES, MADV_POPULATE_READ) == 0;
+    bool has_failed = !is_read && errno != EINVAL;
     munmap(mapping, size);
+    if (has_failed) {
+        /* While the huge page is cached, one bad sector would make all of it unreadable. */
+        (void)posix_fadvise(fd, (off_t)position, (off_t)size, POSIX_FADV_DONTNEED);
+    }
     /* The kernel marks the huge page so that its first read starts a readahead, even with
      * POSIX_FADV_RANDOM. A read of one byte removes the mark, and starts nothing if the device's
      * readahead ends within the page. */
