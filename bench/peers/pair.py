@@ -47,7 +47,7 @@ class Pair:
         self.esker.broker = self.run.broker()
         self.esker.process = self.esker.broker.process
         self.esker.port = int(self.esker.broker.door("kafka").rpartition(":")[2])
-        self.kafka.start()
+        self.kafka.start({"log.retention.bytes": -1})  # Retention would make fetches fail.
         return self
 
     def __exit__(self, *_: object) -> None:
