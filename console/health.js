@@ -2,7 +2,7 @@
 // What pages say about an unhealthy cluster and about results that are incomplete.
 import { call, session, unconfirmed } from './api.js';
 import { h, update } from './dom.js';
-import { ranges } from './format.js';
+import { counted, ranges } from './format.js';
 import { POLL_MS } from './panel.js';
 import { button, link } from './widgets.js';
 
@@ -14,8 +14,19 @@ export const unavailableNotice = (numbers, retry) => numbers?.length > 0 && h('p
 const toneOf = ({ severity }) => severity === 'unavailable' ? 'bad' : 'warn';
 const withCode = text => text.split('`').map((part, index) => index % 2 ? h('code', part) : part);
 
-export const problemNotice = problem => h(`div.notice.diagnosis.${toneOf(problem)}`,
+const problemNotice = problem => h(`div.notice.diagnosis.${toneOf(problem)}`,
   h('b', problem.cause), h('p', withCode(problem.effect)), h('p', withCode(problem.remedy)));
+
+const WARNINGS_SHOWN = 5;
+
+/** Shows all causes of a bad verdict and the worst warnings, and the others on request. */
+export function problemList({ problems = [], unlisted_warnings = 0 }, showsAll, showAll) {
+  const causes = problems.filter(each => each.severity !== 'warning').length;
+  const shown = showsAll ? problems : problems.slice(0, causes + WARNINGS_SHOWN);
+  const more = problems.length - shown.length + unlisted_warnings;
+  return [shown.map(problemNotice), more > 0 && h('p.row', `And ${counted(more, 'more warning')}.`,
+    shown.length < problems.length && button('Show more', showAll, 'small'))];
+}
 
 const banner = ([worst, ...others]) => worst && h(`p.notice.summary.${toneOf(worst)}`,
   h('span', h('b', worst.cause), ' ', withCode(worst.effect)),

@@ -4,7 +4,7 @@ import { isAdmin } from './api.js';
 import { h, update } from './dom.js';
 import { counted, duration, rate, size } from './format.js';
 import { GROUPS, NO_GROUPS, groupColumns, withTrends } from './groups.js';
-import { problemNotice } from './health.js';
+import { problemList } from './health.js';
 import { CLUSTER, clusterLine } from './nodes.js';
 import { panel } from './panel.js';
 import { bar, plot } from './plot.js';
@@ -59,10 +59,14 @@ function cards({ disk, memory, topics, partitions, shards }) {
 
 function statusPanel(page) {
   const body = h('div.stack');
+  let showsAll = false;
   const show = status => update(body,
     h('p.row.verdict', verdicts(status),
       soft(`Esker ${status.version}, up since ${second(status.time_ms - status.uptime_ms)}`)),
-    status.health.problems?.map(problemNotice),
+    problemList(status.health, showsAll, () => {
+      showsAll = true;
+      show(status);
+    }),
     status.disk && cards(status));
   return panel(page, { request: STATUS, show, polls: true }, body);
 }

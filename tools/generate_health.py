@@ -14,7 +14,8 @@ OPTIONAL = {"partitions", "nodes", "text", "follows", "outage_remedy"}
 SENTENCES = ("cause", "effect", "remedy", "outage_remedy")
 STATUSES = {"warning": "HEALTHY", "degraded": "DEGRADED", "unavailable": "UNAVAILABLE"}
 WORDS = r"[^][{}|]*"
-VALUE = re.compile(rf"\{{(?:subject|argument|time|detail|count)(?:=({WORDS}))?\}}")
+NAMES = "subject|argument|time|detail|figure|outcome|advice|count"
+VALUE = re.compile(rf"\{{(?:{NAMES})(?:=({WORDS}))?\}}")
 NUMBER = re.compile(rf"\{{({WORDS})\|{WORDS}\}}")
 BRACKETS = re.compile(r"\[[^][]*\]")
 
@@ -43,7 +44,8 @@ DOCUMENT = """<!-- Made from definitions/health.toml by tools/generate_health.py
 # Health reasons and their remedies
 
 `esk status` and the console report these problems. The worst severity is the cluster's verdict.
-A warning changes neither the verdict nor readiness.
+A warning changes neither the verdict nor readiness, and ends by itself. Both show the five worst
+warnings and count the rest; `esk status --all` shows up to five of each reason.
 [Troubleshooting](../guides/troubleshooting.md) has an example.
 
 | reason | severity | cause | effect | remedy |

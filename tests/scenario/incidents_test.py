@@ -87,3 +87,18 @@ def test_problems_name_only_what_the_caller_may_see(make_cluster):
     assert f"{cluster[2].cluster_address} (node 2) has not" in shown and "secret" not in shown
     public = cluster[1].client().get("/cluster/health").body.decode()
     assert "node 2 has not" in public and not re.search("secret|shown|127", public)
+
+
+def test_the_status_shows_the_worst_warnings_and_counts_the_rest(broker, client):
+    client.create_topic("orders")
+    client.produce("orders", "unread")
+    for number in range(8):
+        commit(client, f"g{number}", 0)
+    Producer(broker.kafka(), "job").send("orders", "open")
+    until(lambda: client.get("/status?stuck_after_ms=1").json["health"].get(
+        "unlisted_warnings") == 3)
+    few, many = (broker.esk("status", "--stuck-after", "1ms", *more).stdout
+                 for more in ([], ["--all"]))
+    assert few.count("\n  warning ") == 5 and "transaction job" in few
+    assert "4 more warnings; see `esk status --all`." in few
+    assert many.count("\n  warning ") == 6 and "3 more warnings of these kinds." in many

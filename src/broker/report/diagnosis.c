@@ -150,7 +150,7 @@ static void add_cause(const struct eski_health_job *job, enum esk_reason reason,
     const struct esk_reason_description *row = &esk_reason_table[reason];
     const struct node_list list = nodes_with(
         job, row->nodes, reason == ESK_REASON_NODE_DOWN ? ESK_CONDITION_DROPS_LARGE_PACKETS : 0);
-    struct esk_problem *problem = &job->query->problems.by_reason[reason];
+    struct esk_problem problem = {0};
     struct esk_buffer subject = {0}, time = {0}, detail = {0};
     is_stated[reason] = true;
     if (list.count == 0) {
@@ -163,23 +163,24 @@ static void add_cause(const struct eski_health_job *job, enum esk_reason reason,
         .detail = detail_of(job, reason, &list, &detail),
         .is_plural = list.count > 1,
     };
-    problem->status = row->status;
+    problem.status = row->status;
     for (enum esk_reason effect = 0; effect < ESK_REASON_COUNT; effect++) {
         if (esk_reason_table[effect].follows[reason] &&
             job->query->health.reasons[effect].count > 0) {
-            problem->status = ESK_MAX(problem->status, esk_reason_table[effect].status);
+            problem.status = ESK_MAX(problem.status, esk_reason_table[effect].status);
             if (!is_stated[effect]) {
-                append_effect(job, effect, &problem->effect);
+                append_effect(job, effect, &problem.effect);
             }
             is_stated[effect] = true;
         }
     }
-    bool is_outage = problem->status == ESK_HEALTH_UNAVAILABLE && row->outage_remedy != NULL;
-    esk_sentences_append(&problem->cause, row->cause, &values);
-    if (problem->effect.size == 0) {
-        esk_sentences_append(&problem->effect, row->effect, &values);
+    bool is_outage = problem.status == ESK_HEALTH_UNAVAILABLE && row->outage_remedy != NULL;
+    esk_sentences_append(&problem.cause, row->cause, &values);
+    if (problem.effect.size == 0) {
+        esk_sentences_append(&problem.effect, row->effect, &values);
     }
-    esk_sentences_append(&problem->remedy, is_outage ? row->outage_remedy : row->remedy, &values);
+    esk_sentences_append(&problem.remedy, is_outage ? row->outage_remedy : row->remedy, &values);
+    esk_problems_take(&job->query->problems, reason, &problem);
     esk_buffer_fini(&subject);
     esk_buffer_fini(&time);
     esk_buffer_fini(&detail);
@@ -189,16 +190,18 @@ static void add_cause(const struct eski_health_job *job, enum esk_reason reason,
 static void add_unexplained(const struct eski_health_job *job, enum esk_reason reason) {
     const struct esk_reason_description *row = &esk_reason_table[reason];
     const struct eski_affected *affected = &job->affected[row->partitions];
-    struct esk_problem *problem = &job->query->problems.by_reason[reason];
-    append_effect(job, reason, &problem->effect);
-    if (problem->effect.size == 0 && (affected->has_catalogue || affected->has_offsets)) {
-        esk_buffer_append_text(&problem->effect, "Only internal partitions are affected.");
+    struct esk_problem problem = {0};
+    append_effect(job, reason, &problem.effect);
+    if (problem.effect.size == 0 && (affected->has_catalogue || affected->has_offsets)) {
+        esk_buffer_append_text(&problem.effect, "Only internal partitions are affected.");
     }
-    if (problem->effect.size > 0) { /* Otherwise all its partitions have a worse fault. */
-        problem->status = row->status;
-        esk_buffer_append_text(&problem->cause, row->cause);
-        esk_buffer_append_text(&problem->remedy, row->remedy);
+    if (problem.effect.size > 0) { /* Otherwise all its partitions have a worse fault. */
+        problem.status = row->status;
+        esk_buffer_append_text(&problem.cause, row->cause);
+        esk_buffer_append_text(&problem.remedy, row->remedy);
+        esk_problems_take(&job->query->problems, reason, &problem);
     }
+    esk_buffer_fini(&problem.effect);
 }
 
 static bool follows_any(const struct esk_reason_description *row) {

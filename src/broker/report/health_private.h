@@ -34,4 +34,18 @@ void eski_diagnose(const struct eski_health_job *job);
 void eski_warnings_collect(struct esk_broker_shard *home, struct esk_health_query *query,
                            bool asks_coordinators);
 
+/* The checks for warnings run concurrently in the home shard. Each is a row of checks_table in
+ * warnings.c, adds its cases to query->problems, and then calls eski_check_end once. */
+struct eski_checks {
+    struct esk_broker_shard *home;
+    struct esk_health_query *query;
+    unsigned running_count;
+};
+/* `error` is NULL unless the check has failed, which the status then reports. */
+void eski_check_end(struct eski_checks *checks, const struct esk_error *error);
+
+void eski_check_groups(struct eski_checks *checks);       /* group_warnings.c */
+void eski_check_transactions(struct eski_checks *checks); /* transaction_warnings.c */
+void eski_check_nodes(struct eski_checks *checks);        /* node_warnings.c */
+
 #endif

@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #define SHELL_SAFE "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-:/@"
 
@@ -40,9 +41,12 @@ static bool append_field(struct esk_buffer *out, const char *field,
             append_argument(out, values->subject, second);
             return true;
         }
-        const char *value = esk_slice_equal(first, esk_slice_text("subject")) ? values->subject
-                            : esk_slice_equal(first, esk_slice_text("time"))  ? values->time
-                                                                              : values->detail;
+        const char *value = esk_slice_equal(first, esk_slice_text("subject"))   ? values->subject
+                            : esk_slice_equal(first, esk_slice_text("time"))    ? values->time
+                            : esk_slice_equal(first, esk_slice_text("figure"))  ? values->figure
+                            : esk_slice_equal(first, esk_slice_text("outcome")) ? values->outcome
+                            : esk_slice_equal(first, esk_slice_text("advice"))  ? values->advice
+                                                                                : values->detail;
         text = value != NULL && *value != '\0' ? esk_slice_text(value) : second;
     }
     esk_buffer_append(out, text.data, text.size);
@@ -69,24 +73,56 @@ void esk_sentences_append(struct esk_buffer *out, const char *sentences,
     }
 }
 
+static void problem_fini(struct esk_problem *problem) {
+    esk_buffer_fini(&problem->cause);
+    esk_buffer_fini(&problem->effect);
+    esk_buffer_fini(&problem->remedy);
+}
+
+void esk_problems_take(struct esk_problems *problems, enum esk_reason reason,
+                       struct esk_problem *problem) {
+    struct esk_problem_cases *cases = &problems->by_reason[reason];
+    if (cases->worst == NULL) {
+        cases->worst = esk_alloc_zeroed(ESK_PROBLEM_CASES_MAX + 1, sizeof(*cases->worst));
+    }
+    size_t at = cases->count++;
+    for (; at > 0 && cases->worst[at - 1].weight < problem->weight; at--) {
+        cases->worst[at] = cases->worst[at - 1];
+    }
+    cases->worst[at] = *problem;
+    *problem = (struct esk_problem){0};
+    if (cases->count > ESK_PROBLEM_CASES_MAX) {
+        problem_fini(&cases->worst[--cases->count]);
+        problems->unlisted_count++;
+    }
+}
+
+void esk_problems_add_case(struct esk_problems *problems, enum esk_reason reason, uint64_t weight,
+                           const struct esk_problem_values *values) {
+    const struct esk_reason_description *row = &esk_reason_table[reason];
+    struct esk_problem problem = {.status = row->status, .weight = weight};
+    esk_sentences_append(&problem.cause, row->cause, values);
+    esk_sentences_append(&problem.effect, row->effect, values);
+    esk_sentences_append(&problem.remedy, row->remedy, values);
+    esk_problems_take(problems, reason, &problem);
+}
+
 void esk_problems_add(struct esk_problems *problems, enum esk_reason reason,
                       const struct esk_problem_values *values) {
-    const struct esk_reason_description *row = &esk_reason_table[reason];
-    struct esk_problem *problem = &problems->by_reason[reason];
-    if (problem->cause.size == 0) {
-        problem->status = row->status;
-        esk_sentences_append(&problem->cause, row->cause, values);
-        esk_sentences_append(&problem->effect, row->effect, values);
-        esk_sentences_append(&problem->remedy, row->remedy, values);
+    if (problems->by_reason[reason].count == 0) {
+        esk_problems_add_case(problems, reason, 0, values);
     }
 }
 
 void esk_problems_fini(struct esk_problems *problems) {
     for (size_t i = 0; i < ESK_REASON_COUNT; i++) {
-        esk_buffer_fini(&problems->by_reason[i].cause);
-        esk_buffer_fini(&problems->by_reason[i].effect);
-        esk_buffer_fini(&problems->by_reason[i].remedy);
+        struct esk_problem_cases *cases = &problems->by_reason[i];
+        while (cases->count > 0) {
+            problem_fini(&cases->worst[--cases->count]);
+        }
+        free(cases->worst);
     }
+    *problems = (struct esk_problems){0};
 }
 
 void esk_enumeration_append(struct esk_buffer *out, size_t index, size_t count, const char *item) {

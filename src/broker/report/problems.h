@@ -9,24 +9,39 @@
 /* The values for a reason's sentences. A text that is NULL or empty is unknown, as is a count
  * below 2. */
 struct esk_problem_values {
-    const char *subject, *time, *detail;
+    const char *subject, *time, *detail, *figure, *outcome, *advice;
     uint64_t count;
     bool is_plural; /* The subject is plural. */
 };
 
+/* The most cases of one reason that are put into words. The others are only counted. */
+#define ESK_PROBLEM_CASES_MAX 5
+
 struct esk_problem {
-    enum esk_health_status status;           /* The worst of the reason and its effects. */
-    struct esk_buffer cause, effect, remedy; /* Empty if there is no such problem. */
+    enum esk_health_status status; /* The worst of the reason and its effects. */
+    struct esk_buffer cause, effect, remedy;
+    uint64_t weight;
 };
 
 /* A zeroed struct is valid and empty. */
 struct esk_problems {
-    struct esk_problem by_reason[ESK_REASON_COUNT];
+    struct esk_problem_cases {
+        struct esk_problem *worst; /* By falling weight. */
+        size_t count;
+    } by_reason[ESK_REASON_COUNT];
+    uint64_t unlisted_count; /* The cases beyond ESK_PROBLEM_CASES_MAX, of all reasons. */
 };
 
 /* Adds the reason's problem, unless it is there already. */
 void esk_problems_add(struct esk_problems *problems, enum esk_reason reason,
                       const struct esk_problem_values *values);
+/* Adds one of several cases of a warning, such as one group or one client. The cases with the
+ * highest weights are kept, and among equal weights the earliest. */
+void esk_problems_add_case(struct esk_problems *problems, enum esk_reason reason, uint64_t weight,
+                           const struct esk_problem_values *values);
+/* Adds a problem whose sentences the caller has written, and takes its buffers. */
+void esk_problems_take(struct esk_problems *problems, enum esk_reason reason,
+                       struct esk_problem *problem);
 void esk_problems_fini(struct esk_problems *problems);
 
 /* Appends sentences with their values filled in, after a space unless `out` is empty. */

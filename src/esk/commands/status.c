@@ -14,6 +14,7 @@
 /* The timeout of `esk version`'s request for the broker's version. It is short, since esk's own
  * version is useful without a broker. */
 #define VERSION_TIMEOUT_MS 2000
+#define WARNINGS_SHOWN 5
 #define FULL_PERCENT 90 /* Disk usage at or above this is shown as a warning. */
 
 static struct esk_formatted size_of(const struct esk_json_value *object, const char *field) {
@@ -61,6 +62,32 @@ static void print_field(struct esk_buffer *out, const struct esk_json_value *obj
     esk_buffer_u8(out, '\n');
 }
 
+/* Prints all causes of a bad verdict and the first warnings, and counts the other warnings. */
+static void print_problems(struct esk_session *session, const struct esk_json_value *health) {
+    struct esk_buffer *out = &session->out;
+    bool shows_all = esk_arguments_number(session->arguments, "all") != 0;
+    uint64_t warning_count = 0, hidden_count = 0;
+    struct esk_json_value item;
+    struct esk_json_iterator each = esk_json_field_elements(health, "problems");
+    while (esk_json_next_element(&each, &item)) {
+        bool is_warning = has_text(&item, "severity", "warning");
+        if (is_warning && ++warning_count > WARNINGS_SHOWN && !shows_all) {
+            hidden_count++;
+            continue;
+        }
+        print_field(out, &item, "cause", is_warning ? "warning" : "cause");
+        print_field(out, &item, "effect", "effect");
+        print_field(out, &item, "remedy", "remedy");
+        esk_buffer_u8(out, '\n');
+    }
+    uint64_t more = hidden_count + esk_json_field_number(health, "unlisted_warnings");
+    if (more > 0) {
+        esk_buffer_format(out, "  %-12s%" PRIu64 " more warning%s%s\n\n", "and", more,
+                          more > 1 ? "s" : "",
+                          hidden_count > 0 ? "; see `esk status --all`." : " of these kinds.");
+    }
+}
+
 static void print_health(struct esk_session *session, const struct esk_json_value *health) {
     struct esk_buffer *out = &session->out;
     esk_buffer_append_text(out, "verdict       ");
@@ -73,15 +100,9 @@ static void print_health(struct esk_session *session, const struct esk_json_valu
     bool has_problems = esk_json_find(health, "problems", &item);
     esk_buffer_append_text(
         out, has_problems && has_text(health, "verdict", "healthy") ? ", with warnings\n" : "\n");
-    struct esk_json_iterator each = esk_json_field_elements(health, "problems");
-    while (esk_json_next_element(&each, &item)) {
-        print_field(out, &item, "cause",
-                    has_text(&item, "severity", "warning") ? "warning" : "cause");
-        print_field(out, &item, "effect", "effect");
-        print_field(out, &item, "remedy", "remedy");
-        esk_buffer_u8(out, '\n');
-    }
-    each = esk_json_field_elements(health, "reasons"); /* Brokers before 0.6 report only these. */
+    print_problems(session, health);
+    /* Brokers before 0.6 report only the reasons. */
+    struct esk_json_iterator each = esk_json_field_elements(health, "reasons");
     while (!has_problems && esk_json_next_element(&each, &item)) {
         print_field(out, &item, "text", "reason");
     }

@@ -35,16 +35,17 @@ static bool is_unknown_call(const struct esk_request *request) {
 }
 
 /* Limits an overflow connection (accepted beyond the connection limit) to one request, which must
- * be for a public route such as a health check, for administration or for metrics. Otherwise
- * responds with 503 and returns false. */
+ * be for a public route such as a health check, for administration, metrics or the status.
+ * Otherwise responds with 503 and returns false. */
 static bool admit_or_refuse(struct esk_request *request) {
     if (!esk_connection_is_overflow(request->connection)) {
         return true;
     }
     request->keep_alive = false;
     const struct esk_route *route = request->route;
-    if (route && (route->access == ESK_ACCESS_NONE || route->access == ESK_ACCESS_ADMIN ||
-                  route->operation == ESK_OPERATION_METRICS)) {
+    if (route &&
+        (route->access == ESK_ACCESS_NONE || route->access == ESK_ACCESS_ADMIN ||
+         route->operation == ESK_OPERATION_METRICS || route->operation == ESK_OPERATION_STATUS)) {
         return true;
     }
     request->response.retry_after_s = 1;

@@ -25,24 +25,30 @@ static void write_problem(struct esk_json_writer *writer, enum esk_reason reason
     esk_json_close_object(writer);
 }
 
-/* Writes the member "problems", worst first, unless there is none. */
+/* Writes the member "problems", worst first, unless there is none. The worst case of each reason
+ * precedes all second cases, so that many cases of one reason do not hide another reason. */
 static void write_problems(struct esk_json_writer *writer, struct esk_problems *problems) {
     size_t count = 0;
     for (int status = ESK_HEALTH_UNAVAILABLE; status >= ESK_HEALTH_HEALTHY; status--) {
-        for (enum esk_reason reason = 0; reason < ESK_REASON_COUNT; reason++) {
-            struct esk_problem *problem = &problems->by_reason[reason];
-            if (problem->cause.size == 0 || (int)problem->status != status) {
+        for (size_t i = 0; i < (size_t)ESK_PROBLEM_CASES_MAX * ESK_REASON_COUNT; i++) {
+            enum esk_reason reason = (enum esk_reason)(i % ESK_REASON_COUNT);
+            const struct esk_problem_cases *cases = &problems->by_reason[reason];
+            size_t rank = i / ESK_REASON_COUNT;
+            if (rank >= cases->count || (int)cases->worst[rank].status != status) {
                 continue;
             }
             if (count++ == 0) {
                 esk_json_write_key(writer, "problems");
                 esk_json_open_array(writer);
             }
-            write_problem(writer, reason, problem);
+            write_problem(writer, reason, &cases->worst[rank]);
         }
     }
     if (count > 0) {
         esk_json_close_array(writer);
+    }
+    if (problems->unlisted_count > 0) {
+        eski_write_number(writer, "unlisted_warnings", problems->unlisted_count);
     }
 }
 
