@@ -61,7 +61,7 @@ for group in "$@"; do
     test)
         wanted="$wanted libcmocka-dev python3-pytest python3-requests curl procps util-linux
             gnutls-bin kcat python3-pip python3-jwt python3-cryptography python3-confluent-kafka
-            openssl"
+            openssl iproute2"
         ;;
     package)
         wanted="$wanted dpkg-dev patchelf git $image_tools"

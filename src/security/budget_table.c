@@ -85,10 +85,9 @@ static void drop_full_buckets(struct esk_budget_table *table, uint64_t now_ns) {
     table->sweep_count = SWEEP_COUNT_MIN + 2 * kept.count;
 }
 
-static uint64_t charge(struct esk_budget_table *table, uint64_t id, uint64_t rate, uint64_t bytes,
-                       uint64_t now_ns, bool forgets) {
-    uint64_t wait_ns = 0;
-    pthread_mutex_lock(&table->lock);
+/* Returns the bucket, which is created if needed. The caller holds the lock. */
+static struct bucket *open_bucket(struct esk_budget_table *table, uint64_t id, uint64_t rate,
+                                  uint64_t now_ns, bool forgets) {
     struct bucket *bucket = esk_u64_map_get(&table->buckets, id);
     if (bucket == NULL) {
         if (table->buckets.count >= table->sweep_count) {
@@ -101,11 +100,57 @@ static uint64_t charge(struct esk_budget_table *table, uint64_t id, uint64_t rat
         *bucket = (struct bucket){.rate = rate, .forgets = forgets};
     }
     forget_old_bytes(bucket, now_ns);
-    bucket->bytes[bucket->second % ESK_BUDGET_WINDOW_S] += bytes;
-    esk_budget_charge(&bucket->budget, rate, bytes, now_ns);
+    return bucket;
+}
+
+static uint64_t debt_ns(const struct bucket *bucket, uint64_t now_ns) {
+    uint64_t wait_ns = 0;
     (void)esk_budget_has(&bucket->budget, now_ns, &wait_ns);
+    return wait_ns;
+}
+
+static void take(struct bucket *bucket, uint64_t bytes, uint64_t now_ns) {
+    bucket->bytes[bucket->second % ESK_BUDGET_WINDOW_S] += bytes;
+    esk_budget_charge(&bucket->budget, bucket->rate, bytes, now_ns);
+}
+
+/* Bytes that the bucket has forgotten, or that it held before it was reset, are not put back. */
+static void put_back(struct bucket *bucket, const struct esk_budget_hold *hold) {
+    uint64_t *counted = &bucket->bytes[hold->second % ESK_BUDGET_WINDOW_S];
+    if (hold->rate == bucket->rate && hold->second + ESK_BUDGET_WINDOW_S > bucket->second &&
+        *counted >= hold->bytes) {
+        *counted -= hold->bytes;
+        esk_budget_refund(&bucket->budget, bucket->rate, hold->bytes);
+    }
+}
+
+static uint64_t charge(struct esk_budget_table *table, uint64_t id, uint64_t rate, uint64_t bytes,
+                       uint64_t now_ns, bool forgets) {
+    pthread_mutex_lock(&table->lock);
+    struct bucket *bucket = open_bucket(table, id, rate, now_ns, forgets);
+    take(bucket, bytes, now_ns);
+    uint64_t wait_ns = debt_ns(bucket, now_ns);
     pthread_mutex_unlock(&table->lock);
     return wait_ns;
+}
+
+bool esk_budget_table_exchange(struct esk_budget_table *table,
+                               const struct esk_budget_hold *returned,
+                               struct esk_budget_hold *taken, uint64_t debt_max_ns, uint64_t now_ns,
+                               uint64_t *wait_ns) {
+    pthread_mutex_lock(&table->lock);
+    struct bucket *bucket = open_bucket(table, taken->id, taken->rate, now_ns, true);
+    if (returned != NULL && returned->id == taken->id) {
+        put_back(bucket, returned);
+    }
+    bool is_taken = debt_ns(bucket, now_ns) <= debt_max_ns;
+    if (is_taken) {
+        take(bucket, taken->bytes, now_ns);
+        taken->second = bucket->second;
+    }
+    *wait_ns = debt_ns(bucket, now_ns);
+    pthread_mutex_unlock(&table->lock);
+    return is_taken;
 }
 
 uint64_t esk_budget_table_charge(struct esk_budget_table *table, uint64_t id, uint64_t rate,

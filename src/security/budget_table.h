@@ -25,6 +25,21 @@ uint64_t esk_budget_table_charge(struct esk_budget_table *table, uint64_t id, ui
  * sender must still serve the whole wait. A bucket is used with only one of the two functions. */
 uint64_t esk_budget_table_charge_in_window(struct esk_budget_table *table, uint64_t id,
                                            uint64_t rate, uint64_t bytes, uint64_t now_ns);
+
+/* Bytes that are taken from a bucket that forgets, and that may be put back. */
+struct esk_budget_hold {
+    uint64_t id;
+    uint64_t rate;
+    uint64_t bytes;
+    uint64_t second; /* Internal: when the bytes were taken. */
+};
+/* In one step, puts back `returned`, which may be NULL, and then takes `taken` as
+ * esk_budget_table_charge_in_window does. If the bucket's debt exceeds debt_max_ns in between,
+ * takes nothing and returns false. Sets *wait_ns to the debt that remains. */
+bool esk_budget_table_exchange(struct esk_budget_table *table,
+                               const struct esk_budget_hold *returned,
+                               struct esk_budget_hold *taken, uint64_t debt_max_ns, uint64_t now_ns,
+                               uint64_t *wait_ns);
 size_t esk_budget_table_count(struct esk_budget_table *table); /* The buckets in memory. */
 
 #endif

@@ -68,12 +68,33 @@ static void senders_that_serve_their_waits_keep_to_the_rate(void **state) {
     }
 }
 
+static void a_hold_is_refused_in_debt_and_can_be_put_back(void **state) {
+    struct esk_budget_table *table = esk_budget_table_create();
+    struct esk_budget_hold first = {.id = 1, .rate = 1000, .bytes = 3000}, second = first;
+    uint64_t wait_ns;
+    (void)state;
+    assert_true(esk_budget_table_exchange(table, NULL, &first, 0, START_NS, &wait_ns));
+    assert_false(esk_budget_table_exchange(table, NULL, &second, 0, START_NS, &wait_ns));
+    assert_int_equal(wait_ns / ESK_NS_PER_MS, 2000);
+    second.bytes = 1500;
+    assert_true(esk_budget_table_exchange(table, &first, &second, 0, START_NS, &wait_ns));
+    assert_int_equal(wait_ns / ESK_NS_PER_MS, 500);
+    /* A hold that the bucket has forgotten pays off no later debt. */
+    assert_int_equal(window_wait_ms(table, 5000, 11000), 4000);
+    first.bytes = 0;
+    assert_false(esk_budget_table_exchange(table, &second, &first, 0, START_NS + 11 * ESK_NS_PER_S,
+                                           &wait_ns));
+    assert_int_equal(wait_ns / ESK_NS_PER_MS, 4000);
+    esk_budget_table_destroy(table);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_id_has_its_own_bucket_and_a_new_rate_refills_it),
         cmocka_unit_test(refilled_buckets_are_dropped_and_debts_are_kept),
         cmocka_unit_test(a_burst_is_forgotten_after_the_window),
         cmocka_unit_test(senders_that_serve_their_waits_keep_to_the_rate),
+        cmocka_unit_test(a_hold_is_refused_in_debt_and_can_be_put_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

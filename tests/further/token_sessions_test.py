@@ -40,8 +40,9 @@ def test_sessions_end_when_their_token_does(make_broker, options):
         assert b"the token has expired" in binary.finish(waiting)[1]
         with pytest.raises(Es01Error, match="the token has expired"):
             binary.consume("orders")
-    assert kafka.raw.read_to_end() == b""
-    assert "its token has expired" in broker.wait_for_event("connection-closed").values()
+    with pytest.raises(ConnectionError):
+        kafka.fetch("orders")
+    assert "after its session expired" in str(broker.wait_for_event("connection-closed"))
     assert renewed.produce("orders", batch("later"))["ErrorCode"] == Errors.NONE
     until(lambda: time.time() > expiry)  # A timer can be slightly ahead of the wall clock.
     assert broker.client(key=token).get("/topics").error == "the token has expired"

@@ -436,6 +436,6 @@ def test_a_fetch_makes_a_debt_for_all_connections_and_doors(guarded):
     first, second = (send_fetch(log_in(guarded.kafka(), secret)).receive() for _ in range(2))
     assert len(records_of(first["Responses"][0]["Partitions"][0]["Records"])) == 1
     assert second["Responses"] == []
-    assert 100000 < second["ThrottleTimeMs"] <= first["ThrottleTimeMs"] < 210000
+    assert 0 < second["ThrottleTimeMs"] <= 3001 and 100000 < first["ThrottleTimeMs"] < 210000
     http = guarded.client(key=secret)
     assert http.get("/topics/orders/consume?partition=0&offset=0").status == 429

@@ -1,9 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Kafka's quotas forget a burst, and those that Esker does not enforce are stored and listed."""
+"""Kafka's quotas forget a burst and do no more than slow a client. Those that Esker does not
+enforce are stored and listed."""
+import re
+import subprocess
+
 import pytest
 
-from harness.kafka import batch
+from harness.kafka import KafkaClient, batch
 from harness.kafka_errors import Errors
+from harness.queues import Sharer, configure
 from harness.waiting import until
 
 WRITE = {"action": "write", "topic_prefix": "*"}
@@ -64,6 +69,82 @@ def test_a_burst_is_forgotten(guarded):
         assert throttle_ms(log_in(guarded, secret), 900_000) > 80_000
     for secret in secrets:
         until(lambda secret=secret: throttle_ms(log_in(guarded, secret), 1) == 0)
+
+
+def start_fetch(kafka, wait_ms=0):
+    kafka.send("Fetch", 12, ReplicaId=-1, MaxWaitMs=wait_ms, MinBytes=1, Topics=[
+        {"Topic": "t", "Partitions": [{"PartitionMaxBytes": 1 << 20}]}])
+
+
+def fetched(kafka):
+    """Returns whether the response has records, and its delay."""
+    answer = kafka.receive()
+    return any(data["Records"] for topic in answer["Responses"]
+               for data in topic["Partitions"]), answer["ThrottleTimeMs"]
+
+
+def test_fetches_that_share_a_quota_do_not_each_owe_the_debt_of_all(broker):
+    broker.client().create_topic("t", partitions=1)
+    assert set_quotas(broker.kafka(), "client-id", "test", consumer_byte_rate=1000) == Errors.NONE
+    readers = [broker.kafka() for _ in range(8)]
+    for _ in range(2):  # Fetches that find nothing cost nothing.
+        for reader in readers:
+            start_fetch(reader, 20)
+        assert {fetched(reader) for reader in readers} == {(False, 0)}
+    for reader in readers:
+        start_fetch(reader, 60000)
+    broker.kafka().produce("t", batch(b"x" * 50000))
+    *others, (has_records, delay_ms) = sorted(fetched(reader) for reader in readers)
+    assert has_records and 49000 <= delay_ms < 50000
+    assert all(not has_records and 0 < delay_ms <= 3001 for has_records, delay_ms in others)
+
+
+def test_a_consumer_with_a_backlog_reserves_its_quota_before_it_reads(broker):
+    broker.client().create_topic("jobs", partitions=1)
+    configure(broker, auto_offset_reset="earliest")
+    assert set_quotas(broker.kafka(), "client-id", "test", consumer_byte_rate=10**5) == Errors.NONE
+    broker.kafka().produce("jobs", batch(b"x" * 90000))
+    worker = Sharer(broker, "a")
+    assert until(worker.fetch) == [(0, 0, 1)]
+    assert set_quotas(broker.kafka(), "client-id", "test", consumer_byte_rate=100) == Errors.NONE
+    worker.kafka.send("ShareFetch", 2, **worker.names, ShareSessionEpoch=worker.epoch + 1,
+                      MaxRecords=1, MaxWaitMs=60000)
+    probe = broker.kafka()
+    until(lambda: probe.call("Fetch", 12, ReplicaId=-1)["ThrottleTimeMs"] > 0)
+
+
+def socket_state(kafka):
+    """What ss shows of the broker's end of the connection, after one more request."""
+    kafka.call("ApiVersions", 0)
+    port, peer = kafka.raw.socket.getpeername()[1], kafka.raw.socket.getsockname()[1]
+    return subprocess.check_output(["ss", "-Htnmo", f"sport = :{port} and dport = :{peer}"],
+                                   text=True)
+
+
+def receive_buffer(kafka):
+    return int(re.search(r"\brb(\d+)", socket_state(kafka))[1])
+
+
+def test_only_a_connection_under_a_produce_quota_has_kafkas_receive_buffer(broker):
+    kafkas = 2 * 102400  # Linux doubles the size that is set.
+    broker.client().create_topic("t", partitions=1)
+    other = broker.kafka()
+    assert set_quotas(other, "client-id", "slow", producer_byte_rate=10**9) == Errors.NONE
+    slow = KafkaClient(broker.door("kafka"), client_id="slow")
+    assert receive_buffer(slow) == kafkas != receive_buffer(other)
+    for _ in range(3):
+        slow.produce("t", batch(b"x" * 300_000))
+    assert receive_buffer(slow) == kafkas
+    assert set_quotas(other, "client-id", "test", producer_byte_rate=10**9) == Errors.NONE
+    assert receive_buffer(other) == kafkas
+    assert set_quotas(other, "client-id", "slow", producer_byte_rate=None) == Errors.NONE
+    until(lambda: slow.produce("t", batch(b"x" * 900_000)) and receive_buffer(slow) > kafkas)
+    slow.close()
+
+
+def test_client_sockets_use_the_hosts_keepalive(broker):
+    kafka = broker.kafka()
+    until(lambda: "keepalive" in socket_state(kafka))
 
 
 @pytest.mark.parametrize("entity", [("user", "ann"), ("user", "keyless"), ("client-id", "app")])

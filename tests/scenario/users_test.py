@@ -13,6 +13,7 @@ from harness.access import Admin
 from harness.broker import TIMEOUT_S, esk_binary
 from harness.es01 import Es01Client, produce_payload, record
 from harness.http import HttpClient
+from harness.kafka_errors import Errors
 from harness.waiting import until
 
 
@@ -139,10 +140,12 @@ def test_an_expired_key_loses_its_sessions_and_is_no_admin(guarded):
             return None
 
     key, binary, kafka = until(connect)
-    assert kafka.raw.read_to_end() == b""
-    assert time.time() * 1000 >= key["expires_ms"]
     with binary:
         until(lambda: "expired" in binary.error(1, produce_payload("none", [record(b"v")])))
+    assert time.time() * 1000 >= key["expires_ms"]
+    assert kafka.call("ApiVersions", 0)["ErrorCode"] == Errors.NONE  # Only revocation aborts.
+    with pytest.raises(ConnectionError):
+        until(lambda: not kafka.call("Metadata", 12))
     guarded.restart()
     assert guarded.client(key=key["secret"]).get("/topics").error == "the key has expired"
     guarded.wait_for_event("audit", operation="login", status=401, key=key["key_id"])

@@ -1,13 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Finds, enforces and changes the quotas of users and client ids; see client_quotas.h. */
+/* Finds and changes the quotas of users and client ids; see client_quotas.h. */
 #include "broker/access/client_quotas.h"
 
-#include "base/hash.h"
-#include "base/time_units.h"
 #include "broker/core/broker_private.h"
 #include "observe/limits.h"
-#include "security/budget_table.h"
-#include "security/usage.h"
 
 /* Kafka's order of precedence, for the user and then for the client id. */
 static const enum esk_quota_match precedence[ESK_QUOTA_MATCH_COUNT] = {
@@ -17,10 +13,10 @@ const struct esk_client_quotas *esk_broker_client_quotas(const struct esk_broker
     return &shard->catalogue.client_quotas;
 }
 
-/* Returns the quota that applies, or NULL if the caller's API key decides. */
-static const struct esk_client_quota *find_quota(const struct esk_broker_shard *shard,
-                                                 const struct esk_caller *caller,
-                                                 struct esk_slice client_id, enum esk_quota quota) {
+const struct esk_client_quota *esk_client_quota_find(const struct esk_broker_shard *shard,
+                                                     const struct esk_caller *caller,
+                                                     struct esk_slice client_id,
+                                                     enum esk_quota quota) {
     const struct esk_client_quotas *quotas = &shard->catalogue.client_quotas;
     if (quotas->by_entity.count == 0) {
         return NULL;
@@ -41,51 +37,6 @@ static const struct esk_client_quota *find_quota(const struct esk_broker_shard *
         }
     }
     return NULL;
-}
-
-/* Identifies the budget that the request shares with others. As in Kafka, a default gives each user
- * or client id a budget of its own, and a part that the entity lacks does not separate budgets. */
-static uint64_t budget_id(const struct esk_quota_entity *entity, struct esk_slice user,
-                          struct esk_slice client_id, enum esk_quota quota) {
-    const uint64_t parts[] = {
-        quota,
-        entity->user_match == ESK_QUOTA_MATCH_NONE ? 0 : esk_hash64(user.data, user.size),
-        entity->client_match == ESK_QUOTA_MATCH_NONE ? 0
-                                                     : esk_hash64(client_id.data, client_id.size),
-    };
-    return esk_hash64(parts, sizeof(parts));
-}
-
-uint32_t esk_client_quota_charge(const struct esk_broker_shard *shard,
-                                 const struct esk_caller *caller, struct esk_slice client_id,
-                                 enum esk_quota quota, uint64_t bytes) {
-    uint64_t now_ns = esk_loop_now_ns(shard->loop);
-    const struct esk_client_quota *found = find_quota(shard, caller, client_id, quota);
-    if (found == NULL) {
-        return esk_quota_charge_wire(shard->broker->quota_budgets, caller, quota, bytes, now_ns);
-    }
-    uint64_t id = budget_id(&found->entity, esk_caller_name(caller), client_id, quota);
-    uint64_t wait_ns = esk_budget_table_charge_in_window(shard->broker->quota_budgets, id,
-                                                         found->rates[quota], bytes, now_ns);
-    if (caller->key != NULL) {
-        struct esk_usage *usage = caller->key->usage;
-        atomic_fetch_add_explicit(quota == ESK_QUOTA_PRODUCE ? &usage->produced_bytes
-                                                             : &usage->consumed_bytes,
-                                  bytes, memory_order_relaxed);
-        atomic_fetch_add_explicit(&usage->throttled, wait_ns > 0, memory_order_relaxed);
-    }
-    return wait_ns > 0 ? (uint32_t)(wait_ns / ESK_NS_PER_MS + 1) : 0;
-}
-
-uint32_t esk_client_quota_bound_consume(const struct esk_broker_shard *shard,
-                                        const struct esk_caller *caller, struct esk_slice client_id,
-                                        uint32_t bytes) {
-    const struct esk_client_quota *found = find_quota(shard, caller, client_id, ESK_QUOTA_CONSUME);
-    if (found == NULL) {
-        return esk_quota_bound_consume(caller, bytes);
-    }
-    uint64_t rate = found->rates[ESK_QUOTA_CONSUME];
-    return rate < bytes ? (uint32_t)rate : bytes;
 }
 
 /* --- Changing a quota --- */

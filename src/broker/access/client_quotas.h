@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The quotas of Kafka's clients. A request is charged to the most specific quota that matches its
  * user and its client id. An API key's own quota (see quotas.h) counts as the quota of its user.
- * Each node enforces a quota for the traffic that it serves. All functions run in the shard's
- * loop. */
+ * Each node enforces a quota for the traffic that it serves (client_throttle.h). All functions run
+ * in the shard's loop. */
 #ifndef ESK_BROKER_ACCESS_CLIENT_QUOTAS_H
 #define ESK_BROKER_ACCESS_CLIENT_QUOTAS_H
 
@@ -10,15 +10,11 @@
 #include "broker/access/quotas.h"
 #include "broker/metadata/changes.h"
 
-/* Charges `bytes`, as measured on the wire, even if the budget goes negative. Returns the
- * milliseconds until the budget recovers, or 0 if no delay is needed. */
-uint32_t esk_client_quota_charge(const struct esk_broker_shard *shard,
-                                 const struct esk_caller *caller, struct esk_slice client_id,
-                                 enum esk_quota quota, uint64_t bytes);
-/* Limits `bytes` to one second of the consume quota, so that one read cannot cause a long delay. */
-uint32_t esk_client_quota_bound_consume(const struct esk_broker_shard *shard,
-                                        const struct esk_caller *caller, struct esk_slice client_id,
-                                        uint32_t bytes);
+/* Returns the client quota that applies to a request, or NULL if the caller's API key decides. */
+const struct esk_client_quota *esk_client_quota_find(const struct esk_broker_shard *shard,
+                                                     const struct esk_caller *caller,
+                                                     struct esk_slice client_id,
+                                                     enum esk_quota quota);
 
 /* Returns this shard's copy of the quotas, borrowed for this loop iteration. */
 const struct esk_client_quotas *esk_broker_client_quotas(const struct esk_broker_shard *shard);

@@ -2,8 +2,6 @@
 /* Enforces and counts the byte-rate quotas of API keys; see quotas.h. */
 #include "broker/access/quotas.h"
 
-#include "base/hash.h"
-#include "base/min_max.h"
 #include "base/time_units.h"
 #include "catalogue/access/keys.h"
 #include "observe/limits.h"
@@ -20,10 +18,18 @@ static struct esk_usage *usage_of(const struct esk_caller *caller, enum esk_quot
     return caller != NULL && caller->key != NULL ? caller->key->usage : NULL;
 }
 
-bool esk_quota_applies(const struct esk_caller *caller, enum esk_quota quota) {
+uint64_t esk_quota_rate(const struct esk_caller *caller, enum esk_quota quota, uint64_t *key_id) {
     const struct esk_usage *usage = usage_of(caller, quota);
-    return usage != NULL &&
-           (quota == ESK_QUOTA_PRODUCE ? usage->produce_rate : usage->consume_rate) != 0;
+    if (usage == NULL) {
+        return 0;
+    }
+    *key_id = usage->key_id;
+    return quota == ESK_QUOTA_PRODUCE ? usage->produce_rate : usage->consume_rate;
+}
+
+bool esk_quota_applies(const struct esk_caller *caller, enum esk_quota quota) {
+    uint64_t key_id;
+    return esk_quota_rate(caller, quota, &key_id) != 0;
 }
 
 static void count(atomic_uint_fast64_t *counter, uint64_t more) {
@@ -107,8 +113,8 @@ void esk_quota_charge_consume(const struct esk_caller *caller, uint64_t bytes, u
     count_bytes(caller, &usage->consumed_bytes, bytes);
 }
 
-uint32_t esk_quota_charge_wire(struct esk_budget_table *windows, const struct esk_caller *caller,
-                               enum esk_quota quota, uint64_t bytes, uint64_t now_ns) {
+uint64_t esk_quota_charge_wire(const struct esk_caller *caller, enum esk_quota quota,
+                               uint64_t bytes, uint64_t now_ns) {
     struct esk_usage *usage = usage_of(caller, quota);
     if (usage == NULL) {
         return 0;
@@ -120,23 +126,13 @@ uint32_t esk_quota_charge_wire(struct esk_budget_table *windows, const struct es
     if (rate == 0) {
         return 0;
     }
-    const uint64_t parts[] = {quota, usage->key_id};
     uint64_t wait_ns = 0;
-    uint64_t own_ns = esk_budget_table_charge_in_window(windows, esk_hash64(parts, sizeof(parts)),
-                                                        rate, bytes, now_ns);
     esk_budget_charge_within(budget, rate, bytes, now_ns, ESK_BUDGET_WINDOW_S * ESK_NS_PER_S);
     (void)esk_budget_has(budget, now_ns, &wait_ns);
-    wait_ns = ESK_MAX(own_ns, wait_ns);
-    if (wait_ns == 0) {
-        return 0;
-    }
-    count(&usage->throttled, 1);
-    esk_limit_refuse(ESK_LIMIT_KEY_QUOTA);
-    return (uint32_t)(wait_ns / ESK_NS_PER_MS + 1);
+    return wait_ns;
 }
 
-uint32_t esk_quota_bound_consume(const struct esk_caller *caller, uint32_t bytes) {
-    const struct esk_usage *usage = usage_of(caller, ESK_QUOTA_CONSUME);
-    uint64_t rate = usage != NULL ? usage->consume_rate : 0;
-    return rate != 0 && rate < bytes ? (uint32_t)rate : bytes;
+void esk_quota_count_delay(const struct esk_caller *caller, enum esk_quota quota) {
+    count(&usage_of(caller, quota)->throttled, 1);
+    esk_limit_refuse(ESK_LIMIT_KEY_QUOTA);
 }

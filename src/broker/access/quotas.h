@@ -27,16 +27,17 @@ enum esk_err esk_quota_check_consume(const struct esk_caller *caller, uint64_t n
 /* Charges the records that a read sends to the client to the consume budget. */
 void esk_quota_charge_consume(const struct esk_caller *caller, uint64_t bytes, uint64_t now_ns);
 
-struct esk_budget_table;
 enum esk_quota { ESK_QUOTA_PRODUCE, ESK_QUOTA_CONSUME };
 bool esk_quota_applies(const struct esk_caller *caller, enum esk_quota quota);
+/* Returns the rate of the key that the caller uses or shares, or 0 if there is no such quota. With
+ * a rate, sets *key_id. */
+uint64_t esk_quota_rate(const struct esk_caller *caller, enum esk_quota quota, uint64_t *key_id);
 /* Charges `bytes`, as measured on the wire, even if the budget goes negative. This is for protocols
  * that delay a client instead of refusing it. The bytes burden the key's budget for at most
- * ESK_BUDGET_WINDOW_S, and a bucket in `windows` gives the sender its whole delay. Returns that
- * delay in milliseconds, or 0 if none is needed. */
-uint32_t esk_quota_charge_wire(struct esk_budget_table *windows, const struct esk_caller *caller,
-                               enum esk_quota quota, uint64_t bytes, uint64_t now_ns);
-/* Limits `bytes` to one second of the consume quota, so that one read cannot cause a long delay. */
-uint32_t esk_quota_bound_consume(const struct esk_caller *caller, uint32_t bytes);
+ * ESK_BUDGET_WINDOW_S. Returns the budget's debt in nanoseconds. */
+uint64_t esk_quota_charge_wire(const struct esk_caller *caller, enum esk_quota quota,
+                               uint64_t bytes, uint64_t now_ns);
+/* Counts a request that the key's quota has delayed. The caller must have such a quota. */
+void esk_quota_count_delay(const struct esk_caller *caller, enum esk_quota quota);
 
 #endif

@@ -9,8 +9,8 @@
 #define ESK_SERVER_KAFKA_PROTOCOL_CALL_H
 
 #include "base/map.h"
+#include "broker/access/client_throttle.h"
 #include "broker/access/needs.h"
-#include "broker/access/quotas.h"
 #include "broker/core/shards.h"
 #include "platform/compute_pool.h"
 #include "server/kafka/protocol/send_pattern.h"
@@ -58,7 +58,8 @@ struct esk_kafka_session {
 };
 
 /* Makes `caller` the connection's identity, and takes ownership of it. The connection closes when
- * the caller's API key is revoked or its token expires. */
+ * the caller's API key is revoked. When the key or the token expires, the requests in progress get
+ * their responses, and the client must authenticate again before its next request. */
 void esk_kafka_session_admit(struct esk_kafka_session *session, struct esk_caller *caller);
 
 struct esk_kafka_call {
@@ -129,9 +130,15 @@ void esk_kafka_send_records(struct esk_kafka_call *call, const void *response,
 /* Closes the connection after this call's response, and logs `reason`. Call this before
  * esk_kafka_answer. */
 void esk_kafka_close_after_response(struct esk_kafka_call *call, const char *reason);
-/* Charges `bytes` to the caller's quota and returns the response's ThrottleTimeMs. The connection's
- * next request is delayed by that time (KIP-219). Call this before esk_kafka_answer. */
-int32_t esk_kafka_throttle(struct esk_kafka_call *call, enum esk_quota quota, uint64_t bytes);
+/* The next three functions apply the caller's quotas (client_throttle.h). Each gives the response's
+ * ThrottleTimeMs, and delays the connection's next request by that time (KIP-219). */
+int32_t esk_kafka_throttle_produce(struct esk_kafka_call *call, uint64_t bytes);
+/* Call this before reading records. If it returns false, respond without any. */
+bool esk_kafka_reserve_fetch(struct esk_kafka_call *call, int32_t *throttle_ms);
+/* Call this before sending the records that were read. Returns false if they must be withheld,
+ * because of the quota or because the caller's token has expired meanwhile. */
+bool esk_kafka_settle_fetch(struct esk_kafka_call *call, struct esk_fetch_yield yield,
+                            int32_t *throttle_ms);
 /* Lets later requests of the same API start before this call has ended; responses stay in order.
  * call->request and call->client_id are invalid afterwards. */
 void esk_kafka_overlap(struct esk_kafka_call *call);

@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "base/time_units.h"
-#include "broker/access/client_quotas.h"
 #include "server/connection/description.h"
 #include "server/connection/listener.h"
 
@@ -13,6 +12,8 @@
 #include <stdlib.h>
 
 #define LOG_INTERVAL_NS ESK_NS_PER_S
+#define FETCH_KEY 1
+#define SHARE_FETCH_KEY 78
 
 static void set_addresses(struct esk_kafka_session *session, const char *advertised) {
     struct esk_peer peer = esk_connection_peer(session->connection);
@@ -31,18 +32,36 @@ static void set_addresses(struct esk_kafka_session *session, const char *adverti
     session->port = (int32_t)strtol(colon + 1, NULL, 10);
 }
 
-static void on_throttle_over(struct esk_timer *timer) {
-    struct eski_kafka_client *client = ESK_CONTAINER(timer, struct eski_kafka_client, throttle);
-    client->is_throttled = false;
-    eski_kafka_client_wake(client);
+/* Refuses further requests until the client authenticates again, and ends a wait for records. The
+ * connection stays open: a write needs its response, and a share consumer's locks would end with
+ * it. Java's clients renew a token on a connection only when they next use that connection. */
+static void expire_session(struct eski_kafka_client *client) {
+    struct eski_kafka_request *newest = eski_kafka_newest(client);
+    client->session.expires_ns = esk_loop_now_ns(client->shard->loop);
+    if (newest != NULL && (newest->key == FETCH_KEY || newest->key == SHARE_FETCH_KEY)) {
+        eski_kafka_request_expedite(newest);
+    }
 }
 
-static void on_revoked(struct esk_key_watch *watch) {
-    struct eski_kafka_client *client = ESK_CONTAINER(watch, struct eski_kafka_client, watch);
-    eski_kafka_client_disconnect(client, client->session.caller.expiry != NULL
-                                             ? "its token has expired"
-                                             : "its key was revoked or has expired");
+static void on_token_expired(struct esk_key_watch *watch) {
+    expire_session(ESK_CONTAINER(watch, struct eski_kafka_client, token_watch));
+}
+
+static void on_key_ended(struct esk_key_watch *watch) {
+    struct eski_kafka_client *client = ESK_CONTAINER(watch, struct eski_kafka_client, key_watch);
+    int64_t now_ms = esk_wall_ms(esk_broker_shard_options(client->shard->broker)->platform);
+    if (esk_key_has_expired(client->session.caller.key, now_ms)) {
+        expire_session(client);
+        return;
+    }
+    eski_kafka_client_disconnect(client, "its key was revoked");
     esk_connection_abort(client->session.connection);
+}
+
+static void forget_caller(struct eski_kafka_client *client) {
+    esk_key_watch_end(&client->key_watch);
+    esk_key_watch_end(&client->token_watch);
+    esk_caller_release(&client->session.caller);
 }
 
 struct eski_kafka_client *eski_kafka_client_create(struct eski_kafka_shard *shard,
@@ -51,8 +70,9 @@ struct eski_kafka_client *eski_kafka_client_create(struct eski_kafka_shard *shar
     client->shard = shard;
     client->holds = 1;
     client->number = atomic_fetch_add(&shard->kafka->client_count, 1) + 1;
-    client->throttle.run = on_throttle_over;
-    client->watch.revoked = on_revoked;
+    eski_kafka_throttle_init(client);
+    client->key_watch.revoked = on_key_ended;
+    client->token_watch.revoked = on_token_expired;
     esk_list_init(&client->requests);
     esk_list_init(&client->share_sessions);
     client->session.connection = connection;
@@ -75,8 +95,7 @@ void eski_kafka_client_release(struct eski_kafka_client *client) {
     struct esk_connection *connection = client->session.connection;
     eski_share_sessions_end(client);
     esk_timer_stop(client->shard->loop, &client->throttle);
-    esk_key_watch_end(&client->watch);
-    esk_caller_release(&client->session.caller);
+    forget_caller(client);
     free(client->session.sasl);
     esk_u64_map_fini(&client->session.unwritten_batches);
     if (client->session.fetch != NULL) {
@@ -108,29 +127,20 @@ void eski_kafka_client_disconnect(struct eski_kafka_client *client, const char *
 
 void esk_kafka_session_admit(struct esk_kafka_session *session, struct esk_caller *caller) {
     struct eski_kafka_client *client = ESK_CONTAINER(session, struct eski_kafka_client, session);
-    esk_key_watch_end(&client->watch);
-    esk_caller_release(&session->caller);
+    forget_caller(client);
     session->caller = *caller;
     *caller = (struct esk_caller){0};
     esk_caller_set_address(&session->caller, esk_connection_peer(session->connection).bytes);
     esk_connection_set_user(session->connection, esk_caller_name(&session->caller));
     session->is_admitted = true;
-    esk_caller_watch(&session->caller, &client->watch);
+    if (session->caller.key != NULL) {
+        esk_key_watch(session->caller.key, &client->key_watch);
+    }
+    if (session->caller.expiry != NULL) {
+        esk_expiry_watch(session->caller.expiry, &client->token_watch);
+    }
 }
 
 void esk_kafka_close_after_response(struct esk_kafka_call *call, const char *reason) {
     eski_kafka_client_disconnect(eski_kafka_request_of(call)->client, reason);
-}
-
-int32_t esk_kafka_throttle(struct esk_kafka_call *call, enum esk_quota quota, uint64_t bytes) {
-    struct eski_kafka_client *client = eski_kafka_request_of(call)->client;
-    struct esk_loop *loop = client->shard->loop;
-    uint32_t delay_ms =
-        esk_client_quota_charge(call->broker, call->caller, call->client_id, quota, bytes);
-    if (delay_ms > 0) {
-        client->is_throttled = true;
-        esk_timer_start(loop, &client->throttle,
-                        esk_loop_now_ns(loop) + (uint64_t)delay_ms * ESK_NS_PER_MS);
-    }
-    return (int32_t)delay_ms;
 }

@@ -249,6 +249,9 @@ static void open_frame(struct eski_kafka_client *client) {
         eski_kafka_client_disconnect(client, error.text);
         return;
     }
+    if (!is_bare) {
+        eski_kafka_throttle_fit_buffer(client, input);
+    }
     struct eski_kafka_request *request = eski_kafka_request_create(client);
     request->key = key;
     request->call.version = version;

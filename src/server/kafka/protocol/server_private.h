@@ -64,12 +64,14 @@ struct eski_kafka_client {
     uint64_t number; /* Identifies the connection in traces. */
     /* The share sessions opened on this connection; guarded by the session table's lock. */
     struct esk_link share_sessions;
-    struct esk_key_watch watch;
+    struct esk_key_watch key_watch, token_watch;
     bool is_counted; /* The connection counts towards its address's connection limit. */
     bool is_ending;  /* No more input is read; the connection closes after the last response. */
     bool is_serving; /* The serve callback is running, so responses need not wake the connection. */
     bool is_throttled;
     struct esk_timer throttle;
+    struct esk_fetch_throttle fetches;
+    bool has_small_buffer;     /* The socket's receive buffer is limited for a produce quota. */
     uint64_t partial_since_ns; /* When the current incomplete frame began; 0 if there is none. */
     size_t usual_frame_bytes;  /* The largest of the recent complete frames. */
     struct eski_kafka_request *incoming; /* The request whose frame is being read, or NULL. */
@@ -130,6 +132,12 @@ void eski_kafka_client_release(struct eski_kafka_client *client);
 void eski_kafka_client_wake(struct eski_kafka_client *client);
 /* Stops reading from the client and logs `reason`, at most once a second across all clients. */
 void eski_kafka_client_disconnect(struct eski_kafka_client *client, const char *reason);
+
+/* throttle.c */
+void eski_kafka_throttle_init(struct eski_kafka_client *client);
+/* Fits the socket's receive buffer to the client's produce quota. `start` is what has arrived of
+ * the next frame, from its size on. */
+void eski_kafka_throttle_fit_buffer(struct eski_kafka_client *client, struct esk_slice start);
 
 /* share_sessions.c */
 struct eski_share_sessions *eski_share_sessions_create(void);

@@ -9,8 +9,6 @@
 
 #include "base/min_max.h"
 #include "base/time_units.h"
-#include "broker/access/client_quotas.h"
-#include "broker/access/quotas.h"
 #include "broker/consume/fetch.h"
 #include "broker/core/memory.h"
 #include "broker/metadata/replica_set.h"
@@ -296,9 +294,29 @@ static void rotate_entries(const struct eski_fetch *fetch) {
     }
 }
 
+/* Charges the records to the quota, or drops them if they must be withheld. Returns the response's
+ * ThrottleTimeMs. */
+static int32_t settle_quota(struct eski_fetch *fetch) {
+    struct esk_fetch *broker_fetch = &fetch->broker_fetch;
+    struct esk_fetch_yield yield = {.is_caught_up = broker_fetch->is_caught_up};
+    struct esk_fetch_item *item;
+    int32_t throttle_ms;
+    for (item = broker_fetch->examined; item != NULL; item = item->next) {
+        yield.bytes += item->bytes;
+    }
+    if (!esk_kafka_settle_fetch(fetch->call, yield, &throttle_ms)) {
+        broker_fetch->is_caught_up = false;
+        for (item = broker_fetch->examined; item != NULL; item = item->next) {
+            esk_fetch_item_release(item);
+        }
+    }
+    return throttle_ms;
+}
+
 static void answer_fetch(struct esk_kafka_call *call) {
     struct eski_fetch *fetch = call->state;
-    struct esk_kafka_fetch_response response = {.session_id = fetch->list.session_id};
+    struct esk_kafka_fetch_response response = {.throttle_time_ms = settle_quota(fetch),
+                                                .session_id = fetch->list.session_id};
     struct esk_kafka_fetch_response_fetchable_topic_response *topics;
     struct esk_kafka_fetch_response_partition_data *data;
     size_t listed_count = 0;
@@ -311,7 +329,6 @@ static void answer_fetch(struct esk_kafka_call *call) {
     check_isolation(fetch);
     const struct eski_fetch_entry *last = NULL;
     uint64_t held_bytes = 0;
-    uint64_t sent_bytes = 0;
     for (const struct esk_fetch_item *item = examined; item != NULL; item = item->next) {
         if (!is_listed(fetch, item)) {
             continue;
@@ -321,7 +338,6 @@ static void answer_fetch(struct esk_kafka_call *call) {
         entry->sent_high_watermark = data->high_watermark;
         entry->sent_start_offset = data->log_start_offset;
         if (data->records.size > 0) {
-            sent_bytes += data->records.size;
             held_bytes += bytes_in_memory(item);
         }
         if (data->current_leader.leader_id >= 0 && response.node_endpoints.count == 0) {
@@ -339,7 +355,6 @@ static void answer_fetch(struct esk_kafka_call *call) {
     if (!fetch->broker_fetch.is_continued || !fetch->broker_fetch.is_caught_up) {
         rotate_entries(fetch);
     }
-    response.throttle_time_ms = esk_kafka_throttle(call, ESK_QUOTA_CONSUME, sent_bytes);
     esk_kafka_charge_records(call, held_bytes);
     esk_kafka_send_records(call, &response, send_item);
     end_fetch(fetch);
@@ -535,9 +550,9 @@ void esk_kafka_fetch(struct esk_kafka_call *call) {
         kept = list.progress->kept;
         list.progress->kept = NULL;
     }
-    int32_t throttle_ms = esk_kafka_throttle(call, ESK_QUOTA_CONSUME, 0);
+    int32_t throttle_ms;
     /* As in Kafka, a throttled Fetch returns no partitions and no new session. */
-    if (throttle_ms > 0) {
+    if (!esk_kafka_reserve_fetch(call, &throttle_ms)) {
         eski_fetch_discard(kept);
         esk_kafka_answer(call, &(struct esk_kafka_fetch_response){
                                    .throttle_time_ms = throttle_ms,

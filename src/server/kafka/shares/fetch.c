@@ -4,8 +4,6 @@
  * records unless it is smaller as stored (broker/queues/delivery.c). */
 #include "server/kafka/shares/exchange_private.h"
 
-#include "broker/access/client_quotas.h"
-
 typedef struct esk_kafka_share_fetch_response_partition_data response_partition;
 
 struct share_fetch {
@@ -14,6 +12,7 @@ struct share_fetch {
     struct esk_queue_take take;
     enum esk_err err;
     bool is_expedited;
+    int32_t throttle_ms;
     uint64_t acl_version; /* The version of the ACLs that authorized the request. */
 };
 
@@ -92,7 +91,7 @@ static void answer_share_fetch(struct share_fetch *fetch) {
     struct esk_buffer records = fetch->take.records;
     fetch->take.records = (struct esk_buffer){0};
     esk_queue_take_fini(&fetch->take);
-    response.throttle_time_ms = esk_kafka_throttle(call, ESK_QUOTA_CONSUME, records.size);
+    response.throttle_time_ms = fetch->throttle_ms;
     esk_kafka_charge_records(call, records.size);
     esk_kafka_answer(call, &response);
     esk_buffer_fini(&records);
@@ -118,6 +117,11 @@ static void authorize_again(struct share_fetch *fetch) {
 
 static void on_taken(struct esk_group_request *request, enum esk_err err) {
     struct share_fetch *fetch = ESK_CONTAINER(request, struct share_fetch, take.request);
+    const struct esk_fetch_yield yield = {.bytes = fetch->take.records.size,
+                                          .is_caught_up =
+                                              fetch->take.records.size < fetch->take.bytes_max / 2,
+                                          .is_acquired = true};
+    (void)esk_kafka_settle_fetch(fetch->exchange.call, yield, &fetch->throttle_ms);
     fetch->err = err;
     if (fetch->acl_version != esk_caller_acl_version(fetch->exchange.call->caller)) {
         authorize_again(fetch);
@@ -141,7 +145,7 @@ static void on_acknowledged(struct eski_share_exchange *exchange) {
     if (exchange->code != ESK_KAFKA_ERR_NONE || exchange->step.epoch == ESK_SHARE_CLOSES ||
         exchange->step.topic_partitions.count == 0 || request->max_records <= 0 ||
         request->max_bytes <= 0 || fetch->is_expedited ||
-        esk_kafka_throttle(call, ESK_QUOTA_CONSUME, 0) > 0) {
+        !esk_kafka_reserve_fetch(call, &fetch->throttle_ms)) {
         answer_share_fetch(fetch);
         return;
     }
