@@ -17,6 +17,7 @@ from data.stored_cluster import OPTIONS
 from data.stored_mirror import SOURCE_KAFKA
 from data.stored_settings import StoredSettings
 from harness import Broker
+from harness.kafka import batch
 from harness.kafka_errors import Errors
 from harness.transactions import Producer
 from harness.waiting import until
@@ -42,14 +43,34 @@ def write(broker: Broker, name: str) -> list[str]:
     until(lambda: ask(client, f"/groups/{name}/offsets")["offsets"] == {name: {"0": 2}})
     return [f"/topics/{name}/config", f"/topics/{name}/consume?partition=0&offset=0",
             f"/subjects/{name}-alias/versions", f"/groups/{name}/offsets", "/admin/quotas",
-            "/admin/mirrors"]
+            "/admin/mirrors", "/cluster/defaults", *write_level_5(broker, name)]
+
+
+def write_level_5(broker: Broker, name: str) -> list[str]:
+    """Writes a batch above 16 MiB, a compacted tombstone and a commit for __consumer_offsets."""
+    client, large, compacted = broker.client(), f"{name}-large", f"{name}-compacted"
+    client.create_topic(large, max_message_bytes=18 << 20, retention_ms=FOREVER_MS)
+    assert broker.kafka().produce(large, batch(*[b"large" * 200_000] * 17, b"end"))[
+        "ErrorCode"] == Errors.NONE
+    client.create_topic(compacted, cleanup_policy="compact", segment_bytes=4096,
+                        tombstone_retention_ms=FOREVER_MS)
+    for value in ["v" * 4000, None, *["w" * 4000] * 3]:
+        client.produce(compacted, {"key": "kept" if value and "w" in value else "gone",
+                                   "value": value})
+    assert call(client, "POST", "/admin/run-compaction")["records_removed"] > 0
+    monitor = Producer(broker.kafka(), f"{name}-monitor")
+    assert {monitor.send_offset(f"{name}-monitor", "__consumer_offsets", 5),
+            monitor.end(True)} == {Errors.NONE}
+    return [f"/topics/{large}/consume?partition=0&offset=16", f"/groups/{name}-monitor/offsets",
+            f"/topics/{compacted}/consume?partition=0&offset=0"]
 
 
 def make(stored: StoredSettings, cluster: Any, folder: pathlib.Path) -> None:
     """A clean stop moves the first round to snapshots and segments. The second round follows it."""
-    broker = cluster.make_broker(*OPTIONS, data_dir=folder / "single", start=True)
+    broker = cluster.make_broker(*OPTIONS, data_dir=folder / "single", start=False)
+    broker.start("--max-record-bytes=18MiB", "--topic-default=segment_ms=86400000")
     paths = write(broker, "first")
-    broker.restart()
+    broker.restart("--max-record-bytes=18MiB", "--topic-default=segment_ms=172800000")
     until(lambda: list(folder.rglob("summaries")))
     paths += write(broker, "second")
     answers = {path: ask(broker.client(), path) for path in paths}
