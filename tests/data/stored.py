@@ -15,9 +15,16 @@ import pathlib
 import tarfile
 from typing import Any
 
+import pytest
+
 from harness import Answer, HttpClient
+from harness.clock import set_clock
 
 TEXT_MAX = 100  # characters; of a longer one its hash is kept
+
+YEAR_S = 365 * 86400
+# The ages, in years, at which the tests open stored data.
+AGES = [pytest.param(0, id="new"), pytest.param(10, id="ten_years_old", marks=pytest.mark.slow)]
 
 # Numbers that go up while a broker runs, and how much too low a start may show them.
 RISING = {"term": 0, "last_index": 0, "commit_index": 0, "applied_index": 0, "match_index": 0,
@@ -46,11 +53,15 @@ class Stored:
                 parts.append(f"{json.dumps(name)}: [\n" + ",\n".join(lines) + "\n]")
         self.path.write_text("{\n" + ",\n".join(parts) + "\n}\n", encoding="utf-8")
 
-    def unpack(self, to: pathlib.Path) -> None:
-        """Zeros become holes again. Extraction filters are not in every Python 3.11."""
+    def unpack(self, to: pathlib.Path, monkeypatch: pytest.MonkeyPatch, years: int = 0) -> None:
+        """Also sets the clock of the test's programs to `years` after the data was stored, so that
+        no result depends on today's date."""
         with tarfile.open(self.archive) as archive:
+            # Zeros become holes again. Extraction filters are not in every Python 3.11.
             archive.extraction_filter = getattr(tarfile, "data_filter", None)
             archive.extractall(to)
+            stored_at_s = max(member.mtime for member in archive)
+        set_clock(monkeypatch, stored_at_s + 60 + years * YEAR_S)
 
 
 def shortened(value: Any) -> Any:

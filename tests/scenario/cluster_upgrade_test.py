@@ -10,11 +10,11 @@ from harness.traffic import Traffic
 NEXT_RELEASE = {"ESKER_NEXT_RELEASE": "1"}
 
 
-def test_a_folder_of_version_1_grows_into_three_nodes(make_cluster, data_root):
+def test_a_folder_of_version_1_grows_into_three_nodes(make_cluster, data_root, monkeypatch):
     stored = Stored(ROOT / "tests" / "data" / "v1")
     content = stored.load()
     del content["answers"]["admin /raft"]
-    stored.unpack(data_root / "stored")
+    stored.unpack(data_root / "stored", monkeypatch)
     cluster = make_cluster(0, *content["options"])
     cluster.admin_key = content["keys"]["admin"]
     cluster.add(data_dir=data_root / "stored")

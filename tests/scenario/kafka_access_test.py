@@ -173,9 +173,9 @@ def test_a_session_ends_after_its_lifetime(make_broker):
     assert time.monotonic() - began > 0.19
 
 
-def test_a_key_from_before_scram_says_what_to_do(make_broker, data_root):
+def test_a_key_from_before_scram_says_what_to_do(make_broker, data_root, monkeypatch):
     stored = Stored(ROOT / "tests" / "data" / "v1")
-    stored.unpack(data_root / "stored")
+    stored.unpack(data_root / "stored", monkeypatch)
     broker = make_broker("--auth", "required", data_dir=data_root / "stored")
     secret = stored.load()["keys"]["admin"]
     assert is_admin(log_in(broker.kafka(), secret))

@@ -110,9 +110,10 @@ def test_a_search_reads_little_of_a_long_log(broker, client):
     assert 50000 < bytes_read() - before < 500000
 
 
-def test_times_and_epochs_are_found_in_what_the_first_release_stored(data_root, make_broker):
+def test_times_and_epochs_are_found_in_what_the_first_release_stored(data_root, make_broker,
+                                                                     monkeypatch):
     stored = Stored(pathlib.Path(__file__).parents[1] / "data" / "v1")
-    stored.unpack(data_root / "old")
+    stored.unpack(data_root / "old", monkeypatch)
     broker = make_broker(data_dir=data_root / "old")
     client, kafka = broker.client(), broker.kafka()
     asked = 0

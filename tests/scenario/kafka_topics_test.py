@@ -177,8 +177,8 @@ def test_ids_and_configs_survive_a_kill_and_epochs_rise(broker):
     assert set_configs(kafka, "t") == configs
 
 
-def test_a_folder_of_an_earlier_release_gets_ids_once(make_broker, data_root):
-    Stored(ROOT / "tests" / "data" / "v1").unpack(data_root / "old")
+def test_a_folder_of_an_earlier_release_gets_ids_once(make_broker, data_root, monkeypatch):
+    Stored(ROOT / "tests" / "data" / "v1").unpack(data_root / "old", monkeypatch)
     broker = make_broker(data_dir=data_root / "old")
 
     def ids():

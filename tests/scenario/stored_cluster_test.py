@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from data.stored import ask, differences
+from data.stored import AGES, ask, differences
 from data.stored_cluster import OPTIONS, StoredCluster, addresses_reserved, start_nodes
 from harness.broker import ROOT, TIMEOUT_S, esker_binary
 from harness.bucket import value
@@ -14,14 +14,14 @@ from harness.kafka import batch
 from harness.queues import seen, take
 
 VERSIONS = sorted(path.parent for path in (ROOT / "tests" / "data").glob("*/cluster.json"))
-pytestmark = [pytest.mark.emulated,
+pytestmark = [pytest.mark.emulated, pytest.mark.parametrize("years", AGES),
               pytest.mark.parametrize("version", VERSIONS, ids=lambda path: path.name)]
 
 
 @pytest.fixture
-def content(version, data_root):
+def content(version, years, data_root, monkeypatch):
     stored = StoredCluster(version)
-    stored.unpack(data_root)
+    stored.unpack(data_root, monkeypatch, years)
     return stored.load()
 
 

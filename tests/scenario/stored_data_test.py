@@ -1,15 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Data folders of earlier formats, tests/data/VERSION/, open whole: everything answers as the
-program did that wrote them, clients go on where they were, and nothing depends on their age.
-
-Two things age by design: producers that were idle for 7 days are forgotten by a pass that runs 10
-minutes after a start, long behind this test, and tombstones, which stay for ever here."""
+program did that wrote them, and clients go on where they were. Years later, only the producers
+that were idle for 7 days are gone. Tombstones would expire too, but stay for ever here."""
 import json
 
 import pytest
 
 from data.stored import Stored, ask, differences, send, shortened
 from harness.broker import ROOT
+from harness.waiting import until
 
 pytestmark = pytest.mark.emulated
 
@@ -55,12 +54,12 @@ def newest(answers):
 
 
 @pytest.mark.parametrize("version", VERSIONS, ids=lambda path: path.name)
-def test_a_stored_folder_opens_whole_and_goes_on(version, data_root, make_broker):
+def test_a_stored_folder_opens_whole_and_goes_on(version, data_root, make_broker, monkeypatch):
     stored = Stored(version)
     content = stored.load()
     for shards in (["--shards", "1"], []):  # another number than then, and the same
         folder = data_root / f"stored-{len(shards)}"
-        stored.unpack(folder)
+        stored.unpack(folder, monkeypatch)
         broker = make_broker(*content["options"], *shards, data_dir=folder)
         assert differences(content["answers"], ask_all(broker, content)) == []
         assert shards == [] or broker.stop() == 0
@@ -75,6 +74,23 @@ def test_a_stored_folder_opens_whole_and_goes_on(version, data_root, make_broker
     assert admin.post("/admin/run-retention").json["segments_deleted"] == 0
     assert admin.post("/admin/run-compaction").status == 200
     assert differences(newest(after), newest(ask_all(broker, content))) == []
+
+
+@pytest.mark.parametrize("version", VERSIONS, ids=lambda path: path.name)
+def test_ten_years_later_only_idle_producers_have_expired(version, data_root, make_broker,
+                                                          monkeypatch):
+    stored = Stored(version)
+    content = stored.load()
+    stored.unpack(data_root / "stored", monkeypatch, years=10)
+    broker = make_broker(*content["options"], data_dir=data_root / "stored")
+    del content["answers"]["admin /admin/producers"]
+    assert differences(content["answers"], ask_all(broker, content)) == []
+
+    retry = next(each for each in content["requests"] if "producer_id" in str(each))
+    send(broker.client(key=content["keys"][retry["key"]]), retry)  # This starts the expiry.
+    admin = broker.client(key=content["keys"]["admin"])
+    until(lambda: "binary" not in [row["producer_id"] for row in
+                                   ask(admin, "/admin/producers")["producers"]])
 
 
 def test_the_comparison_names_what_is_lacking():

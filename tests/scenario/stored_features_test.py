@@ -2,13 +2,13 @@
 """The ACLs, identities, listeners, delayed jobs and dead letters of an earlier release keep their
 effect in its data directory, its cluster and its backup (tests/data/stored_features.py)."""
 import subprocess
-import time
 
 import pytest
 import stored_cluster_test
 
+from data.stored import AGES
 from data.stored_cluster import OPTIONS, start_nodes
-from data.stored_features import DELAY_S, PASSWORD, StoredFeatures, options_of
+from data.stored_features import PASSWORD, StoredFeatures, options_of
 from harness import oidc
 from harness.broker import ROOT, TIMEOUT_S, esker_binary
 from harness.cluster import Cluster
@@ -16,21 +16,22 @@ from harness.dead_letters import counts
 from harness.kafka import KafkaClient
 from harness.logins import logged_in
 from harness.queues import seen, take
+from harness.waiting import until
 
 VERSIONS = sorted(path.parent for path in (ROOT / "tests" / "data").glob("*/features.json"))
-pytestmark = [pytest.mark.emulated,
+pytestmark = [pytest.mark.emulated, pytest.mark.parametrize("years", AGES),
               pytest.mark.parametrize("version", VERSIONS, ids=lambda path: path.name)]
 addresses = stored_cluster_test.addresses
 
 
 @pytest.fixture
-def content(version, data_root):
+def content(version, years, data_root, monkeypatch):
     stored = StoredFeatures(version)
-    stored.unpack(data_root)
+    stored.unpack(data_root, monkeypatch, years)
     return stored.load()
 
 
-def assert_whole(broker, stored):
+def assert_whole(broker, stored, years):
     admin = broker.client(key=stored["key"])
     stored_cluster_test.assert_same_answers(admin, {
         path: {"records": answer["records"]} if "/consume?" in path else answer
@@ -38,38 +39,38 @@ def assert_whole(broker, stored):
     for user in "ann-1", "ann-2":
         topics = logged_in(broker.kafka(), PASSWORD, user).call("Metadata", 12, Topics=None)
         assert [topic["Name"] for topic in topics["Topics"] if not topic["IsInternal"]] == ["jobs"]
-    assert broker.client(key=oidc.token("tom")).get("/groups/of-tom/offsets").status == 200
-    assert broker.client(key=oidc.token("eve")).get("/groups/of-tom/offsets").status == 403
+    for user, status in ("tom", 200), ("eve", 403):
+        token = oidc.token(user, iat=1, nbf=1, exp=1 << 33)  # valid whatever the broker's clock
+        assert broker.client(key=token).get("/groups/of-tom/offsets").status == status
 
     # No delay is longer than a week. After that week, the jobs must be delivered instead.
-    delayed = counts(admin).get("delayed", 0)
-    if time.time() < stored["made_at_s"] + DELAY_S - 3600:
-        assert (delayed, seen(take(admin))) == (2, [])
-    elif delayed == 0:
-        assert seen(take(admin)) == [("delayed 1", 2), ("delayed 2", 2)]
+    if years == 0:
+        assert (counts(admin)["delayed"], seen(take(admin))) == (2, [])
+    else:
+        assert until(lambda: seen(take(admin))) == [("delayed 1", 2), ("delayed 2", 2)]
     assert counts(admin)["dead"] == 2
 
 
-def test_the_data_directory_opens_whole(content, make_broker, data_root):
+def test_the_data_directory_opens_whole(content, years, make_broker, data_root):
     broker = make_broker(*OPTIONS, *options_of(1, data_root), data_dir=data_root / "single")
-    assert_whole(broker, content["single"])
+    assert_whole(broker, content["single"], years)
 
 
-def test_the_cluster_opens_whole(addresses, content, make_broker, data_root, request):
+def test_the_cluster_opens_whole(addresses, content, years, make_broker, data_root, request):
     cluster = Cluster(make_broker, data_root)
     request.addfinalizer(cluster.close)
     cluster.admin_key = content["cluster"]["key"]
     start_nodes(cluster, data_root, lambda node: options_of(node, data_root))
-    assert_whole(cluster[2], content["cluster"])
+    assert_whole(cluster[2], content["cluster"], years)
     outside = KafkaClient(cluster[2].wait_for_event("listening", listener="outside")["address"])
     request.addfinalizer(outside.close)
     nodes = logged_in(outside, PASSWORD, "ann-1").call("Metadata", 12, Topics=[])["Brokers"]
     assert sorted(node["Host"] for node in nodes) == [f"node-{n}.example" for n in (1, 2, 3)]
 
 
-def test_the_cluster_backup_restores(content, make_broker, data_root):
+def test_the_cluster_backup_restores(content, years, make_broker, data_root):
     restored = data_root / "restored"
     subprocess.run([esker_binary(), "--restore", data_root / "backup", "--data-dir", restored],
                    check=True, timeout=TIMEOUT_S)
     broker = make_broker(*OPTIONS, *options_of(1, data_root), data_dir=restored)
-    assert_whole(broker, content["cluster"])
+    assert_whole(broker, content["cluster"], years)

@@ -4,6 +4,7 @@
 import pytest
 import stored_cluster_test
 
+from data.stored import AGES
 from data.stored_mirror import StoredMirror, start_source, start_standby
 from harness.access import Admin
 from harness.broker import ROOT
@@ -11,15 +12,15 @@ from harness.mirrors import PATH
 from harness.waiting import until
 
 VERSIONS = sorted(path.parent for path in (ROOT / "tests" / "data").glob("*/mirror.json"))
-pytestmark = [pytest.mark.emulated,
+pytestmark = [pytest.mark.emulated, pytest.mark.parametrize("years", AGES),
               pytest.mark.parametrize("version", VERSIONS, ids=lambda path: path.name)]
 addresses = stored_cluster_test.addresses
 
 
 @pytest.fixture
-def content(version, data_root):
+def content(version, years, data_root, monkeypatch):
     stored = StoredMirror(version)
-    stored.unpack(data_root)
+    stored.unpack(data_root, monkeypatch, years)
     return stored.load()
 
 

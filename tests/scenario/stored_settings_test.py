@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The entries and files of feature level 4 keep their effect (tests/data/stored_settings.py)."""
+"""The entries and files of later levels keep their effect (tests/data/stored_settings.py)."""
 import pytest
 import stored_cluster_test
 from stored_cluster_test import assert_same_answers
 
+from data.stored import AGES
 from data.stored_cluster import OPTIONS
 from data.stored_settings import StoredSettings
 from harness.broker import ROOT
@@ -13,10 +14,11 @@ addresses = stored_cluster_test.addresses
 
 
 @pytest.mark.emulated
+@pytest.mark.parametrize("years", AGES)
 @pytest.mark.parametrize("version", VERSIONS, ids=lambda path: path.name)
-def test_the_broker_opens_whole(addresses, version, make_broker, data_root):
+def test_the_broker_opens_whole(addresses, version, years, make_broker, data_root, monkeypatch):
     stored = StoredSettings(version)
-    stored.unpack(data_root)
+    stored.unpack(data_root, monkeypatch, years)
     broker = make_broker(*OPTIONS, data_dir=data_root / "single")
     assert_same_answers(broker.client(), stored.load()["answers"])
     assert_same_answers(broker.restart().client(), stored.load()["answers"])
