@@ -38,7 +38,7 @@ def use_more_features(cluster, name):
 
 
 @pytest.mark.parametrize("release, level", [("fc3bc13", 1), ("817bc27", 2), ("136b56b", 3),
-                                            ("db85eeb", 4)])
+                                            ("db85eeb", 4), ("f25367fe", 5)])
 def test_a_rolling_upgrade_can_be_undone_until_its_last_node(make_broker, data_root, request,
                                                              release, level):
     old = released_broker(release)
@@ -70,8 +70,8 @@ def test_a_rolling_upgrade_can_be_undone_until_its_last_node(make_broker, data_r
         assert levels(cluster) == {level}
         switch(1, None)
         switch(3, None)
-        cluster.until(lambda: levels(cluster) == {5})
+        cluster.until(lambda: levels(cluster) == {6})
         use_more_features(cluster, "all")
 
-    with pytest.raises(BrokerFailed, match="feature level 5"):
+    with pytest.raises(BrokerFailed, match="feature level 6"):
         cluster.add(program=old)
