@@ -174,3 +174,14 @@ def test_a_list_that_ends_at_apicurio_s_limit_prevents_the_promotion(source, cli
         mirror = follow(client, source, registry.url)
         assert "exactly 1000 subjects" in mirror.act("promote").error
         assert "exactly 1000 subjects" in by_kind(mirror.promote(force=True))["schema"][0]
+
+
+def test_a_mirror_names_an_id_that_may_mean_another_schema_here(source, client):
+    assert register(source.client(), "orders-value", "Theirs") == 1
+    mirror = Mirror(client, source.door("kafka"))
+    assert mirror.refresh() == []
+    assert register(client, "local-value", "Ours") == 1
+    assert ["copies no schemas" in text and "id 1" in text for text in mirror.refresh()] == [True]
+    mirror.change(schema_registry=source.url)
+    assert ["id 1 belongs to another schema" in text for text in mirror.refresh()] == [True]
+    assert client.post(f"{PATH}/promote", {}).status == 409

@@ -251,8 +251,31 @@ static void cancel(struct esk_mirror_step *step) {
     atomic_store(&((struct copy *)step->state)->is_cancelled, true);
 }
 
+/* Records keep the source's schema ids, which this cluster would decode with its own schemas. */
+static void warn_of_foreign_ids(struct esk_mirror_step *step) {
+    const struct esk_catalogue *catalogue = &step->shard->catalogue;
+    const struct esk_mirror *mirror = esk_mirrors_find_id(&catalogue->mirrors, step->mirror_id);
+    const struct esk_link *versions = &catalogue->schemas.versions;
+    if (mirror == NULL || mirror->settings.schema_registry.size > 0 ||
+        esk_mirror_is_switched(mirror)) {
+        return;
+    }
+    for (struct esk_link *at = versions->next; at != versions; at = at->next) {
+        const struct esk_schema *schema = ESK_CONTAINER(at, struct esk_schema, link);
+        if (schema->mirror_id != step->mirror_id && schema->id < ESK_LOCAL_SCHEMA_ID_MIN) {
+            step->warn(step, ESK_WARN_SCHEMA,
+                       "the mirror copies no schemas, so an id in its records may mean another "
+                       "schema here, such as id %u of the subject '%.100s'; if the records have "
+                       "schema ids, set schema_registry",
+                       schema->id, schema->subject->name);
+            return;
+        }
+    }
+}
+
 void esk_mirror_sync_schemas(struct esk_mirror_step *step) {
     const struct esk_mirror *mirror = mirror_of(step);
+    warn_of_foreign_ids(step);
     if (mirror == NULL || step->shard->broker->options.dialer == NULL) {
         step->done(step, ESK_OK);
         return;
