@@ -267,6 +267,8 @@ def test_a_restore_that_was_cut_off_hides_its_topics_and_goes_on(start, bucket, 
     client = heir.restart().client()
     assert client.post("/topics/t/produce", {"records": [{"value": "early"}]}).status == 404
     assert "esk tier restore" in client.post("/topics", {"name": "other"}).error
+    # A new schema could take an id that the restored records have.
+    assert "esk tier restore" in client.post("/subjects/n/versions", {"schema": '"int"'}).error
     for path in ("/topics", "/topics?totals=1", "/groups", "/metrics", "/raft"):
         assert client.get(path).status == 200
     heir.kafka().call("Metadata", 12, Topics=None)

@@ -43,6 +43,9 @@ struct exporter {
     struct esk_output_file file;
     struct esk_buffer lines; /* Output that is not written yet. */
     struct esk_arena arena;
+    /* Holds the records, while requests for schemas may overwrite the session's document. */
+    struct esk_json_document *document;
+    struct eski_export_schemas schemas;
     struct range *ranges; /* ESK_TOPIC_PARTITIONS_MAX entries */
     size_t range_count;
     struct esk_buffer blocked; /* the partitions whose range ends at an open transaction */
@@ -76,7 +79,37 @@ static bool take_ranges(struct exporter *exporter, const struct esk_json_value *
     return is_within;
 }
 
-/* Fetches the topic's description and builds the first line of a new export. */
+/* Appends a line's field with the carried schemas from the index `first` onwards. */
+static void write_schemas(struct exporter *exporter, size_t first) {
+    size_t start = exporter->lines.size;
+    esk_buffer_append_text(&exporter->lines, ",\"schemas\":");
+    esk_schema_list_write(&exporter->schemas.carried, first, &exporter->lines);
+    if (exporter->lines.size >= ESK_LINE_BYTES_MAX) {
+        exporter->lines.size = start;
+        (void)esk_print_error(0, "the export lacks schemas, because a line may have only %d bytes",
+                              ESK_LINE_BYTES_MAX);
+    }
+}
+
+static bool validates_values(const struct esk_json_value *topic) {
+    struct esk_json_value config;
+    struct esk_slice mode = esk_json_find(topic, "config", &config)
+                                ? esk_json_field_text(&config, "schema_validation")
+                                : esk_slice(NULL, 0);
+    return mode.size > 0 && !esk_slice_equal(mode, esk_slice_text("off"));
+}
+
+/* Completes the first line of a new export. The schemas are read after the end offsets, so they
+ * include those of every exported record. */
+static int finish_head(struct exporter *exporter) {
+    int code = eski_export_schemas_fetch(&exporter->schemas);
+    write_schemas(exporter, 0);
+    esk_buffer_append_text(&exporter->lines,
+                           exporter->is_unconfirmed ? ",\"unconfirmed\":true}\n" : "}\n");
+    return code;
+}
+
+/* Fetches the topic's description and begins the first line of a new export. */
 static int describe(struct exporter *exporter) {
     struct esk_json_value root;
     char *path = esk_path("/topics/", exporter->topic, "");
@@ -90,8 +123,7 @@ static int describe(struct exporter *exporter) {
         struct esk_json_writer writer = esk_json_writer(&exporter->lines);
         esk_json_copy(&writer, &root, ESK_JSON_AS_READ);
         exporter->is_unconfirmed = exporter->session->client.answer.is_unconfirmed;
-        esk_buffer_append_text(&exporter->lines,
-                               exporter->is_unconfirmed ? ",\"unconfirmed\":true}\n" : "}\n");
+        exporter->schemas.expects_ids = validates_values(&root);
     }
     return code;
 }
@@ -103,7 +135,10 @@ static int consume(struct exporter *exporter, uint64_t partition, uint64_t offse
              "/consume?partition=%" PRIu64 "&offset=%" PRIu64 "&max_records=%u&encoding=base64",
              partition, offset, records_max);
     char *path = esk_path("/topics/", exporter->topic, query);
+    struct esk_json_document *usual = exporter->session->document;
+    exporter->session->document = exporter->document;
     int code = esk_retry_call(&exporter->retry, "GET", path, esk_slice(NULL, 0), root);
+    exporter->session->document = usual;
     free(path);
     return code;
 }
@@ -116,7 +151,8 @@ static bool take_old_head(struct exporter *exporter, const struct esk_json_value
     return esk_json_field_number(head, ESKI_EXPORT_HEAD) == ESKI_EXPORT_VERSION &&
            esk_json_find(head, "topic", &topic) &&
            esk_slice_equal(esk_json_field_text(&topic, "name"), esk_slice_text(exporter->topic)) &&
-           take_ranges(exporter, &topic);
+           take_ranges(exporter, &topic) &&
+           esk_schema_list_read(&exporter->schemas.carried, head, NULL) == ESK_OK;
 }
 
 static bool take_old_record(struct exporter *exporter, const struct esk_json_value *record) {
@@ -129,6 +165,16 @@ static bool take_old_record(struct exporter *exporter, const struct esk_json_val
     exporter->ranges[partition].kept_ms = esk_json_field_number(record, "timestamp_ms");
     exporter->records++;
     return true;
+}
+
+/* The last line must also carry the schemas that the kept records name. */
+static int note_old_record(struct exporter *exporter, const struct esk_json_value *object) {
+    struct esk_tool_record record;
+    struct esk_error error;
+    esk_arena_reset(&exporter->arena);
+    return esk_tool_record_read(object, false, &exporter->arena, &record, &error) == ESK_OK
+               ? eski_export_schemas_note(&exporter->schemas, &record)
+               : ESK_EXIT_DONE;
 }
 
 static int refuse_part(const struct exporter *exporter) {
@@ -175,17 +221,23 @@ static int resume(struct exporter *exporter) {
     esk_lines_init(&lines, &path, 1);
     lines.keeps_bytes = true;
     bool is_new = esk_lines_size(&lines) == 0;
-    while (esk_lines_next(&lines, true, &line, &error) == ESK_LINES_LINE &&
+    int code = ESK_EXIT_DONE;
+    while (code == ESK_EXIT_DONE && esk_lines_next(&lines, true, &line, &error) == ESK_LINES_LINE &&
            lines.position > kept + line.size && /* The line has its line feed. */
-           esk_json_document_parse(exporter->session->document, line, &root, &error) == ESK_OK &&
+           esk_json_document_parse(exporter->document, line, &root, &error) == ESK_OK &&
            (kept ? take_old_record(exporter, &root) : take_old_head(exporter, &root))) {
+        if (kept == 0) {
+            exporter->schemas.head_count = exporter->schemas.carried.count;
+        } else {
+            code = note_old_record(exporter, &root);
+        }
         kept = lines.position;
     }
     esk_lines_fini(&lines);
     if (is_new) {
         return ESK_EXIT_DONE;
     }
-    int code = kept == 0 ? refuse_part(exporter) : ESK_EXIT_DONE;
+    code = kept == 0 ? refuse_part(exporter) : code;
     for (size_t i = 0; code == ESK_EXIT_DONE && i < exporter->range_count; i++) {
         code = check_origin(exporter, i);
     }
@@ -231,6 +283,10 @@ static int take_answer(struct exporter *exporter, struct range *range,
                 esk_tool_record_size(&record) <= TEXT_BYTES_MAX && esk_tool_record_is_text(&record);
             esk_tool_record_line(&record, !is_text, &exporter->lines);
             exporter->records++;
+            int code = eski_export_schemas_note(&exporter->schemas, &record);
+            if (code != ESK_EXIT_DONE) {
+                return code;
+            }
         }
     }
     next = ESK_MIN(next, range->end);
@@ -279,8 +335,11 @@ static int copy_all(struct exporter *exporter) {
     for (size_t i = 0; code == ESK_EXIT_DONE && i < exporter->range_count; i++) {
         code = copy_partition(exporter, i);
     }
-    esk_buffer_format(&exporter->lines, "{\"" ESKI_EXPORT_END "\":%" PRIu64 "}\n",
-                      exporter->records);
+    esk_buffer_format(&exporter->lines, "{\"" ESKI_EXPORT_END "\":%" PRIu64, exporter->records);
+    if (exporter->schemas.carried.count > exporter->schemas.head_count) {
+        write_schemas(exporter, exporter->schemas.head_count);
+    }
+    esk_buffer_append_text(&exporter->lines, "}\n");
     code = code == ESK_EXIT_DONE ? write_lines(exporter) : code;
     code = code == ESK_EXIT_DONE ? finish_file(exporter) : code;
     if (code != ESK_EXIT_DONE) {
@@ -319,17 +378,23 @@ int esk_topic_export(struct esk_session *session) {
         .session = session,
         .retry = esk_retry_of(session),
         .topic = session->arguments->arguments[0],
+        .document = esk_json_document_create(),
         .ranges = esk_alloc_zeroed(ESK_TOPIC_PARTITIONS_MAX, sizeof(struct range)),
     };
     esk_buffer_init(&exporter.lines);
     esk_arena_init(&exporter.arena, 0);
+    eski_export_schemas_init(&exporter.schemas, &exporter.retry, exporter.topic);
     int code = describe(&exporter);
     if (code == ESK_EXIT_DONE) {
         code = esk_output_file_open(&exporter.file, session->arguments->arguments[1], 0666);
         code = code == ESK_EXIT_DONE && exporter.file.part_path ? resume(&exporter) : code;
+        bool is_new = exporter.lines.size > 0;
+        code = code == ESK_EXIT_DONE && is_new ? finish_head(&exporter) : code;
         code = code == ESK_EXIT_DONE ? copy_all(&exporter) : code;
         esk_output_file_close(&exporter.file, true);
     }
+    eski_export_schemas_fini(&exporter.schemas);
+    esk_json_document_destroy(exporter.document);
     esk_arena_fini(&exporter.arena);
     esk_buffer_fini(&exporter.lines);
     esk_buffer_fini(&exporter.blocked);

@@ -2,7 +2,7 @@
 /* Implements `esk topic import`. The file is read twice: first to validate it and compute its
  * digest, then to send it. The producer id is derived from the digest, and a record's sequence is
  * its position in its partition. Both are the same in every run on the same content, so the broker
- * deduplicates the records of an earlier run. */
+ * deduplicates the records of an earlier run. The schemas are settled between the two passes. */
 #include "base/hash.h"
 #include "base/list.h"
 #include "esk/cli/text.h"
@@ -15,12 +15,18 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <unistd.h>
+
+#define NO_EXPORT "this is not the beginning of an export"
 
 struct importer {
     struct eski_produce_state producer;
     enum { AT_HEAD, AT_RECORDS, AT_END } place;
     char *own_topic; /* The topic named in the file. */
+    struct eski_import_schemas schemas;
+    /* The options of `esk produce` for a file that is no export; NULL if none would fit. */
+    const char *produce_options;
     /* The target topic has the partition count and partitioner of the exported topic. */
     bool keeps_partitions;
     bool is_compacted;     /* The target topic is compacted. */
@@ -93,6 +99,31 @@ static int open_topic(struct importer *importer, size_t partition_count,
     return code;
 }
 
+static int take_schemas(struct importer *importer, const struct esk_json_value *line) {
+    struct esk_error error;
+    return importer->is_checked ||
+                   esk_schema_list_read(&importer->schemas.carried, line, &error) == ESK_OK
+               ? ESK_EXIT_DONE
+               : refuse_line(&importer->producer, error.text);
+}
+
+static int check_head(struct importer *importer, const struct esk_json_value *head,
+                      struct esk_slice name, const struct esk_json_value *config) {
+    struct eski_produce_state *producer = &importer->producer;
+    struct eski_import_schemas *schemas = &importer->schemas;
+    const struct esk_slice by_type = esk_slice_text("record_name");
+    struct esk_json_value list;
+    importer->own_topic = esk_text_format("%.*s", (int)name.size, (const char *)name.data);
+    producer->topic = *producer->topic ? producer->topic : importer->own_topic;
+    schemas->old_topic = importer->own_topic;
+    schemas->topic = producer->topic;
+    schemas->is_old_export = !esk_json_find(head, "schemas", &list);
+    schemas->uses_record_names =
+        esk_slice_equal(esk_json_field_text(config, "subject_name_strategy"), by_type) ||
+        esk_slice_equal(esk_json_field_text(config, "key_subject_name_strategy"), by_type);
+    return take_schemas(importer, head);
+}
+
 static int take_head(struct importer *importer, const struct esk_json_value *head) {
     struct eski_produce_state *producer = &importer->producer;
     struct esk_json_value topic;
@@ -108,41 +139,43 @@ static int take_head(struct importer *importer, const struct esk_json_value *hea
         !esk_json_field_text(&topic, "name").size ||
         !esk_json_find(&topic, "partitions", &partitions) ||
         !esk_json_find(&topic, "config", &config)) {
-        return refuse_line(
-            producer, "this is not the beginning of an export; use esk produce for other files");
+        return refuse_line(producer, NO_EXPORT);
     }
     importer->place = AT_RECORDS;
     if (!importer->is_checked) {
-        return ESK_EXIT_DONE;
+        return check_head(importer, head, esk_json_field_text(&topic, "name"), &config);
     }
     struct esk_json_value mark;
     if (esk_json_find(head, "unconfirmed", &mark)) {
         (void)esk_print_error(ESK_EXIT_DONE,
                               "this export may lack records: no leader had confirmed its end");
     }
-    struct esk_slice name = esk_json_field_text(&topic, "name");
-    importer->own_topic = esk_text_format("%.*s", (int)name.size, (const char *)name.data);
-    producer->topic = *producer->topic ? producer->topic : importer->own_topic;
     int code = open_topic(importer, esk_json_count(&partitions), &config);
     /* The producer id includes the partition count, because with another count the same sequences
-     * would denote different records. */
+     * would denote different records. Rewritten schema ids make different records too. */
     snprintf(producer->producer_id, sizeof(producer->producer_id),
-             "esk-import-%016" PRIx64 "-%08" PRIx32 "-%" PRIu32, importer->whole_digest,
+             "esk-import-%016" PRIx64 "-%08" PRIx32 "-%" PRIu32,
+             importer->whole_digest ^ importer->schemas.digest,
              esk_fnv1a32(producer->topic, strlen(producer->topic)),
              producer->route.partition_count);
     return code;
 }
 
-static int take_end(struct importer *importer, uint64_t count) {
+static int take_end(struct importer *importer, const struct esk_json_value *end) {
+    struct esk_json_value list;
+    uint64_t count = esk_json_field_number(end, ESKI_EXPORT_END);
+    bool has_schemas = esk_json_find(end, "schemas", &list);
     importer->place = AT_END;
+    importer->schemas.is_old_export &= !has_schemas;
     if (count == importer->records) {
-        return ESK_EXIT_DONE;
+        return take_schemas(importer, end);
     }
-    return esk_print_error(
-        ESK_EXIT_FAILED,
-        "%s has %" PRIu64 " records, and its last line says %" PRIu64
-        "; if it was filtered on purpose, make that line {\"" ESKI_EXPORT_END "\":%" PRIu64 "}",
-        esk_lines_name(&importer->producer.lines), importer->records, count, importer->records);
+    return esk_print_error(ESK_EXIT_FAILED,
+                           "%s has %" PRIu64 " records, and its last line says %" PRIu64
+                           "; if it was filtered on purpose, make that line {\"" ESKI_EXPORT_END
+                           "\":%" PRIu64 "%s}",
+                           esk_lines_name(&importer->producer.lines), importer->records, count,
+                           importer->records, has_schemas ? ",\"schemas\":..." : "");
 }
 
 static const char *copy_folder(void) {
@@ -165,6 +198,38 @@ static int open_copy(struct importer *importer) {
     return code;
 }
 
+static bool has_csv_name(const struct esk_lines *lines) {
+    const char *dot = strrchr(lines->paths[0], '.');
+    return dot != NULL && (strcasecmp(dot, ".csv") == 0 || strcasecmp(dot, ".tsv") == 0);
+}
+
+/* Returns the options with which `esk produce` reads a file that begins with this line, or NULL
+ * for an export, even a damaged one. `root` is NULL unless the line is JSON. */
+static const char *options_for(struct esk_slice line, const struct esk_json_value *root) {
+    struct esk_json_value value;
+    if (has_word(line, ESKI_EXPORT_HEAD)) {
+        return NULL;
+    }
+    if (root != NULL && root->type == ESK_JSON_OBJECT) {
+        return esk_json_find(root, "value", &value) && esk_json_find(root, "key", &value)
+                   ? " --records"
+                   : "";
+    }
+    bool has_cells = has_word(line, ",") || has_word(line, ";") || has_word(line, "\t");
+    return root == NULL && has_cells && line.data[0] != '{' && line.data[0] != '[' ? " --csv" : "";
+}
+
+static void point_to_produce(const struct importer *importer) {
+    const struct eski_produce_state *producer = &importer->producer;
+    const char *options = has_csv_name(&producer->lines) ? " --csv" : importer->produce_options;
+    if (options != NULL) {
+        (void)esk_print_error(
+            0, "this command reads only exports; for %s, use: esk produce %s%s %s",
+            strcmp(options, " --csv") == 0 ? "CSV" : "one record on each line",
+            *producer->topic ? producer->topic : "TOPIC", options, producer->lines.paths[0]);
+    }
+}
+
 static int take_line(struct eski_produce_state *producer, struct esk_slice line) {
     struct importer *importer = ESK_CONTAINER(producer, struct importer, producer);
     struct esk_json_value root;
@@ -183,22 +248,29 @@ static int take_line(struct eski_produce_state *producer, struct esk_slice line)
     if (importer->place == AT_END) {
         return refuse_line(producer, "it comes after the end of the export");
     }
-    if (esk_json_document_parse(producer->document, line, &root, &error) != ESK_OK) {
-        return refuse_line(producer, error.text);
+    bool is_json = esk_json_document_parse(producer->document, line, &root, &error) == ESK_OK;
+    if (importer->place == AT_HEAD) {
+        importer->produce_options = options_for(line, is_json ? &root : NULL);
+    }
+    if (!is_json) {
+        bool is_other = importer->place == AT_HEAD && importer->produce_options != NULL;
+        return refuse_line(producer, is_other ? NO_EXPORT : error.text);
     }
     if (importer->place == AT_HEAD) {
         return take_head(importer, &root);
     }
     if (esk_json_find(&root, ESKI_EXPORT_END, &count)) {
-        return take_end(importer, esk_json_field_number(&root, ESKI_EXPORT_END));
+        return take_end(importer, &root);
     }
     if (esk_tool_record_read(&root, false, &producer->arena, &record, &error) != ESK_OK) {
         return refuse_line(producer, error.text);
     }
     importer->records++;
     if (!importer->is_checked) {
+        eski_import_schemas_note(&importer->schemas, &record);
         return ESK_EXIT_DONE;
     }
+    eski_import_schemas_rewrite(&importer->schemas, &record, &producer->arena);
     importer->empty_values += record.key.data && record.value.data && record.value.size == 0;
     record.offset = importer->keeps_partitions ? -1 : record.offset;
     return eski_produce_add(producer, &record);
@@ -210,6 +282,9 @@ static int check_file(struct importer *importer) {
     bool can_reopen = strcmp(lines->paths[0], "-") != 0 && esk_lines_size(lines) > 0;
     int code = can_reopen ? ESK_EXIT_DONE : open_copy(importer);
     code = code == ESK_EXIT_DONE ? eski_produce_run(producer) : code;
+    if (code != ESK_EXIT_DONE && importer->place == AT_HEAD) {
+        point_to_produce(importer);
+    }
     if (code != ESK_EXIT_DONE || importer->place == AT_END) {
         return code;
     }
@@ -258,7 +333,9 @@ int esk_topic_import(struct esk_session *session) {
     producer->topic = arguments->count > 1 ? arguments->arguments[0] : "";
     producer->take_line = take_line;
     producer->is_resumable = true;
+    importer.schemas.carried.retry = importer.schemas.registry.retry = &producer->retry;
     int code = check_file(&importer);
+    code = code == ESK_EXIT_DONE ? eski_import_schemas_settle(&importer.schemas) : code;
     code = code == ESK_EXIT_DONE ? send_file(&importer) : code;
     if (importer.copy) {
         (void)fclose(importer.copy);
@@ -270,6 +347,7 @@ int esk_topic_import(struct esk_session *session) {
                               producer->topic, importer.empty_values);
     }
     code = eski_produce_finish(producer, code);
+    eski_import_schemas_fini(&importer.schemas);
     free(importer.own_topic);
     return code;
 }

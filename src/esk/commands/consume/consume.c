@@ -46,8 +46,13 @@ int eski_consume_print(struct eski_consume_state *consumer, struct eski_cursor *
     if (offset >= cursor->until) {
         return ESK_EXIT_DONE;
     }
-    esk_printer_put(&consumer->printer, record);
-    int code = eski_consume_deliver(consumer, cursor);
+    int code = ESK_EXIT_DONE;
+    if (consumer->csv != NULL) {
+        code = eski_csv_output_put(consumer->csv, record);
+    } else {
+        esk_printer_put(&consumer->printer, record);
+    }
+    code = code == ESK_EXIT_DONE ? eski_consume_deliver(consumer, cursor) : code;
     if (code == ESK_EXIT_DONE) {
         cursor->offset = offset + 1;
         consumer->left--;
@@ -290,6 +295,7 @@ int esk_consume(struct esk_session *session) {
     struct eski_consume_state consumer;
     struct stat out;
     int code = esk_binary_check(arguments);
+    code = code == ESK_EXIT_DONE ? eski_csv_output_check(arguments) : code;
     if (code != ESK_EXIT_DONE) {
         return code;
     }
@@ -305,6 +311,7 @@ int esk_consume(struct esk_session *session) {
         return esk_print_error(ESK_EXIT_USAGE, "--until cannot be used with --follow or --group");
     }
     code = eski_consume_init(&consumer, session, esk_arguments_text(arguments, "group"));
+    code = code == ESK_EXIT_DONE ? eski_csv_output_begin(&consumer) : code;
     /* Show progress only if stdout is a file, because a pipe's output could end up on the same
      * terminal. */
     consumer.shows_progress =
@@ -318,6 +325,7 @@ int esk_consume(struct esk_session *session) {
         code = consumer.group ? read_for_group(&consumer) : eski_consume_read(&consumer);
     }
     eski_consume_deliver_end(&consumer);
+    code = eski_csv_output_end(consumer.csv, code);
     if (consumer.shows_progress) {
         fputs("\r\x1b[K", stderr);
     }

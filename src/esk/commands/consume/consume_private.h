@@ -35,7 +35,8 @@ struct eski_consume_state {
     bool is_outdated; /* The group has rebalanced, so other members may own the partitions. */
     bool has_stopped; /* At least one cursor was stopped, or a partition was left out. */
     struct esk_printer printer;
-    uint64_t left; /* records that may still be printed */
+    struct eski_csv_output *csv; /* NULL without --csv */
+    uint64_t left;               /* records that may still be printed */
     uint64_t printed;
     bool shows_progress;
     bool is_stepwise; /* Each record is flushed to stdout separately. */
@@ -106,5 +107,15 @@ int eski_consume_check_topic(struct eski_consume_state *consumer, const struct e
 int eski_consume_binary(struct eski_consume_state *consumer, struct eski_cursor *cursor);
 /* Follows all partitions until --max is reached or all cursors stop. */
 int eski_consume_follow(struct eski_consume_state *consumer);
+
+/* --- Printing records as CSV (csv.c) --- */
+
+int eski_csv_output_check(const struct esk_arguments *arguments);
+/* With --csv, sets consumer->csv, even if it fails. */
+int eski_csv_output_begin(struct eski_consume_state *consumer);
+/* Appends the record to the session's output. Fails if the record does not fit the header. */
+int eski_csv_output_put(struct eski_csv_output *csv, const struct esk_tool_record *record);
+/* Prints the header if there was no record, frees `csv`, and returns `code`. Accepts NULL. */
+int eski_csv_output_end(struct eski_csv_output *csv, int code);
 
 #endif

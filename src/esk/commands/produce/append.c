@@ -6,6 +6,10 @@
 #include "model/limits.h"
 
 static int send_input(struct eski_produce_state *producer) {
+    int code = producer->take_end != NULL ? producer->take_end(producer) : ESK_EXIT_DONE;
+    if (code != ESK_EXIT_DONE) {
+        return code;
+    }
     if (producer->refused > 0) {
         return esk_print_error(ESK_EXIT_FAILED,
                                "with --expected-offset, the other lines were not sent either");
@@ -29,8 +33,7 @@ int eski_produce_append(struct eski_produce_state *producer) {
         }
         switch (esk_lines_next(&producer->lines, true, &line, &error)) {
         case ESK_LINES_LINE:
-            esk_arena_reset(&producer->arena);
-            code = producer->take_line(producer, line);
+            code = eski_produce_take_line(producer, line);
             break;
         case ESK_LINES_WAIT:
             break;

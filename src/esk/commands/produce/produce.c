@@ -6,7 +6,7 @@
 #include "esk/cli/json_path.h"
 #include "esk/cli/text.h"
 #include "esk/commands/commands.h"
-#include "esk/commands/produce/produce_private.h"
+#include "esk/commands/produce/csv_private.h"
 #include "model/names.h"
 
 #include <inttypes.h>
@@ -19,6 +19,7 @@ static const char *const union_forms[] = {"strict", "plain",
 struct command {
     struct eski_produce_state producer;
     struct eski_produce_hints hints;
+    struct eski_csv_input *csv; /* NULL without --csv */
     /* At most one of `separator`, record_key, key_field and takes_records is set. */
     const char *separator;
     const char *record_key;
@@ -141,21 +142,14 @@ static enum esk_err check_for_encoding(struct eski_produce_state *producer,
                : esk_fail(error, ESK_ERR_INVALID, "the key is not UTF-8, which --encode requires");
 }
 
-static int take_line(struct eski_produce_state *producer, struct esk_slice line) {
+/* Adds the record of a line or of a row of CSV, or reports why it has none. */
+static int take_record(struct eski_produce_state *producer, struct esk_slice line,
+                       const char *fault) {
     struct command *command = ESK_CONTAINER(producer, struct command, producer);
     struct esk_tool_record record;
     struct esk_error error;
-    warn_of_text(command, line);
-    look_for_records(command, line);
-    if (command->takes_plain_lines && !command->takes_records) {
-        eski_hint_at_plain_line(&command->hints, producer, line);
-    }
-    if (command->takes_records && producer->binary) {
-        return esk_print_error(
-            ESK_EXIT_USAGE,
-            "--binary would lose the times and headers of these records; leave out --binary");
-    }
-    if (read_line(command, line, &record, &error) == ESK_OK &&
+    bool has_text = command->csv == NULL || line.size > 0;
+    if (has_text && read_line(command, line, &record, &error) == ESK_OK &&
         check_for_encoding(producer, &record, &error) == ESK_OK) {
         if (command->partition >= 0) {
             record.partition = command->partition;
@@ -166,14 +160,37 @@ static int take_line(struct eski_produce_state *producer, struct esk_slice line)
         }
         return eski_produce_add(producer, &record);
     }
-    struct eski_input_line place = {esk_lines_name(&producer->lines), producer->lines.number};
-    if (esk_text_is_blank(line)) {
+    struct eski_input_line place = producer->origin;
+    if (fault == NULL && (!has_text || esk_text_is_blank(line))) {
         command->first_empty = command->empty++ ? command->first_empty : place;
     } else if (producer->refused++ < LISTED_MAX) {
         (void)esk_print_error(0, "%s, line %" PRIu64 ": %s; it was not sent", place.name,
-                              place.line, error.text);
+                              place.line, fault != NULL ? fault : error.text);
     }
     return ESK_EXIT_DONE;
+}
+
+static int take_line(struct eski_produce_state *producer, struct esk_slice line) {
+    struct command *command = ESK_CONTAINER(producer, struct command, producer);
+    warn_of_text(command, line);
+    look_for_records(command, line);
+    if (command->takes_plain_lines && !command->takes_records) {
+        eski_hint_at_plain_line(&command->hints, producer, line);
+    }
+    if (command->takes_records && producer->binary) {
+        return esk_print_error(
+            ESK_EXIT_USAGE,
+            "--binary would lose the times and headers of these records; leave out --binary");
+    }
+    return take_record(producer, line, NULL);
+}
+
+static int take_csv_line(struct eski_produce_state *producer, struct esk_slice line) {
+    return eski_csv_input_take(ESK_CONTAINER(producer, struct command, producer)->csv, line);
+}
+
+static int take_csv_end(struct eski_produce_state *producer) {
+    return eski_csv_input_end(ESK_CONTAINER(producer, struct command, producer)->csv);
 }
 
 /* Reports the skipped lines. Returns ESK_EXIT_FAILED if any non-blank line was rejected. */
@@ -184,7 +201,9 @@ static int warn_of_rest(const struct command *command) {
                               command->empty, command->empty == 1 ? " was" : "s were",
                               command->first_empty.name, command->first_empty.line);
     }
-    if (refused > 1) {
+    if (refused > 1 && command->csv != NULL) {
+        (void)esk_print_error(0, "%" PRIu64 " rows were not sent", refused);
+    } else if (refused > 1) {
         (void)esk_print_error(0, "%" PRIu64 " lines without a %s were not sent", refused,
                               command->takes_records              ? "record"
                               : command->producer.request.encodes ? "JSON value"
@@ -264,10 +283,28 @@ static int check_options(const struct esk_arguments *arguments) {
     return esk_binary_check(arguments);
 }
 
+static int run(struct command *command) {
+    struct eski_produce_state *producer = &command->producer;
+    int code = ESK_EXIT_DONE;
+    if (esk_arguments_given(producer->session->arguments, "csv")) {
+        producer->take_line = take_csv_line;
+        producer->take_end = take_csv_end;
+        code = eski_csv_input_create(producer, take_record, &command->csv);
+    }
+    if (code == ESK_EXIT_DONE) {
+        code = producer->request.is_conditional ? eski_produce_append(producer)
+                                                : eski_produce_run(producer);
+    }
+    int rest = warn_of_rest(command);
+    eski_csv_input_destroy(command->csv);
+    return eski_produce_finish(producer, code == ESK_EXIT_DONE ? rest : code);
+}
+
 int esk_produce(struct esk_session *session) {
     const struct esk_arguments *arguments = session->arguments;
     const struct esk_tool_value *headers = esk_arguments_value(arguments, "header");
-    int code = check_options(arguments);
+    int code = eski_csv_check_options(arguments, wants_encoding(arguments));
+    code = code == ESK_EXIT_DONE ? check_options(arguments) : code;
     if (code != ESK_EXIT_DONE) {
         return code;
     }
@@ -275,7 +312,8 @@ int esk_produce(struct esk_session *session) {
         arguments,
         "set the records' key; for that use --record-key, --key-separator or --key-field");
     struct esk_error error;
-    bool keeps_bytes = esk_arguments_number(arguments, "raw") != 0;
+    bool keeps_bytes =
+        esk_arguments_number(arguments, "raw") || esk_arguments_number(arguments, "csv");
     if (esk_lines_check(arguments->arguments + 1, arguments->count - 1, keeps_bytes, &error) !=
         ESK_OK) {
         return esk_print_error(ESK_EXIT_FAILED, "%s; nothing was sent", error.text);
@@ -316,8 +354,5 @@ int esk_produce(struct esk_session *session) {
                                       : 0;
     producer->request.is_conditional = esk_arguments_given(arguments, "expected-offset");
     producer->request.expected_offset = esk_arguments_number(arguments, "expected-offset");
-    code = producer->request.is_conditional ? eski_produce_append(producer)
-                                            : eski_produce_run(producer);
-    int rest = warn_of_rest(&command);
-    return eski_produce_finish(producer, code == ESK_EXIT_DONE ? rest : code);
+    return run(&command);
 }

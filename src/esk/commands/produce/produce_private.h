@@ -42,7 +42,11 @@ struct eski_produce_state {
     const char *topic;
     /* Handles one input line, usually by adding a record. Returns an enum esk_exit. */
     int (*take_line)(struct eski_produce_state *producer, struct esk_slice line);
+    /* Handles the end of the input, before the last request is sent. May be NULL. */
+    int (*take_end)(struct eski_produce_state *producer);
     struct esk_lines lines;
+    /* Where the next record begins. It is the last line read, unless take_line changes it. */
+    struct eski_input_line origin;
     struct esk_json_document *document; /* `document` and `arena` hold the current line's data. */
     struct esk_arena arena;
     struct esk_produce_request request;
@@ -65,6 +69,8 @@ struct eski_produce_state {
  * `topic` and `take_line`. */
 void eski_produce_init(struct eski_produce_state *producer, struct esk_session *session,
                        const char *const *paths, uint32_t path_count);
+/* Passes the line that was just read to take_line. */
+int eski_produce_take_line(struct eski_produce_state *producer, struct esk_slice line);
 /* Reads all lines and sends their records. */
 int eski_produce_run(struct eski_produce_state *producer);
 /* Reads all lines and sends their records as one conditional append. */
@@ -95,8 +101,9 @@ void eski_produce_forget(struct eski_produce_state *producer);
 /* Sends the pending records, if any. On failure, prints an error that names the affected input
  * lines. */
 int eski_produce_send(struct eski_produce_state *producer);
-/* Prints, after an interrupt, how many records were written and up to which input line. */
-void eski_produce_print_progress(const struct eski_produce_state *producer);
+/* Prints how many records were written and up to which input line, after a word such as
+ * "interrupted". */
+void eski_produce_print_progress(const struct eski_produce_state *producer, const char *event);
 
 /* State for the warnings about probably unintended input (hints.c). It starts zeroed. */
 

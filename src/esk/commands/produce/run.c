@@ -44,8 +44,7 @@ int eski_produce_add(struct eski_produce_state *producer, const struct esk_tool_
             return code;
         }
     }
-    producer->last =
-        (struct eski_input_line){esk_lines_name(&producer->lines), producer->lines.number};
+    producer->last = producer->origin;
     if (request->record_count == 0) {
         producer->first = producer->last;
     }
@@ -62,6 +61,13 @@ static bool await_end(const struct eski_produce_state *producer) {
     return esk_interrupt_poll(&poller, 1, LINGER_MS) > 0;
 }
 
+int eski_produce_take_line(struct eski_produce_state *producer, struct esk_slice line) {
+    esk_arena_reset(&producer->arena);
+    producer->origin =
+        (struct eski_input_line){esk_lines_name(&producer->lines), producer->lines.number};
+    return producer->take_line(producer, line);
+}
+
 int eski_produce_run(struct eski_produce_state *producer) {
     struct esk_error error;
     bool blocks = false;
@@ -70,8 +76,7 @@ int eski_produce_run(struct eski_produce_state *producer) {
         int code = ESK_EXIT_DONE;
         switch (esk_lines_next(&producer->lines, blocks, &line, &error)) {
         case ESK_LINES_LINE:
-            esk_arena_reset(&producer->arena);
-            code = producer->take_line(producer, line);
+            code = eski_produce_take_line(producer, line);
             blocks = false;
             break;
         case ESK_LINES_WAIT:
@@ -82,8 +87,9 @@ int eski_produce_run(struct eski_produce_state *producer) {
             blocks = true;
             break;
         case ESK_LINES_END:
+            code = producer->take_end && !esk_interrupted() ? producer->take_end(producer) : code;
             producer->is_at_end = true;
-            code = eski_produce_send(producer);
+            code = code == ESK_EXIT_DONE ? eski_produce_send(producer) : code;
             if (!esk_interrupted()) {
                 return code;
             }
@@ -97,7 +103,7 @@ int eski_produce_run(struct eski_produce_state *producer) {
             return code;
         }
     }
-    eski_produce_print_progress(producer);
+    eski_produce_print_progress(producer, "interrupted");
     return ESK_EXIT_FAILED;
 }
 

@@ -54,10 +54,10 @@ static void describe_done(const struct eski_produce_state *producer, char *text,
              producer->records == 1 ? " was" : "s were", *place ? ", up to " : "", place);
 }
 
-void eski_produce_print_progress(const struct eski_produce_state *producer) {
+void eski_produce_print_progress(const struct eski_produce_state *producer, const char *event) {
     char done[LINES_TEXT_BYTES * 2];
     describe_done(producer, done, sizeof(done));
-    (void)esk_print_error(0, "interrupted: %s; nothing after that was sent", done);
+    (void)esk_print_error(0, "%s: %s; nothing after that was sent", event, done);
 }
 
 /* Sets the progress message for an immediate exit by signal. `is_out` means that a request is in

@@ -1,0 +1,211 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps the meaning of the schema ids and GUIDs in imported records. Before any record is written,
+ * each one that a record names is compared with the broker's registry, or is given a replacement.
+ * Keys are never rewritten, because their bytes decide partitions, compaction and joins. */
+#include "esk/commands/export_private.h"
+
+/* Binary records may begin with any number, so the remembered ones need a limit. */
+#define NAMED_MAX 100000
+
+void eski_import_schemas_fini(struct eski_import_schemas *schemas) {
+    esk_schema_list_fini(&schemas->carried);
+    esk_schema_list_fini(&schemas->registry);
+    esk_map_fini(&schemas->named[false]);
+    esk_map_fini(&schemas->named[true]);
+    esk_map_fini(&schemas->rewrites);
+}
+
+void eski_import_schemas_note(struct eski_import_schemas *schemas,
+                              const struct esk_tool_record *record) {
+    for (int is_key = 0; is_key < 2; is_key++) {
+        struct esk_schema_frame frame;
+        if (!schemas->has_too_many[is_key] && esk_tool_record_frame(record, is_key, &frame)) {
+            esk_map_put(&schemas->named[is_key], frame.name, schemas);
+            schemas->has_too_many[is_key] = schemas->named[is_key].count == NAMED_MAX;
+        }
+    }
+}
+
+bool eski_import_schemas_names(const struct eski_import_schemas *schemas,
+                               const struct esk_tool_schema *schema, bool is_key, bool is_guid) {
+    uint8_t room[ESK_SCHEMA_NAME_BYTES_MAX];
+    struct esk_slice name = esk_tool_schema_name(schema, is_guid, room);
+    return name.size > 0 &&
+           (schemas->has_too_many[is_key] || esk_map_get(&schemas->named[is_key], name) != NULL);
+}
+
+static struct esk_schema_frame frame_of(struct esk_slice name) {
+    bool is_id = name.size == ESK_SCHEMA_FRAME_BYTES;
+    return (struct esk_schema_frame){.id = is_id ? esk_load_u32(name.data + 1) : 0,
+                                     .guid = is_id ? NULL : name.data + 1};
+}
+
+/* --- Comparing the ids with the registry --- */
+
+struct findings {
+    unsigned conflict_count;
+    bool has_key_conflict;
+    char unknown[ESK_SCHEMA_FRAME_TEXT_BYTES]; /* The first name that the registry lacks. */
+};
+
+static int compare(struct eski_import_schemas *schemas, struct esk_tool_schema *schema,
+                   struct esk_slice name, bool is_key, struct findings *findings) {
+    const struct esk_schema_frame frame = frame_of(name);
+    struct esk_tool_schema *there;
+    char text[ESK_SCHEMA_FRAME_TEXT_BYTES];
+    int code = esk_schema_list_fetch_named(&schemas->registry, &frame, &there);
+    if (code == ESK_EXIT_DONE && there == NULL && findings->unknown[0] == '\0') {
+        (void)esk_schema_frame_text(&frame, findings->unknown);
+    }
+    if (there != NULL && !esk_tool_schema_means_same(schema, there)) {
+        findings->conflict_count++;
+        findings->has_key_conflict |= is_key;
+        (void)esk_print_error(0,
+                              "the schema %s in %s means version %u of %s in the export, but "
+                              "another schema on this broker: version %u of %s",
+                              esk_schema_frame_text(&frame, text), is_key ? "keys" : "values",
+                              schema->version, schema->subject, there->version, there->subject);
+    }
+    return code;
+}
+
+static int compare_part(struct eski_import_schemas *schemas, bool is_key,
+                        struct findings *findings) {
+    struct esk_map seen = {0};
+    int code = ESK_EXIT_DONE;
+    for (size_t i = 0; code == ESK_EXIT_DONE && i < schemas->carried.count * 2; i++) {
+        struct esk_tool_schema *schema = schemas->carried.schemas[i / 2];
+        bool is_guid = i % 2;
+        uint8_t room[ESK_SCHEMA_NAME_BYTES_MAX];
+        struct esk_slice name = esk_tool_schema_name(schema, is_guid, room);
+        if (eski_import_schemas_names(schemas, schema, is_key, is_guid) &&
+            esk_map_put(&seen, name, schema) == NULL) {
+            code = compare(schemas, schema, name, is_key, findings);
+        }
+    }
+    esk_map_fini(&seen);
+    return code;
+}
+
+static bool has_option(const struct eski_import_schemas *schemas, const char *name) {
+    return esk_arguments_number(schemas->registry.retry->session->arguments, name) != 0;
+}
+
+static int judge(const struct eski_import_schemas *schemas, const struct findings *findings) {
+    if (findings->conflict_count == 0 || has_option(schemas, "allow-schema-conflicts")) {
+        return ESK_EXIT_DONE;
+    }
+    return esk_print_error(
+        ESK_EXIT_FAILED, "no record was written, because readers would misread them; %s",
+        findings->has_key_conflict
+            ? "keys are never rewritten, so import into a broker where their ids are free, or "
+              "accept the conflict with --allow-schema-conflicts"
+            : "--register-schemas registers the export's schemas and rewrites the ids in values");
+}
+
+/* An earlier release's export cannot be compared, so this only warns. */
+static int settle_old_export(struct eski_import_schemas *schemas) {
+    struct esk_slice name;
+    void *value;
+    size_t position = 0;
+    char text[ESK_SCHEMA_FRAME_TEXT_BYTES];
+    if (!esk_map_next(&schemas->named[false], &position, &name, &value)) {
+        return ESK_EXIT_DONE;
+    }
+    const struct esk_schema_frame frame = frame_of(name);
+    if (has_option(schemas, "register-schemas")) {
+        return esk_print_error(ESK_EXIT_FAILED,
+                               "this export is from an earlier esk, and has no schemas to "
+                               "register; export the topic again, or leave out --register-schemas");
+    }
+    return esk_print_error(ESK_EXIT_DONE,
+                           "this export is from an earlier esk, and has no schemas; if its values "
+                           "name schemas, check that those such as the %s mean the same here",
+                           esk_schema_frame_text(&frame, text));
+}
+
+/* --- Replacing the ids --- */
+
+static void plan_rewrites(struct eski_import_schemas *schemas) {
+    for (size_t i = 0; i < schemas->carried.count * 2; i++) {
+        const struct esk_tool_schema *schema = schemas->carried.schemas[i / 2];
+        bool is_guid = i % 2;
+        uint8_t room[ESK_SCHEMA_NAME_BYTES_MAX], new_room[ESK_SCHEMA_NAME_BYTES_MAX];
+        if (schema->copy == NULL || !eski_import_schemas_names(schemas, schema, false, is_guid)) {
+            continue;
+        }
+        struct esk_slice name = esk_tool_schema_name(schema, is_guid, room);
+        struct esk_slice new_name = esk_tool_schema_name(schema->copy, is_guid, new_room);
+        if (new_name.size == name.size &&
+            (schema->is_of_values || esk_map_get(&schemas->rewrites, name) == NULL)) {
+            esk_map_put(&schemas->rewrites, name, schema->copy);
+            schemas->digest = esk_slice_equal(name, new_name)
+                                  ? schemas->digest
+                                  : esk_hash128(new_name.data, name.size, schemas->digest).low;
+        }
+    }
+}
+
+void eski_import_schemas_rewrite(const struct eski_import_schemas *schemas,
+                                 struct esk_tool_record *record, struct esk_arena *arena) {
+    struct esk_schema_frame frame;
+    const struct esk_tool_schema *copy =
+        schemas->digest != 0 && esk_tool_record_frame(record, false, &frame)
+            ? esk_map_get(&schemas->rewrites, frame.name)
+            : NULL;
+    if (copy == NULL) {
+        return;
+    }
+    struct esk_slice *holder = &record->value;
+    for (size_t i = 0; i < record->header_count; i++) {
+        holder =
+            record->headers[i].value.data == frame.name.data ? &record->headers[i].value : holder;
+    }
+    uint8_t room[ESK_SCHEMA_NAME_BYTES_MAX];
+    uint8_t *bytes = memcpy(esk_arena_alloc(arena, holder->size), holder->data, holder->size);
+    memcpy(bytes, esk_tool_schema_name(copy, frame.guid != NULL, room).data, frame.name.size);
+    *holder = esk_slice(bytes, holder->size);
+}
+
+/* The keys' schemas are compared again, because only now must the registry have them. */
+static int register_all(struct eski_import_schemas *schemas, struct findings *findings) {
+    int code = eski_import_schemas_register(schemas);
+    if (code != ESK_EXIT_DONE) {
+        return esk_print_error(code, "no record was written");
+    }
+    plan_rewrites(schemas);
+    if (findings->unknown[0] == '\0') {
+        return ESK_EXIT_DONE;
+    }
+    *findings = (struct findings){0};
+    code = compare_part(schemas, true, findings);
+    if (code == ESK_EXIT_DONE && findings->unknown[0] != '\0') {
+        findings->conflict_count++;
+        findings->has_key_conflict = true;
+        (void)esk_print_error(0, "the schema of the keys cannot keep its %s on this broker",
+                              findings->unknown);
+    }
+    return code == ESK_EXIT_DONE ? judge(schemas, findings) : code;
+}
+
+int eski_import_schemas_settle(struct eski_import_schemas *schemas) {
+    struct findings findings = {0};
+    bool registers = has_option(schemas, "register-schemas");
+    if (schemas->is_old_export) {
+        return settle_old_export(schemas);
+    }
+    int code = compare_part(schemas, true, &findings);
+    code = code == ESK_EXIT_DONE && !registers ? compare_part(schemas, false, &findings) : code;
+    code = code == ESK_EXIT_DONE ? judge(schemas, &findings) : code;
+    if (code == ESK_EXIT_DONE && registers) {
+        return register_all(schemas, &findings);
+    }
+    if (code == ESK_EXIT_DONE && findings.unknown[0] != '\0') {
+        (void)esk_print_error(0,
+                              "records name the schema %s, which this broker lacks or hides from "
+                              "this key, so they cannot be decoded, or may be misread later; to "
+                              "bring the schemas, import into a new topic with --register-schemas",
+                              findings.unknown);
+    }
+    return code;
+}

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads one CSV file as spreadsheets save it, from pieces of any size: in UTF-8 or UTF-16, with any
+ * usual delimiter and line ending, and with titles, blank rows and empty columns. Does no I/O, and
+ * has a single owner. docs/reference/file-formats.md has the rules. */
+#ifndef ESK_ESK_CSV_READER_H
+#define ESK_ESK_CSV_READER_H
+
+#include "base/error.h"
+#include "base/memory.h"
+
+#define ESK_CSV_COLUMNS_MAX 16384                /* As in Excel and LibreOffice. */
+#define ESK_CSV_ROW_BYTES_MAX (64 * 1024 * 1024) /* The size of the largest record. */
+
+/* A member that is zero is detected. */
+struct esk_csv_options {
+    char delimiter;
+    uint64_t header_line;
+    const char *charset; /* A name for iconv. */
+};
+
+struct esk_csv_row {
+    const struct esk_slice *cells; /* In UTF-8, without quotes. */
+    size_t count;
+    uint64_t line, last_line;
+};
+
+enum esk_csv_event {
+    ESK_CSV_WAIT,    /* More input is needed, or the file has ended. */
+    ESK_CSV_HEADER,  /* The row has the names, which stay valid until the reader is destroyed. */
+    ESK_CSV_ROW,     /* The row has one cell for each name. */
+    ESK_CSV_BLANK,   /* Only the row's lines are set, as for the next two events. */
+    ESK_CSV_NOTE,    /* `error` says what else was skipped. */
+    ESK_CSV_BAD_ROW, /* `error` says why. Reading can go on. */
+    ESK_CSV_FAILED,  /* `error` says why and where. Reading cannot go on. */
+};
+
+struct esk_csv_reader;
+struct esk_csv_reader *esk_csv_reader_create(struct esk_csv_options options);
+void esk_csv_reader_destroy(struct esk_csv_reader *reader); /* Accepts NULL. */
+/* Copies the next bytes of the file. is_last means that no more follow. */
+void esk_csv_reader_feed(struct esk_csv_reader *reader, struct esk_slice bytes, bool is_last);
+/* Returns the next event. The row is valid until the next call. */
+enum esk_csv_event esk_csv_reader_next(struct esk_csv_reader *reader, struct esk_csv_row *row,
+                                       struct esk_error *error);
+char esk_csv_reader_delimiter(const struct esk_csv_reader *reader); /* Known after the header. */
+
+#endif

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Splits CSV (RFC 4180) into rows and cells, and finds a file's delimiter and header. Lines may end
+ * in LF, CR LF or CR. Does no I/O. */
+#ifndef ESK_ESK_CSV_SYNTAX_PRIVATE_H
+#define ESK_ESK_CSV_SYNTAX_PRIVATE_H
+
+#include "esk/csv/reader.h"
+
+/* Scans a text that grows. Set the members up to `line`, and zero the others. */
+struct eski_csv_scanner {
+    char delimiter;
+    bool skips_space;  /* A space after a delimiter belongs to the delimiter. */
+    bool unifies_ends; /* A line break in a cell becomes LF. */
+    size_t position;   /* The next byte of the text. */
+    uint64_t line;     /* The line of that byte, from 1. */
+
+    /* The last row, which is valid until the next scan: */
+    struct esk_csv_row row;
+    size_t filled_count; /* The cells that are not blank. */
+    bool has_quotes;
+    bool ends_in_cr;
+    const char *fault; /* Why the row is malformed, or NULL. */
+
+    /* Internal state: */
+    int state;
+    bool is_after_cr;
+    struct esk_buffer bytes, cells;
+};
+/* Scans to the end of a row, and returns false if the text has no further complete row. is_whole
+ * means that the text will not grow. */
+bool eski_csv_scan(struct eski_csv_scanner *scanner, struct esk_slice text, bool is_whole);
+void eski_csv_scanner_fini(struct eski_csv_scanner *scanner);
+/* Returns whether the last row has nothing but delimiters and spaces. */
+bool eski_csv_is_blank(const struct eski_csv_scanner *scanner);
+
+/* Fills in the options' missing delimiter and header line from the beginning of a file, and sets
+ * *title_count to the rows above the header that it decided to skip. Returns ESK_ERR_AGAIN if it
+ * needs more text, and ESK_ERR_INVALID if the file is ambiguous. */
+enum esk_err eski_csv_detect(struct esk_slice text, bool is_whole, struct esk_csv_options *options,
+                             unsigned *title_count, struct esk_error *error);
+
+#endif
