@@ -10,6 +10,7 @@ import { sparkline } from './plot.js';
 import { jobsPanel } from './queue.js';
 import { seekDialog } from './seek.js';
 import { Table } from './table.js';
+import { second } from './time.js';
 import { announce, badge, curlBox, facts, heading, link, soft, writeButton } from './widgets.js';
 
 export const GROUPS = { path: '/groups', query: { totals: 1 } };
@@ -117,6 +118,15 @@ const MEMBER_COLUMNS = [
   { title: 'Assignment', cell: assignmentOf },
 ];
 
+const REBALANCE_COLUMNS = [
+  { title: 'Time', width: 12, cell: event => second(event.time_ms) },
+  { title: 'Generation', kind: 'number', width: 8, cell: event => event.generation },
+  { title: 'Cause', kind: 'main', cell: ({ cause, reason }) =>
+    [cause.replaceAll('_', ' '), reason && soft(` (${reason})`)] },
+  ...MEMBER_COLUMNS.slice(1, 3),
+  { title: 'Member', kind: 'minor', cell: event => event.member_id ?? soft('–') },
+];
+
 export function groupPage(page) {
   if (!isReachable(page.name)) {
     return [heading(page.name),
@@ -130,6 +140,10 @@ export function groupPage(page) {
     { label: 'Members', columns: MEMBER_COLUMNS, keyOf: member => member.member_id });
   const partitions = new Table(page, { label: 'Partitions', columns: PARTITION_COLUMNS,
     keyOf: row => `${row.topic}/${row.partition}`, sort: '-lag' });
+
+  const rebalances = new Table(page, { label: 'Last rebalances', columns: REBALANCE_COLUMNS,
+    keyOf: event => `${event.time_ms} ${event.cause} ${event.member_id}` });
+  const history = h('div.stack', h('h2', 'Last rebalances'), rebalances.node);
 
   const remove = () => removalDialog({
     label: 'Delete group',
@@ -157,9 +171,12 @@ export function groupPage(page) {
       { empty: 'The group has no members, so its offsets can be moved.' });
     partitions.show(group.partitions,
       { empty: 'The group has no committed offsets for topics that you may read.' });
+    rebalances.show(group.rebalances ?? []);
+    history.hidden = !group.rebalances;
   }
 
   const body = panel(page, { request, show, polls: true }, summary, jobs,
-    h('h2', 'Members'), members.node, h('h2', 'Partitions'), partitions.node, curlBox({}, request));
+    h('h2', 'Members'), members.node, h('h2', 'Partitions'), partitions.node, history,
+    curlBox({}, request));
   return [heading(page.name, actions), body];
 }

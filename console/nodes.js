@@ -23,6 +23,12 @@ const TROUBLES = [
 const nameOf = ({ topic, partition }) => `${topic} / ${partition}`;
 const toneOf = ({ health }) => ({ alive: 'good', dead: 'bad' })[health] ?? 'warn';
 
+function kafkaAddresses({ kafka, listeners = [] }) {
+  const all = listeners.filter(each => each.protocol === 'kafka');
+  return all.length > 1 ? all.map(each => `${each.name}: ${each.address}`)
+    : [all[0]?.address ?? kafka ?? '–'];
+}
+
 function verdicts({ nodes, partitions }) {
   const found = [
     ...nodes.filter(each => each.health !== 'alive').map(each =>
@@ -59,6 +65,7 @@ export function nodesPanel(page) {
       { title: 'Health', kind: 'bare', width: 7, cell: row => badge(toneOf(row), row.health) },
       text('State', 'state', 7), text('Name', 'name'), text('Rack', 'rack'),
       text('Address', 'address'), text('HTTP', 'http'),
+      { title: 'Kafka', cell: row => kafkaAddresses(row).map(each => h('div', each)) },
       figure('Replicas', 'replicas'), figure('Leaders', 'leaders'),
       { title: 'Version',
         cell: row => row.version ? [row.version, h('span.minor', ` (${row.commit})`)] : '–' },

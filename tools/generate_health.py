@@ -38,6 +38,9 @@ SOURCE = """/* SPDX-License-Identifier: Apache-2.0 */
 
 const struct esk_reason_description esk_reason_table[ESK_REASON_COUNT] = {{
 {rows}}};
+
+const struct esk_limit_warning esk_limit_warning_table[] = {{
+{limits}}};
 """
 
 DOCUMENT = """<!-- Made from definitions/health.toml by tools/generate_health.py; do not edit. -->
@@ -50,7 +53,13 @@ warnings and count the rest; `esk status --all` shows up to five of each reason.
 
 | reason | severity | cause | effect | remedy |
 |---|---|---|---|---|
-{rows}"""
+{rows}
+## What only the alert rules report
+
+Each of [the supplied alert rules](../../monitoring/prometheus-rules.yml) has a reason above, except
+for those that need the history in Prometheus:
+{history}.
+"""
 
 
 def check(row: Row, rows: list[Row]) -> None:
@@ -81,6 +90,24 @@ def source_row(row: Row) -> str:
     return "    {" + ", ".join(f".{name} = {value}" for name, value in fields.items()) + "},\n"
 
 
+def limit_row(limit: Row) -> str:
+    refusal = "NULL" if "reasons" in limit else json.dumps(limit["refusal"])
+    remedy = f"{limit['remedy']} See {limit['shown_by']}."
+    return f"    {{{limit.get('warn_percent', 0)}, {refusal}, {json.dumps(remedy)}}},\n"
+
+
+def alerts_text(alerts: list[Row], limits: list[Row], rows: list[Row]) -> str:
+    """Raises ValueError unless each alert rule has reasons in the status or needs history."""
+    names = {row["name"] for row in rows}
+    for rule in alerts:
+        if bool(rule.get("reasons")) == bool(rule.get("needs_history")):
+            raise ValueError(f"the alert {rule['name']} needs either reasons or needs_history")
+    for rule in alerts + limits:
+        if unknown := set(rule.get("reasons", [])) - names:
+            raise ValueError(f"{rule['name']}: {', '.join(sorted(unknown))} is no health reason")
+    return ", ".join(f"`Esker{rule['name']}`" for rule in alerts if rule.get("needs_history"))
+
+
 def page_text(row: Row, field: str) -> str:
     subject = "a topic" if "partitions" in row else "a node"
     text = NUMBER.sub(r"\1", BRACKETS.sub("", row[field]))
@@ -101,6 +128,11 @@ def generate(root: pathlib.Path) -> dict[str, str]:
     for row in rows:
         check(row, rows)
     codes = "".join(f"    ESK_REASON_{row['name'].upper()},\n" for row in rows)
+    limits = tomllib.loads((root / "definitions/limits.toml").read_text("utf-8"))["limit"]
+    alerts = tomllib.loads((root / "definitions/metrics.toml").read_text("utf-8"))["alert"]
+    source = SOURCE.format(rows="".join(map(source_row, rows)),
+                           limits="".join(map(limit_row, limits)))
+    page = DOCUMENT.format(rows="".join(map(page_row, rows)),
+                           history=alerts_text(alerts, limits, rows))
     return {"broker/report/health_table.h": HEADER.format(codes=codes),
-            "broker/report/health_table.c": SOURCE.format(rows="".join(map(source_row, rows))),
-            "docs/reference/health.md": DOCUMENT.format(rows="".join(map(page_row, rows)))}
+            "broker/report/health_table.c": source, "docs/reference/health.md": page}

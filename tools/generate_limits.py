@@ -97,7 +97,7 @@ def load(text: str) -> list[Row]:
     limits: list[Row] = tomllib.loads(text).get("limit", [])
     names = [limit.get("name", "?") for limit in limits]
     for name, limit in zip(names, limits, strict=True):
-        if not REQUIRED <= set(limit) <= REQUIRED | {"warn_percent"}:
+        if not REQUIRED <= set(limit) <= REQUIRED | {"warn_percent", "reasons"}:
             raise Invalid(f"{name}: needs {', '.join(sorted(REQUIRED))}; may have warn_percent")
         if not re.fullmatch(r"[a-z][a-z_]*", name) or names.count(name) > 1:
             raise Invalid(f"{name}: the name must be unique and in small letters")

@@ -35,8 +35,8 @@ static void log_open(const struct esk_listeners *listeners, const struct esk_lis
     }
 }
 
-/* Opens one listener. In a cluster, *advertised becomes its address for clients, which the caller
- * frees. */
+/* Opens one listener. *advertised becomes its address for clients, which the caller frees. In a
+ * standalone broker, only a configured Kafka address is advertised. */
 static enum esk_err open_one(const struct esk_listeners *listeners,
                              const struct esk_listener_plan *plan, char **advertised,
                              struct esk_error *error) {
@@ -57,6 +57,8 @@ static enum esk_err open_one(const struct esk_listeners *listeners,
                           ? esk_text_copy(settings.advertised)
                           : esk_node_advertised_address(listeners->node_address, settings.bind,
                                                         addresses.texts[0]);
+    } else if (plan->protocol == ESK_PROTOCOL_KAFKA && settings.advertised != NULL) {
+        *advertised = esk_text_copy(settings.advertised);
     }
     for (uint32_t i = 0; i < addresses.count; i++) {
         log_open(listeners, plan, addresses.texts[i]);
@@ -109,7 +111,7 @@ enum esk_err esk_listeners_open(const struct esk_listeners *listeners, struct es
         }
     }
     err = err == ESK_OK ? esk_server_accept(listeners->server, error) : err;
-    if (err == ESK_OK && listeners->node_address != NULL) {
+    if (err == ESK_OK) {
         advertise(listeners, addresses);
     }
     for (uint32_t i = 0; i < plans->count; i++) {

@@ -598,9 +598,7 @@ static void record_expiry(struct startup *startup) {
     uint64_t until_ms = (uint64_t)esk_tls_until_ms(&startup->tls);
     esk_counter_set(&startup->certificate_expiry_ns, until_ms * ESK_NS_PER_MS);
     if (startup->broker != NULL) {
-        esk_broker_set_condition(startup->broker, ESK_CONDITION_CERTIFICATE_EXPIRED,
-                                 until_ms != 0 &&
-                                     (int64_t)until_ms <= esk_wall_ms(startup->platform));
+        esk_broker_set_certificate_end(startup->broker, (int64_t)until_ms);
     }
 }
 

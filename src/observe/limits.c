@@ -2,16 +2,21 @@
 #include "observe/limits.h"
 
 #include "observe/exposition.h"
+#include "observe/limit_status.h"
 #include "observe/log.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
 #define LOG_INTERVAL_MS 10000
+#define REFUSAL_PAUSE_MS 60000
 
 static struct limit_state {
     atomic_uint_fast64_t used, peak, max, refusals;
     atomic_int_fast64_t logged_ms; /* When the last warning was logged; 0 if never. */
+    /* The latest refusals without a pause, and the count before them. */
+    atomic_int_fast64_t first_refusal_ms, last_refusal_ms;
+    atomic_uint_fast64_t earlier_refusals;
 } states[ESK_LIMIT_COUNT];
 
 static _Atomic(const struct esk_log *) limit_log;
@@ -28,6 +33,10 @@ void esk_limit_refuse(enum esk_limit limit) {
         return;
     }
     int64_t now_ms = log->wall_ms(log->context);
+    if (imaxabs(now_ms - atomic_exchange(&state->last_refusal_ms, now_ms)) > REFUSAL_PAUSE_MS) {
+        atomic_store(&state->first_refusal_ms, now_ms);
+        atomic_store(&state->earlier_refusals, refusals - 1);
+    }
     int_fast64_t logged_ms = atomic_load(&state->logged_ms);
     bool is_due = logged_ms == 0 || imaxabs(now_ms - logged_ms) >= LOG_INTERVAL_MS;
     if (is_due && atomic_compare_exchange_strong(&state->logged_ms, &logged_ms, now_ms)) {
@@ -38,6 +47,17 @@ void esk_limit_refuse(enum esk_limit limit) {
                 esk_field_u64("refusals", refusals));
         free(text);
     }
+}
+
+struct esk_limit_status esk_limit_status_of(enum esk_limit limit) {
+    struct limit_state *state = &states[limit];
+    uint64_t earlier_refusals = atomic_load(&state->earlier_refusals);
+    return (struct esk_limit_status){
+        .usage = {atomic_load(&state->used), atomic_load(&state->max)},
+        .refusal_count = atomic_load(&state->refusals) - earlier_refusals,
+        .first_refusal_ms = atomic_load(&state->first_refusal_ms),
+        .last_refusal_ms = atomic_load(&state->last_refusal_ms),
+    };
 }
 
 void esk_limit_set(enum esk_limit limit, uint64_t used, uint64_t max) {

@@ -343,8 +343,8 @@ void esk_queue_window_drop_removed(struct esk_queue_window *window, uint64_t hol
 }
 
 /* Returns how many records that were never delivered may be acquired. */
-static uint64_t room_of(const struct esk_queue_window *window,
-                        const struct esk_queue_limits *rules) {
+uint64_t esk_queue_window_room(const struct esk_queue_window *window,
+                               const struct esk_queue_limits *rules) {
     const struct esk_queue_counts counts = esk_queue_window_counts(window);
     uint64_t used = esk_queue_counts_sum(counts) - ESK_MIN(counts.delayed, rules->delayed_max);
     return rules->pending_max - ESK_MIN(rules->pending_max, used);
@@ -387,7 +387,7 @@ void esk_queue_window_acquire(struct esk_queue_window *window, const struct esk_
             lock_run(&window->runs[at], rules, acquisition, ranges);
         }
     }
-    uint64_t room = room_of(window, rules);
+    uint64_t room = esk_queue_window_room(window, rules);
     uint64_t end = ESK_MIN(log_end, window->next_offset + ESK_MIN(room, acquisition->records_left));
     if (end > window->next_offset) {
         insert_run(window, window->count,

@@ -149,6 +149,9 @@ struct esk_queue_acquisition {
     /* When released records become available again; 0 applies the group's back-off. */
     uint64_t available_ms;
 };
+/* Returns how many more records may be unfinished. */
+uint64_t esk_queue_window_room(const struct esk_queue_window *window,
+                               const struct esk_queue_limits *rules);
 /* Locks available records at the offsets [log_start, log_end), oldest first, and appends their
  * struct esk_queue_range to `ranges`. A record's last delivery, if it is at least the third, is
  * acquired alone, so that a record that crashes its consumer does not use up its neighbours'

@@ -27,10 +27,10 @@ class Authority(Pair):
     def __init__(self, folder, name="authority"):
         self.folder = pathlib.Path(folder)
         self.folder.mkdir(exist_ok=True)
-        pair = self._make(name, ["ca", "cert_signing_key", "expiration_days = 2"], issuer=None)
+        pair = self._make(name, ["ca", "cert_signing_key", "expiration_days = 30"], issuer=None)
         super().__init__(pair.certificate, pair.key)
 
-    def server(self, name="localhost", dates=("expiration_days = 2",), key_type="ecdsa"):
+    def server(self, name="localhost", dates=("expiration_days = 30",), key_type="ecdsa"):
         lines = [f'dns_name = "{name}"', 'ip_address = "127.0.0.1"', "tls_www_server",
                  "signing_key", *dates]
         return self._make(name, lines, self, key_type)
@@ -40,7 +40,7 @@ class Authority(Pair):
                                   'expiration_date = "2021-01-01 00:00:00"'))
 
     def client(self, name="client"):
-        return self._make(name, ["tls_www_client", "signing_key", "expiration_days = 2"], self)
+        return self._make(name, ["tls_www_client", "signing_key", "expiration_days = 30"], self)
 
     def _make(self, name, lines, issuer, key_type="ecdsa"):
         number = next(self._numbers)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Staged incidents, for the tests of esk status and of the console's overview."""
 import dataclasses
+import re
 import shutil
 import subprocess
 from collections.abc import Callable
@@ -8,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from harness import bucket, small_disks
+from harness import bucket, dead_letters, members, queues, small_disks
 from harness.broker import TIMEOUT_S, esk_binary
 from harness.certificates import Authority
 from harness.transactions import Producer
@@ -191,7 +192,147 @@ def unreachable_object_store(fixture: Fixture) -> Incident:
                     lambda: bucket.objects(client))
 
 
+def raise_retention(client: Any, topic: str) -> None:
+    assert client.put(f"/topics/{topic}/config", {"retention_bytes": 10**9}).status == 200
+
+
+def overtaken_group(fixture: Fixture) -> Incident:
+    broker, client = fixture("broker"), fixture("client")
+    client.create_topic("orders")
+    client.produce("orders", *"abcde")
+    commit(client, "archiver", 1)
+    assert client.post("/topics/orders/trim", {"partition": 0, "offset": 4}).status == 200
+    return Incident(broker, "Retention or a trim has deleted 3 records before the group archiver",
+                    "The group never gets those", "Start, speed up or add consumers",
+                    lambda _: commit(client, "archiver", 5),
+                    lambda: client.get("/groups/archiver").json["lag"] == 0)
+
+
+def group_near_retention(fixture: Fixture) -> Incident:
+    broker, client = fixture("broker"), fixture("client")
+    client.create_topic("orders", retention_bytes=10000)
+    client.produce("orders", "first", "v" * 9000)
+    commit(client, "archiver", 0)
+
+    def repair(_: str) -> None:
+        raise_retention(client, "orders")
+        commit(client, "archiver", 1)
+
+    return Incident(broker, r"The group archiver is behind by 9\d % of the retention of partition "
+                    "0 of orders", "Records that it has not finished can be deleted",
+                    "Start, speed up.*raise the topic's retention", repair,
+                    lambda: client.get("/groups/archiver").json["retention_percent"] == 0)
+
+
+def hot_partition(fixture: Fixture) -> Incident:
+    broker, client = fixture("broker"), fixture("client")
+    client.create_topic("orders", 4)
+    client.produce("orders", *({"value": "v", "partition": p} for p in [0] * 270 + [1, 2, 3] * 10))
+    commit(client, "billing", 0)
+    commit(client, "billing", 50)
+    return Incident(broker, "The group billing lags in partition 0 of orders, which gets 90 %",
+                    "Records there have waited.*more consumers cannot", "Speed up that consumer",
+                    lambda _: commit(client, "billing", 270),
+                    lambda: client.get("/groups/billing").json["lag"] == 30)
+
+
+def slow_consumer(fixture: Fixture) -> Incident:
+    """Does what Kafka's clients do after they have exceeded max.poll.interval.ms."""
+    broker = fixture("make_broker")("--group-initial-delay", "0s")
+    kafka, is_repaired = broker.kafka(), []
+
+    def come_and_go() -> None:
+        if not is_repaired:
+            [member] = members.settle(members.Member(kafka, "billing"))
+            kafka.call("LeaveGroup", 5, GroupId="billing",
+                       Members=[{"MemberId": member.id, "Reason": "poll timeout"}])
+
+    def is_listed() -> bool:
+        return "left_and_returned" in broker.esk("group", "describe", "billing").stdout
+
+    return Incident(broker, r"The group billing keeps rebalancing: its member test \(127.0.0.1\) "
+                    r"left the group \(poll timeout\) and came back without a restart",
+                    "Each time, the partitions", "A consumer does that.*which is 60 seconds",
+                    is_repaired.append, is_listed, come_and_go)
+
+
+def make_queue(client: Any, *jobs: str) -> None:
+    client.create_topic("jobs")
+    queues.take(client)
+    client.produce("jobs", *jobs)
+
+
+def queue_without_workers(fixture: Fixture) -> Incident:
+    broker, client = fixture("broker"), fixture("client")
+    make_queue(client, "a", "b")
+    return Incident(broker, "No worker of the queue workers asks for the jobs in jobs",
+                    f"Jobs have waited for {TIME}", "Start or restart its workers",
+                    lambda _: queues.ack(client, queues.take(client)),
+                    lambda: not dead_letters.counts(client))
+
+
+def full_queue(fixture: Fixture) -> Incident:
+    broker, client = fixture("broker"), fixture("client")
+    make_queue(client, *"v" * 101)
+    broker.esk("queue", "config", "workers", "share.partition.max.record.locks=100")
+    queues.take(client, 200)
+
+    def repair(_: str) -> None:
+        broker.esk("queue", "config", "workers", "share.partition.max.record.locks=200")
+
+    return Incident(broker, "The queue workers has stopped delivering from partition 0 of jobs, "
+                    r".*\(100 in flight, 0 delayed\)", "The other jobs there have waited",
+                    "Make the workers acknowledge", repair, lambda: queues.take(client)["records"])
+
+
+def blocked_dead_letters(fixture: Fixture) -> Incident:
+    broker, client = fixture("broker"), fixture("client")
+    make_queue(client, "a")
+    dead_letters.enable(client)
+    dead_letters.allow_letters(client, False)
+    queues.ack(client, queues.take(client), "reject")
+    return Incident(broker, "The queue workers cannot write its dead letters: .*dlq.jobs",
+                    "Failed jobs stay unfinished", "Correct that error",
+                    lambda _: dead_letters.allow_letters(client, True),
+                    lambda: dead_letters.letters(client))
+
+
+def overtaken_queue(fixture: Fixture) -> Incident:
+    broker, client = fixture("broker"), fixture("client")
+    make_queue(client, *"abc")
+    assert client.post("/topics/jobs/trim", {"partition": 0, "offset": 3}).status == 200
+    return Incident(broker, "Retention or a trim has deleted 3 jobs before the queue workers had",
+                    "No worker will get these jobs", "Start or add workers",
+                    lambda _: queues.take(client), lambda: dead_letters.counts(client))
+
+
+def wrong_kafka_address(fixture: Fixture) -> Incident:
+    address = fixture("make_cluster")(0).reserve_address()
+    broker = fixture("make_broker")("--advertise-kafka", address)
+    kafka = [broker.kafka()]
+
+    def repair(_: str) -> None:
+        tried = broker.esk("cluster", "nodes", "--try-kafka", check=False)
+        assert tried.returncode == 1 and re.search(f"{address} +Connection refused", tried.stdout)
+        kafka.clear()
+
+    def look_up() -> None:
+        for connection in kafka:
+            connection.call("FindCoordinator", 3, Key="billing")
+
+    def works() -> bool:
+        broker.restart("--bind-kafka", address)
+        return "answers" in broker.esk("cluster", "nodes", "--try-kafka").stdout
+
+    return Incident(broker, rf"The Kafka client test \(127.0.0.1\) has been sent to the broker at "
+                    f"{address} again and again", "If it cannot reach that address",
+                    "Run .?esk cluster nodes --try-kafka", repair, works, look_up)
+
+
 INCIDENTS = [dead_node, two_dead_nodes, pytest.param(full_disk, marks=pytest.mark.root),
              pytest.param(slow_disk, marks=pytest.mark.hooks),
              pytest.param(slow_disk_of_a_single_broker, marks=pytest.mark.hooks),
-             expired_certificate, stuck_consumer, hanging_transaction, unreachable_object_store]
+             expired_certificate, stuck_consumer, hanging_transaction, unreachable_object_store,
+             overtaken_group, group_near_retention, hot_partition, slow_consumer,
+             queue_without_workers, full_queue, blocked_dead_letters, overtaken_queue,
+             wrong_kafka_address]

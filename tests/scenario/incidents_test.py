@@ -5,7 +5,13 @@ import re
 import pytest
 
 from harness.certificates import Authority
-from harness.incidents import INCIDENTS, commit, hanging_transaction, stuck_consumer
+from harness.incidents import (
+    INCIDENTS,
+    commit,
+    hanging_transaction,
+    queue_without_workers,
+    stuck_consumer,
+)
 from harness.transactions import Producer
 from harness.waiting import until
 
@@ -28,7 +34,7 @@ def test_the_status_explains_an_incident(request, stage):
     until(lambda: re.search("verdict +healthy\nproduces +accepted", status()), lambda: shown)
 
 
-@pytest.mark.parametrize("stage", [stuck_consumer, hanging_transaction])
+@pytest.mark.parametrize("stage", [stuck_consumer, hanging_transaction, queue_without_workers])
 def test_a_short_wait_is_no_problem(request, stage):
     assert "healthy\n" in stage(request.getfixturevalue).broker.esk("status").stdout
 

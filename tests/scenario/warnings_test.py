@@ -1,188 +1,261 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Where the broker or esk cannot do what was probably meant, they say so."""
+"""What raises the status's warnings and what does not. incidents_test.py checks their remedies."""
+import contextlib
 import json
-import subprocess
+import pathlib
+import re
+import resource
+import shutil
+import socket
+import tomllib
 
 import pytest
 
-from harness.broker import TIMEOUT_S, esk_binary
+from harness import dead_letters, members, mirrors, queues, served, small_disks
+from harness.access import Admin
 from harness.certificates import Authority
-from harness.kafka import frame
-from harness.kafka_errors import Errors
-from harness.transactions import Producer
+from harness.incidents import commit, make_queue
+from harness.kafka import KafkaClient, batch
+from harness.waiting import until
 
-WARNING = "X-Es-Warning"
-CONSUMED = '{"partition":0,"offset":0,"timestamp_ms":5,"key":"u1","value":"a"}'
-
-
-@pytest.fixture
-def client(broker):
-    client = broker.client()
-    client.create_topic("t")
-    return client
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+NO_DELAY = "--group-initial-delay", "0s"
 
 
-def stored(client):
-    return [(record["key"], record["value"]) for record in client.consume("t")["records"]]
+def warnings(broker, stuck_after_ms=300000):
+    """Maps each reason to its worst case."""
+    with contextlib.closing(broker.client()) as client:
+        health = client.get(f"/status?stuck_after_ms={stuck_after_ms}").json["health"]
+    return {each["reason"]: each for each in reversed(health.get("problems", []))}
 
 
-def open_transaction(kafka, name, topic="t"):
-    producer = Producer(kafka, name)
-    assert producer.send(topic, "uncommitted") == Errors.NONE
-    return producer
+def cause(broker, reason, stuck_after_ms=300000):
+    return until(lambda: warnings(broker, stuck_after_ms).get(reason),
+                 lambda: warnings(broker, stuck_after_ms))["cause"]
 
 
-def test_export_and_consume_name_the_transaction_that_they_stop_at(broker, client, data_root):
-    client.create_topic("other")
-    client.produce("t", "before")
-    open_transaction(broker.kafka(), "elsewhere", "other")
-    producer = open_transaction(broker.kafka(), "billing/7")
-    client.produce("t", "behind")
-    export = broker.esk("topic", "export", "t", str(data_root / "export"), "--json")
-    assert json.loads(export.stdout) == {"records": 1, "offsets_behind_transactions": 2}
-    consume = broker.esk("consume", "t")
-    assert consume.stdout == "before\n"
-    for result, done in (export, "exported"), (consume, "read"):
-        assert f"t/0: offsets 1 to 2 were not {done}" in result.stderr
-        assert "transaction 'billing/7'" in result.stderr and "elsewhere" not in result.stderr
-    assert client.get("/topics/t/partitions").json["open_transactions"] == \
-        [{"partition": 0, "stable_offset": 1}]
-    assert broker.esk("consume", "t", "--isolation", "read_uncommitted").stderr == ""
-    assert producer.end(False) == Errors.NONE
-    client.consume("t", offset=1, wait_ms=30000)
-    assert broker.esk("topic", "export", "t", str(data_root / "whole")).stderr == ""
+def test_each_alert_rule_has_a_reason_or_needs_history():
+    def table(name):
+        return tomllib.loads((ROOT / "definitions" / f"{name}.toml").read_text("utf-8"))
+
+    reasons = {row["name"] for row in table("health")["reason"]}
+    alerts = {row["name"]: row for row in table("metrics")["alert"]}
+    for row in table("limits")["limit"]:
+        name = "Limit" + row["name"].title().replace("_", "")
+        alerts[name] = {"reasons": row.get("reasons", ["limit_refusing"])}
+    rules = (ROOT / "monitoring" / "prometheus-rules.yml").read_text("utf-8")
+    page = (ROOT / "docs" / "reference" / "health.md").read_text("utf-8")
+    assert set(re.findall(r"- alert: Esker(\w+)", rules)) == set(alerts)
+    for name, alert in alerts.items():
+        if alert.get("needs_history"):
+            assert re.search(r"\[\d+[mhd]\]", alert["expression"]), name
+            assert f"`Esker{name}`" in page
+        else:
+            assert alert["reasons"] and set(alert["reasons"]) <= reasons, name
 
 
-def test_a_reader_is_told_of_a_transaction_but_not_its_id(make_broker):
-    broker = make_broker("--auth", "required")
-    broker.admin().create_topic("t")
-    key = {"name": "k", "acls": [{"action": "write", "topic_prefix": "t"}]}
-    secret = broker.admin().post("/admin/keys", key).json["secret"]
-    kafka = broker.kafka()
-    kafka.call("SaslHandshake", 1, Mechanism="PLAIN")
-    kafka.call("SaslAuthenticate", 2, AuthBytes=f"\0k\0{secret}".encode())
-    open_transaction(kafka, "billing")
-    told = broker.esk("consume", "t", "--key", secret).stderr
-    assert "after an open transaction" in told and "admin" in told and "billing" not in told
-    assert broker.esk("produce", "t", "--key", secret, stdin="a\n").stderr == ""
+def test_deleted_records_stay_in_the_status_and_out_of_the_rate(cluster):
+    client = cluster[1].client()
+    client.create_topic("orders")
+    client.produce("orders", *"v" * 1000)
+    commit(client, "archiver", 0)
+    assert client.post("/topics/orders/trim", {"partition": 0, "offset": 777}).status == 200
+    until(lambda: client.get("/groups/archiver").json["removed_records"] == 777)
+    commit(client, "archiver", 779)
+    assert 0 < client.get("/groups/archiver").json["consumed_per_s"] <= 2
+    for node in cluster:
+        assert "deleted 777 records before the group archiver" in cause(node, "group_overtaken")
+    until(lambda: "group_overtaken" not in warnings(cluster[1], 1))
 
 
-def test_the_key_option_is_not_the_records_key(broker, client):
-    told = broker.esk("produce", "t", "--key", "user-1", stdin="a\n").stderr
-    assert "--record-key" in told and "user-1" not in told
-    assert broker.esk("produce", "t", "--record-key", "user-1", stdin="b\n").stderr == ""
-    assert stored(client) == [(None, "a"), ("user-1", "b")]
-    assert broker.esk("produce", "t", "--record-key", "k", "--records", check=False).returncode == 2
+def test_the_progress_of_a_redrive_is_no_stuck_group(broker, client):
+    make_queue(client, "a")
+    dead_letters.enable(client)
+    queues.ack(client, queues.take(client), "reject")
+    dead_letters.wait_for_dead(client, 1)
+    broker.esk("queue", "redrive", "workers")
+    queues.ack(client, queues.take(client), "reject")
+    dead_letters.wait_for_dead(client, 2)
+    control = {"topic": "dlq.jobs", "partition": 0, "offset": 1}
+    assert client.post("/groups/reader/commit", control).status == 200
+    assert client.get("/groups/workers.redrive").json["lag"] > 0
+    cause(broker, "group_stuck", 1)
+    assert b"redrive" not in client.get("/status?stuck_after_ms=1").body
 
 
-def test_json_that_is_stored_as_plain_lines_gets_one_warning(broker, client):
-    written = []
-    for lines, warning in [
-        (["[", CONSUMED + ",", CONSUMED, "]"], "line 1 begins a JSON array"),
-        ([f"[{CONSUMED}]"], "line 1 is a JSON array of records"),
-        (['{"key":"u1","value":"a"}'] * 2, "line 1 looks like a record"),
-        (["// exported", CONSUMED], "line 2 looks like a record"),
-        (['{"sensor":1,"value":2}', "[1,2]", "[info] started"], None),
-    ]:
-        told = broker.esk("produce", "t", "--json", stdin="\n".join(lines)).stderr.splitlines()
-        assert [warning in line and "--records" in line for line in told] == [True] * bool(warning)
-        written += lines
-    assert stored(client) == [(None, line) for line in written]
-    assert broker.esk("produce", "t", "--json", "--raw", stdin=CONSUMED).stderr == ""
-    told = broker.esk("produce", "t", "--records", stdin='{"value":"a","partiton":0}\n' * 2).stderr
-    assert told.count("partiton is ignored, perhaps partition is meant") == 1
+def test_busy_workers_and_delayed_jobs_raise_no_warning(broker, client):
+    make_queue(client, "long", "next")
+    taken = queues.take(client, 1)
+    until(lambda: client.get("/groups/workers").json["lag_ms"] > 5)
+    assert not warnings(broker, 1)
+    queues.ack(client, taken, "release", delay_ms=600000)
+    cause(broker, "queue_without_workers", 1)
+    queues.ack(client, queues.take(client))
+    until(lambda: client.get("/groups/workers").json["lag_ms"] > 20)
+    assert not warnings(broker, 1)
 
 
-def test_http_names_what_it_ignores_in_a_header(client):
-    def produce(query="", **fields):
-        answer = client.post("/topics/t/produce" + query, {"records": [{"value": "v"}]} | fields)
-        assert answer.status == 200
-        return answer.headers[WARNING]
-
-    assert produce() is None and produce(records=[json.loads(CONSUMED)]) is None
-    assert produce(records=[{"value": "v"}, {"value": "v", "partiton": 2, "zzzzzzzz": 1}]) == (
-        "unknown field records[1].partiton was ignored, perhaps partition is meant; "
-        "unknown field records[1].zzzzzzzz was ignored")
-    assert "perhaps producer_id is meant" in produce(producerid="p")
-    assert produce("?partition=2") == "unknown parameter partition was ignored"
-    assert produce(**{"a\r\nX-Other: é": 1}) == "unknown field a??X-Other: ?? was ignored"
-    assert len(produce(**{f"{n}" * 30: 1 for n in range(5000)})) <= 400
-    answer = client.get("/topics/t/consume?partition=0&offset=0&max_record=1")
-    assert "perhaps max_records is meant" in answer.headers[WARNING]
-    commit = {"topic": "t", "partition": 0, "offset": 0, "metadata": "m"}
-    assert "metadata was ignored" in client.post("/groups/g/commit", commit).headers[WARNING]
-    join = {"topics": ["t"], "memberid": "m"}
-    assert "member_id is meant" in client.post("/groups/g/join", join).headers[WARNING]
+def test_a_group_lists_its_rebalances_on_every_node(make_cluster):
+    cluster = make_cluster(2, *NO_DELAY, "--group-min-session-timeout", "1ms")
+    client = cluster[1].client()
+    client.create_topic("orders")
+    found = cluster.settle()[1].kafka().call("FindCoordinator", 3, Key="g")
+    with contextlib.closing(KafkaClient(f"{found['Host']}:{found['Port']}", 60, "app")) as kafka:
+        for _ in range(3):
+            members.Member(kafka, "g", SessionTimeoutMs=20).join()
+            until(lambda: not client.get("/groups/g").json["members"])
+    for node in cluster:
+        events = node.client().get("/groups/g").json["rebalances"]
+        assert [each["cause"] for each in events] == ["session_expired", "joined"] * 3
+        assert {(each["client_id"], each["host"]) for each in events} == {("app", "127.0.0.1")}
+        assert ("its member app (127.0.0.1) sent no heartbeat within its session timeout of 20 ms. "
+                "It has caused 3 rebalances") in cause(node, "group_rebalancing")
 
 
-def test_esk_takes_kafkas_names_of_settings(broker):
-    broker.esk("topic", "create", "t", "--config", "retention.ms=1h", "--config",
-               "cleanup.policy=compact")
-    changed = broker.esk("topic", "config", "t", "delete.retention.ms=5", "--json").stdout
-    wanted = {"retention_ms": 3600000, "cleanup_policy": "compact", "tombstone_retention_ms": 5}
-    assert json.loads(changed).items() >= wanted.items()
-    refused = broker.esk("topic", "config", "t", "compression.zstd.level=3", check=False)
-    assert refused.returncode == 2 and "no effect in Esker" in refused.stderr
-    refused = broker.esk("topic", "config", "t", "leader.replication.throttled.replicas=*",
-                         check=False)
-    assert refused.returncode == 2 and "use kafka-configs.sh" in refused.stderr
+def test_members_with_server_side_assignment_are_named_too(broker, client):
+    client.create_topic("orders")
+    member = served.Consumer(broker.kafka())
+    served.settle(member)
+    for _ in range(3):
+        assert "group_rebalancing" not in warnings(broker)
+        member.beat(MemberEpoch=-1)
+        member.epoch, member.owned["TopicPartitions"] = 0, []
+        served.settle(member)
+    member.beat(SubscribedTopicNames=["other"])
+    assert "came back without a restart" in cause(broker, "group_rebalancing")
+    assert client.get("/groups/g").json["rebalances"][0]["cause"] == "requested"
 
 
-def test_lists_have_sizes_and_lag(broker, client):
-    client.produce("t", "a", "b", "c")
-    broker.esk("group", "commit", "g", "t", "0", "1")
-    size = client.get("/topics/t").json["partitions"][0]["size_bytes"]
-    assert size > 0 and broker.esk("topic", "list").stdout.split()[3:] == ["t", "1", str(size)]
-    assert broker.esk("group", "list").stdout.split()[6:11] == ["g", "0", "0", "t", "2"]
+def test_only_an_admin_sees_the_reason_that_a_client_gave(make_broker):
+    admin = Admin(make_broker("--auth", "required", *NO_DELAY))
+    user = admin.add_user("ann", "read:orders")
+    member = members.Member(user.kafka, "g", Reason="the topic secret has changed")
+    member.join(9)
+    member.join(9)
+    assert [client.get("/groups/g").json["rebalances"][0]["reason"]
+            for client in (admin.http, user.http)] == ["the topic secret has changed", None]
 
 
-def test_a_lag_that_lacks_a_partition_says_so(cluster):
-    cluster[1].client().create_topic("t", 3, replicas=1)
-    lost = cluster.settle().leader("t")
-    broker = next(each for each in cluster if each is not lost)
-    broker.esk("group", "commit", "g", "t", "0", "0")
-    assert "unavailable_partitions" not in cluster.get(broker, "/groups/g")
-    count = sum(cluster.leader("t", partition) is lost for partition in range(3))
-    lost.kill9()
-    cluster.until(lambda: broker.client().get("/groups?totals=1").status == 200)
-    for command in ["list"], ["describe", "g"]:
-        assert f"lag of g leaves out {count} unreadable" in broker.esk("group", *command).stderr
+def test_rolling_restarts_of_consumers_raise_no_warning(broker, client):
+    client.create_topic("orders", 3)
+    running = [served.Consumer(broker.kafka()) for _ in range(3)]
+    served.settle(*running)
+    for _ in range(18):
+        running.pop(0).beat(MemberEpoch=-1)
+        running.append(served.Consumer(broker.kafka()))
+        served.settle(*running)
+    assert client.get("/groups/g").json["generation"] > 36
+    assert not warnings(broker)
 
 
-def test_a_retention_pass_tells_of_segments_that_are_still_open(broker, client):
-    client.produce("t", "kept")
-    assert "no sealed segment is beyond retention" in broker.esk("admin", "run-retention").stderr
-    assert "still open" in broker.esk("admin", "run-compaction").stderr
-    assert client.put("/topics/t/config", {"retention_bytes": 1}).status == 200
-    assert "1 segment is beyond retention but still open" in \
-        broker.esk("admin", "run-retention").stderr
-    assert client.post("/admin/run-retention").json == \
-        {"segments_deleted": 0, "bytes_freed": 0, "open_segments_kept": 1}
+def test_asking_for_metadata_is_no_evidence_against_an_address(make_cluster):
+    cluster = make_cluster(1)
+    address = cluster.reserve_address()
+    cluster.add("--advertise-kafka", address)
+    cluster.settle()[1].client().create_topic("orders", 4)
+    cluster.settle()
+    assert address in cluster[1].esk("cluster", "nodes").stdout
+    tried = json.loads(cluster[1].esk("cluster", "nodes", "--try-kafka", "--json",
+                                      check=False).stdout)["kafka_addresses"]
+    assert [(each["node"], each["works"]) for each in tried] == [(1, True), (2, False)]
+    kafka = cluster[1].kafka()
+
+    def ask():
+        kafka.call("Metadata", 12, Topics=[{"Name": "orders"}])
+        return warnings(cluster[1], 1)
+
+    assert not any(ask() for _ in range(10))
+    kafka.produce("orders", batch("v"))
+    found = until(ask)["kafka_address_unreached"]
+    assert f"(node 2) at {address} again" in found["cause"]
+    cluster[2].kafka().fetch("orders")
+    assert not ask()
 
 
-def test_kafka_decode_writes_json_without_lines():
-    def decode(*arguments, data=b""):
-        result = subprocess.run([esk_binary(), "kafka", "decode", "--json", *arguments], input=data,
-                                capture_output=True, timeout=TIMEOUT_S, check=False)
-        return result.returncode, [json.loads(line) for line in result.stdout.splitlines()]
+def test_the_status_works_at_the_connection_limit_and_names_it(make_broker):
+    broker = make_broker(wrapper=["prlimit", "--nofile=256:256"])
+    metrics = broker.client().get("/metrics").body
+    limit = re.search(rb'limit_max{limit="connections"} (\d+)', metrics)
+    host, _, port = broker.address.rpartition(":")
+    with contextlib.ExitStack() as held:
+        for _ in range(int(limit[1])):
+            held.enter_context(socket.create_connection((host, int(port))))
+        until(lambda: broker.esk("topic", "list", check=False).returncode != 0)
+        shown = broker.esk("status").stdout
+    assert re.search(r"The limit connections of the broker is 1\d\d % used", shown)
+    assert "LimitNOFILE" in shown and shown.count("\n  warning ") == 1
+    until(lambda: not warnings(broker))
 
-    request = frame("DeleteGroups", 0, {"GroupsNames": ["g"]})
-    code, lines = decode(data=request * 2)
-    assert (code, [line["body"] for line in lines]) == (0, [{"groupsNames": ["g"]}] * 2)
-    assert decode("--request", "DeleteGroups", "--version", "0", request.hex()) == (0, lines[:1])
-    code, lines = decode(data=request + request[:-2])
-    assert code == 1 and lines[0]["ok"] and not lines[-1]["ok"]
+
+def test_a_shortage_of_descriptors_is_reported(broker):
+    limits = resource.prlimit(broker.pid, resource.RLIMIT_NOFILE)
+    with contextlib.ExitStack() as held:
+        for _ in range(100):
+            held.enter_context(contextlib.closing(broker.client())).get("/healthz")
+        count = len(list(pathlib.Path(f"/proc/{broker.pid}/fd").iterdir()))
+        resource.prlimit(broker.pid, resource.RLIMIT_NOFILE, (count + 8, limits[1]))
+        assert "% of the allowed files are open" in cause(broker, "descriptors_short")
+        resource.prlimit(broker.pid, resource.RLIMIT_NOFILE, limits)
+        assert not warnings(broker)
 
 
-@pytest.mark.parametrize("option, encoding", [
-    ("--tls-cert", "utf-16"), ("--tls-key", "utf-16-le"), ("--tls-client-ca", "utf-16-be")])
-def test_a_pem_file_in_utf16_is_refused_with_the_cause(make_broker, data_root, option, encoding):
-    pair = Authority(data_root).server()
-    files = {"--tls-cert": pair.certificate, "--tls-key": pair.key,
-             "--tls-client-ca": pair.certificate}
-    (data_root / "saved").write_text(files[option].read_text(), encoding=encoding)
-    files[option] = data_root / "saved"
-    broker = make_broker(*(str(word) for item in files.items() for word in item), start=False)
-    broker.start(ready=False)
-    assert broker.wait_exit() == 1
-    assert f"{option}: {files[option]} is UTF-16" in broker.wait_for_event("failed")["text"]
+def test_a_limit_that_keeps_refusing_is_reported_by_every_node(make_cluster):
+    cluster = make_cluster(2, "--kafka-max-connections-per-ip", "1")
+    held = cluster[2].kafka()
+    held.call("ApiVersions", 0)
+    assert "of node 2 is 100 % used" in re.sub(r"\S+ \((node 2)\)", r"\1",
+                                               cause(cluster[1], "limit_near"))
+
+    def refused():
+        cluster[2].kafka().close()
+        return warnings(cluster[1], 500).get("limit_refusing")
+
+    assert "raise --kafka-max-connections-per-ip" in until(refused)["remedy"]
+    held.close()
+    until(lambda: not warnings(cluster[1], 500))
+
+
+def test_a_certificate_that_expires_soon_is_reported(make_broker, make_cluster, tmp_path):
+    authority = Authority(tmp_path)
+    old = authority.server(dates=("expiration_days = 3",))
+    broker = make_broker("--listener", f"name=outside,protocol=http,"
+                         f"bind={make_cluster(0).reserve_address()},"
+                         f"tls-cert={old.certificate},tls-key={old.key}")
+    assert "of the broker expires in 2 days" in cause(broker, "certificate_expiring")
+    new = authority.server()
+    shutil.copy(new.key, old.key)
+    shutil.copy(new.certificate, old.certificate)
+    until(lambda: not warnings(broker))
+
+
+@pytest.mark.root
+def test_a_nearly_full_disk_is_reported(make_disk, make_broker):
+    disk = make_disk(1024)
+    broker = make_broker(data_dir=disk.data_dir)
+    disk.leave(96 * small_disks.MIB)
+    assert "The disk of the broker is 90 % full" in cause(broker, "disk_nearly_full")
+    disk.give_back()
+    assert not warnings(broker)
+
+
+def test_a_write_to_the_source_of_a_promoted_topic_is_reported(broker, make_broker, make_cluster):
+    source = mirrors.make_source(make_broker, make_cluster)
+    mirror = mirrors.Mirror(broker.client(), source.door("kafka"))
+    mirrors.catch_up(broker)
+    mirror.promote()
+    assert not warnings(broker)
+    source.client().produce("orders", "late")
+    mirror.refresh()
+    assert "the mirror prod has promoted" in cause(broker, "mirror_source_written")
+
+
+@pytest.mark.slow
+def test_a_mirror_without_its_source_is_reported(broker, make_broker, make_cluster):
+    source = mirrors.make_source(make_broker, make_cluster)
+    mirrors.create(broker, source)
+    mirrors.catch_up(broker)
+    source.stop()
+    assert not warnings(broker)
+    until(lambda: "mirror_lagging" in warnings(broker), timeout_s=180)
+    source.start()
+    until(lambda: not warnings(broker))

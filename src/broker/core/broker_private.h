@@ -83,6 +83,9 @@ struct esk_broker_shard {
     struct esk_mail mail; /* Runs the steps of a start or stop in this shard. */
 };
 
+struct esk_consumer_group_state;
+struct esk_group_view;
+
 struct esk_broker {
     /* options.platform is `guard`, which wraps the platform that the caller gave. */
     struct esk_broker_options options;
@@ -141,7 +144,17 @@ struct esk_broker {
     atomic_bool serving;
     atomic_bool disk_fills_up;     /* The disk will be full within hours. Shard 0 writes it. */
     atomic_uint raised_conditions; /* See esk_broker_set_condition. */
-    atomic_uint_fast64_t split_keys_group; /* A Raft group of esk_split_keys_topic, or 0. */
+    atomic_uint_fast64_t split_keys_group;    /* A Raft group of esk_split_keys_topic, or 0. */
+    atomic_int_fast64_t certificate_until_ms; /* When the first certificate expires; 0 if none. */
+    struct esk_referrals *referrals;          /* See report/kafka_referrals.h. */
+    /* A standalone broker's advertised Kafka addresses, as in a node's entry of the catalogue. They
+     * may be read once is_advertised is set. */
+    char *advertised_kafka, *advertised_listeners;
+    atomic_bool is_advertised;
+    /* Fills in the signs (groups/signs.h) that only a share group has. broker/queues sets it. */
+    void (*add_queue_signs)(const struct esk_broker_shard *shard,
+                            const struct esk_consumer_group_state *state, struct esk_arena *arena,
+                            struct esk_group_view *view);
     atomic_bool is_failing, failed;
     struct esk_error failure; /* Written after is_failing is set and before `failed` is set. */
     atomic_uint waiting;    /* Shards that have not finished the current step of a start or stop. */

@@ -25,6 +25,7 @@ struct eski_consumer_group *eski_consumer_group_obtain(struct esk_broker_shard *
         memcpy(group->name, name.data, name.size);
         esk_u64_map_init(&group->sessions);
         esk_list_init(&group->queue);
+        esk_rebalance_history_init(&group->history, &group->coordinator->histories);
         esk_map_put(&shard->owned->coordinator->groups, name, group);
     }
     return group;
@@ -36,6 +37,7 @@ static void group_destroy(struct eski_consumer_group *group) {
     if (group->classic != NULL) {
         eski_classic_destroy(group);
     }
+    esk_rebalance_history_fini(&group->history);
     free(group);
 }
 
@@ -201,6 +203,11 @@ void eski_group_coordinator_on_topic_deleted(struct esk_broker_shard *shard, uin
             /* The rebalance round may write nothing, but the members must still be notified. */
             group->revision++;
             group->rebalances++;
+            esk_rebalance_history_add(&group->history,
+                                      &(struct esk_rebalance_event){
+                                          .cause = ESK_REBALANCE_TOPICS_CHANGED,
+                                          .time_ms = esk_coordinator_term_time_ms(shard, partition),
+                                          .generation = state->generation - 1});
             eski_consumer_group_enqueue_internal(group, ESKI_REBALANCE, 0);
         }
     }
@@ -220,10 +227,12 @@ void eski_group_coordinator_init(struct esk_broker_shard *shard) {
     coordinator->timer.run = eski_member_sessions_expire;
     coordinator->classic_host = (struct esk_classic_host){
         .answer = eski_classic_answer,
+        .on_event = eski_classic_add_event,
         .initial_delay_ms = shard->broker->options.group_initial_delay_ms,
         /* The stored classic metadata takes the other half of the budget. */
         .bytes_max = shard->broker->budgets.group_bytes / 2,
     };
+    esk_rebalance_budget_init(&coordinator->histories, shard->broker->budgets.group_bytes / 8);
     esk_map_init(&coordinator->groups);
     esk_deadlines_init(&coordinator->deadlines);
     shard->owned->coordinator = coordinator;

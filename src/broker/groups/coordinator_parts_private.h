@@ -35,11 +35,12 @@ void eski_consumer_group_delete_start(struct eski_consumer_group *group);
 bool eski_can_purge_staged(const struct esk_broker_shard *shard, struct esk_slice group);
 
 /* These functions connect a classic group's state machine to the coordinator (classic.c):
- * - answer is the callback of struct esk_classic_host.
+ * - add_event and answer are the callbacks of struct esk_classic_host.
  * - restore creates the machine from the stored members.
  * - stop cancels the machine's timer and fails its waiting calls.
  * - destroy frees the machine, on any thread.
  * - retire stops and destroys the machine if there is one, which must have no members. */
+void eski_classic_add_event(struct esk_classic *machine, struct esk_rebalance_event *event);
 void eski_classic_answer(struct esk_classic_call *call, enum esk_err err);
 void eski_classic_restore(struct eski_consumer_group *group);
 void eski_classic_stop(struct eski_consumer_group *group);

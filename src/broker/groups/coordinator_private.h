@@ -45,6 +45,7 @@
 #include "broker/core/coordinator_term.h"
 #include "broker/groups/coordinator_parts_private.h"
 #include "broker/groups/membership_private.h"
+#include "groups/rebalance_history.h"
 #include "observe/limits.h"
 
 #define ESKI_GROUP_MEMORY_FULL                                                                     \
@@ -94,6 +95,7 @@ struct eski_consumer_group {
     struct esk_mail *waiting;
     uint64_t generation; /* The stored generation when it was last observed. */
     uint64_t rebalances; /* The number of rebalances since this struct was created. */
+    struct esk_rebalance_history history;
     size_t name_size;
     uint8_t name[];
 };
@@ -105,6 +107,7 @@ struct eski_group_coordinator {
     struct esk_timer timer;
     uint64_t timer_due_ns; /* 0 if the timer is not running. */
     struct esk_classic_host classic_host;
+    struct esk_rebalance_budget histories;
     struct esk_timer expiry_timer;
     uint32_t expiry_turns;
     size_t task_offset_bytes;              /* Of all sessions. */

@@ -15,6 +15,9 @@ static void serde_scope(struct esk_serde *serde, struct esk_view_scope *scope) {
     ESK_SERDE(serde, scope->offsets);
     ESK_SERDE(serde, scope->marks_unstable);
     esk_serde_bytes(serde, &scope->topic);
+    if (esk_serde_is_decoding(serde) ? esk_reader_left(&serde->in) > 0 : scope->signs) {
+        ESK_SERDE(serde, scope->signs);
+    }
 }
 
 static void serde_members(struct esk_serde *serde, struct esk_group_view *view) {
@@ -76,6 +79,9 @@ static void serde_view(struct esk_serde *serde, const struct esk_view_scope *sco
         esk_serde_text(serde, &view->topics[i]);
     }
     serde_offsets(serde, view);
+    if (scope->signs) {
+        esk_group_signs_serde(serde, view);
+    }
 }
 
 /* Encodes or decodes the last fields of a response, which are sent from ESK_LEVEL_LAG_AGES on. */

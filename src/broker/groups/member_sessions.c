@@ -43,8 +43,8 @@ void eski_member_session_set_timeout(struct eski_consumer_group *group, uint64_t
     }
 }
 
-static uint64_t session_timeout_ms(const struct eski_consumer_group *group,
-                                   const struct esk_member_state *member_state) {
+uint64_t eski_member_session_timeout_ms(const struct eski_consumer_group *group,
+                                        const struct esk_member_state *member_state) {
     switch (member_state->group_protocol) {
     case ESK_GROUP_PROTOCOL_CLASSIC:
         return member_state->session_timeout_ms;
@@ -80,7 +80,7 @@ void eski_member_session_renew(struct eski_consumer_group *group,
     }
     const struct esk_member_state member_state = esk_member_state_of(member);
     uint64_t now_ms = eski_now_ms(group->coordinator->shard);
-    uint64_t in_ms = session_timeout_ms(group, &member_state);
+    uint64_t in_ms = eski_member_session_timeout_ms(group, &member_state);
     uint64_t revocation_id =
         member->member_state != NULL ? pending_revocation_id(group, &member_state) : 0;
     if (revocation_id != session->revocation_id) {

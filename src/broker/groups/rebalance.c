@@ -414,7 +414,10 @@ static void applied(struct esk_submit *submit, enum esk_err err) {
     group->submitted = NULL;
     if (err == ESK_OK && eski_consumer_group_is_coordinated(group)) {
         const struct esk_consumer_group_state *state = eski_consumer_group_get_state(group);
-        group->rebalances += state->generation != rebalance->round.generation;
+        if (state->generation != rebalance->round.generation) {
+            group->rebalances++;
+            eski_round_events_add(group, &rebalance->round);
+        }
         if (group->classic != NULL) {
             eski_classic_destroy(group); /* The classic members are now server-assigned. */
         }

@@ -81,4 +81,11 @@ void eski_member_session_keep_task_offsets(struct eski_consumer_group *group,
                                            const struct esk_group_member *member,
                                            const struct esk_server_assigned_call *call);
 
+uint64_t eski_member_session_timeout_ms(const struct eski_consumer_group *group,
+                                        const struct esk_member_state *member_state);
+/* Adds the causes of a round's new generation to the group's history. Call it before the sessions
+ * of the departed members are dropped. */
+void eski_round_events_add(struct eski_consumer_group *group,
+                           const struct esk_rebalance_round *round);
+
 #endif

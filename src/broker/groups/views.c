@@ -323,6 +323,10 @@ static void view_group(struct viewing *viewing, struct esk_slice name) {
     if (viewing->scope->offsets) {
         view_offsets(viewing, commits);
     }
+    if (viewing->scope->signs) {
+        esk_group_signs_add(viewing->shard, viewing->state, viewing->group, viewing->scope->members,
+                            viewing->arena, viewing->view);
+    }
     esk_commits_fini(&overlay);
 }
 

@@ -5,6 +5,7 @@
 #define ESK_BROKER_GROUPS_VIEWS_H
 
 #include "broker/groups/request.h"
+#include "broker/groups/signs.h"
 #include "groups/classic/classic.h"
 #include "groups/offsets/staged.h"
 
@@ -37,6 +38,7 @@ struct esk_offset_view {
     struct esk_slice metadata;
     double offsets_per_s;     /* The rate at which the commit has recently advanced. */
     uint64_t removed_records; /* The offsets that were deleted before the group had read them. */
+    struct esk_partition_signs *signs; /* NULL if there are none. */
 };
 
 /* One member of a group. A field that the member lacks has NULL data. */
@@ -69,6 +71,7 @@ struct esk_group_view {
     uint32_t topic_count;
     struct esk_offset_view *offsets; /* Sorted by topic, then by partition. */
     size_t offset_count;
+    struct esk_group_signs signs;
 };
 
 /* Returns the view's commit for the partition, or NULL if there is none. */
@@ -77,6 +80,7 @@ const struct esk_offset_view *esk_group_view_offset(const struct esk_group_view 
 
 struct esk_view_scope {
     bool members, topics, offsets;
+    bool signs; /* Needs ESK_LEVEL_GROUP_SIGNS. With `members`, it adds only the rebalances. */
     /* Report an offset with a pending transactional commit as ESK_UNSTABLE_COMMIT. */
     bool marks_unstable;
     /* Include commits of negative offsets. Supported only for a single group. */

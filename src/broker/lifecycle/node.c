@@ -189,6 +189,12 @@ bool eski_node_start(struct esk_broker *broker) {
 void esk_broker_advertise(struct esk_broker *broker, const char *http, const char *binary,
                           const char *kafka, const char *listeners) {
     struct eski_registration *registration = broker->registration;
+    if (broker->cluster == NULL) {
+        broker->advertised_kafka = esk_text_copy(kafka);
+        broker->advertised_listeners = esk_text_copy(listeners);
+        atomic_store(&broker->is_advertised, true);
+        return;
+    }
     ESK_ASSERT(!atomic_load(&registration->has_listeners));
     registration->http = esk_text_copy(http);
     registration->binary = esk_text_copy(binary);

@@ -21,6 +21,7 @@
 #include "broker/queues/redrive.h"
 #include "broker/report/connections.h"
 #include "broker/report/diagnostics.h"
+#include "broker/report/node_warnings.h"
 #include "broker/tier/tier.h"
 #include "broker/topics/cleaning.h"
 #include "broker/topics/leaders.h"
@@ -62,6 +63,7 @@ const struct esk_rpc_kind *const eski_rpc_kinds[ESK_RPC_NUMBER_LIMIT] = {
     [ESK_RPC_MIRROR_VERIFY] = &esk_mirror_verify_rpc,
     [ESK_RPC_CONNECTIONS] = &esk_connections_rpc,
     [ESK_RPC_DIAGNOSTICS] = &esk_diagnostics_rpc,
+    [ESK_RPC_NODE_WARNINGS] = &esk_node_warnings_rpc,
     [ESK_RPC_MIRROR_CONTROL] = &esk_mirror_control_rpc,
     [ESK_RPC_MIRROR_COMMITS] = &esk_mirror_commits_rpc,
     [ESK_RPC_MIRROR_GROUPS] = &esk_mirror_groups_rpc,

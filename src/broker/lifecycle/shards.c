@@ -17,6 +17,7 @@
 #include "base/min_max.h"
 #include "broker/mirror/control/leader.h"
 #include "broker/mirror/records/records.h"
+#include "broker/report/kafka_referrals.h"
 #include "model/option_defaults.h"
 #include "observe/exposition.h"
 #include "partition/links.h"
@@ -75,6 +76,7 @@ void eski_shards_create(struct esk_broker *broker, uint32_t journal_count) {
     broker->budgets = eski_budgets_divide(options, journal_count);
     broker->spare_key_map_bytes = broker->budgets.spare_key_map_bytes;
     broker->links = esk_node_links_create();
+    broker->referrals = esk_referrals_create();
     broker->shards = esk_alloc_zeroed(count, sizeof(struct esk_broker_shard));
     for (uint32_t i = 0; i < count; i++) {
         struct esk_broker_shard *shard = &broker->shards[i];
@@ -123,6 +125,11 @@ void eski_shards_destroy(struct esk_broker *broker) {
     }
     esk_node_links_destroy(broker->links);
     broker->links = NULL;
+    esk_referrals_destroy(broker->referrals);
+    broker->referrals = NULL;
+    free(broker->advertised_kafka);
+    free(broker->advertised_listeners);
+    broker->advertised_kafka = broker->advertised_listeners = NULL;
     free(broker->shards);
     broker->shards = NULL;
     broker->shard_count = broker->journal_count = 0;

@@ -82,6 +82,7 @@ static void request_backlogs(const struct eski_log_bounds *bounds,
 /* The lag in a partition of a group that has no commit there. */
 struct uncommitted {
     struct esk_lag own;
+    uint32_t partition_count;   /* Only at partition 0. */
     struct esk_group_lag topic; /* Only at partition 0: the sums over the topic, without ages. */
 };
 
@@ -117,6 +118,7 @@ static struct baseline baseline_create(const struct eski_log_bounds *bounds) {
         if (ends->partition == 0) {
             qsort((void *)&baseline.oldest[i], topic_end - i, sizeof(struct uncommitted *),
                   compare_ages);
+            baseline.partitions[i].partition_count = (uint32_t)(topic_end - i);
             topic_end = i;
         }
     }
@@ -274,7 +276,11 @@ void esk_broker_group_progress(struct esk_broker_shard *shard,
         esk_broker_group_access(shard, caller, ESK_ACL_DESCRIBE, progress->group, NULL);
     job->description = (struct esk_group_description){
         .request = {progress->group, access.owner, access.admin, .done = described},
-        .scope = {.members = true, .topics = true, .offsets = true, .caller = caller},
+        .scope = {.members = true,
+                  .topics = true,
+                  .offsets = true,
+                  .signs = esk_broker_has_level(shard->broker, ESK_LEVEL_GROUP_SIGNS),
+                  .caller = caller},
     };
     esk_broker_group_describe(shard, &job->description);
 }
@@ -285,6 +291,33 @@ static size_t pass_size(const struct lag_job *job) {
     return job->totals->listing.count + job->bounds.queries.count;
 }
 
+static struct esk_commit_lag *commit_lags(const struct eski_log_bounds *bounds,
+                                          const struct baseline *baseline,
+                                          const struct esk_group_view *view,
+                                          struct esk_arena *arena) {
+    struct esk_commit_lag *lags = esk_arena_alloc_array(arena, view->offset_count, sizeof(*lags));
+    for (size_t i = 0; i < view->offset_count; i++) {
+        const struct esk_offset_view *commit = &view->offsets[i];
+        const struct esk_offset_query *ends =
+            eski_log_bounds_find(bounds, esk_slice_text(commit->topic), commit->partition);
+        if (ends == NULL || ends->err != ESK_OK) {
+            continue;
+        }
+        const struct uncommitted *first =
+            &baseline->partitions[ends - bounds->queries.items - ends->partition];
+        bool is_queue = view->kind == ESK_GROUP_SHARE && commit->signs != NULL;
+        lags[i] = (struct esk_commit_lag){
+            .lag = esk_partition_lag(ends, commit->offset, commit->offsets_per_s),
+            .start_offset = ends->start_offset,
+            .undelivered_age_ms =
+                is_queue ? esk_partition_lag(ends, commit->signs->next_offset, 0).age_ms : 0,
+            .partition_count = first->partition_count,
+            .topic_produced_per_s = first->topic.total.produced_per_s,
+        };
+    }
+    return lags;
+}
+
 static void sum_lags(struct esk_offload *offload) {
     struct lag_job *job = ESK_CONTAINER(offload, struct lag_job, offload);
     struct esk_group_totals *totals = job->totals;
@@ -293,6 +326,10 @@ static void sum_lags(struct esk_offload *offload) {
     struct baseline baseline = baseline_create(&job->bounds);
     for (size_t i = 0; i < listing->count; i++) {
         totals->lags[i] = group_lag(&job->bounds, &baseline, &listing->groups[i]);
+        if (totals->with_signs) {
+            totals->lags[i].commits =
+                commit_lags(&job->bounds, &baseline, &listing->groups[i], &listing->arena);
+        }
     }
     baseline_fini(&baseline);
 }
@@ -360,7 +397,11 @@ void esk_broker_group_totals(struct esk_broker_shard *shard, struct esk_group_to
     job->bounds.shard = shard;
     job->totals = totals;
     job->listing = (struct esk_group_listing){
-        .scope = {.topics = true, .offsets = totals->with_lags, .caller = totals->caller},
+        .scope = {.topics = true,
+                  .offsets = totals->with_lags,
+                  .signs = totals->with_signs &&
+                           esk_broker_has_level(shard->broker, ESK_LEVEL_GROUP_SIGNS),
+                  .caller = totals->caller},
         .done = listed,
     };
     esk_group_listing_prepare(&job->listing, totals->caller, false);

@@ -12,6 +12,7 @@
 #include "broker/core/broker_private.h"
 #include "broker/core/coordinator_term.h"
 #include "broker/core/steps.h"
+#include "groups/offsets/notes.h"
 
 #include <stdlib.h>
 
@@ -70,13 +71,22 @@ static void count_removed(struct esk_consumer_group_state *group, const struct r
     esk_commits_change(&group->removed, &row, 1);
 }
 
+/* Kafka Streams deletes its internal records as soon as their transaction has ended, which can be
+ * before that transaction's commits are applied here. */
+static bool has_staged_commits(const struct removals_rpc *told,
+                               const struct esk_consumer_group_state *group) {
+    const struct esk_offsets *offsets =
+        told->rpc.server->owned->offsets[told->rpc.group_id - ESK_FIRST_OFFSET_GROUP];
+    return esk_staged_has_group(&offsets->staged, esk_consumer_group_name(group));
+}
+
 /* A share group counts such records itself, and a mirror's commits trail those of its source. */
 static void check_group(void *context, void *value) {
     struct removals_rpc *told = context;
     struct esk_consumer_group_state *group = value;
     bool is_logged = false;
     told->step_count += 1 + group->commits.count;
-    for (size_t i = 0; i < group->commits.count && !group->is_queue; i++) {
+    for (size_t i = 0; i < group->commits.count; i++) {
         const struct esk_committed *commit = &group->commits.items[i];
         const struct removal key = {.topic = commit->topic, .partition = commit->partition};
         const struct removal *removal =
@@ -86,9 +96,20 @@ static void check_group(void *context, void *value) {
             esk_committed_origin(commit) == ESK_COMMIT_MIRRORED) {
             continue;
         }
+        struct esk_partition_note *note =
+            esk_partition_note_obtain(group, commit->topic, commit->partition);
+        note->removed_end_offset = removal->end_offset;
+        if (group->is_queue) {
+            continue;
+        }
         uint64_t count = esk_offset_distance_estimate(ESK_MAX(offset, removal->first_offset),
                                                       removal->end_offset);
         count_removed(group, removal, count);
+        if (!has_staged_commits(told, group)) {
+            uint32_t partition = (uint32_t)(told->rpc.group_id - ESK_FIRST_OFFSET_GROUP);
+            esk_partition_note_removal(note, count,
+                                       esk_coordinator_term_time_ms(told->rpc.server, partition));
+        }
         /* A group that stays behind the log start is logged only once. */
         if (offset >= removal->first_offset && !is_logged) {
             log_overtaken(told->rpc.server, group, removal, count);

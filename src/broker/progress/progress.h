@@ -12,6 +12,15 @@
 #include "broker/groups/views.h"
 #include "broker/progress/partition_lag.h"
 
+/* The lag at one commit. It is zeroed if the partition's leader did not respond. */
+struct esk_commit_lag {
+    struct esk_lag lag;
+    uint64_t start_offset;
+    int64_t undelivered_age_ms; /* The age of the first job that a share group has not delivered. */
+    uint32_t partition_count;   /* The topic's. */
+    double topic_produced_per_s;
+};
+
 struct esk_group_lag {
     /* The sums of the partitions' positive lags and of their rates, with the highest age and the
      * highest retention_percent. */
@@ -23,6 +32,7 @@ struct esk_group_lag {
      * next record for the longest time, and that time. NULL if there is none. */
     const struct esk_offset_view *idle_commit;
     int64_t idle_age_ms;
+    struct esk_commit_lag *commits; /* Indexed like the view's offsets; NULL without with_signs. */
 };
 
 struct esk_progress_row {
@@ -53,6 +63,7 @@ void esk_broker_group_progress(struct esk_broker_shard *shard, struct esk_group_
 struct esk_group_totals {
     const struct esk_caller *caller;
     bool with_lags;
+    bool with_signs; /* Adds what broker/groups/signs.h describes. Needs with_lags. */
     void (*done)(struct esk_group_totals *totals, enum esk_err err);
     /* Outputs: */
     struct esk_group_listing listing; /* The caller's groups, with their topics. */

@@ -243,4 +243,5 @@ void esk_queues_stop(struct esk_broker_shard *shard) {
 void esk_queues_register(struct esk_broker *broker) {
     static const struct esk_coordinator_ops coordinator_ops = {begin_term, end_term};
     esk_coordinator_register(broker, &coordinator_ops);
+    broker->add_queue_signs = eski_queue_add_signs;
 }

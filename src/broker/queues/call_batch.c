@@ -7,6 +7,7 @@
 #include "base/min_max.h"
 #include "broker/core/coordinator_term.h"
 #include "broker/core/steps.h"
+#include "groups/offsets/notes.h"
 #include "groups/offsets/queue_rows.h"
 #include "queues/index.h"
 
@@ -101,6 +102,26 @@ static struct esk_queue_acquisition acquisition_of(const struct call_batch *call
                                           .records_left = call->records_max};
 }
 
+/* Returns NULL if this batch creates the group. */
+static struct esk_partition_note *note_of(const struct call_batch *call_batch,
+                                          const struct open_window *open) {
+    return call_batch->state == NULL
+               ? NULL
+               : esk_partition_note_obtain((struct esk_consumer_group_state *)call_batch->state,
+                                           open->row.topic, open->row.partition);
+}
+
+static void note_acquisition(const struct call_batch *call_batch, const struct open_window *open,
+                             bool has_delivered) {
+    struct esk_partition_note *note = note_of(call_batch, open);
+    if (note != NULL) {
+        bool is_first = note->asked_ms == 0 || note->epoch != call_batch->rules.epoch;
+        note->asked_ms = (int64_t)call_batch->rules.now_ms;
+        note->delivered_ms = has_delivered || is_first ? note->asked_ms : note->delivered_ms;
+        note->epoch = call_batch->rules.epoch;
+    }
+}
+
 /* --- Applying one call's action to the share group's windows --- */
 
 static void describe_items(struct call_batch *call_batch, struct esk_queue_call *call) {
@@ -178,6 +199,9 @@ static void acquire_records(struct call_batch *call_batch, struct esk_queue_call
         if (open != NULL && open->exists && taken < TAKEN_PARTITIONS_MAX) {
             esk_queue_window_acquire(&open->window, &rules, item->log_start, item->log_end,
                                      &acquisition, &ranges);
+        }
+        if (open != NULL && open->exists) {
+            note_acquisition(call_batch, open, ranges.size > 0);
         }
         item->range_count = (uint32_t)(ranges.size / sizeof *item->ranges);
         if (ranges.size > 0) {
@@ -361,6 +385,10 @@ static void write_row(struct call_batch *call_batch, struct open_window *open,
         const struct esk_committed totals = eski_queue_totals_row(
             call_batch->state, open->row.topic, open->row.partition, &open->window);
         esk_queue_row_encode(&totals, &call_batch->totals);
+    }
+    if (open->window.removed > 0 && call_batch->state != NULL) {
+        esk_partition_note_removal(note_of(call_batch, open), open->window.removed,
+                                   open->row.time_ms);
     }
     if (open->window.given_up + open->window.removed > 0) {
         log_losses(call_batch, open);

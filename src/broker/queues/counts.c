@@ -3,8 +3,13 @@
  * the present time, and its totals. */
 #include "broker/queues/queue_private.h"
 
+#include "base/min_max.h"
 #include "broker/access/authorizer.h"
 #include "broker/groups/settings.h"
+#include "broker/groups/views.h"
+#include "broker/offsets/offsets_view.h"
+#include "broker/queues/dead_letters_private.h"
+#include "groups/offsets/notes.h"
 #include "groups/offsets/queue_rows.h"
 
 #define LAST_LOCK_MS_MIN 30000
@@ -102,4 +107,45 @@ struct esk_queue_totals esk_queue_totals_of(const struct esk_broker_shard *shard
         totals.removed += (uint64_t)state->queue_totals.items[i].time_ms;
     }
     return totals;
+}
+
+static uint64_t age_ms(const struct esk_queue_limits *rules, int64_t time_ms) {
+    return rules->now_ms - ESK_MIN(rules->now_ms, (uint64_t)time_ms);
+}
+
+/* Until a worker asks this coordinator for records, the last change of a window stands for both the
+ * last request and the last delivery. */
+void eski_queue_add_signs(const struct esk_broker_shard *shard,
+                          const struct esk_consumer_group_state *state, struct esk_arena *arena,
+                          struct esk_group_view *view) {
+    const struct esk_queue_limits rules = eski_queue_rules(shard, esk_consumer_group_name(state));
+    for (size_t i = 0; i < view->offset_count; i++) {
+        struct esk_offset_view *offset = &view->offsets[i];
+        uint64_t topic = esk_topic_or_view_named(shard, esk_slice_text(offset->topic))->topic_id;
+        struct esk_queue_window window = {0};
+        if (!eski_queue_window_load(state, topic, offset->partition, &rules, &window)) {
+            continue;
+        }
+        const struct esk_queue_counts counts = esk_queue_window_counts(&window);
+        const struct esk_partition_note *note =
+            esk_partition_note_find(state, topic, offset->partition);
+        bool is_current = note != NULL && note->asked_ms > 0 && note->epoch == rules.epoch;
+        offset->signs = esk_arena_alloc(arena, sizeof(*offset->signs));
+        *offset->signs = (struct esk_partition_signs){
+            .next_offset = window.next_offset,
+            .available = counts.available,
+            .held = counts.held,
+            .delayed = counts.delayed,
+            .archiving = counts.archiving,
+            .is_full = counts.available == 0 && esk_queue_window_room(&window, &rules) == 0,
+            .asked_age_ms =
+                age_ms(&rules, ESK_MAX(is_current ? note->asked_ms : 0, offset->time_ms)),
+            .delivered_age_ms = age_ms(&rules, is_current ? note->delivered_ms : offset->time_ms),
+        };
+        esk_queue_window_fini(&window);
+    }
+    struct esk_queue_call call = {.rpc.arena = arena,
+                                  .request.group = esk_consumer_group_name(state)};
+    eski_dead_letters_describe(shard, &call);
+    view->signs.dead_letter_error = call.dead_letter_error;
 }

@@ -73,6 +73,11 @@ struct esk_committed eski_queue_totals_row(const struct esk_consumer_group_state
                                            uint64_t topic, uint32_t partition,
                                            const struct esk_queue_window *window);
 
+/* Implements esk_broker.add_queue_signs (counts.c). */
+void eski_queue_add_signs(const struct esk_broker_shard *shard,
+                          const struct esk_consumer_group_state *state, struct esk_arena *arena,
+                          struct esk_group_view *view);
+
 /* Serves calls from `waiting` and moves them to `in_batch` (call_batch.c). Returns the entry's
  * payload, or NULL if there is nothing to write. */
 struct esk_block *eski_queue_run_batch(struct eski_queue *queue);

@@ -381,7 +381,7 @@ static void on_described(struct esk_group_request *described, enum esk_err err) 
         return;
     }
     struct esk_buffer name = {0};
-    esk_buffer_format(&name, "%.*s.redrive", (int)request->group.size,
+    esk_buffer_format(&name, "%.*s" ESK_REDRIVE_SUFFIX, (int)request->group.size,
                       (const char *)request->group.data);
     const struct esk_slice group = esk_arena_copy(&request->arena, esk_buffer_slice(&name));
     esk_buffer_fini(&name);

@@ -12,6 +12,8 @@
 struct esk_broker_shard;
 struct esk_caller;
 
+/* A group's name with this suffix names the group that stores the progress of its redrives. */
+#define ESK_REDRIVE_SUFFIX ".redrive"
 #define ESK_REDRIVE_LETTERS_MAX 100000 /* The most letters of one call. */
 
 struct esk_redrive_cursor {

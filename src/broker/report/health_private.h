@@ -5,6 +5,7 @@
 
 #include "base/map.h"
 #include "broker/report/health_query.h"
+#include "observe/limit_table.h"
 
 #define ESKI_NAMED_TOPICS_MAX 3
 
@@ -43,6 +44,10 @@ struct eski_checks {
 };
 /* `error` is NULL unless the check has failed, which the status then reports. */
 void eski_check_end(struct eski_checks *checks, const struct esk_error *error);
+
+/* Warns if the usage is above the limit's warn_percent, and returns whether it did. */
+bool eski_warn_of_limit(struct esk_problems *problems, enum esk_limit limit, uint64_t used,
+                        uint64_t max, const char *subject);
 
 void eski_check_groups(struct eski_checks *checks);       /* group_warnings.c */
 void eski_check_transactions(struct eski_checks *checks); /* transaction_warnings.c */

@@ -37,7 +37,8 @@ static void measure_keys(const struct esk_broker_shard *shard, struct esk_limit_
     }
 }
 
-static void measure_catalogue(const struct esk_broker_shard *shard, struct esk_limit_usage *usage) {
+void eski_limits_measure_catalogue(const struct esk_broker_shard *shard,
+                                   struct esk_limit_usage *usage) {
     const struct esk_catalogue *catalogue = &shard->catalogue;
     uint64_t replicas_max = esk_broker_replicas_max(shard);
     usage[ESK_LIMIT_PARTITIONS] = (struct esk_limit_usage){
@@ -65,7 +66,7 @@ static void measure_catalogue(const struct esk_broker_shard *shard, struct esk_l
 void eski_limits_measure(const struct esk_broker_shard *shard, struct esk_limit_usage *usage) {
     const struct esk_classic_host *members = &shard->owned->coordinator->classic_host;
     if (shard->index == 0) {
-        measure_catalogue(shard, usage);
+        eski_limits_measure_catalogue(shard, usage);
         usage[ESK_LIMIT_FETCH_MEMORY] = esk_fetch_memory(shard->broker);
         for (uint32_t i = 0; i < shard->broker->shard_count; i++) {
             esk_limit_keep_fullest(&usage[ESK_LIMIT_REQUEST_MEMORY],

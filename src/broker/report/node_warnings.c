@@ -1,35 +1,214 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Warns of a slow disk. */
+/* Asks each node for its own warnings (node_checks.c) and for what it has seen of Kafka clients
+ * (kafka_referrals.h). A node that is down or hangs is skipped, since the verdict reports it. */
+#include "broker/report/node_warnings.h"
+
+#include "base/time_units.h"
 #include "broker/core/broker_private.h"
 #include "broker/report/health_private.h"
-#include "broker/report/history.h"
+#include "broker/report/kafka_referrals.h"
+#include "broker/report/node_checks_private.h"
 
 #include <stdlib.h>
 
-#define SLOW_FLUSH_US 200000
-#define SLOW_FLUSHES_MIN 5 /* One pause of the disk does not make it slow. */
-
-struct job {
-    struct eski_checks *checks;
-    struct esk_history history;
+/* A problem as it is sent. The reason goes by name, because releases number reasons differently. */
+struct sent_problem {
+    const char *reason;
+    uint64_t weight;
+    struct esk_slice cause, effect, remedy;
 };
 
-/* The reason disk_slow compares nodes, so it misses a single broker and equally slow disks. */
-static void on_history(struct esk_history *history) {
-    struct job *job = ESK_CONTAINER(history, struct job, history);
-    const struct esk_health_reason *reasons = job->checks->query->health.reasons;
-    const struct esk_history_point *last =
-        history->count > 0 ? &history->points[history->count - 1] : NULL;
-    uint32_t node = esk_broker_node(job->checks->home);
-    if (last != NULL && last->flushes >= SLOW_FLUSHES_MIN && last->flush_mean_us > SLOW_FLUSH_US &&
-        !esk_node_set_has(&reasons[ESK_REASON_DISK_SLOW].nodes, node) &&
-        !esk_node_set_has(&reasons[ESK_REASON_DISK_STALLED].nodes, node)) {
-        const struct esk_node_label label = esk_broker_node_label(job->checks->home, node);
-        const struct esk_time_in_words time = esk_time_in_words(last->flush_mean_us / 1000);
-        const struct esk_problem_values values = {
-            .subject = esk_broker_is_standalone(job->checks->home) ? "the broker" : label.text,
-            .time = time.text};
-        esk_problems_add(&job->checks->query->problems, ESK_REASON_FLUSHES_SLOW, &values);
+struct node_rpc {
+    struct esk_rpc rpc;
+    struct eski_node_checks checks;
+    struct esk_problems found;
+    /* The response: */
+    struct sent_problem *problems;
+    size_t problem_count;
+    uint64_t unlisted_count;
+    struct esk_referral_report referrals;
+};
+
+static struct node_rpc *call_of(struct esk_rpc *rpc) {
+    return ESK_CONTAINER(rpc, struct node_rpc, rpc);
+}
+
+static void serde_request(struct esk_serde *serde, struct esk_rpc *rpc) {
+    struct eski_node_checks *checks = &call_of(rpc)->checks;
+    ESK_SERDE(serde, checks->stuck_after_ms);
+    ESK_SERDE(serde, checks->checks_catalogue);
+    ESK_SERDE(serde, checks->has_slow_disk);
+}
+
+static void serde_response(struct esk_serde *serde, struct esk_rpc *rpc) {
+    struct node_rpc *call = call_of(rpc);
+    ESK_SERDE_ARRAY(serde, call->problems, call->problem_count);
+    for (size_t i = 0; i < call->problem_count; i++) {
+        esk_serde_text(serde, &call->problems[i].reason);
+        ESK_SERDE(serde, call->problems[i].weight);
+        esk_serde_bytes(serde, &call->problems[i].cause);
+        esk_serde_bytes(serde, &call->problems[i].effect);
+        esk_serde_bytes(serde, &call->problems[i].remedy);
+    }
+    ESK_SERDE(serde, call->unlisted_count);
+    esk_referral_report_serde(serde, &call->referrals);
+}
+
+static void on_checked(struct eski_node_checks *checks) {
+    struct node_rpc *call = ESK_CONTAINER(checks, struct node_rpc, checks);
+    struct esk_arena *arena = call->rpc.arena;
+    const struct esk_broker_shard *shard = call->rpc.server;
+    size_t count = 0;
+    for (size_t i = 0; i < ESK_REASON_COUNT; i++) {
+        count += call->found.by_reason[i].count;
+    }
+    call->problems = esk_arena_alloc_array(arena, count + 1, sizeof(*call->problems));
+    call->problem_count = 0;
+    for (size_t i = 0; i < ESK_REASON_COUNT; i++) {
+        const struct esk_problem_cases *cases = &call->found.by_reason[i];
+        for (size_t rank = 0; rank < cases->count; rank++) {
+            const struct esk_problem *each = &cases->worst[rank];
+            call->problems[call->problem_count++] =
+                (struct sent_problem){esk_reason_table[i].name, each->weight,
+                                      esk_arena_copy(arena, esk_buffer_slice(&each->cause)),
+                                      esk_arena_copy(arena, esk_buffer_slice(&each->effect)),
+                                      esk_arena_copy(arena, esk_buffer_slice(&each->remedy))};
+        }
+    }
+    call->unlisted_count = call->found.unlisted_count;
+    esk_problems_fini(&call->found);
+    uint64_t now_ns = esk_loop_now_ns(shard->loop);
+    esk_referrals_report(shard->broker->referrals, now_ns / ESK_NS_PER_MS, arena, &call->referrals);
+    call->referrals.uptime_ms = call->checks.uptime_ms;
+    esk_rpc_respond(&call->rpc, ESK_OK);
+}
+
+static void serve(struct esk_rpc *rpc, struct esk_partition *partition) {
+    struct node_rpc *call = call_of(rpc);
+    (void)partition;
+    if (rpc->server->index != 0) {
+        esk_rpc_respond(rpc, ESK_ERR_INVALID);
+        return;
+    }
+    call->checks.problems = &call->found;
+    call->checks.done = on_checked;
+    eski_node_checks_run(rpc->server, &call->checks);
+}
+
+const struct esk_rpc_kind esk_node_warnings_rpc = {
+    .number = ESK_RPC_NODE_WARNINGS,
+    .size = sizeof(struct node_rpc),
+    .names_shard = true,
+    .ignores_catalogue = true,
+    .request = serde_request,
+    .answer = serde_response,
+    .serve = serve,
+};
+
+/* --- Asking all nodes --- */
+
+struct job {
+    struct esk_rpc_round round;
+    struct eski_checks *checks;
+    struct {
+        uint32_t id; /* 0 unless the node has responded. */
+        struct esk_arena arena;
+        struct esk_referral_report report;
+    } nodes[ESK_NODES_MAX];
+};
+
+static bool has_reason(const struct job *job, enum esk_reason reason, uint32_t node) {
+    return esk_node_set_has(&job->checks->query->health.reasons[reason].nodes, node);
+}
+
+static bool prepare(struct esk_rpc_round *round, size_t index, struct esk_rpc *rpc) {
+    struct job *job = ESK_CONTAINER(round, struct job, round);
+    if (!esk_rpc_round_each_node(round, index, rpc)) {
+        return false;
+    }
+    bool is_own = rpc->node == esk_broker_node(round->home);
+    rpc->arena = &job->nodes[index].arena;
+    call_of(rpc)->checks = (struct eski_node_checks){
+        .stuck_after_ms = job->checks->query->stuck_after_ms,
+        .checks_catalogue = is_own,
+        .has_slow_disk = has_reason(job, ESK_REASON_DISK_SLOW, rpc->node),
+    };
+    return !has_reason(job, ESK_REASON_NODE_DOWN, rpc->node) &&
+           !has_reason(job, ESK_REASON_DISK_STALLED, rpc->node) &&
+           (is_own || esk_broker_has_level(round->home->broker, ESK_LEVEL_NODE_WARNINGS));
+}
+
+static void take_problem(struct esk_problems *problems, const struct sent_problem *sent) {
+    for (enum esk_reason reason = 0; reason < ESK_REASON_COUNT; reason++) {
+        if (strcmp(esk_reason_table[reason].name, sent->reason) == 0) {
+            struct esk_problem problem = {.weight = sent->weight};
+            esk_buffer_append(&problem.cause, sent->cause.data, sent->cause.size);
+            esk_buffer_append(&problem.effect, sent->effect.data, sent->effect.size);
+            esk_buffer_append(&problem.remedy, sent->remedy.data, sent->remedy.size);
+            esk_problems_take(problems, reason, &problem);
+            return;
+        }
+    }
+    problems->unlisted_count++;
+}
+
+static void collect(struct esk_rpc_round *round, size_t index, struct esk_rpc *rpc,
+                    enum esk_err err) {
+    struct job *job = ESK_CONTAINER(round, struct job, round);
+    struct esk_problems *problems = &job->checks->query->problems;
+    const struct node_rpc *call = call_of(rpc);
+    if (err != ESK_OK) {
+        return;
+    }
+    for (size_t i = 0; i < call->problem_count; i++) {
+        take_problem(problems, &call->problems[i]);
+    }
+    problems->unlisted_count += call->unlisted_count;
+    job->nodes[index].id = rpc->node;
+    job->nodes[index].report = call->referrals;
+}
+
+/* Names the client that has for the longest time been sent to the node in vain. */
+static void check_address(struct job *job, size_t target) {
+    const struct esk_broker_shard *home = job->checks->home;
+    uint32_t node = job->nodes[target].id;
+    const struct esk_referral *worst = NULL;
+    uint64_t longest_ms = job->checks->query->stuck_after_ms / 10;
+    for (size_t n = 0; n < ESK_NODES_MAX; n++) {
+        for (size_t i = 0; i < job->nodes[n].report.count; i++) {
+            const struct esk_referral *referral = &job->nodes[n].report.referrals[i];
+            uint64_t futile_ms = esk_referral_futile_ms(referral, &job->nodes[target].report);
+            if (referral->node == node && futile_ms > longest_ms) {
+                worst = referral;
+                longest_ms = futile_ms;
+            }
+        }
+    }
+    if (worst == NULL || has_reason(job, ESK_REASON_KAFKA_ADDRESS_SHARED, node)) {
+        return;
+    }
+    struct esk_buffer client = {0};
+    const struct esk_node_label label = esk_broker_node_label(home, node);
+    const struct esk_time_in_words time = esk_time_in_words(longest_ms);
+    const struct esk_problem_values values = {
+        .subject = esk_broker_is_standalone(home) ? "the broker" : label.text,
+        .detail = esk_client_in_words(worst->client_id, worst->client_host, &client),
+        .figure = esk_arena_text(&job->nodes[target].arena, worst->address),
+        .time = time.text};
+    esk_problems_add_case(&job->checks->query->problems, ESK_REASON_KAFKA_ADDRESS_UNREACHED,
+                          longest_ms, &values);
+    esk_buffer_fini(&client);
+}
+
+static void on_nodes(struct esk_rpc_round *round) {
+    struct job *job = ESK_CONTAINER(round, struct job, round);
+    for (size_t i = 0; i < ESK_NODES_MAX; i++) {
+        if (job->nodes[i].id != 0) {
+            check_address(job, i);
+        }
+    }
+    for (size_t i = 0; i < ESK_NODES_MAX; i++) {
+        esk_arena_fini(&job->nodes[i].arena);
     }
     eski_check_end(job->checks, NULL);
     free(job);
@@ -38,6 +217,10 @@ static void on_history(struct esk_history *history) {
 void eski_check_nodes(struct eski_checks *checks) {
     struct job *job = esk_alloc_zeroed(1, sizeof(*job));
     job->checks = checks;
-    job->history.done = on_history;
-    esk_broker_history(checks->home, &job->history);
+    job->round = (struct esk_rpc_round){.kind = &esk_node_warnings_rpc,
+                                        .count = ESK_NODES_MAX,
+                                        .prepare = prepare,
+                                        .collect = collect,
+                                        .done = on_nodes};
+    esk_rpc_round_start(checks->home, &job->round);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Fills in the sentences of definitions/health.toml, whose syntax the generator has checked. */
 #include "broker/report/problems.h"
+#include "model/names.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -100,6 +101,11 @@ void esk_problems_take(struct esk_problems *problems, enum esk_reason reason,
 void esk_problems_add_case(struct esk_problems *problems, enum esk_reason reason, uint64_t weight,
                            const struct esk_problem_values *values) {
     const struct esk_reason_description *row = &esk_reason_table[reason];
+    const struct esk_problem_cases *cases = &problems->by_reason[reason];
+    if (cases->count == ESK_PROBLEM_CASES_MAX && weight <= cases->worst[cases->count - 1].weight) {
+        problems->unlisted_count++;
+        return;
+    }
     struct esk_problem problem = {.status = row->status, .weight = weight};
     esk_sentences_append(&problem.cause, row->cause, values);
     esk_sentences_append(&problem.effect, row->effect, values);
@@ -134,6 +140,18 @@ const char *esk_problem_text(struct esk_buffer *buffer) {
     esk_buffer_u8(buffer, 0);
     buffer->size--;
     return (const char *)buffer->data;
+}
+
+const char *esk_client_in_words(struct esk_slice client_id, struct esk_slice host,
+                                struct esk_buffer *out) {
+    size_t slash = host.size > 0 && host.data[0] == '/';
+    esk_buffer_append(out, client_id.data, esk_utf8_valid_size(client_id));
+    esk_buffer_append_text(out, out->size == 0 ? "without an id" : "");
+    if (host.size > slash) {
+        esk_buffer_format(out, " (%.*s)", (int)(host.size - slash),
+                          (const char *)host.data + slash);
+    }
+    return esk_problem_text(out);
 }
 
 struct esk_time_in_words esk_time_in_words(uint64_t ms) {

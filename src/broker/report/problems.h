@@ -49,6 +49,10 @@ void esk_sentences_append(struct esk_buffer *out, const char *sentences,
                           const struct esk_problem_values *values);
 /* Appends item number `index` of a list such as "a, b and c". */
 void esk_enumeration_append(struct esk_buffer *out, size_t index, size_t count, const char *item);
+/* Writes a client's name as in "orders-api (10.0.3.7)", and returns it as esk_problem_text does.
+ * The host may be empty, or begin with Kafka's slash. */
+const char *esk_client_in_words(struct esk_slice client_id, struct esk_slice host,
+                                struct esk_buffer *out);
 /* Returns the buffer's contents as a string, which is valid until the buffer changes. */
 const char *esk_problem_text(struct esk_buffer *buffer);
 

@@ -17,6 +17,9 @@ void eski_cluster_metrics_write(const struct esk_broker_shard *shard,
  * zeroed. Called in one shard's loop after another; for each limit it keeps the fullest usage so
  * far. */
 void eski_limits_measure(const struct esk_broker_shard *shard, struct esk_limit_usage *usage);
+/* Measures only the limits that are the same on all nodes. */
+void eski_limits_measure_catalogue(const struct esk_broker_shard *shard,
+                                   struct esk_limit_usage *usage);
 void eski_limits_measure_group(const struct esk_broker_shard *shard,
                                const struct esk_consumer_group_state *state,
                                struct esk_limit_usage *usage);

@@ -169,19 +169,14 @@ static void print_blockers(struct esk_buffer *out, const struct esk_json_value *
 }
 
 static void print_overview(struct esk_buffer *out, const struct esk_json_value *root) {
-    static const struct esk_column nodes[] = {{">NODE", "node", false},
-                                              {"STATE", "state", false},
-                                              {"HEALTH", "health", false},
-                                              {"RACK", "rack", false},
-                                              {"ADDRESS", "address", false},
-                                              {"HTTP", "http", false},
-                                              {">REPLICAS", "replicas", false},
-                                              {">LEADERS", "leaders", false},
-                                              {"NAME", "name", false},
-                                              {"VERSION", "version", false},
-                                              {"COMMIT", "commit", false},
-                                              {">DISK%", "disk_used_percent", false},
-                                              {0}};
+    static const struct esk_column nodes[] = {
+        {">NODE", "node", false},         {"STATE", "state", false},
+        {"HEALTH", "health", false},      {"RACK", "rack", false},
+        {"ADDRESS", "address", false},    {"HTTP", "http", false},
+        {">REPLICAS", "replicas", false}, {">LEADERS", "leaders", false},
+        {"NAME", "name", false},          {"VERSION", "version", false},
+        {"COMMIT", "commit", false},      {">DISK%", "disk_used_percent", false},
+        {"KAFKA", "kafka", false},        {0}};
     static const struct esk_column moves[] = {{"MOVING", "topic", false},
                                               {">PARTITION", "partition", false},
                                               {"TO", "adding", false},
@@ -201,6 +196,7 @@ static void print_overview(struct esk_buffer *out, const struct esk_json_value *
                                                 {"CONDITION", "condition", false},
                                                 {0}};
     esk_listing_table(out, root, "nodes", nodes);
+    esk_cluster_print_kafka(out, root);
     esk_buffer_u8(out, '\n');
     print_partitions(out, root);
     esk_buffer_u8(out, '\n');
@@ -246,6 +242,11 @@ int esk_cluster_nodes(struct esk_session *session) {
         }
         code = esk_session_pause(session, POLL_MS);
         code = code == ESK_EXIT_DONE ? esk_session_get(session, "/cluster", &root) : code;
+    }
+    if (code == ESK_EXIT_DONE &&
+        session->arguments->command == &esk_tool_commands[ESK_TOOL_CLUSTER_NODES] &&
+        esk_arguments_given(session->arguments, "try-kafka")) {
+        return esk_cluster_try_kafka(session, &root);
     }
     if (code != ESK_EXIT_DONE || session->is_json) {
         return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;

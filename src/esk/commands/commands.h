@@ -42,6 +42,10 @@ esk_command_function esk_admin_read_segment;
 /* Appends the cluster summary of `esk status`, or nothing for a single broker. Overwrites the
  * session's last response. */
 void esk_cluster_print_status(struct esk_session *session);
+/* Both take the response of GET /cluster. The first lists the Kafka listeners if a node has
+ * several. The second tries their addresses, prints the results and returns the exit code. */
+void esk_cluster_print_kafka(struct esk_buffer *out, const struct esk_json_value *cluster);
+int esk_cluster_try_kafka(struct esk_session *session, const struct esk_json_value *cluster);
 esk_command_function esk_api_key_create;
 esk_command_function esk_key_list;
 esk_command_function esk_api_key_revoke;

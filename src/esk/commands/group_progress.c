@@ -115,6 +115,19 @@ static void print_members(struct esk_buffer *out, const struct esk_json_value *m
     esk_buffer_append_text(out, "\n");
 }
 
+static void print_rebalances(struct esk_buffer *out, const struct esk_json_value *root) {
+    static const struct esk_column columns[] = {
+        {"REBALANCED", "time_ms", true}, {">GENERATION", "generation", false},
+        {"CAUSE", "cause", false},       {"CLIENT", "client_id", false},
+        {"HOST", "host", false},         {"MEMBER", "member_id", false},
+        {"REASON", "reason", false},     {0},
+    };
+    if (esk_listing_find(root, "rebalances").type == ESK_JSON_ARRAY) {
+        esk_buffer_u8(out, '\n');
+        esk_listing_table(out, root, "rebalances", columns);
+    }
+}
+
 int esk_group_describe(struct esk_session *session) {
     static const struct esk_column columns[] = {
         {"TOPIC", "topic", false},
@@ -141,6 +154,7 @@ int esk_group_describe(struct esk_session *session) {
         print_members(&session->out, &members);
     }
     esk_listing_table(&session->out, &root, "partitions", columns);
+    print_rebalances(&session->out, &root);
     return esk_session_flush(session);
 }
 

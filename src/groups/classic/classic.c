@@ -147,6 +147,10 @@ static void join_next_generation(struct esk_classic *group, struct esk_classic_m
         eski_classic_add_member(group, member);
         eski_classic_set_text(&group->protocol_type, call->protocol_type);
     }
+    if (is_new || group->phase != ESK_GROUP_JOINING) {
+        eski_classic_report(group, member, is_new ? ESK_REBALANCE_JOINED : ESK_REBALANCE_REQUESTED,
+                            call, call->join.reason);
+    }
     wait_with(group, member, call);
     esk_classic_rebalance(group);
     member->has_reported = true;
@@ -326,6 +330,7 @@ static void step_leave(struct esk_classic *group, struct esk_classic_call *call)
             peer->err = ESK_OK; /* Admin tools identify a static member by its instance id alone. */
         }
         if (peer->err == ESK_OK) {
+            eski_classic_report(group, member, ESK_REBALANCE_LEFT, call, peer->reason);
             eski_classic_evict(group, member);
         }
     }

@@ -14,6 +14,7 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "groups/classic/metadata.h"
+#include "groups/rebalance_history.h"
 
 /* The most bytes for one group's members, whose metadata must fit into one log entry. */
 #define ESK_CLASSIC_BYTES_MAX (15u << 20)
@@ -42,13 +43,15 @@ struct esk_member_identity {
 struct esk_classic_peer {
     struct esk_slice id;
     struct esk_slice instance_id;
-    struct esk_slice bytes; /* The member's metadata (join) or assignment (sync). */
-    enum esk_err err;       /* Output of a leave: the result for this member. */
+    struct esk_slice bytes;  /* The member's metadata (join) or assignment (sync). */
+    struct esk_slice reason; /* For a leave: the client's own words. */
+    enum esk_err err;        /* Output of a leave: the result for this member. */
 };
 
 struct esk_classic_join {
     struct esk_slice client_id;
     struct esk_slice host;
+    struct esk_slice reason; /* The client's own words; may be empty. */
     uint32_t session_timeout_ms;
     uint32_t rebalance_timeout_ms;
     const struct esk_member_protocol *protocols;
@@ -92,14 +95,19 @@ struct esk_classic_call {
     /* The assignments in the leader's sync, or the members in a leave. */
     struct esk_classic_peer *peers;
     uint32_t peer_count;
+    uint64_t connection;              /* Identifies the client's connection; 0 if unknown. */
     struct esk_classic_answer answer; /* Must be zeroed initially. */
 };
 
-/* The callback, settings and memory budget that all classic groups of one coordinator share. */
+struct esk_classic;
+
+/* The callbacks, settings and memory budget that all classic groups of one coordinator share. */
 struct esk_classic_host {
     /* Completes a call. It runs inside a step, possibly the step of another call, and must not call
      * back into the group. */
     void (*answer)(struct esk_classic_call *call, enum esk_err err);
+    /* Is told why the group rebalances, without the event's time. May be NULL. */
+    void (*on_event)(struct esk_classic *group, struct esk_rebalance_event *event);
     /* An empty group's first rebalance waits this long after each new member for more to join. */
     uint64_t initial_delay_ms;
     /* The memory used by all members. A new member that would exceed bytes_max gets

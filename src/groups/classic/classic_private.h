@@ -47,6 +47,11 @@ static inline void eski_classic_set_text(struct esk_buffer *buffer, struct esk_s
 
 /* --- phases.c --- */
 
+/* Reports a joined member's event to the host. A departure is reported before the member is
+ * removed. `call` is NULL unless the member itself has caused the event. */
+void eski_classic_report(struct esk_classic *group, const struct esk_classic_member *member,
+                         enum esk_rebalance_cause cause, const struct esk_classic_call *call,
+                         struct esk_slice reason);
 /* Extends the initial rebalance delay, if it is running, because a new member has joined. */
 void eski_classic_extend_initial_delay(struct esk_classic *group);
 /* Removes a member, and starts a rebalance unless the member was pending (it had an id but had not

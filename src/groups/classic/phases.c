@@ -44,6 +44,27 @@ static void release_last_leave(struct esk_classic *group, enum esk_err err) {
     }
 }
 
+void eski_classic_report(struct esk_classic *group, const struct esk_classic_member *member,
+                         enum esk_rebalance_cause cause, const struct esk_classic_call *call,
+                         struct esk_slice reason) {
+    bool stays = cause == ESK_REBALANCE_JOINED || cause == ESK_REBALANCE_REQUESTED;
+    struct esk_rebalance_event event = {
+        .cause = cause,
+        .generation = (uint64_t)group->generation,
+        .member_id = member->about.id,
+        .client_id = member->about.client_id,
+        .host = member->about.host,
+        .reason = reason,
+        .connection = call != NULL ? call->connection : 0,
+        .timeout_ms = cause == ESK_REBALANCE_SESSION_EXPIRED ? member->about.session_timeout_ms
+                                                             : member->about.rebalance_timeout_ms,
+        .member_count = group->member_count - !stays,
+    };
+    if (group->host->on_event != NULL && !member->is_pending) {
+        group->host->on_event(group, &event);
+    }
+}
+
 /* --- The JOINING phase of a rebalance --- */
 
 void esk_classic_rebalance(struct esk_classic *group) {
@@ -92,6 +113,7 @@ static uint32_t remove_unreported(struct esk_classic *group, bool spares_static)
         bool is_spared =
             member->waiting != NULL || (spares_static && member->about.instance_id.data != NULL);
         if (!member->has_reported && !is_spared) {
+            eski_classic_report(group, member, ESK_REBALANCE_TOO_SLOW, NULL, esk_slice(NULL, 0));
             eski_classic_remove(group, member);
         }
     }
@@ -158,6 +180,8 @@ static void evict_expired(struct esk_classic *group, struct esk_link *list) {
         }
         if (member->session_expires_ms <= group->now_ms) {
             ESK_REACHED(CLASSIC_EXPIRED);
+            eski_classic_report(group, member, ESK_REBALANCE_SESSION_EXPIRED, NULL,
+                                esk_slice(NULL, 0));
             eski_classic_evict(group, member);
         } else {
             eski_classic_wake_at(group, member->session_expires_ms);

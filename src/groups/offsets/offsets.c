@@ -10,6 +10,7 @@
 #include "groups/classic/metadata.h"
 #include "groups/edit.h"
 #include "groups/member_state.h"
+#include "groups/offsets/notes.h"
 #include "groups/offsets/queue_rows.h"
 #include "model/feature_level.h"
 #include "model/names.h"
@@ -64,6 +65,7 @@ static void group_destroy(struct esk_offsets *offsets, struct esk_consumer_group
     esk_commits_fini(&group->window_indexes);
     esk_commits_fini(&group->queue_totals);
     esk_commits_fini(&group->removed);
+    esk_commits_fini(&group->notes);
     free(group);
 }
 
@@ -143,7 +145,7 @@ static enum esk_err change_commits(struct esk_offsets *offsets, struct esk_slice
             keep_tombstone(offsets, group, changes[i].topic, changes[i].partition);
         }
     }
-    esk_commits_change(&group->commits, changes, count);
+    esk_consumer_group_advance(group, changes, count);
     report_commits(offsets, group, changes, count);
     esk_queue_rows_forget(&group->windows, changes, count);
     esk_queue_rows_forget(&group->window_indexes, changes, count);
@@ -338,6 +340,7 @@ static void apply_drop(struct esk_offsets *offsets, uint64_t topic, struct esk_s
         esk_commits_drop_topic(&group->started_topics, topic);
         esk_commits_drop_topic(&group->queue_totals, topic);
         esk_commits_drop_topic(&group->removed, topic);
+        esk_commits_drop_topic(&group->notes, topic);
         esk_commits_drop_topic(&group->windows, topic);
         esk_commits_drop_topic(&group->window_indexes, topic);
         offsets->bytes += bytes_of(group);

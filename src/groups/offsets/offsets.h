@@ -44,9 +44,10 @@ struct esk_consumer_group_state {
      * offsets that retention removed before they were finished. A seek keeps the totals. */
     struct esk_commits queue_totals;
     /* In each partition, `offset` counts the offsets that were deleted before the group had read
-     * them. These rows alone are not replicated: only the coordinator adds to them
+     * them. These rows are not replicated: only the coordinator adds to them
      * (broker/progress/overtaken.c). */
     struct esk_commits removed;
+    struct esk_commits notes; /* See notes.h. */
     size_t name_size;
     uint8_t name[];
 };

@@ -4,6 +4,7 @@
 #include "groups/offsets/queue_rows.h"
 
 #include "base/hash.h"
+#include "groups/offsets/notes.h"
 #include "groups/offsets/offsets.h"
 #include "model/entries.h"
 #include "queues/index.h"
@@ -97,7 +98,7 @@ void esk_queue_rows_apply(struct esk_consumer_group_state *group, struct esk_buf
         starts[i].metadata = esk_slice(NULL, 0);
         changes[i].offset = changes[i].metadata.size > 0 ? changes[i].offset : ESK_NO_COMMIT;
     }
-    esk_commits_change(&group->commits, starts, count);
+    esk_consumer_group_advance(group, starts, count);
     esk_commits_change(&group->windows, changes, count);
     struct esk_reader reader = esk_reader(esk_buffer_slice(indexes));
     for (size_t i = 0; i < count; i++) {

@@ -164,7 +164,7 @@ groups:
     annotations:
       summary: "A transaction has been open for over five minutes and blocks read_committed consumers. Run esk txn list."
   - alert: EskerGroupStuck
-    expr: "esker_group_lag_seconds > 600 and changes(esker_group_committed_offset[10m]) == 0"
+    expr: "esker_group_lag_seconds{group!~'.+[.]redrive'} > 600 and changes(esker_group_committed_offset[10m]) == 0"
     for: 5m
     labels:
       severity: warning

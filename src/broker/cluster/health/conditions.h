@@ -56,5 +56,8 @@ uint32_t esk_broker_sent_conditions(const struct esk_broker_shard *shard);
 /* Raises or clears a condition that another component detects. Any thread may call it. */
 void esk_broker_set_condition(struct esk_broker *broker, enum esk_node_condition condition,
                               bool holds);
+/* Sets when the first of the node's certificates expires; 0 if it has none. Any thread may call it.
+ */
+void esk_broker_set_certificate_end(struct esk_broker *broker, int64_t until_ms);
 
 #endif

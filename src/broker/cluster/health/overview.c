@@ -68,6 +68,9 @@ static void list_nodes(const struct esk_broker_shard *shard, bool has_room,
         struct esk_node_overview *node = &overview->nodes[i];
         node->member = nodes->count > 0 ? &nodes->all[i] : &single;
         node->id = node->member->id;
+        bool is_own = nodes->count == 0 && atomic_load(&shard->broker->is_advertised);
+        node->kafka = is_own ? shard->broker->advertised_kafka : node->member->kafka;
+        node->listeners = is_own ? shard->broker->advertised_listeners : node->member->listeners;
         const char *own_rack = shard->broker->options.rack;
         node->rack = nodes->count == 0 && own_rack != NULL ? own_rack : node->member->rack;
         node->status = esk_broker_status(shard, node->member->id);

@@ -31,6 +31,7 @@ struct esk_node_overview {
     struct esk_node_status status; /* is_full and conditions are filled in for this node too. */
     uint32_t replicas, leaders;
     struct esk_disk_use disk;
+    const char *kafka, *listeners;   /* As in `member`, but a standalone broker has them too. */
     struct esk_slice shared_address; /* A Kafka address that another live node advertises too. */
 };
 

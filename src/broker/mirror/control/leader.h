@@ -13,6 +13,17 @@ void esk_mirror_control_fini(struct esk_broker_shard *shard);
 /* Appends the gauges of the mirrors in Prometheus's format. */
 void esk_mirror_control_metrics(struct esk_broker_shard *shard, struct esk_buffer *out);
 
+struct esk_mirror_stats {
+    struct esk_slice name;
+    uint64_t behind_ms; /* The lag of its records or the age of its metadata, whichever is more. */
+    uint64_t diverged_count; /* The promoted partitions that have new records on the source. */
+    bool has_failed;
+};
+/* Visits the mirrors, in shard 0. Only the catalogue's leader has any. */
+void esk_mirror_control_each(struct esk_broker_shard *shard0,
+                             void (*visit)(void *context, const struct esk_mirror_stats *mirror),
+                             void *context);
+
 /* How long the leader may take to serve a call. */
 #define ESK_MIRROR_CONTROL_WAIT_MS 14000
 

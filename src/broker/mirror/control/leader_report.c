@@ -102,3 +102,25 @@ void esk_mirror_control_metrics(struct esk_broker_shard *shard, struct esk_buffe
         }
     }
 }
+
+void esk_mirror_control_each(struct esk_broker_shard *shard0,
+                             void (*visit)(void *context, const struct esk_mirror_stats *mirror),
+                             void *context) {
+    if (shard0->broker->mirror_control == NULL) {
+        return;
+    }
+    const struct esk_link *workers = &shard0->broker->mirror_control->workers;
+    for (struct esk_link *link = workers->next; link != workers; link = link->next) {
+        const struct eski_mirror_worker *worker =
+            ESK_CONTAINER(link, struct eski_mirror_worker, link);
+        uint64_t age_ms =
+            gauge_value(worker, ESK_METRIC_MIRROR_METADATA_AGE_SECONDS) / ESK_NS_PER_MS;
+        if (esk_mirrors_find_id(&shard0->catalogue.mirrors, worker->mirror.settings.id)) {
+            visit(context, &(struct esk_mirror_stats){
+                               .name = worker->mirror.settings.name,
+                               .behind_ms = ESK_MAX(worker->report.lag_ms, age_ms),
+                               .diverged_count = worker->report.diverged_count,
+                               .has_failed = eski_mirror_report_has_failure(&worker->report)});
+        }
+    }
+}

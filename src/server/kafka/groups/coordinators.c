@@ -19,6 +19,7 @@ struct coordinator_call {
     struct esk_coordinator_lookup lookup;
     struct esk_kafka_call *call;
     const struct esk_kafka_nodes *nodes;
+    struct esk_node_set referred; /* The nodes that the response names so far. */
     struct esk_kafka_find_coordinator_response response;
     struct esk_kafka_find_coordinator_response_coordinator *found;
 };
@@ -29,7 +30,7 @@ static bool is_group_refused(struct esk_kafka_call *call, struct esk_slice group
 }
 
 static struct esk_kafka_find_coordinator_response_coordinator
-find(const struct coordinator_call *own, int8_t type, struct esk_slice key) {
+find(struct coordinator_call *own, int8_t type, struct esk_slice key) {
     struct esk_kafka_call *call = own->call;
     struct esk_kafka_find_coordinator_response_coordinator found = {
         .key = key, .node_id = -1, .host = esk_slice_text(""), .port = -1};
@@ -54,6 +55,10 @@ find(const struct coordinator_call *own, int8_t type, struct esk_slice key) {
         found.host = node->host;
         found.port = node->port;
         found.error_message = esk_slice_text(call->version < MANY_KEYS_VERSION ? "NONE" : "");
+        if (!esk_node_set_has(&own->referred, (uint32_t)node->id)) {
+            esk_node_set_add(&own->referred, (uint32_t)node->id);
+            esk_kafka_note_referral(call, node, true);
+        }
     }
     return found;
 }

@@ -41,6 +41,7 @@ static void new_member_call(struct esk_kafka_call *call, struct esk_slice group,
     own->respond = respond;
     own->operation.request = eski_kafka_group_request(call, group, answered);
     own->operation.call = *classic;
+    own->operation.call.connection = call->session->number;
     if (classic->action == ESK_CLASSIC_JOIN) {
         own->operation.readable = eski_kafka_readable(call);
     }
@@ -94,6 +95,7 @@ void esk_kafka_join_group(struct esk_kafka_call *call) {
         .protocol_type = request->protocol_type,
         .join.client_id = call->client_id,
         .join.host = esk_slice_text(call->session->client_host),
+        .join.reason = request->reason,
         .join.session_timeout_ms = (uint32_t)request->session_timeout_ms,
         .join.rebalance_timeout_ms =
             (uint32_t)(rebalance_timeout_ms < 0 ? request->session_timeout_ms
@@ -191,6 +193,7 @@ void esk_kafka_leave_group(struct esk_kafka_call *call) {
     for (int32_t i = 0; i < request->members.count; i++) {
         classic.peers[i].id = request->members.items[i].member_id;
         classic.peers[i].instance_id = request->members.items[i].group_instance_id;
+        classic.peers[i].reason = request->members.items[i].reason;
     }
     new_member_call(call, request->group_id, &classic, respond_leave);
 }

@@ -69,7 +69,7 @@ struct eski_kafka_client *eski_kafka_client_create(struct eski_kafka_shard *shar
     struct eski_kafka_client *client = esk_alloc_zeroed(1, sizeof *client);
     client->shard = shard;
     client->holds = 1;
-    client->number = atomic_fetch_add(&shard->kafka->client_count, 1) + 1;
+    client->session.number = atomic_fetch_add(&shard->kafka->client_count, 1) + 1;
     eski_kafka_throttle_init(client);
     client->key_watch.revoked = on_key_ended;
     client->token_watch.revoked = on_token_expired;

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "server/connection/description.h"
 #include "server/connection/pause.h"
+#include "server/kafka/protocol/nodes.h"
 
 /* Memory limit for one decoded request; enough for a Fetch of about 200,000 partitions. */
 #define DECODED_BYTES_MAX (16u << 20)
@@ -124,6 +125,9 @@ void eski_kafka_dispatch(struct eski_kafka_request *request) {
     enum esk_err err = decode_frame(request, &error);
     call->arena.limit_bytes = 0;
     eski_kafka_trace_request(request, err == ESK_OK ? NULL : error.text);
+    if (!client->session.has_arrived && err == ESK_OK) {
+        esk_kafka_note_arrival(call, request->key);
+    }
     if (err != ESK_OK) {
         request->is_failed = true;
         esk_kafka_close_after_response(call, error.text);

@@ -3,6 +3,7 @@
  * addresses in the catalogue; a standalone broker uses the address in the client's session. */
 #include "server/kafka/protocol/nodes.h"
 
+#include "broker/report/kafka_referrals.h"
 #include "catalogue/nodes/node_listeners.h"
 #include "server/connection/listener.h"
 
@@ -101,4 +102,36 @@ bool esk_kafka_name_leader(const struct esk_kafka_call *call, uint64_t group_id,
         *epoch = replica_set.epoch;
     }
     return replica_set.leader != 0;
+}
+
+static struct esk_slice listener_of(const struct esk_kafka_call *call) {
+    return esk_slice_text(esk_connection_listener(call->session->connection)->name);
+}
+
+void esk_kafka_note_arrival(struct esk_kafka_call *call, int16_t api_key) {
+    /* A client sends these to its bootstrap address: Metadata, FindCoordinator, SaslHandshake,
+     * ApiVersions, SaslAuthenticate, DescribeCluster and the two APIs for telemetry. */
+    static const int16_t bootstrap_keys[] = {3, 10, 17, 18, 36, 60, 71, 72};
+    for (size_t i = 0; i < sizeof(bootstrap_keys) / sizeof(*bootstrap_keys); i++) {
+        if (api_key == bootstrap_keys[i]) {
+            return;
+        }
+    }
+    call->session->has_arrived = true;
+    esk_broker_note_arrival(call->broker, listener_of(call), call->client_id);
+}
+
+void esk_kafka_note_referral(struct esk_kafka_call *call, const struct esk_kafka_node *node,
+                             bool is_to_coordinator) {
+    bool is_v6 = memchr(node->host.data, ':', node->host.size) != NULL;
+    const struct esk_referral referral = {
+        .node = (uint32_t)node->id,
+        .is_to_coordinator = is_to_coordinator,
+        .listener = listener_of(call),
+        .client_id = call->client_id,
+        .client_host = esk_slice_text(call->session->client_host),
+        .address = esk_kafka_format(call, is_v6 ? "[%.*s]:%d" : "%.*s:%d", (int)node->host.size,
+                                    (const char *)node->host.data, node->port),
+    };
+    esk_broker_refer(call->broker, &referral);
 }

@@ -54,4 +54,11 @@ const struct esk_node_set *esk_kafka_nodes_in_rack(struct esk_kafka_call *call,
 bool esk_kafka_name_leader(const struct esk_kafka_call *call, uint64_t group_id, enum esk_err err,
                            int32_t *leader, int32_t *epoch);
 
+/* Both gather evidence on the advertised addresses; see broker/report/kafka_referrals.h. The first
+ * is called for each request until session->has_arrived is set. The second is called when a
+ * response names `node` as a coordinator or as a leader. */
+void esk_kafka_note_arrival(struct esk_kafka_call *call, int16_t api_key);
+void esk_kafka_note_referral(struct esk_kafka_call *call, const struct esk_kafka_node *node,
+                             bool is_to_coordinator);
+
 #endif

@@ -61,7 +61,6 @@ struct eski_kafka_request {
 struct eski_kafka_client {
     struct esk_kafka_session session;
     struct eski_kafka_shard *shard;
-    uint64_t number; /* Identifies the connection in traces. */
     /* The share sessions opened on this connection; guarded by the session table's lock. */
     struct esk_link share_sessions;
     struct esk_key_watch key_watch, token_watch;

@@ -90,7 +90,7 @@ static void describe_exchange(struct eski_kafka_request *request) {
     event->api_key = request->key;
     event->version = call->version;
     event->correlation_id = request->correlation_id;
-    event->connection = request->client->number;
+    event->connection = request->client->session.number;
     event->time_ms =
         esk_wall_ms(call->options->platform) - (int64_t)(age_ns(request) / ESK_NS_PER_MS);
     (void)snprintf(event->host, sizeof event->host, "%s", call->session->client_host + 1);

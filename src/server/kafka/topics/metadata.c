@@ -48,16 +48,45 @@ struct progress {
     const struct eski_topic_series *series;
     struct eski_topic_listing *listing;
     response_topic *topics;
+    struct esk_node_set leaders;
+    bool has_error;
     struct esk_kafka_metadata_response response;
 };
 
 static void fill_next_topic(void *context, int32_t index) {
     struct progress *own = context;
     fill_topic(own->listing, &own->listing->topics[index], &own->topics[index]);
+    const response_topic *topic = &own->topics[index];
+    own->has_error |= topic->error_code != 0;
+    for (int32_t p = 0; p < topic->partitions.count; p++) {
+        int32_t leader = topic->partitions.items[p].leader_id;
+        own->has_error |= leader <= 0;
+        if (leader > 0 && own->leaders.count < ESK_NODES_MAX &&
+            !esk_node_set_has(&own->leaders, (uint32_t)leader)) {
+            esk_node_set_add(&own->leaders, (uint32_t)leader);
+        }
+    }
+}
+
+/* A client that works with the topics that it names, and keeps asking although nothing is wrong
+ * with them, may be unable to reach one of their leaders. */
+static void note_referrals(const struct progress *own) {
+    struct esk_kafka_call *call = own->listing->call;
+    const struct esk_kafka_metadata_request *request = call->request;
+    if (!call->session->has_arrived || request->topics.count <= 0 || own->has_error) {
+        return;
+    }
+    const struct esk_kafka_nodes *nodes = esk_kafka_nodes(call);
+    for (int32_t i = 0; i < nodes->count; i++) {
+        if (esk_node_set_has(&own->leaders, (uint32_t)nodes->items[i].id)) {
+            esk_kafka_note_referral(call, &nodes->items[i], false);
+        }
+    }
 }
 
 static void send_metadata(void *context) {
     struct progress *own = context;
+    note_referrals(own);
     esk_kafka_answer_entries(own->listing->call, own->listing->count, &own->response);
 }
 

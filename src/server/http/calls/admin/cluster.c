@@ -88,9 +88,9 @@ static void write_node(struct esk_json_writer *writer, const struct esk_node_ove
     write_text_or_null(writer, "address", member->address);
     write_text_or_null(writer, "http", member->http);
     write_text_or_null(writer, "binary", member->binary);
-    write_text_or_null(writer, "kafka", member->kafka);
-    if (member->listeners[0] != '\0') {
-        write_listeners(writer, member->listeners);
+    write_text_or_null(writer, "kafka", node->kafka);
+    if (node->listeners[0] != '\0') {
+        write_listeners(writer, node->listeners);
     }
     if (member->security != NULL) {
         eski_write_text(writer, "security", member->security);

@@ -184,6 +184,31 @@ static void clean_group(struct esk_request *request) {
     esk_group_progress_fini(&call->progress);
 }
 
+/* Drops the leading slash, which is there for Kafka's tools. */
+static struct esk_slice plain_host(struct esk_slice host) {
+    return host.size > 0 && host.data[0] == '/' ? esk_slice(host.data + 1, host.size - 1) : host;
+}
+
+/* Only admins get a client's own reason, because it can name any topic. */
+static void write_rebalances(struct esk_json_writer *writer, const struct esk_group_signs *signs,
+                             bool is_admin) {
+    esk_json_write_key(writer, "rebalances");
+    esk_json_open_array(writer);
+    for (size_t i = 0; i < signs->rebalance_count; i++) {
+        const struct esk_rebalance_event *event = &signs->rebalances[i];
+        esk_json_open_object(writer);
+        write_number(writer, "time_ms", (uint64_t)event->time_ms);
+        write_number(writer, "generation", event->generation);
+        write_label(writer, "cause", esk_slice_text(esk_rebalance_cause_name(event->cause)));
+        write_label(writer, "member_id", null_if_empty(event->member_id));
+        write_label(writer, "client_id", null_if_empty(event->client_id));
+        write_label(writer, "host", null_if_empty(plain_host(event->host)));
+        write_label(writer, "reason", is_admin ? null_if_empty(event->reason) : esk_slice(NULL, 0));
+        esk_json_close_object(writer);
+    }
+    esk_json_close_array(writer);
+}
+
 static void write_head(struct esk_json_writer *writer, const struct esk_group_progress *progress) {
     const struct esk_group_view *view = &progress->description.view;
     esk_json_open_object(writer);
@@ -192,21 +217,19 @@ static void write_head(struct esk_json_writer *writer, const struct esk_group_pr
     write_number(writer, "generation", view->generation);
     write_label(writer, "protocol_type", null_if_empty(view->protocol_type));
     write_label(writer, "protocol", null_if_empty(view->protocol));
+    if (view->signs.rebalance_count > 0) {
+        write_rebalances(writer, &view->signs, progress->caller->admin);
+    }
     esk_json_write_key(writer, "members");
     esk_json_open_array(writer);
 }
 
 static void open_member(struct esk_json_writer *writer, const struct esk_member_view *member) {
-    struct esk_slice host = member->host;
-    /* Drop the leading slash, which is there for Kafka's tools. */
-    if (host.size > 0 && host.data[0] == '/') {
-        host = esk_slice(host.data + 1, host.size - 1);
-    }
     esk_json_open_object(writer);
     write_label(writer, "member_id", member->id);
     write_label(writer, "instance_id", member->instance_id);
     write_label(writer, "client_id", member->client_id);
-    write_label(writer, "host", host);
+    write_label(writer, "host", plain_host(member->host));
     esk_json_write_key(writer, "assignment");
     esk_json_open_array(writer);
 }

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The parts of a group's view from which the status finds its problems. They come from the memory
+ * of the coordinator, so they begin anew when the coordinator moves. Another node sends them only
+ * from ESK_LEVEL_GROUP_SIGNS on. */
+#ifndef ESK_BROKER_GROUPS_SIGNS_H
+#define ESK_BROKER_GROUPS_SIGNS_H
+
+#include "base/serde.h"
+#include "groups/rebalance_history.h"
+
+struct esk_partition_signs {
+    /* The unread offsets that were deleted lately, and the time since the last deletion. */
+    uint64_t removed_count, removed_age_ms;
+    /* The other fields describe a share group; see queues/window.h. */
+    uint64_t next_offset;
+    uint32_t available, held, delayed, archiving;
+    bool is_full; /* No new record is delivered until an unfinished one is finished. */
+    uint64_t asked_age_ms, delivered_age_ms;
+};
+
+struct esk_group_signs {
+    /* With scope.members, the last events, newest first. Otherwise, the last troubling one. */
+    struct esk_rebalance_event *rebalances;
+    size_t rebalance_count;
+    int64_t now_ms; /* By the clock of those events. */
+    struct esk_slice dead_letter_error;
+};
+
+struct esk_broker_shard;
+struct esk_consumer_group_state;
+struct esk_group_view;
+struct eski_consumer_group;
+
+/* Adds the signs to a view whose offsets are filled in. `state` and `group` may be NULL. It runs in
+ * the coordinator's loop. */
+void esk_group_signs_add(const struct esk_broker_shard *shard,
+                         const struct esk_consumer_group_state *state,
+                         const struct eski_consumer_group *group, bool lists_rebalances,
+                         struct esk_arena *arena, struct esk_group_view *view);
+void esk_group_signs_serde(struct esk_serde *serde, struct esk_group_view *view);
+
+#endif

@@ -1,0 +1,247 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Checks this node for what the supplied alert rules report, with the same thresholds. It collects
+ * one source of figures after the other. */
+#include "broker/report/node_checks_private.h"
+
+#include "base/time_units.h"
+#include "broker/core/visits_private.h"
+#include "broker/mirror/control/leader.h"
+#include "broker/report/health_private.h"
+#include "broker/report/history.h"
+#include "broker/report/node_stats.h"
+#include "broker/report/scrape_private.h"
+#include "broker/report/topic_stats.h"
+#include "observe/limit_status.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define SLOW_FLUSH_US 200000
+#define SLOW_FLUSHES_MIN 5 /* One pause of the disk does not make it slow. */
+#define DISK_PERCENT_MAX 90
+#define DESCRIPTORS_PERCENT_MAX 90
+#define CERTIFICATE_MS_MIN (7 * ESK_MS_PER_DAY)
+#define MIRROR_LAG_MS_MAX 60000
+
+struct job {
+    struct esk_broker_shard *shard;
+    struct eski_node_checks *checks;
+    struct esk_node_label label;
+    struct esk_history history;
+    struct esk_node_stats node_stats;
+    struct esk_topic_stats topic_stats;
+    struct eski_visits visits;
+    struct esk_limit_usage limits[ESK_LIMIT_COUNT];
+};
+
+static const char *subject_of(const struct job *job) {
+    return esk_broker_is_standalone(job->shard) ? "the broker" : job->label.text;
+}
+
+static void warn(const struct job *job, enum esk_reason reason, uint64_t weight,
+                 struct esk_problem_values values) {
+    values.subject = values.subject != NULL ? values.subject : subject_of(job);
+    esk_problems_add_case(job->checks->problems, reason, weight, &values);
+}
+
+struct percent {
+    uint64_t number;
+    char text[24];
+};
+
+static struct percent percent_of(uint64_t used, uint64_t max) {
+    struct percent percent = {.number = max > 0 ? (uint64_t)(100 * (double)used / (double)max) : 0};
+    snprintf(percent.text, sizeof(percent.text), "%" PRIu64, percent.number);
+    return percent;
+}
+
+/* --- Limits --- */
+
+bool eski_warn_of_limit(struct esk_problems *problems, enum esk_limit limit, uint64_t used,
+                        uint64_t max, const char *subject) {
+    const struct esk_limit_warning *row = &esk_limit_warning_table[limit];
+    const struct percent percent = percent_of(used, max);
+    if (row->percent == 0 || max == 0 || 100 * (double)used <= row->percent * (double)max) {
+        return false;
+    }
+    esk_problems_add_case(problems, ESK_REASON_LIMIT_NEAR, percent.number,
+                          &(struct esk_problem_values){.subject = subject,
+                                                       .detail = esk_limit_table[limit].name,
+                                                       .figure = percent.text,
+                                                       .outcome = row->refusal,
+                                                       .advice = row->remedy});
+    return true;
+}
+
+/* A burst of refusals is how some limits work, so the refusals must have gone on for a while. */
+static bool warn_of_refusals(const struct job *job, enum esk_limit limit,
+                             const struct esk_limit_status *status) {
+    const struct esk_limit_warning *row = &esk_limit_warning_table[limit];
+    int64_t while_ms = (int64_t)(job->checks->stuck_after_ms / 5);
+    int64_t span_ms = status->last_refusal_ms - status->first_refusal_ms;
+    if (row->refusal == NULL || status->refusal_count < 2 || span_ms < while_ms ||
+        job->node_stats.time_ms - status->last_refusal_ms > while_ms) {
+        return false;
+    }
+    char count[24];
+    snprintf(count, sizeof(count), "%" PRIu64, status->refusal_count);
+    warn(job, ESK_REASON_LIMIT_REFUSING, status->refusal_count,
+         (struct esk_problem_values){.detail = esk_limit_table[limit].name,
+                                     .figure = count,
+                                     .time = esk_time_in_words((uint64_t)span_ms).text,
+                                     .outcome = row->refusal,
+                                     .advice = row->remedy});
+    return true;
+}
+
+/* Returns whether it has warned of the connection limit. */
+static bool check_limits(const struct job *job) {
+    struct esk_limit_usage shared[ESK_LIMIT_COUNT] = {0};
+    bool lacks_connections = false;
+    eski_limits_measure_catalogue(job->shard, shared);
+    for (enum esk_limit limit = 0; limit < ESK_LIMIT_COUNT; limit++) {
+        const struct esk_limit_status status = esk_limit_status_of(limit);
+        const struct esk_limit_usage *usage =
+            job->limits[limit].max > 0 ? &job->limits[limit] : &status.usage;
+        bool is_shared = shared[limit].max > 0 && !esk_broker_is_standalone(job->shard);
+        bool has_warned = warn_of_refusals(job, limit, &status) ||
+                          ((!is_shared || job->checks->checks_catalogue) &&
+                           eski_warn_of_limit(job->checks->problems, limit, usage->used, usage->max,
+                                              is_shared ? "the cluster" : subject_of(job)));
+        lacks_connections |= has_warned && limit == ESK_LIMIT_CONNECTIONS;
+    }
+    return lacks_connections;
+}
+
+/* --- Other resources --- */
+
+static void check_descriptors(const struct job *job) {
+    const struct esk_process_stats *process = &job->node_stats.process;
+    const struct percent open = percent_of(process->descriptors, process->descriptors_max);
+    if (open.number >= DESCRIPTORS_PERCENT_MAX) {
+        warn(job, ESK_REASON_DESCRIPTORS_SHORT, open.number,
+             (struct esk_problem_values){.figure = open.text});
+    }
+}
+
+static void check_disk(const struct job *job) {
+    const struct esk_disk_stats *disk = &job->node_stats.disk;
+    uint64_t free_bytes = disk->free_bytes + disk->pool_bytes;
+    const struct percent used = percent_of(
+        disk->total_bytes > free_bytes ? disk->total_bytes - free_bytes : 0, disk->total_bytes);
+    if (used.number >= DISK_PERCENT_MAX && job->node_stats.accepts_produces &&
+        !atomic_load(&job->shard->broker->disk_fills_up)) {
+        warn(job, ESK_REASON_DISK_NEARLY_FULL, used.number,
+             (struct esk_problem_values){.figure = used.text});
+    }
+}
+
+/* The reason disk_slow compares nodes, so it misses a single broker and equally slow disks. */
+static void check_flushes(const struct job *job) {
+    const struct esk_history *history = &job->history;
+    const struct esk_history_point *last =
+        history->count > 0 ? &history->points[history->count - 1] : NULL;
+    if (last != NULL && last->flushes >= SLOW_FLUSHES_MIN && last->flush_mean_us > SLOW_FLUSH_US &&
+        !job->checks->has_slow_disk) {
+        warn(job, ESK_REASON_FLUSHES_SLOW, last->flush_mean_us,
+             (struct esk_problem_values){.time =
+                                             esk_time_in_words(last->flush_mean_us / 1000).text});
+    }
+}
+
+static void check_certificate(const struct job *job) {
+    int64_t left_ms =
+        atomic_load(&job->shard->broker->certificate_until_ms) - job->node_stats.time_ms;
+    if (left_ms > 0 && left_ms < (int64_t)CERTIFICATE_MS_MIN) {
+        warn(job, ESK_REASON_CERTIFICATE_EXPIRING, CERTIFICATE_MS_MIN - (uint64_t)left_ms,
+             (struct esk_problem_values){.time = esk_time_in_words((uint64_t)left_ms).text});
+    }
+}
+
+static void check_aborts(const struct job *job) {
+    uint64_t total_bytes = 0, most_bytes = 0;
+    const char *topic = NULL;
+    for (size_t t = 0; t < job->topic_stats.topic_count; t++) {
+        const struct esk_topic_stats_entry *entry = &job->topic_stats.topics[t];
+        uint64_t bytes = 0;
+        for (uint64_t p = 0; p < entry->totals.partitions; p++) {
+            bytes += entry->partitions[p].stats.aborted_bytes;
+        }
+        topic = bytes > most_bytes ? entry->name : topic;
+        most_bytes = bytes > most_bytes ? bytes : most_bytes;
+        total_bytes += bytes;
+    }
+    if (total_bytes > job->node_stats.memory_budget_bytes / 8) {
+        const struct percent share = percent_of(total_bytes, job->node_stats.memory_budget_bytes);
+        warn(job, ESK_REASON_ABORTS_USE_MEMORY, total_bytes,
+             (struct esk_problem_values){.figure = share.text, .detail = topic});
+    }
+}
+
+static void check_mirror(void *context, const struct esk_mirror_stats *mirror) {
+    char *name = esk_text_format("%.*s", (int)mirror->name.size, (const char *)mirror->name.data);
+    if (mirror->diverged_count > 0) {
+        warn(context, ESK_REASON_MIRROR_SOURCE_WRITTEN, mirror->diverged_count,
+             (struct esk_problem_values){.subject = name});
+    }
+    if (mirror->behind_ms > MIRROR_LAG_MS_MAX && !mirror->has_failed) {
+        warn(context, ESK_REASON_MIRROR_LAGGING, mirror->behind_ms,
+             (struct esk_problem_values){.subject = name,
+                                         .time = esk_time_in_words(mirror->behind_ms).text});
+    }
+    free(name);
+}
+
+/* --- Collecting the figures --- */
+
+static void on_limits(struct eski_visits *visits) {
+    struct job *job = ESK_CONTAINER(visits, struct job, visits);
+    struct eski_node_checks *checks = job->checks;
+    if (!check_limits(job)) {
+        check_descriptors(job);
+    }
+    check_disk(job);
+    check_flushes(job);
+    check_certificate(job);
+    check_aborts(job);
+    esk_mirror_control_each(job->shard, check_mirror, job);
+    checks->uptime_ms = job->node_stats.uptime_ms;
+    esk_topic_stats_fini(&job->topic_stats);
+    free(job);
+    checks->done(checks);
+}
+
+static enum eski_visited measure_limits(struct eski_visits *visits,
+                                        struct esk_broker_shard *shard) {
+    eski_limits_measure(shard, ESK_CONTAINER(visits, struct job, visits)->limits);
+    return ESKI_VISIT_DONE;
+}
+
+static void on_topic_stats(struct esk_topic_stats *topic_stats) {
+    struct job *job = ESK_CONTAINER(topic_stats, struct job, topic_stats);
+    job->visits = (struct eski_visits){
+        .home = job->shard, .visit = measure_limits, .done = on_limits, .one_by_one = true};
+    eski_visits_start(&job->visits);
+}
+
+static void on_node_stats(struct esk_node_stats *node_stats) {
+    struct job *job = ESK_CONTAINER(node_stats, struct job, node_stats);
+    job->topic_stats.done = on_topic_stats;
+    esk_broker_collect_topic_stats(job->shard, &job->topic_stats);
+}
+
+static void on_history(struct esk_history *history) {
+    struct job *job = ESK_CONTAINER(history, struct job, history);
+    job->node_stats.done = on_node_stats;
+    esk_broker_collect_node_stats(job->shard, &job->node_stats);
+}
+
+void eski_node_checks_run(struct esk_broker_shard *shard0, struct eski_node_checks *checks) {
+    struct job *job = esk_alloc_zeroed(1, sizeof(*job));
+    job->shard = shard0;
+    job->checks = checks;
+    job->label = esk_broker_node_label(shard0, esk_broker_node(shard0));
+    job->history.done = on_history;
+    esk_broker_history(shard0, &job->history);
+}

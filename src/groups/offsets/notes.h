@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What a group's coordinator has observed in each of the group's partitions. Notes are neither
+ * replicated nor stored, and nothing but reports and rates depends on them. They belong to the
+ * offset partition's event loop. */
+#ifndef ESK_GROUPS_OFFSETS_NOTES_H
+#define ESK_GROUPS_OFFSETS_NOTES_H
+
+#include "groups/offsets/offsets.h"
+
+/* All times are by the offset partition's clock. */
+struct esk_partition_note {
+    /* The end of the last deletion that passed the group's commit; 0 if there was none. */
+    uint64_t removed_end_offset;
+    /* The unread offsets that were deleted without a long pause, and when the last one was. */
+    uint64_t removed_count;
+    int64_t removed_ms;
+    /* When a share group's workers last asked for records and last got some, as of the coordinator
+     * with this epoch. */
+    int64_t asked_ms, delivered_ms;
+    uint32_t epoch;
+};
+
+/* Returns NULL if there is no note. A note stays valid until its topic or group is deleted. */
+const struct esk_partition_note *
+esk_partition_note_find(const struct esk_consumer_group_state *group, uint64_t topic,
+                        uint32_t partition);
+/* Adds a zeroed note if there is none. */
+struct esk_partition_note *esk_partition_note_obtain(struct esk_consumer_group_state *group,
+                                                     uint64_t topic, uint32_t partition);
+void esk_partition_note_removal(struct esk_partition_note *note, uint64_t count, int64_t now_ms);
+
+/* Works like esk_commits_change on the group's commits, but leaves deleted offsets that a commit
+ * jumps over out of its rate. */
+void esk_consumer_group_advance(struct esk_consumer_group_state *group,
+                                const struct esk_committed *changes, size_t count);
+
+#endif
