@@ -78,6 +78,8 @@ def test_an_ambiguous_file_gets_a_message_and_an_option_settles_it(client, send)
     assert "no column for --key-field .ID" in send(CLEAN, options=["--key-field", ".ID"]).stderr
     assert len(objects(client)) == 4
     assert "line 3 looks like a sum" in send("a,b\nx,1\nTotal,1\n").stderr
+    send('a, "b,c"\n1, "2,3"\n')
+    assert objects(client)[-1] == {"a": "1", "b,c": "2,3"}
 
 
 def test_a_bad_row_is_named_by_its_line_with_what_was_written(client, send):

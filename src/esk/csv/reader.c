@@ -5,6 +5,7 @@
 
 #include "base/compression_magic.h"
 #include "base/map.h"
+#include "base/min_max.h"
 #include "base/utf16.h"
 #include "esk/cli/text.h"
 #include "model/names.h"
@@ -15,6 +16,7 @@
 #include <stdlib.h>
 
 #define MAGIC_BYTES 4
+#define SAMPLE_BYTES_MAX (1024 * 1024) /* The dialect is chosen from so much text. */
 /* Beyond this size, the dialect is tried again only after the text has doubled. */
 #define EAGER_BYTES_MAX 16384
 
@@ -134,7 +136,8 @@ static enum esk_err choose_dialect(struct esk_csv_reader *reader, unsigned *titl
                                    struct esk_error *error) {
     struct esk_slice text = esk_buffer_slice(&reader->text);
     struct esk_csv_options options = reader->options;
-    bool is_whole = reader->is_whole || reader->is_invalid || text.size > ESK_CSV_ROW_BYTES_MAX;
+    bool is_whole = reader->is_whole || reader->is_invalid || text.size >= SAMPLE_BYTES_MAX;
+    text.size = ESK_MIN(text.size, SAMPLE_BYTES_MAX);
     if (!is_whole && text.size > EAGER_BYTES_MAX && text.size < 2 * reader->tried_size) {
         return ESK_ERR_AGAIN;
     }
@@ -153,27 +156,13 @@ static enum esk_err choose_dialect(struct esk_csv_reader *reader, unsigned *titl
     enum esk_err err = eski_csv_detect(text, is_whole, &options, title_count, error);
     if (err == ESK_OK) {
         reader->options = options;
-        reader->scanner = (struct eski_csv_scanner){
-            .delimiter = options.delimiter, .unifies_ends = true, .position = start, .line = 1};
+        reader->scanner = (struct eski_csv_scanner){.skips_space = true,
+                                                    .delimiter = options.delimiter,
+                                                    .unifies_ends = true,
+                                                    .position = start,
+                                                    .line = 1};
     }
     return err;
-}
-
-/* Returns whether each name after the first begins with a space, as in "id, name". */
-static bool has_spaces(const struct esk_csv_row *row) {
-    size_t count = 1;
-    while (count < row->count && begins_with(row->cells[count], " ", 1)) {
-        count++;
-    }
-    return count > 1 && count == row->count;
-}
-
-static struct esk_slice name_of(struct esk_csv_reader *reader, struct esk_slice cell) {
-    char *name = esk_text_trim(esk_arena_text(&reader->arena, cell), ESK_BLANKS_INVISIBLE);
-    size_t size = strlen(name);
-    bool is_quoted =
-        reader->scanner.skips_space && size >= 2 && name[0] == '"' && name[size - 1] == '"';
-    return is_quoted ? esk_slice(name + 1, size - 2) : esk_slice(name, size);
 }
 
 static enum esk_err take_header(struct esk_csv_reader *reader, struct esk_error *error) {
@@ -183,13 +172,15 @@ static enum esk_err take_header(struct esk_csv_reader *reader, struct esk_error 
     enum esk_err err =
         scanner->fault ? esk_fail(error, ESK_ERR_INVALID, "%s", scanner->fault) : ESK_OK;
     bool has_word = reader->has_given_header;
-    scanner->skips_space = has_spaces(row);
+    scanner->skips_space = scanner->space_count > 0 && scanner->space_count == row->count - 1;
     scanner->unifies_ends = scanner->ends_in_cr;
     reader->header = esk_arena_alloc_array(&reader->arena, 3 * row->count, sizeof *reader->header);
     reader->names = reader->header + row->count;
     reader->cells = reader->names + row->count;
     for (size_t i = 0; err == ESK_OK && i < row->count; i++) {
-        struct esk_slice name = reader->header[i] = name_of(reader, row->cells[i]);
+        char *copy = esk_arena_text(&reader->arena, row->cells[i]);
+        struct esk_slice name = reader->header[i] =
+            esk_slice_text(esk_text_trim(copy, ESK_BLANKS_INVISIBLE));
         if (name.size > 0 && esk_map_put(&seen, name, reader) != NULL) {
             err = esk_fail(error, ESK_ERR_INVALID,
                            "two columns are named '%.*s'; rename one, or add a header if the file "

@@ -23,7 +23,7 @@ bool eski_csv_is_blank(const struct eski_csv_scanner *scanner) {
 
 static void begin_row(struct eski_csv_scanner *scanner) {
     scanner->row = (struct esk_csv_row){.line = scanner->line};
-    scanner->bytes.size = scanner->cells.size = scanner->filled_count = 0;
+    scanner->bytes.size = scanner->cells.size = scanner->filled_count = scanner->space_count = 0;
     scanner->has_quotes = false;
     scanner->fault = NULL;
     scanner->state = CELL_START;
@@ -69,6 +69,7 @@ static void take_unquoted(struct eski_csv_scanner *scanner, uint8_t byte) {
         scanner->has_quotes = true;
         scanner->state = QUOTED;
     } else if (byte == ' ' && (is_closed || (state == AFTER_DELIMITER && scanner->skips_space))) {
+        scanner->space_count += !is_closed;
         scanner->state = is_closed ? CLOSED : CELL_START;
     } else {
         if (is_closed) {

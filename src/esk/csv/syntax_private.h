@@ -17,6 +17,7 @@ struct eski_csv_scanner {
     /* The last row, which is valid until the next scan: */
     struct esk_csv_row row;
     size_t filled_count; /* The cells that are not blank. */
+    size_t space_count;  /* The spaces that skips_space has skipped. */
     bool has_quotes;
     bool ends_in_cr;
     const char *fault; /* Why the row is malformed, or NULL. */

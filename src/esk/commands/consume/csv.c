@@ -218,11 +218,11 @@ static void put_row(struct eski_csv_output *csv, const struct esk_tool_record *r
 
 static bool parse_object(struct eski_csv_output *csv, struct esk_slice text,
                          struct esk_json_value *root) {
-    text = esk_text_without_bom(text);
     csv->text.size = 0;
     if (text.size == 0) {
         return false;
     }
+    text = esk_text_without_bom(text);
     esk_buffer_append(&csv->text, text.data, text.size);
     memset(esk_buffer_grow(&csv->text, ESK_JSON_PADDING), 0, ESK_JSON_PADDING);
     return esk_json_document_parse(csv->document, esk_buffer_slice(&csv->text), root, NULL) ==
