@@ -57,6 +57,8 @@ CASES = {
     "a group reads bursts": ([], {AGE: "0+60x9 " * 5, OFFSET: RISING}),
     "a fast group has many records to read": ([], {LAG: "0+1000000x40", AGE: ONE, OFFSET: RISING}),
     "a group stops": (["GroupStuck"], {AGE: "0+60x40", OFFSET: ONE}),
+    "dead letters follow a redrive": ([], {AGE.replace('"g"', '"g.redrive"'): "0+60x40",
+                                           OFFSET.replace('"g"', '"g.redrive"'): ONE}),
     "an idle group gets a record": ([], {AGE: "0+0x37 60+60x2", OFFSET: ONE}),
     "a partition has no commit": ([], {AGE: "0+60x40"}),
     "retention comes near": (["GroupNearRetention"], {USED: "50+1x40"}),

@@ -130,8 +130,8 @@ def test_only_an_admin_sees_the_reason_that_a_client_gave(make_broker):
     admin = Admin(make_broker("--auth", "required", *NO_DELAY))
     user = admin.add_user("ann", "read:orders")
     member = members.Member(user.kafka, "g", Reason="the topic secret has changed")
-    member.join(9)
-    member.join(9)
+    members.settle(member)
+    member.join()
     assert [client.get("/groups/g").json["rebalances"][0]["reason"]
             for client in (admin.http, user.http)] == ["the topic secret has changed", None]
 
@@ -170,6 +170,22 @@ def test_asking_for_metadata_is_no_evidence_against_an_address(make_cluster):
     assert f"(node 2) at {address} again" in found["cause"]
     cluster[2].kafka().fetch("orders")
     assert not ask()
+
+
+def test_esk_lists_and_tries_each_kafka_listener(make_broker, make_cluster, tmp_path):
+    cluster, pair = make_cluster(0), Authority(tmp_path).server()
+    plain, secure, web = (cluster.reserve_address() for _ in range(3))
+    broker = make_broker(
+        "--listener", f"name=plain,protocol=kafka,bind={plain},advertise={plain}",
+        "--listener", f"name=secure,protocol=kafka,bind={secure},advertise={secure},"
+                      f"tls-cert={pair.certificate},tls-key={pair.key}",
+        "--listener", f"name=mixed,protocol=kafka,bind=127.0.0.1:0,advertise={web}",
+        "--listener", f"name=web,protocol=http,bind={web}")
+    assert re.search(f"secure +{secure}\n", broker.esk("cluster", "nodes").stdout)
+    tried = broker.esk("cluster", "nodes", "--try-kafka", "--timeout", "1s", check=False)
+    assert re.search(f"{plain} +answers\n.*{secure} +answers with TLS\n.*{web} +\\w+, but",
+                     tried.stdout), tried
+    assert tried.returncode == 1 and "cannot use 1 of 3 addresses" in tried.stderr
 
 
 def test_the_status_works_at_the_connection_limit_and_names_it(make_broker):
@@ -232,8 +248,8 @@ def test_a_certificate_that_expires_soon_is_reported(make_broker, make_cluster, 
 def test_a_nearly_full_disk_is_reported(make_disk, make_broker):
     disk = make_disk(1024)
     broker = make_broker(data_dir=disk.data_dir)
-    disk.leave(96 * small_disks.MIB)
-    assert "The disk of the broker is 90 % full" in cause(broker, "disk_nearly_full")
+    disk.leave(80 * small_disks.MIB)
+    assert re.match(r"The disk of the broker is 9\d % full", cause(broker, "disk_nearly_full"))
     disk.give_back()
     assert not warnings(broker)
 

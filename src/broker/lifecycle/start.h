@@ -15,7 +15,8 @@ enum esk_err esk_broker_start(const struct esk_broker_options *options, struct e
 /* Publishes the addresses of the node's main listeners, each HOST:PORT or empty, and the list that
  * catalogue/nodes/node_listeners.h describes. A node with
  * options.has_listeners calls it once, when the listeners are open. Blocks until the other nodes
- * have the addresses, unless there is no majority. */
+ * have the addresses, unless there is no majority. A standalone broker only keeps the Kafka
+ * addresses, for reports. */
 void esk_broker_advertise(struct esk_broker *broker, const char *http, const char *binary,
                           const char *kafka, const char *listeners);
 /* Transfers this node's leaderships to other nodes. Call it before the listeners close;

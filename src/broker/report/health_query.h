@@ -13,8 +13,8 @@ struct esk_health_query {
     /* The problems name only the topics that this caller may see, and none if it is NULL. */
     const struct esk_caller *caller;
     bool hides_addresses;
-    /* If not 0, the query also looks for slow flushes, and for groups and transactions that have
-     * stood still for this long. That needs an admin as the caller, and is the only use of RPCs. */
+    /* If not 0, the query also runs the checks of warnings.c, for which a group or transaction is
+     * stuck after this time. That needs an admin as the caller, and is the only use of RPCs. */
     uint64_t stuck_after_ms;
     void (*done)(struct esk_health_query *query);
     /* Outputs: */

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements the part of `esk cluster nodes` that lists the advertised Kafka addresses and tries
- * them. A try sends only ApiVersions, which needs no login. */
+ * them. A try sends ApiVersions, which needs no login, and if that fails, begins a TLS handshake.
+ */
 #include "base/min_max.h"
 #include "esk/commands/commands.h"
 #include "esk/output/listing.h"
 #include "esk/output/terminal.h"
 
 #include <errno.h>
+#include <gnutls/gnutls.h>
 #include <netdb.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -31,11 +33,60 @@ static struct outcome ask(int fd) {
     if (size == sizeof(response) && esk_load_u32(response + 4) == CORRELATION_ID) {
         return (struct outcome){true, "answers"};
     }
-    if (size >= 2 && response[0] == 21 && response[1] == 3) { /* A TLS alert. */
-        return (struct outcome){true, "answers with TLS"};
-    }
     return (struct outcome){false, size > 0 ? "answers, but not in Kafka's protocol"
                                             : "connects, but does not answer"};
+}
+
+/* Only the handshake is tried, and with any certificate, because Kafka's clients have their own
+ * authorities and credentials. */
+static bool speaks_tls(int fd) {
+    gnutls_certificate_credentials_t credentials = NULL;
+    gnutls_session_t session = NULL;
+    int result = GNUTLS_E_INTERNAL_ERROR;
+    if (gnutls_certificate_allocate_credentials(&credentials) == 0 &&
+        gnutls_init(&session, GNUTLS_CLIENT | GNUTLS_NO_SIGNAL) == 0 &&
+        gnutls_set_default_priority(session) == 0 &&
+        gnutls_credentials_set(session, GNUTLS_CRD_CERTIFICATE, credentials) == 0) {
+        gnutls_transport_set_int(session, fd);
+        gnutls_handshake_set_timeout(session, TRY_MS_MAX);
+        result = gnutls_handshake(session);
+    }
+    if (session != NULL) {
+        gnutls_deinit(session);
+    }
+    if (credentials != NULL) {
+        gnutls_certificate_free_credentials(credentials);
+    }
+    return result == GNUTLS_E_SUCCESS || result == GNUTLS_E_FATAL_ALERT_RECEIVED;
+}
+
+/* Returns the socket, or -1 with errno set. */
+static int connect_to(const struct addrinfo *target, uint32_t timeout_ms) {
+    const struct timeval timeout = {timeout_ms / 1000, (suseconds_t)(timeout_ms % 1000) * 1000};
+    int fd = socket(target->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd >= 0 && (setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout)) != 0 ||
+                    setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout)) != 0 ||
+                    connect(fd, target->ai_addr, target->ai_addrlen) != 0)) {
+        int cause = errno == EINPROGRESS ? ETIMEDOUT : errno;
+        close(fd);
+        errno = cause;
+        return -1;
+    }
+    return fd;
+}
+
+static struct outcome try_target(const struct addrinfo *target, uint32_t timeout_ms) {
+    int fd = connect_to(target, timeout_ms);
+    if (fd < 0) {
+        return (struct outcome){false, strerror(errno)};
+    }
+    struct outcome outcome = ask(fd);
+    close(fd);
+    if (!outcome.works && (fd = connect_to(target, timeout_ms)) >= 0) {
+        outcome = speaks_tls(fd) ? (struct outcome){true, "answers with TLS"} : outcome;
+        close(fd);
+    }
+    return outcome;
 }
 
 static struct outcome try_address(struct esk_slice address, uint32_t timeout_ms) {
@@ -50,20 +101,9 @@ static struct outcome try_address(struct esk_slice address, uint32_t timeout_ms)
                                &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found);
         outcome.text = code != 0 ? gai_strerror(code) : outcome.text;
     }
-    const struct timeval timeout = {timeout_ms / 1000, (suseconds_t)(timeout_ms % 1000) * 1000};
     for (const struct addrinfo *each = found; each != NULL && !outcome.works;
          each = each->ai_next) {
-        int fd = socket(each->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        if (fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout)) == 0 &&
-            setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout)) == 0 &&
-            connect(fd, each->ai_addr, each->ai_addrlen) == 0) {
-            outcome = ask(fd);
-        } else {
-            outcome.text = strerror(errno == EINPROGRESS ? ETIMEDOUT : errno);
-        }
-        if (fd >= 0) {
-            close(fd);
-        }
+        outcome = try_target(each, timeout_ms);
     }
     if (found != NULL) {
         freeaddrinfo(found);

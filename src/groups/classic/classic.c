@@ -147,9 +147,10 @@ static void join_next_generation(struct esk_classic *group, struct esk_classic_m
         eski_classic_add_member(group, member);
         eski_classic_set_text(&group->protocol_type, call->protocol_type);
     }
-    if (is_new || group->phase != ESK_GROUP_JOINING) {
-        eski_classic_report(group, member, is_new ? ESK_REBALANCE_JOINED : ESK_REBALANCE_REQUESTED,
-                            call, call->join.reason);
+    if (is_new) { /* Its reason only says that it was given an id. */
+        eski_classic_report(group, member, ESK_REBALANCE_JOINED, call, esk_slice(NULL, 0));
+    } else if (group->phase != ESK_GROUP_JOINING) {
+        eski_classic_report(group, member, ESK_REBALANCE_REQUESTED, call, call->join.reason);
     }
     wait_with(group, member, call);
     esk_classic_rebalance(group);
