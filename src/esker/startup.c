@@ -264,19 +264,18 @@ static enum esk_err open_store(struct startup *startup, struct esk_error *error)
         .location = values[ESK_OPTION_TIER].text,
         .endpoint = values[ESK_OPTION_TIER_ENDPOINT].text,
         .region = values[ESK_OPTION_TIER_REGION].text,
+        .addressing = (enum esk_store_addressing)number(startup, ESK_OPTION_TIER_ADDRESSING),
+        .encryption = (enum esk_store_encryption)number(startup, ESK_OPTION_TIER_ENCRYPTION),
+        .encryption_key = values[ESK_OPTION_TIER_ENCRYPTION_KEY].text,
         .keys_path = values[ESK_OPTION_TIER_KEYS].text,
         .has_instance_role = strcmp(values[ESK_OPTION_TIER_INSTANCE_ROLE].text, "on") == 0,
         .log = startup->log,
         .timeout_ms = number(startup, ESK_OPTION_TIER_TIMEOUT),
     };
-    if (options.location == NULL && options.has_instance_role) {
-        return esk_fail(error, ESK_ERR_INVALID, "--tier-instance-role needs --tier");
-    }
     if (options.location == NULL) {
-        return options.endpoint || options.region || options.keys_path
-                   ? esk_fail(error, ESK_ERR_INVALID,
-                              "--tier-endpoint, --tier-region and --tier-keys need --tier")
-                   : ESK_OK;
+        const char *option = esk_store_bucket_option(&options);
+        return option != NULL ? esk_fail(error, ESK_ERR_INVALID, "%s needs --tier", option)
+                              : ESK_OK;
     }
     startup->tier = ESK_TIER_DEFAULTS;
     startup->tier.timeout_ms = options.timeout_ms;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The object store interface. It is implemented by a bucket and a folder (both in src/tier/store),
- * and by the simulation. Calls block, and any number of workers may call concurrently. Object names
+/* The object store interface. It is implemented by buckets and a folder (in src/tier/store), and by
+ * the simulation. Calls block, and any number of workers may call concurrently. Object names
  * contain only letters, digits and -._/ characters.
  *
  * The outcome of a failed call is unknown: a PUT may have taken effect, or may take effect later.
@@ -45,7 +45,13 @@ struct esk_store_call {
     /* Receives the next bytes of a GET, or one name of a listing. Returning false aborts the
      * call. */
     bool (*receive)(struct esk_store_call *call, struct esk_slice bytes);
+    /* Discards what `receive` got, before esk_tier_call repeats the call. Returning false prevents
+     * the repeat. Every call with `receive` needs it. */
+    bool (*rewind)(struct esk_store_call *call);
+    bool is_urgent; /* A client may be waiting, so esk_tier_call gives up early. */
     /* The remaining members are results of the call. */
+    /* The call failed for a reason that may pass, such as status 500 or a broken connection. */
+    bool is_transient;
     bool is_checked; /* The store confirmed the checksum of the bytes that it received. */
     /* The object store's time in milliseconds since 1970, possibly rounded to whole seconds; 0 if
      * it reported none. */
@@ -54,8 +60,9 @@ struct esk_store_call {
 
 struct esk_store {
     /* Performs a call. Returns ESK_ERR_NOT_FOUND for a GET of a missing object, ESK_ERR_THROTTLED
-     * if the store requests a backoff, and ESK_ERR_TIMEOUT if the transfer stalled. Other error
-     * codes mean only that the call failed. */
+     * if the store requests a backoff, and ESK_ERR_TIMEOUT if the transfer stalled; the last two
+     * are always transient. Other error codes mean only that the call failed. A refusal is never
+     * reported as ESK_ERR_NOT_FOUND unless the store has shown that the object is absent. */
     enum esk_err (*call)(struct esk_store *store, struct esk_store_call *call,
                          struct esk_error *error);
     void (*destroy)(struct esk_store *store);

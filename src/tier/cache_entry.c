@@ -75,11 +75,18 @@ static bool receive_blocks(struct esk_store_call *call, struct esk_slice bytes) 
     return !range->is_damaged;
 }
 
+/* A range that has yielded valid blocks is not repeated: the next range starts after them. */
+static bool rewind_range(struct esk_store_call *call) {
+    struct range_call *range = (struct range_call *)call;
+    range->filled = range->entry->lacking_bytes;
+    return range->sound_count == 0 && !range->is_damaged;
+}
+
 static enum esk_err load_range(struct eski_cache_entry *entry, struct esk_error *error) {
     const struct esk_remote_path path = esk_remote_path(&entry->location.owner, &entry->item.name);
     struct range_call range;
     enum esk_err err;
-    unsigned tries = 0;
+    unsigned reads = 0;
     entry->blocks = esk_alloc_zeroed(point_count(entry), sizeof(struct esk_block *));
     entry->overhang = entry->overhang_bytes > 0 ? esk_block_create(entry->overhang_bytes) : NULL;
     do {
@@ -88,11 +95,14 @@ static enum esk_err load_range(struct eski_cache_entry *entry, struct esk_error 
                                              .object_bytes = entry->item.size,
                                              .position = entry->position,
                                              .size = entry->bytes,
-                                             .receive = receive_blocks},
+                                             .receive = receive_blocks,
+                                             .rewind = rewind_range,
+                                             .is_urgent = true},
                                     .entry = entry,
                                     .filled = entry->lacking_bytes};
         err = esk_tier_call(entry->location.tier, &range.call, error);
-    } while (range.sound_count == 0 && esk_tier_retries(err, &tries));
+    } while (range.sound_count == 0 &&
+             esk_tier_rereads(range.is_damaged ? ESK_ERR_CORRUPT : err, &reads));
     if (range.sound_count == 0 && range.is_damaged) {
         ESK_REACHED(TIER_DAMAGE);
         err = esk_fail(error, ESK_ERR_CORRUPT,

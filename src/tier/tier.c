@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Calls the object store with a shared backoff, compares clocks, and records failures. */
+/* Calls the object store with retries and a shared backoff, compares clocks, and records failures.
+ */
 #include "tier/tier.h"
 
 #include "base/min_max.h"
@@ -15,7 +16,10 @@
  * latency. */
 #define DATE_MS_ERROR 2000
 #define FAILING_CALLS 3 /* This many failures in a row are reported in the cluster's health. */
-#define TRIES_MAX 3
+#define READS_MAX 3     /* How often bytes that arrive damaged are read. */
+/* The attempts at one call. The pauses between them add up to about 10 s, or 0.4 s if urgent. */
+#define ATTEMPTS_MAX 10
+#define URGENT_ATTEMPTS_MAX 5
 
 struct esk_tier *esk_tier_create(const struct esk_tier_options *options,
                                  struct esk_platform *platform, const struct esk_log *log) {
@@ -127,28 +131,43 @@ bool esk_tier_is_failing(const struct esk_tier *tier) {
 
 /* --- Calling the object store, with backoff --- */
 
-/* Starts a backoff of twice the previous pause, minus a jitter of up to half. Calls that are
- * throttled during one pause count once. */
-static void begin_pause(struct esk_tier *tier) {
-    uint64_t now_ns = esk_monotonic_ns(tier->platform), chance;
-    if (now_ns < atomic_load(&tier->paused_until_ns)) {
-        return;
-    }
+/* Returns a little more than twice the previous pause, up to half of the timeout. */
+static uint64_t longer_pause_ns(const struct esk_tier *tier, uint64_t previous_ns) {
     uint64_t most_ns = tier->options.timeout_ms * ESK_NS_PER_MS / 2;
-    uint64_t pause_ns = 2 * atomic_load(&tier->pause_ns) + PAUSE_NS_MIN;
-    pause_ns = ESK_MIN(pause_ns, most_ns);
-    esk_random_bytes(tier->platform, &chance, sizeof(chance));
-    atomic_store(&tier->pause_ns, pause_ns);
-    atomic_store(&tier->paused_until_ns, now_ns + pause_ns - chance % (pause_ns / 2));
+    uint64_t pause_ns = 2 * previous_ns + PAUSE_NS_MIN;
+    return ESK_MIN(pause_ns, most_ns);
 }
 
-enum esk_err esk_tier_call(struct esk_tier *tier, struct esk_store_call *call,
-                           struct esk_error *error) {
-    static const char *const verbs[] = {"put", "get", "delete", "list", "list"};
-    uint64_t until_ns = atomic_load(&tier->paused_until_ns), now_ns;
+/* Returns when a pause that begins now ends, after subtracting a jitter of up to half. */
+static uint64_t end_of_pause_ns(const struct esk_tier *tier, uint64_t pause_ns) {
+    uint64_t chance;
+    esk_random_bytes(tier->platform, &chance, sizeof(chance));
+    return esk_monotonic_ns(tier->platform) + pause_ns - chance % (pause_ns / 2);
+}
+
+/* Makes all calls back off. Calls that are throttled during one pause count once. */
+static void begin_pause(struct esk_tier *tier) {
+    if (esk_monotonic_ns(tier->platform) >= atomic_load(&tier->paused_until_ns)) {
+        uint64_t pause_ns = longer_pause_ns(tier, atomic_load(&tier->pause_ns));
+        atomic_store(&tier->pause_ns, pause_ns);
+        atomic_store(&tier->paused_until_ns, end_of_pause_ns(tier, pause_ns));
+    }
+}
+
+/* Waits for until_ns and for the end of the shared backoff, unless the broker stops. */
+static void wait_for_turn(struct esk_tier *tier, uint64_t until_ns) {
+    uint64_t shared_ns = atomic_load(&tier->paused_until_ns), now_ns;
+    until_ns = ESK_MAX(until_ns, shared_ns);
     while (!esk_tier_is_closing(tier) && (now_ns = esk_monotonic_ns(tier->platform)) < until_ns) {
         esk_pause(tier->platform, ESK_MIN(until_ns - now_ns, PAUSE_SLICE_NS));
     }
+}
+
+static enum esk_err attempt_call(struct esk_tier *tier, struct esk_store_call *call,
+                                 struct esk_error *error) {
+    static const char *const verbs[] = {"put", "get", "delete", "list", "list"};
+    call->is_transient = call->is_checked = false; /* An earlier attempt says nothing about this. */
+    call->date_ms = 0;
     if (esk_tier_is_closing(tier)) {
         return esk_fail(error, ESK_ERR_UNAVAILABLE, "the broker is stopping");
     }
@@ -170,11 +189,43 @@ enum esk_err esk_tier_call(struct esk_tier *tier, struct esk_store_call *call,
     if (err == ESK_ERR_THROTTLED) {
         begin_pause(tier);
     }
+    call->is_transient |= err == ESK_ERR_THROTTLED || err == ESK_ERR_TIMEOUT;
     esk_wrap(error, "%s %s", verbs[call->method], call->name);
     return err;
 }
 
-bool esk_tier_retries(enum esk_err err, unsigned *tries) {
-    return err != ESK_OK && err != ESK_ERR_NOT_FOUND && err != ESK_ERR_TIMEOUT &&
-           ++*tries < TRIES_MAX;
+/* Returns whether a call has been tried enough. failing_ns is the time since its first failure. */
+static bool is_exhausted(const struct esk_tier *tier, const struct esk_store_call *call,
+                         enum esk_err err, unsigned attempts, uint64_t failing_ns) {
+    uint64_t timeout_ns = tier->options.timeout_ms * ESK_NS_PER_MS;
+    return call->is_urgent ? attempts >= URGENT_ATTEMPTS_MAX || err == ESK_ERR_TIMEOUT ||
+                                 failing_ns >= timeout_ns / 2
+                           : attempts >= ATTEMPTS_MAX || failing_ns >= 2 * timeout_ns;
+}
+
+enum esk_err esk_tier_call(struct esk_tier *tier, struct esk_store_call *call,
+                           struct esk_error *error) {
+    bool needs_claim = esk_tier_is_writable(tier) && call->receive == NULL;
+    uint64_t pause_ns = 0, first_failure_ns = 0;
+    wait_for_turn(tier, 0);
+    for (unsigned attempts = 1;; attempts++) {
+        enum esk_err err = attempt_call(tier, call, error);
+        uint64_t now_ns = esk_monotonic_ns(tier->platform);
+        first_failure_ns = attempts == 1 ? now_ns : first_failure_ns;
+        if (err == ESK_OK || !call->is_transient ||
+            is_exhausted(tier, call, err, attempts, now_ns - first_failure_ns) ||
+            (call->receive != NULL && !call->rewind(call))) {
+            return err;
+        }
+        esk_tier_report_failure(tier, error);
+        pause_ns = longer_pause_ns(tier, pause_ns);
+        wait_for_turn(tier, end_of_pause_ns(tier, pause_ns));
+        if (needs_claim && !esk_tier_is_writable(tier)) {
+            return err; /* Another cluster may own the store by now. */
+        }
+    }
+}
+
+bool esk_tier_rereads(enum esk_err err, unsigned *reads) {
+    return err == ESK_ERR_CORRUPT && ++*reads < READS_MAX;
 }

@@ -132,12 +132,14 @@ struct esk_tier_failure esk_tier_last_failure(struct esk_tier *tier);
  * uploads. */
 bool esk_tier_is_failing(const struct esk_tier *tier);
 
-/* Calls the object store from a worker, after waiting out any throttling backoff. An error names
- * the object. */
+/* Calls the object store from a worker, after waiting out any throttling backoff. Repeats the call
+ * after a transient failure, with growing pauses, and reports each failure that it repeats. It
+ * gives up after ten attempts, or when failures have lasted for twice the timeout; an urgent call
+ * does so sooner. A write is not repeated after the claim was lost. An error names the object. */
 enum esk_err esk_tier_call(struct esk_tier *tier, struct esk_store_call *call,
                            struct esk_error *error);
-/* Returns whether a read that ended with `err` should be retried at once. Increments *tries, which
- * starts at 0. */
-bool esk_tier_retries(enum esk_err err, unsigned *tries);
+/* Returns whether to read again after `err`, because the bytes may have been damaged on their way.
+ * Increments *reads, which starts at 0. */
+bool esk_tier_rereads(enum esk_err err, unsigned *reads);
 
 #endif

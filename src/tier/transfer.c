@@ -39,6 +39,15 @@ static bool receive_bytes(struct esk_store_call *call, struct esk_slice bytes) {
     return simple->size <= simple->size_max;
 }
 
+static bool discard_received(struct esk_store_call *call) {
+    struct simple_call *simple = (struct simple_call *)call;
+    simple->size = simple->checksum = 0;
+    if (simple->kept != NULL) {
+        simple->kept->size = 0;
+    }
+    return true;
+}
+
 static enum esk_err report_damage(const char *name, const char *what, struct esk_error *error) {
     return esk_fail(error, ESK_ERR_CORRUPT, "%s: damaged: %s", name, what);
 }
@@ -47,10 +56,8 @@ static enum esk_err get_bytes(struct esk_tier *tier, struct simple_call *simple,
                               struct esk_error *error) {
     simple->call.method = ESK_STORE_GET;
     simple->call.receive = receive_bytes;
-    simple->size = simple->checksum = 0;
-    if (simple->kept != NULL) {
-        simple->kept->size = 0;
-    }
+    simple->call.rewind = discard_received;
+    discard_received(&simple->call);
     enum esk_err err = esk_tier_call(tier, &simple->call, error);
     esk_tier_count(&tier->metrics.downloaded_bytes, simple->size);
     return simple->size > simple->size_max
@@ -62,13 +69,13 @@ static enum esk_err compare_whole(struct esk_tier *tier, const char *name, uint6
                                   uint32_t checksum, struct esk_error *error) {
     struct simple_call simple = {.call.name = name, .size_max = size};
     enum esk_err err;
-    unsigned tries = 0;
+    unsigned reads = 0;
     do {
         err = get_bytes(tier, &simple, error);
         if (err == ESK_OK && (simple.size != size || simple.checksum != checksum)) {
             err = report_damage(name, "the stored bytes differ from the uploaded ones", error);
         }
-    } while (esk_tier_retries(err, &tries));
+    } while (esk_tier_rereads(err, &reads));
     return err;
 }
 
@@ -109,7 +116,8 @@ static enum esk_err list_names(struct esk_tier *tier, const char *prefix, bool i
         .call = {.method = *prefix != '\0' ? ESK_STORE_LIST : ESK_STORE_LIST_FOLDERS,
                  .name = prefix,
                  .names_max = is_complete ? 0 : ESK_STORE_LIST_MAX,
-                 .receive = receive_name},
+                 .receive = receive_name,
+                 .rewind = discard_received},
         .kept = names,
     };
     names->size = 0;
@@ -166,13 +174,13 @@ static enum esk_err get_slot(struct esk_tier *tier, const char *name, uint64_t *
     struct esk_slice found = {0};
     uint64_t serial = 0;
     enum esk_err err;
-    unsigned tries = 0;
+    unsigned reads = 0;
     do {
         if ((err = get_bytes(tier, &simple, error)) == ESK_OK &&
             (err = esk_remote_frame_decode(esk_buffer_slice(&frame), &serial, &found, error))) {
             esk_wrap(error, "%s", name);
         }
-    } while (esk_tier_retries(err, &tries));
+    } while (esk_tier_rereads(err, &reads));
     if (err == ESK_OK && serial >= *newest) {
         *newest = serial;
         payload->size = 0;
@@ -212,18 +220,19 @@ enum esk_err esk_remote_get_index(const struct esk_remote_location *location,
         .call = {.name = path.text,
                  .object_bytes = item->size,
                  .position = item->index_position,
-                 .size = item->index_size},
+                 .size = item->index_size,
+                 .is_urgent = true},
         .kept = index,
         .size_max = item->index_size,
     };
     enum esk_err err;
-    unsigned tries = 0;
+    unsigned reads = 0;
     do {
         err = item->index_size > 0 ? get_bytes(location->tier, &simple, error) : ESK_OK;
         if (err == ESK_OK && !esk_object_index_fits(esk_buffer_slice(index), item)) {
             err = report_damage(path.text, "the checksum of its index is wrong", error);
         }
-    } while (esk_tier_retries(err, &tries));
+    } while (esk_tier_rereads(err, &reads));
     return err;
 }
 
@@ -256,16 +265,17 @@ enum esk_err esk_remote_get_page(const struct esk_remote_location *location,
     }
     const struct esk_remote_path path = esk_remote_path(&location->owner, &head->name);
     struct esk_buffer own = {0};
-    struct simple_call simple = {
-        .call.name = path.text, .kept = fetched ? fetched : &own, .size_max = PAGE_BYTES_MAX};
+    struct simple_call simple = {.call = {.name = path.text, .is_urgent = true},
+                                 .kept = fetched ? fetched : &own,
+                                 .size_max = PAGE_BYTES_MAX};
     enum esk_err err;
-    unsigned tries = 0;
+    unsigned reads = 0;
     do {
         if ((err = get_bytes(location->tier, &simple, error)) == ESK_OK &&
             (err = esk_manifest_page_decode(esk_buffer_slice(simple.kept), head, objects, error))) {
             esk_wrap(error, "%s", path.text);
         }
-    } while (esk_tier_retries(err, &tries));
+    } while (esk_tier_rereads(err, &reads));
     esk_buffer_fini(&own);
     return err;
 }

@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "tier/manifest.h"
 #include "tier/object.h"
-#include "tier/store/store_private.h"
+#include "tier/store/credentials_private.h"
 
 static bool check_name(struct esk_store_call *call, struct esk_slice name) {
     ESK_ASSERT(name.size < ESK_STORE_NAME_BYTES && memcmp(name.data, call->name, 2) == 0);
@@ -16,13 +16,21 @@ static bool check_name(struct esk_store_call *call, struct esk_slice name) {
 
 static void read_as_answer(struct esk_slice bytes) {
     struct esk_store_call call = {.method = ESK_STORE_LIST, .name = "c/", .receive = check_name};
-    struct eski_s3_head head = {0};
+    struct eski_head head = {0};
     struct esk_error error;
-    eski_s3_head_add(&head, bytes);
-    (void)eski_s3_refusal(&head, bytes, &call, &error);
-    struct eski_s3_listing listing = {0};
-    (void)eski_s3_listing(bytes, "p/", &call, &listing, &error);
-    esk_buffer_fini(&listing.token);
+    eski_head_add(&head, bytes);
+    (void)eski_refusal(&head, bytes, &call, &error);
+    for (int is_azure = 0; is_azure < 2; is_azure++) {
+        const struct eski_address address = {
+            .service = is_azure ? &eski_azure_service : &eski_s3_service, .prefix = "p/"};
+        struct eski_listing listing = {0};
+        (void)eski_listing_read(bytes, &address, &call, &listing, &error);
+        esk_buffer_fini(&listing.token);
+    }
+    struct eski_keys keys;
+    char code[ESKI_XML_CODE_BYTES];
+    (void)eski_access_token_parse(bytes, 1, &keys, &error);
+    eski_oauth_error_code(bytes, code);
 }
 
 static void read_as_list(struct esk_slice bytes) {

@@ -31,17 +31,24 @@ def objects(client, topic="t", partition=0):
     return client.get(f"/admin/tiered/{topic}/{partition}").json["segments"]
 
 
-def listed_end(store):
-    """The remote offset of the newest stored manifest (docs/internals/tiered-storage.md)."""
-    copies = sorted(store.glob("**/list.b"), key=lambda path: path.stat().st_mtime_ns)
-    if not copies:
-        return None
-    fields = io.BytesIO(copies[-1].read_bytes()[24:])
+def manifest_end(stored):
+    """The remote offset of a stored manifest (docs/internals/tiered-storage.md)."""
+    fields = io.BytesIO(stored[24:])
     for read in read_varint, read_varint, read_sized, read_varint:
         read(fields)
     fields.read(16)
     read_varint(fields)
     return read_varint(fields)
+
+
+def has_manifest(store, end):
+    return any(manifest_end(store.read(name)) == end for name in store.names("list.b"))
+
+
+def listed_end(store):
+    """The remote offset of the newest manifest in a folder."""
+    copies = sorted(store.glob("**/list.b"), key=lambda path: path.stat().st_mtime_ns)
+    return manifest_end(copies[-1].read_bytes()) if copies else None
 
 
 def wait_until_listed(store, client):
@@ -94,23 +101,24 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def serve(self):
         bucket = self.server
         url = urllib.parse.urlsplit(self.path)
-        self.name = url.path.removeprefix("/bucket/").removeprefix(bucket.PREFIX)
+        self.name = url.path.removeprefix(bucket.root).removeprefix(bucket.PREFIX)
         self.query = dict(urllib.parse.parse_qsl(url.query))
         self.body = self.rfile.read(int(self.headers["content-length"] or 0))
         if len(self.body) < int(self.headers["content-length"] or 0):
             return
         bucket.calls.append((self.command, self.name, self.headers["range"]))
-        answer = bucket.behave(self) if self.is_signed() else refusal(403, "SignatureDoesNotMatch")
+        answer = bucket.authenticate(self) or bucket.behave(self)
         if answer is None:
             self.close_connection = True
             return
         code, headers, body = answer
         self.send_response_only(code)
         date = email.utils.formatdate(time.time() + bucket.clock_s, usegmt=True)
-        for name, text in (headers | {"Date": date, "Content-Length": len(body)}).items():
+        for name, text in ({"Date": date, "Content-Length": len(body)} | headers).items():
             self.send_header(name, text)
         self.end_headers()
         self.wfile.write(body)
+        self.close_connection |= "Content-Length" in headers
 
     do_GET = do_PUT = do_DELETE = serve
 
@@ -121,8 +129,10 @@ def refusal(code, name, **headers):
 
 
 class Bucket(http.server.ThreadingHTTPServer):
-    """behave(call) gives (status, headers, body), or None to drop the connection."""
+    """behave(call) gives (status, headers, body), or None to drop the connection. A
+    Content-Length among the headers drops it after the body."""
     PREFIX = "some/prefix/"
+    root = "/bucket/"
     request_queue_size = 128
 
     def __init__(self, tls=None):
@@ -147,6 +157,16 @@ class Bucket(http.server.ThreadingHTTPServer):
 
     def handle_error(self, *_):
         """Brokers are killed in the middle of requests."""
+
+    def authenticate(self, call):
+        """None, or the refusal."""
+        return None if call.is_signed() else refusal(403, "SignatureDoesNotMatch")
+
+    def read(self, name):
+        return self.objects[name]
+
+    def remove(self, name):
+        del self.objects[name]
 
     def names(self, part):
         return sorted(name for name in list(self.objects) if part in name)

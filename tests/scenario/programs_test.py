@@ -32,7 +32,10 @@ RAISED_DEFAULTS = {  # whatever the old default allowed is still allowed
     "--memory allow)",
     "--journals N (1 to 256; default: 2)":
     "--journals N (1 to 256; default: chosen at the first start)",
-    # The manual always said that the profile's region applies.
+    # The manual always said that the profile's region and endpoint apply.
+    "--tier-endpoint URL (default: AWS_ENDPOINT_URL, else Amazon S3)":
+    "--tier-endpoint URL (default: the cloud's own; for S3, AWS_ENDPOINT_URL or the profile's come "
+    "first)",
     "--tier-region NAME (default: AWS_REGION, else us-east-1)":
     "--tier-region NAME (default: AWS_REGION, else the profile's region, else us-east-1)",
 }

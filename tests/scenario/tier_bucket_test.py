@@ -262,7 +262,8 @@ def test_a_restore_that_was_cut_off_hides_its_topics_and_goes_on(start, bucket, 
     until(lambda: bucket.names("list.b"))
     broker.kill9()
     heir = start()
-    bucket.behave = lambda call: None if "list." in call.name else bucket.honestly(call)
+    bucket.behave = lambda call: (refusal(403, "AccessDenied") if "list." in call.name
+                                  else bucket.honestly(call))
     assert "topic t" in heir.esk("tier", "restore", check=False).stderr
     client = heir.restart().client()
     assert client.post("/topics/t/produce", {"records": [{"value": "early"}]}).status == 404

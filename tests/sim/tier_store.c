@@ -114,6 +114,7 @@ static enum esk_err get_object(struct tier_store *store, struct esk_store_call *
     bool is_whole = call->receive(call, esk_slice(bytes->data, first)) && !goes_wrong(store) &&
                     call->receive(call, esk_slice(bytes->data + first, bytes->size - first));
     esk_block_release(bytes);
+    call->is_transient = !is_whole;
     return is_whole ? ESK_OK : ESK_ERR_UNAVAILABLE;
 }
 

@@ -41,12 +41,8 @@ static enum esk_err list_store(struct eski_tier_manager *tier_manager, struct se
     for (size_t i = 0; i < count && err == ESK_OK; i++) {
         struct esk_remote_path prefix = esk_remote_topic_path(
             eski_tier_state_cluster(&catalogue_view.tier_state, i), search->location.owner.topic);
-        unsigned tries = 0;
         esk_remote_path_append(&prefix, "%" PRIu32 "/", search->location.owner.partition);
-        do {
-            err = esk_tier_list_all(tier_manager->tier, prefix.text, &names,
-                                    &search->operation->error);
-        } while (esk_tier_retries(err, &tries));
+        err = esk_tier_list_all(tier_manager->tier, prefix.text, &names, &search->operation->error);
         esk_buffer_append(&search->stored, names.data, names.size);
     }
     if (stored_count(search) > 0) {

@@ -145,7 +145,7 @@ static void run_operation(struct esk_mail *mail) {
         [ESK_TIER_STATUS] = eski_tier_status,   [ESK_TIER_LIST] = eski_tier_list,
         [ESK_TIER_VERIFY] = eski_tier_list,     [ESK_TIER_CLAIM] = take_store,
         [ESK_TIER_RESTORE] = eski_tier_restore, [ESK_TIER_ADOPT] = adopt_objects,
-        [ESK_TIER_FORGET] = forget_topic,
+        [ESK_TIER_FORGET] = forget_topic,       [ESK_TIER_CHECK] = eski_tier_check_store,
     };
     struct esk_tier_operation *operation = ESK_CONTAINER(mail, struct esk_tier_operation, mail);
     struct eski_tier_manager *tier_manager = operation->home->broker->tier_manager;

@@ -5,7 +5,8 @@
  *
  * Topics are hidden from the restore's first entry to its last, so that no client writes to a topic
  * without its manifests or reads a topic without its committed offsets. Every step is idempotent,
- * so an interrupted restore can simply be requested again. */
+ * so an interrupted restore can simply be requested again, and then skips the finished partitions.
+ */
 #include "broker/tier/restore_private.h"
 
 #include <stdlib.h>
@@ -45,9 +46,8 @@ static enum esk_err decide_beginning(void *context, const struct esk_catalogue *
     return check_empty(context, catalogue, entry, error);
 }
 
-/* Sends the payload to the Raft group's leader, and releases the payload. */
-static enum esk_err submit_to(struct eski_restore *restore, uint64_t group_id,
-                              enum eski_tier_rpc_type request, struct esk_block *payload) {
+enum esk_err eski_restore_submit(struct eski_restore *restore, uint64_t group_id,
+                                 enum eski_tier_rpc_type request, struct esk_block *payload) {
     struct eski_tier_rpc rpc = {
         .rpc.group_id = group_id, .request = request, .bytes = {payload->data, payload->size}};
     enum esk_err err = eski_tier_manager_call(restore->tier_manager, &rpc, restore->error);
@@ -71,73 +71,6 @@ static struct esk_recovered_log *obtain_log(struct eski_restore *restore,
         esk_u64_map_put(&restore->logs, old_group_id, log);
     }
     return log;
-}
-
-struct destination {
-    struct eski_restore *restore;
-    uint64_t group_id;
-};
-
-static enum esk_err submit_manifest_entry(void *context, struct esk_block *payload) {
-    const struct destination *to = context;
-    return submit_to(to->restore, to->group_id, ESKI_TIER_RPC_SUBMIT, payload);
-}
-
-/* Submits the manifest, then reads back the resume offset. An earlier, interrupted restore may have
- * chosen a different offset, which stays in effect. */
-static enum esk_err submit_copy(struct eski_restore *restore, uint64_t group_id,
-                                struct esk_uploaded_manifest copy, struct esk_recovered_log *log) {
-    struct eski_tier_rpc rpc = {.rpc.group_id = group_id, .request = ESKI_TIER_RPC_STATS};
-    enum esk_err err = esk_manifest_entries(
-        copy, submit_manifest_entry, &(struct destination){restore, group_id}, restore->error);
-    if (err == ESK_OK &&
-        eski_tier_manager_call(restore->tier_manager, &rpc, restore->error) == ESK_OK) {
-        log->resume_offset = rpc.stats.end_offset;
-    }
-    return err;
-}
-
-/* Restores one partition. Its manifest is uploaded under this cluster's prefix at once, because
- * this cluster may be lost too. */
-static enum esk_err restore_partition(struct eski_restore *restore, struct esk_remote_owner owner,
-                                      uint64_t group_id, bool may_have_list,
-                                      struct esk_recovered_log *log) {
-    struct esk_tier *tier = restore->tier_manager->tier;
-    struct esk_buffer old = {0}, inherited = {0};
-    struct esk_uploaded_manifest copy = {0};
-    uint64_t bytes, count;
-    enum esk_err err =
-        may_have_list ? eski_restore_get_manifest(restore, &owner, &old, &copy) : ESK_ERR_NOT_FOUND;
-    if (err == ESK_ERR_NOT_FOUND) {
-        copy.manifest = esk_alloc_zeroed(1, sizeof(*copy.manifest));
-        err = ESK_OK;
-    }
-    if (err == ESK_OK && may_have_list) {
-        err = eski_restore_count_unlisted(restore, &owner, copy.manifest->end_offset);
-    }
-    if (err == ESK_OK) {
-        esk_manifest_describe(&copy, log);
-        esk_recovered_log_choose_resume(log, !restore->operation->has_no_gap);
-        err = esk_manifest_inherit(&copy, log->resume_offset, restore->error);
-    }
-    if (err == ESK_OK) {
-        copy.manifest->owner = owner;
-        esk_manifest_sum(copy.manifest, copy.start_offset, &bytes, &count);
-        restore->operation->object_count += count;
-        restore->operation->bytes += bytes;
-        restore->operation->empty_count += count == 0;
-        esk_uploaded_manifest_encode(&copy, &inherited);
-        err = submit_copy(restore, group_id, copy, log);
-    }
-    if (err == ESK_OK && may_have_list) {
-        err = esk_tier_put_manifest(
-            tier, esk_remote_manifest_path(restore->catalogue_view.cluster, &owner), 0,
-            esk_buffer_slice(&inherited), restore->error);
-    }
-    esk_manifest_destroy(copy.manifest);
-    esk_buffer_fini(&old);
-    esk_buffer_fini(&inherited);
-    return err;
 }
 
 static enum esk_err restore_topic(struct eski_restore *restore, const struct esk_topic *old) {
@@ -168,9 +101,10 @@ static enum esk_err restore_topic(struct eski_restore *restore, const struct esk
         err = eski_tier_manager_set_row(restore->tier_manager, row, restore->error);
     }
     for (uint32_t i = 0; i < old->groups.count && err == ESK_OK; i++) {
-        err = restore_partition(restore, (struct esk_remote_owner){old->uuid, i},
-                                esk_partition_group(&topic.groups, i), has_lists,
-                                obtain_log(restore, old, i));
+        err = eski_restore_partition(restore, (struct esk_remote_owner){old->uuid, i},
+                                     esk_partition_group(&topic.groups, i), has_lists,
+                                     obtain_log(restore, old, i));
+        atomic_fetch_add(&restore->tier_manager->restored_partitions, err == ESK_OK);
     }
     if (err != ESK_OK) {
         esk_wrap(restore->error, "topic %s", old->name);
@@ -191,8 +125,8 @@ static enum esk_err submit_to_group(struct eski_restore *restore, struct esk_sli
                                     struct esk_block *payload) {
     uint32_t partition = esk_offsets_partition(
         group, restore->tier_manager->shard0->broker->options.offset_partitions);
-    return submit_to(restore, ESK_FIRST_OFFSET_GROUP + partition, ESKI_TIER_RPC_SET_COMMITS,
-                     payload);
+    return eski_restore_submit(restore, ESK_FIRST_OFFSET_GROUP + partition,
+                               ESKI_TIER_RPC_SET_COMMITS, payload);
 }
 
 static struct esk_recovered_log *log_of(struct eski_restore *restore,
@@ -280,6 +214,15 @@ static enum esk_err read_commits(struct eski_restore *restore) {
 
 /* --- Running the steps of a restore, and checking it before its adoption --- */
 
+static uint64_t count_partitions(const struct esk_catalogue *source) {
+    uint64_t count = 0;
+    size_t position = 0;
+    for (void *topic; esk_map_next(&source->by_name, &position, NULL, &topic);) {
+        count += ((const struct esk_topic *)topic)->groups.count;
+    }
+    return count;
+}
+
 static enum esk_err take_steps(struct eski_restore *restore) {
     struct eski_tier_manager *tier_manager = restore->tier_manager;
     enum esk_err err = eski_tier_manager_change(tier_manager, check_empty, NULL, restore->error);
@@ -289,6 +232,8 @@ static enum esk_err take_steps(struct eski_restore *restore) {
               : eski_tier_manager_change(tier_manager, decide_beginning, restore, restore->error);
     err = err ? err : eski_restore_registry(restore);
     err = err ? err : read_commits(restore);
+    atomic_store(&tier_manager->restored_partitions, 0);
+    atomic_store(&tier_manager->restoring_partitions, count_partitions(&restore->source));
     size_t position = 0;
     for (void *topic; !err && esk_map_next(&restore->source.by_name, &position, NULL, &topic);) {
         err = restore_topic(restore, topic);
@@ -341,7 +286,9 @@ static enum esk_err run_steps(struct eski_tier_manager *tier_manager,
 
 enum esk_err eski_tier_restore(struct eski_tier_manager *tier_manager,
                                struct esk_tier_operation *operation) {
-    return run_steps(tier_manager, operation, take_steps);
+    enum esk_err err = run_steps(tier_manager, operation, take_steps);
+    atomic_store(&tier_manager->restoring_partitions, 0);
+    return err;
 }
 
 enum esk_err eski_tier_check_restored(struct eski_tier_manager *tier_manager,

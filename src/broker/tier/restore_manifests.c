@@ -15,6 +15,21 @@ enum esk_err eski_restore_get_manifest(struct eski_restore *restore,
                               restore->error);
 }
 
+enum esk_err eski_restore_get_own_manifest(struct eski_restore *restore, uint64_t group_id,
+                                           struct esk_uploaded_manifest *copy) {
+    struct esk_arena arena;
+    esk_arena_init(&arena, 0);
+    struct eski_tier_rpc rpc = {.rpc = {.group_id = group_id, .arena = &arena},
+                                .request = ESKI_TIER_RPC_MANIFEST};
+    enum esk_err err = eski_tier_manager_call(restore->tier_manager, &rpc, restore->error);
+    if (err == ESK_OK && rpc.answer.size > 0) {
+        err = esk_uploaded_manifest_decode(rpc.answer, copy, restore->error);
+    }
+    copy->aborted = esk_slice(NULL, 0);
+    esk_arena_fini(&arena);
+    return err;
+}
+
 static const char *first_object(const struct esk_buffer *names) {
     for (size_t at = 0; at < names->size; at += sizeof(struct esk_remote_path)) {
         const char *name = (const char *)names->data + at, *ending = strrchr(name, '.');
@@ -36,14 +51,11 @@ enum esk_err eski_restore_count_unlisted(struct eski_restore *restore,
     for (size_t i = 0; i < eski_tier_state_cluster_count(lineage) && !err && found == NULL; i++) {
         struct esk_remote_path prefix =
             esk_remote_topic_path(eski_tier_state_cluster(lineage, i), owner->topic);
-        unsigned tries = 0;
         esk_remote_path_append(&prefix, "%" PRIu32 "/", owner->partition);
         if (end_offset > 0) {
             esk_remote_path_append(&prefix, "%020" PRIu64, end_offset);
         }
-        do {
-            err = esk_tier_list(tier, prefix.text, &names, restore->error);
-        } while (esk_tier_retries(err, &tries));
+        err = esk_tier_list(tier, prefix.text, &names, restore->error);
         found = first_object(&names);
     }
     if (found != NULL) {
@@ -65,15 +77,8 @@ enum esk_err eski_restore_count_unlisted(struct eski_restore *restore,
  * unchanged if there was none. */
 static enum esk_err get_restored_end(struct eski_restore *restore, uint64_t group_id,
                                      uint64_t *end) {
-    struct esk_arena arena;
     struct esk_uploaded_manifest copy = {0};
-    esk_arena_init(&arena, 0);
-    struct eski_tier_rpc rpc = {.rpc = {.group_id = group_id, .arena = &arena},
-                                .request = ESKI_TIER_RPC_MANIFEST};
-    enum esk_err err = eski_tier_manager_call(restore->tier_manager, &rpc, restore->error);
-    if (err == ESK_OK && rpc.answer.size > 0) {
-        err = esk_uploaded_manifest_decode(rpc.answer, &copy, restore->error);
-    }
+    enum esk_err err = eski_restore_get_own_manifest(restore, group_id, &copy);
     const struct esk_manifest *manifest = copy.manifest;
     for (size_t i = 0; manifest != NULL && i < manifest->items.count; i++) {
         const struct esk_manifest_item *item = &manifest->items.at[i];
@@ -86,7 +91,6 @@ static enum esk_err get_restored_end(struct eski_restore *restore, uint64_t grou
         }
     }
     esk_manifest_destroy(copy.manifest);
-    esk_arena_fini(&arena);
     return err;
 }
 

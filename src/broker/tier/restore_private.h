@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The state of a restore from tiered storage. restore.c runs the steps, and restore_source.c reads
- * the catalogue of the lost cluster, which is called the source. */
+/* The state of a restore from tiered storage. restore.c runs the steps, restore_source.c reads
+ * the catalogue of the lost cluster, which is called the source, and restore_partition.c restores
+ * one partition. */
 #ifndef ESK_BROKER_TIER_RESTORE_PRIVATE_H
 #define ESK_BROKER_TIER_RESTORE_PRIVATE_H
 
@@ -35,6 +36,16 @@ static inline bool eski_restore_has_manifests(const struct eski_restore *restore
            esk_tier_state_find(&restore->source.tier_state, old->uuid) != NULL;
 }
 
+/* Gives the partition with this Raft group its manifest from the source, unless an earlier restore
+ * did. Either way, counts it in the operation and completes `log`. may_have_list is false for a
+ * topic that was never tiered. */
+enum esk_err eski_restore_partition(struct eski_restore *restore, struct esk_remote_owner owner,
+                                    uint64_t group_id, bool may_have_list,
+                                    struct esk_recovered_log *log);
+/* Sends the payload to the Raft group's leader, and releases the payload. */
+enum esk_err eski_restore_submit(struct eski_restore *restore, uint64_t group_id,
+                                 enum eski_tier_rpc_type request, struct esk_block *payload);
+
 /* --- Reading the source cluster's manifests (restore_manifests.c) --- */
 
 /* Downloads a partition's manifest; `copy` points into `bytes`. Returns ESK_ERR_NOT_FOUND if
@@ -43,6 +54,10 @@ enum esk_err eski_restore_get_manifest(struct eski_restore *restore,
                                        const struct esk_remote_owner *owner,
                                        struct esk_buffer *bytes,
                                        struct esk_uploaded_manifest *copy);
+/* Gets the manifest of a partition of this cluster, without aborted transactions. copy->manifest
+ * stays NULL if the partition has none. */
+enum esk_err eski_restore_get_own_manifest(struct eski_restore *restore, uint64_t group_id,
+                                           struct esk_uploaded_manifest *copy);
 /* Counts and logs the partition as incomplete if the store has an object that begins at end_offset,
  * the manifest's end. If end_offset is 0, any object counts. */
 enum esk_err eski_restore_count_unlisted(struct eski_restore *restore,

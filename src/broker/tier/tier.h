@@ -11,6 +11,7 @@
 enum esk_tier_command {
     ESK_TIER_STATUS, /* Returns `status`, and rows of struct esk_tier_partition. */
     ESK_TIER_LIST,   /* Returns rows of struct esk_tier_object. */
+    ESK_TIER_CHECK,  /* Returns status.location, and rows of struct esk_tier_step. */
     ESK_TIER_VERIFY, /* Runs for a few seconds, and returns rows of struct esk_tier_fault. */
     /* Makes this cluster the object store's only writer, even if another cluster has claimed the
      * store. */
@@ -41,6 +42,12 @@ struct esk_tier_fault {
     struct esk_error error;
 };
 
+/* One step of a check of the object store. */
+struct esk_tier_step {
+    const char *name;
+    struct esk_error error; /* Its code is ESK_OK if the step succeeded. */
+};
+
 struct esk_tier_status {
     const char *location; /* NULL if the broker has no tiered storage. */
     enum esk_tier_claim_state claim_state;
@@ -49,6 +56,8 @@ struct esk_tier_status {
     int64_t skew_ms;
     uint64_t deleted_topics; /* Deleted topics whose objects are not yet removed. */
     struct esk_tier_failure last_failure;
+    /* The partitions of a restore that this node runs (0 if none), and the finished ones. */
+    uint64_t restoring_partitions, restored_partitions;
 };
 
 /* The caller sets the request's members and zeroes the rest. */
@@ -79,6 +88,7 @@ struct esk_tier_operation {
      * started. */
     int64_t copied_ms;
     uint64_t topic_count, object_count, bytes;
+    uint64_t skipped_count;    /* Partitions that an earlier restore had finished. */
     uint64_t empty_count;      /* Restored partitions without records. */
     uint64_t incomplete_count; /* Restored partitions with objects beyond their manifest's end. */
     /* Set by a verify: the number of record objects that are in the store but not in the manifest.

@@ -17,7 +17,7 @@ struct eski_tier_manager {
     struct esk_tier *tier;
     /* One thread for the periodic rounds and all modifying operations. */
     struct esk_executor *worker;
-    /* The threads for the list and verify operations, which may hang in the object store. */
+    /* The threads for the list, check and verify operations, which may hang in the object store. */
     struct esk_executor *query_workers;
     struct esk_executor *reporter;       /* Runs the status operation, which must not hang. */
     struct eski_tier_shard *tier_shards; /* Indexed by shard. */
@@ -25,6 +25,8 @@ struct eski_tier_manager {
     bool is_round_out;      /* A periodic round is running. Used only on shard 0. */
     atomic_uint operations; /* The administrative operations in progress. */
     _Atomic int64_t copied_ms;
+    /* The partitions of the running restore (0 if none runs), and how many of them are finished. */
+    _Atomic uint64_t restoring_partitions, restored_partitions;
     uint64_t stopped_ns; /* Used only by the thread that stops the broker. */
     /* Used only by `worker`: */
     uint64_t checked_ns; /* When the clusters' claims on the object store were last checked. */
@@ -131,11 +133,11 @@ enum esk_err eski_tier_manager_clear_deleted(struct eski_tier_manager *tier_mana
                                              const struct eski_catalogue_view *catalogue_view,
                                              struct esk_error *error);
 
-/* --- Administrative operations (queries.c, restore.c, operations.c) --- */
+/* --- Administrative operations (queries.c, store_check.c, restore.c, operations.c) --- */
 
 typedef enum esk_err eski_tier_work(struct eski_tier_manager *tier_manager,
                                     struct esk_tier_operation *operation);
-eski_tier_work eski_tier_status, eski_tier_list, eski_tier_restore;
+eski_tier_work eski_tier_status, eski_tier_list, eski_tier_check_store, eski_tier_restore;
 /* Checks a restore before this cluster adopts (takes ownership of) the source cluster's objects.
  * Returns ESK_ERR_CONFLICT if the source has uploaded more since the restore. */
 eski_tier_work eski_tier_check_restored;

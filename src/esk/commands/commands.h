@@ -90,6 +90,7 @@ esk_command_function esk_admin_tiered;
 esk_command_function esk_tier_status;
 esk_command_function esk_tier_verify;
 esk_command_function esk_tier_claim;
+esk_command_function esk_tier_check;
 esk_command_function esk_tier_restore;
 esk_command_function esk_tier_adopt;
 esk_command_function esk_tier_forget;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements `esk tier` and `esk admin tiered`. */
-#include "esk/cli/timestamp.h"
-#include "esk/commands/commands.h"
+/* Implements the commands that inspect tiered storage: `esk tier status`, `verify` and `check`, and
+ * `esk admin tiered`. */
+#include "esk/commands/tier_private.h"
+
 #include "esk/output/listing.h"
 #include "esk/output/progress.h"
 #include "esk/output/terminal.h"
@@ -10,17 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The request timeout unless --timeout is given. One day is in effect no timeout: the broker
- * applies its own timeouts to the object store. */
-#define TIMEOUT_MS 86400000
 #define SKEW_MS_MAX 900000
-#define TEXT(slice) (int)(slice).size, (const char *)(slice).data
-
-static void extend_timeout(struct esk_session *session) {
-    if (!esk_arguments_given(session->arguments, "timeout")) {
-        session->client.timeout_ms = TIMEOUT_MS;
-    }
-}
 
 static char *partition_path(const char *topic, const char *partition, const char *rest) {
     char *before = esk_path("/admin/tiered/", topic, "/");
@@ -75,16 +66,11 @@ static const struct {
     {0},
 };
 
-static const char *timestamp_of(const struct esk_json_value *root, const char *field,
-                                char text[ESK_TIMESTAMP_TEXT_BYTES]) {
-    return esk_timestamp_text((int64_t)esk_json_field_number(root, field), text);
-}
-
 static void describe_store(struct esk_buffer *out, const struct esk_json_value *root) {
     struct esk_slice store = esk_json_field_text(root, "store");
     struct esk_slice last_failure = esk_json_field_text(root, "last_error");
     char timestamp[ESK_TIMESTAMP_TEXT_BYTES];
-    struct esk_json_value skew;
+    struct esk_json_value skew, progress;
     if (store.size > 0) {
         esk_buffer_format(out, "store       %.*s\ncluster     %.*s\n", TEXT(store),
                           TEXT(esk_json_field_text(root, "cluster")));
@@ -96,9 +82,14 @@ static void describe_store(struct esk_buffer *out, const struct esk_json_value *
                               meanings[i].meaning);
         }
     }
+    if (esk_json_find(root, "restore_progress", &progress)) {
+        esk_buffer_format(out, "restoring   %" PRIu64 " of %" PRIu64 " partitions are finished\n",
+                          esk_json_field_number(&progress, "restored_partitions"),
+                          esk_json_field_number(&progress, "partitions"));
+    }
     if (esk_json_field_number(root, "copied_ms") > 0) {
         esk_buffer_format(out, "copied      %s: settings, schemas and commits\n",
-                          timestamp_of(root, "copied_ms", timestamp));
+                          eski_timestamp_of(root, "copied_ms", timestamp));
     }
     if (esk_json_find(root, "clock_skew_ms", &skew) && skew.type == ESK_JSON_INT64 &&
         llabs(skew.int64) > SKEW_MS_MAX) {
@@ -112,7 +103,7 @@ static void describe_store(struct esk_buffer *out, const struct esk_json_value *
     }
     if (last_failure.size > 0) {
         esk_buffer_format(out, "last error  %s: %.*s\n",
-                          timestamp_of(root, "last_error_ms", timestamp), TEXT(last_failure));
+                          eski_timestamp_of(root, "last_error_ms", timestamp), TEXT(last_failure));
     }
 }
 
@@ -235,7 +226,7 @@ int esk_tier_verify(struct esk_session *session) {
             ESK_EXIT_FAILED,
             "no topic '%s' uses tiered storage; esk tier status lists the topics that do", topic);
     }
-    extend_timeout(session);
+    eski_tier_extend_timeout(session);
     for (size_t at = 0; at < paths.size && !code; at += strlen((char *)paths.data + at) + 1) {
         code = verify_partition(&verifier, (char *)paths.data + at);
     }
@@ -261,91 +252,32 @@ int esk_tier_verify(struct esk_session *session) {
     return code == ESK_EXIT_DONE ? esk_session_flush(session) : code;
 }
 
-/* --- esk tier claim, adopt, restore and forget --- */
+/* --- Checking the broker's access to the object store --- */
 
-int esk_tier_claim(struct esk_session *session) {
-    int code =
-        esk_confirm(session, "This broker will upload and delete according to its own manifests. "
-                             "Is every other broker with its identity stopped permanently?");
-    return code ? code
-                : esk_listing_do(session, "POST", "/admin/tier/claim", esk_slice(NULL, 0),
-                                 "the store is claimed");
-}
-
-int esk_tier_adopt(struct esk_session *session) {
-    const char *path = esk_arguments_given(session->arguments, "force")
-                           ? "/admin/tier/adopt?force=true"
-                           : "/admin/tier/adopt";
-    extend_timeout(session);
-    int code =
-        esk_confirm(session, "Retention will delete the objects of the cluster that this one "
-                             "was restored from. Is that one gone for good?");
-    return code ? code
-                : esk_listing_do(session, "POST", path, esk_slice(NULL, 0),
-                                 "the restored objects are adopted");
-}
-
-/* POSTs a JSON object that has the command's argument, if any, as `field`. */
-static int post_argument(struct esk_session *session, const char *path, const char *field,
-                         struct esk_json_value *root) {
-    struct esk_buffer body = {0};
-    struct esk_json_writer writer = esk_json_writer(&body);
-    esk_json_open_object(&writer);
-    if (session->arguments->count > 0) {
-        esk_json_write_key(&writer, field);
-        esk_json_write_text(&writer, session->arguments->arguments[0]);
-    }
-    esk_json_close_object(&writer);
-    extend_timeout(session);
-    int code = esk_session_call(session, "POST", path, esk_buffer_slice(&body), root);
-    esk_buffer_fini(&body);
-    return code == ESK_EXIT_DONE && session->is_json ? esk_session_print_answer(session) : code;
-}
-
-int esk_tier_restore(struct esk_session *session) {
+int esk_tier_check(struct esk_session *session) {
     struct esk_json_value root;
-    char timestamp[ESK_TIMESTAMP_TEXT_BYTES];
-    int code = post_argument(session,
-                             esk_arguments_given(session->arguments, "no-gap")
-                                 ? "/admin/tier/restore?no_gap=true"
-                                 : "/admin/tier/restore",
-                             "cluster", &root);
-    if (code != ESK_EXIT_DONE || session->is_json) {
+    eski_tier_extend_timeout(session);
+    int code = esk_session_call(session, "POST", "/admin/tier/check", esk_slice(NULL, 0), &root);
+    if (code != ESK_EXIT_DONE) {
         return code;
     }
-    esk_buffer_format(
-        &session->out,
-        "restored    cluster %.*s, catalogue of %s\ntopics      %" PRIu64 "\nobjects     %" PRIu64
-        ", %s\nempty       %" PRIu64 " partitions got no records\n\n"
-        "Nothing restored expires or is deleted until: esk tier adopt\n",
-        TEXT(esk_json_field_text(&root, "cluster")), timestamp_of(&root, "copied_ms", timestamp),
-        esk_json_field_number(&root, "topics"), esk_json_field_number(&root, "objects"),
-        esk_formatted_size(esk_json_field_number(&root, "bytes")).text,
-        esk_json_field_number(&root, "empty_partitions"));
-    uint64_t incomplete = esk_json_field_number(&root, "incomplete_partitions");
-    if (incomplete > 0) {
-        esk_buffer_format(
-            &session->out,
-            "\nWarning: partitions with objects that no manifest lists: %" PRIu64 ".\n"
-            "Those records are not restored; the broker's log names them (tier-unlisted).\n",
-            incomplete);
+    size_t failures = 0;
+    struct esk_json_iterator steps = esk_json_field_elements(&root, "steps");
+    for (struct esk_json_value step; esk_json_next_element(&steps, &step);) {
+        const struct esk_slice error = esk_json_field_text(&step, "error");
+        failures += error.size > 0;
+        if (!session->is_json) {
+            esk_buffer_format(&session->out, "%-22.*s %s%.*s\n",
+                              TEXT(esk_json_field_text(&step, "step")),
+                              error.size > 0 ? "failed: " : "ok", TEXT(error));
+        }
     }
-    return esk_session_flush(session);
-}
-
-int esk_tier_forget(struct esk_session *session) {
-    const char *topic = session->arguments->arguments[0];
-    struct esk_json_value root;
-    char *question =
-        esk_text_format("Give up the records of %s that only tiered storage has?", topic);
-    int code = esk_confirm(session, question);
-    free(question);
-    code = code ? code : post_argument(session, "/admin/tier/forget", "topic", &root);
-    if (code != ESK_EXIT_DONE || session->is_json) {
-        return code;
-    }
-    esk_buffer_format(&session->out,
-                      "%s: %" PRIu64 " objects are forgotten, and stay in the store\n", topic,
-                      esk_json_field_number(&root, "objects"));
-    return esk_session_flush(session);
+    code = session->is_json ? esk_session_print_answer(session) : esk_session_flush(session);
+    return code != ESK_EXIT_DONE || failures == 0
+               ? code
+               : esk_print_error(ESK_EXIT_FAILED,
+                                 "%.*s is not ready for a restore; the broker needs the rights to "
+                                 "put, get, list and "
+                                 "delete objects there",
+                                 TEXT(esk_json_field_text(&root, "store")));
 }

@@ -25,13 +25,13 @@ static int64_t lifetime_ms(const struct eski_credentials *credentials) {
  * expired, because the local clock may be wrong and the store decides. The caller holds the
  * lock. */
 static bool has_usable_keys(const struct eski_credentials *credentials) {
-    return credentials->keys.id[0] != '\0' &&
+    return credentials->keys.kind != ESKI_KEYS_NONE &&
            (credentials->failure.code == ESK_OK || lifetime_ms(credentials) > 0);
 }
 
 /* Sets the time of the next provider call. The caller holds the lock. */
 static void schedule_renewal(struct eski_credentials *credentials) {
-    int64_t left_ms = credentials->keys.id[0] != '\0' ? lifetime_ms(credentials) : 0;
+    int64_t left_ms = credentials->keys.kind != ESKI_KEYS_NONE ? lifetime_ms(credentials) : 0;
     int64_t ahead_ms = ESK_MIN(left_ms / 2, RENEW_AHEAD_MS);
     int64_t delay_ms = credentials->failure.code == ESK_OK ? left_ms - ahead_ms : ahead_ms / 5;
     delay_ms = delay_ms < PAUSE_MS ? PAUSE_MS : ESK_MIN(delay_ms, DELAY_MS_MAX);
@@ -43,7 +43,7 @@ static void schedule_renewal(struct eski_credentials *credentials) {
 
 /* Calls the provider. fetch_lock is held. */
 static void fetch_keys(struct eski_credentials *credentials) {
-    struct eski_s3_keys keys;
+    struct eski_keys keys;
     struct esk_error failure = {0};
     failure.code = credentials->provider->fetch(credentials, &keys, &failure);
     pthread_mutex_lock(&credentials->lock);
@@ -66,12 +66,12 @@ static void fetch_keys(struct eski_credentials *credentials) {
 static bool is_renewal_due(struct eski_credentials *credentials, bool *can_go_on) {
     pthread_mutex_lock(&credentials->lock);
     bool is_due = now_ns(credentials) >= credentials->renew_ns;
-    *can_go_on = credentials->keys.id[0] != '\0' && lifetime_ms(credentials) > 0;
+    *can_go_on = credentials->keys.kind != ESKI_KEYS_NONE && lifetime_ms(credentials) > 0;
     pthread_mutex_unlock(&credentials->lock);
     return is_due;
 }
 
-enum esk_err eski_credentials_get(struct eski_credentials *credentials, struct eski_s3_keys *keys,
+enum esk_err eski_credentials_get(struct eski_credentials *credentials, struct eski_keys *keys,
                                   struct esk_error *error) {
     bool can_go_on;
     if (is_renewal_due(credentials, &can_go_on) &&
@@ -83,21 +83,24 @@ enum esk_err eski_credentials_get(struct eski_credentials *credentials, struct e
     }
     pthread_mutex_lock(&credentials->lock);
     *keys = credentials->keys;
-    enum esk_err err = has_usable_keys(credentials)
-                           ? ESK_OK
-                           : esk_fail(error, ESK_ERR_UNAVAILABLE, "no keys from %s: %s",
-                                      credentials->provider->name, credentials->failure.text);
+    enum esk_err err =
+        has_usable_keys(credentials)
+            ? ESK_OK
+            : esk_fail(
+                  error,
+                  credentials->failure.code == ESK_ERR_AGAIN ? ESK_ERR_AGAIN : ESK_ERR_UNAVAILABLE,
+                  "no keys from %s: %s", credentials->provider->name, credentials->failure.text);
     pthread_mutex_unlock(&credentials->lock);
     return err;
 }
 
-static bool are_same(const struct eski_s3_keys *one, const struct eski_s3_keys *other) {
+static bool are_same(const struct eski_keys *one, const struct eski_keys *other) {
     return strcmp(one->id, other->id) == 0 && strcmp(one->secret, other->secret) == 0 &&
            strcmp(one->token, other->token) == 0;
 }
 
 bool eski_credentials_replace(struct eski_credentials *credentials,
-                              const struct eski_s3_keys *refused) {
+                              const struct eski_keys *refused) {
     /* Only the holder of fetch_lock changes the keys, so it may read them without the lock. */
     pthread_mutex_lock(&credentials->fetch_lock);
     bool may_fetch =
@@ -114,7 +117,7 @@ bool eski_credentials_replace(struct eski_credentials *credentials,
 enum esk_err eski_credentials_init(struct eski_credentials *credentials, struct esk_error *error) {
     pthread_mutex_init(&credentials->lock, NULL);
     pthread_mutex_init(&credentials->fetch_lock, NULL);
-    enum esk_err err = eski_credentials_choose(credentials, error);
+    enum esk_err err = credentials->address->service->choose_provider(credentials, error);
     if (err == ESK_OK && !credentials->provider->is_remote) {
         credentials->renew_ns = UINT64_MAX;
         err = credentials->provider->fetch(credentials, &credentials->keys, error);
@@ -129,6 +132,7 @@ enum esk_err eski_credentials_init(struct eski_credentials *credentials, struct 
 
 void eski_credentials_fini(struct eski_credentials *credentials) {
     eski_profile_fini(&credentials->profile);
+    eski_profile_fini(&credentials->defaults);
     pthread_mutex_destroy(&credentials->lock);
     pthread_mutex_destroy(&credentials->fetch_lock);
 }

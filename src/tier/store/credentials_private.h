@@ -1,19 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Obtains a bucket's keys and renews temporary keys. The source is chosen once, at startup, from
- * the options, the environment and AWS's profile files. No error and no log line quotes a key, a
+ * the options, the environment and files. No error and no log line quotes a key, a
  * token or the output of a provider. */
 #ifndef ESK_TIER_STORE_CREDENTIALS_PRIVATE_H
 #define ESK_TIER_STORE_CREDENTIALS_PRIVATE_H
 
 #include "tier/store/curl_private.h"
 #include "tier/store/store_private.h"
+#include "wire/json/document.h"
 
 #include <pthread.h>
 
 /* The most bytes read from a file of keys or from a provider's response. */
 #define ESKI_CREDENTIALS_BYTES_MAX (64u << 10)
 
-/* --- s3_keys.c: files with keys --- */
+/* --- key_file.c: files with keys --- */
 
 /* The settings of one profile. Each is owned, and NULL if the profile does not have it. */
 enum eski_setting {
@@ -27,6 +28,11 @@ enum eski_setting {
     ESKI_SETTING_REGION,
     ESKI_SETTING_ENDPOINT,
     ESKI_SETTING_SSO_ROLE,
+    ESKI_SETTING_SERVICES,
+    ESKI_SETTING_S3_ENDPOINT, /* The endpoint_url that is nested under "s3 =". */
+    ESKI_SETTING_AZURE_KEY,
+    ESKI_SETTING_AZURE_SAS,
+    ESKI_SETTING_AZURE_CONNECTION,
     ESKI_SETTING_COUNT,
 };
 struct eski_profile {
@@ -43,54 +49,111 @@ void eski_profile_parse(char *text, const char *name, struct eski_profile *profi
 enum esk_err eski_profile_load(struct esk_platform *platform, const struct esk_log *log,
                                const char *path, const char *name, struct eski_profile *profile,
                                struct esk_error *error);
+/* Logs a warning if other users may read the file. */
+void eski_warn_if_exposed(const struct esk_log *log, const char *path);
 /* Loads a small UTF-8 file and strips its byte order mark. The caller frees *text. */
 enum esk_err eski_text_file_load(struct esk_platform *platform, const char *path, char **text,
                                  struct esk_error *error);
-/* Checks and copies the key id, the secret and the session token (which may be empty). */
-enum esk_err eski_keys_set(struct eski_s3_keys *keys, const struct esk_slice values[3],
+/* Copies a credential into a field of struct eski_keys. Fails with a message about `name` if it
+ * does not fit, or has a character that a header cannot carry. */
+enum esk_err eski_credential_copy(struct esk_slice value, const char *name, char *field,
+                                  size_t capacity, struct esk_error *error);
+/* Checks and copies S3's key id, the secret and the session token (which may be empty). */
+enum esk_err eski_keys_set(struct eski_keys *keys, const struct esk_slice values[3],
                            struct esk_error *error);
 
-/* --- credentials_answer.c: parsing the providers' responses --- */
+/* --- s3_credentials_answer.c: parsing AWS's responses --- */
 
 /* Parses the JSON from a credential_process, a container agent or the instance metadata service. */
 enum esk_err eski_keys_from_json(struct esk_slice text, bool is_from_process,
-                                 struct eski_s3_keys *keys, struct esk_error *error);
+                                 struct eski_keys *keys, struct esk_error *error);
 /* Parses the XML response of STS to AssumeRoleWithWebIdentity. */
-enum esk_err eski_keys_from_xml(struct esk_slice text, struct eski_s3_keys *keys,
+enum esk_err eski_keys_from_xml(struct esk_slice text, struct eski_keys *keys,
                                 struct esk_error *error);
 
-/* --- credentials_source.c: the choice of a provider --- */
+/* --- The providers of keys, and the choice between them --- */
 
-struct eski_credentials;
 struct eski_provider {
     const char *name; /* Used in messages. */
     /* The provider is first called for a request, not at startup, and at most once a second. */
     bool is_remote;
-    /* Blocks for at most the store's timeout per request. Called by one thread at a time. */
-    enum esk_err (*fetch)(struct eski_credentials *credentials, struct eski_s3_keys *keys,
+    bool gives_bearer_tokens;
+    /* Blocks for at most the store's timeout per request. Called by one thread at a time. Returns
+     * ESK_ERR_AGAIN for a transient failure. */
+    enum esk_err (*fetch)(struct eski_credentials *credentials, struct eski_keys *keys,
                           struct esk_error *error);
 };
 
 struct eski_credentials {
-    const struct esk_store_options *options;
+    struct esk_store_options *options;
     const struct esk_curl *curl;
     const atomic_bool *is_closing;
-    const char *region; /* The bucket's region. */
+    const struct eski_address *address;
     const struct eski_provider *provider;
-    struct eski_profile profile; /* The profile as read at startup. */
+    struct eski_profile profile;  /* The profile as read at startup. */
+    struct eski_profile defaults; /* The region and endpoints in AWS's own files. */
     const char *profile_name;
     pthread_mutex_t fetch_lock; /* Held while the provider is called. */
     pthread_mutex_t lock;       /* Guards the members below. */
-    struct eski_s3_keys keys;   /* Empty until a provider has returned keys. */
+    struct eski_keys keys;      /* Empty until a provider has returned keys. */
     uint64_t renew_ns;          /* The monotonic time of the next provider call. */
     uint64_t fetched_ns;        /* When the last provider call ended; 0 if there was none. */
     struct esk_error failure;   /* The result of that call. */
 };
 
-/* Sets provider, profile and profile_name. Reads files, and contacts nothing. */
-enum esk_err eski_credentials_choose(struct eski_credentials *credentials, struct esk_error *error);
+/* The choose_provider functions of the services. */
+enum esk_err eski_s3_choose_provider(struct eski_credentials *credentials, struct esk_error *error);
+enum esk_err eski_azure_choose_provider(struct eski_credentials *credentials,
+                                        struct esk_error *error);
+enum esk_err eski_google_choose_provider(struct eski_credentials *credentials,
+                                         struct esk_error *error);
+/* These return the URLs that tokens are asked from, according to the environment. The caller frees
+ * them. */
+char *eski_azure_login_url(const char *directory_id);
+char *eski_azure_metadata_url(void);
+char *eski_google_metadata_url(void);
 
-/* --- credentials_http.c and credentials_process.c: the providers of temporary keys --- */
+/* --- credentials_http.c: requests to providers --- */
+
+struct eski_provider_request {
+    const char *method;
+    const char *url;
+    const char *header; /* One complete header line, or NULL. */
+    const char *form;   /* the body, or NULL */
+    bool may_use_proxy;
+};
+/* Sends the request, and replaces the contents of `answer` with the response body. Any status but
+ * 200 is an error, which is ESK_ERR_AGAIN if it is transient. */
+enum esk_err eski_provider_send(struct eski_credentials *credentials,
+                                const struct eski_provider_request *request,
+                                struct esk_buffer *answer, struct esk_error *error);
+/* Sends a request whose response is an OAuth access token in JSON. */
+enum esk_err eski_access_token_fetch(struct eski_credentials *credentials,
+                                     const struct eski_provider_request *request,
+                                     struct eski_keys *keys, struct esk_error *error);
+/* Copies the text without trailing whitespace to *line, which the caller frees. Rejects control
+ * characters, because the text goes into a header or URL. */
+enum esk_err eski_line_copy(struct esk_slice text, const char *what, char **line,
+                            struct esk_error *error);
+/* Reads a file with one line into *token, which the caller frees. *token is NULL after a failure.
+ */
+enum esk_err eski_token_load(const struct eski_credentials *credentials, const char *path,
+                             char **token, struct esk_error *error);
+
+/* --- access_token.c: parsing OAuth responses --- */
+
+/* Parses JSON into a new document, which the caller destroys even after a failure. */
+bool eski_json_parse(struct esk_slice text, struct esk_json_document **document,
+                     struct esk_json_value *root);
+/* Returns the object's member if it is a string, and otherwise an empty text. */
+struct esk_slice eski_json_string(const struct esk_json_value *object, const char *name);
+enum esk_err eski_access_token_parse(struct esk_slice text, int64_t wall_ms, struct eski_keys *keys,
+                                     struct esk_error *error);
+/* Extracts the `error` of an OAuth response and Microsoft's number for it, in a form that is safe
+ * to log, or "". */
+void eski_oauth_error_code(struct esk_slice text, char code[ESKI_XML_CODE_BYTES]);
+
+/* --- s3_credentials_http.c and s3_credentials_process.c: AWS's providers of temporary keys --- */
 
 extern const struct eski_provider eski_web_identity_provider, eski_container_provider,
     eski_instance_provider, eski_process_provider;
@@ -101,17 +164,17 @@ bool eski_container_url_is_allowed(const char *url);
 
 /* --- credentials.c: the cache; any worker thread --- */
 
-/* Chooses the provider. The caller sets options, curl, is_closing and region first, and calls fini
+/* Chooses the provider. The caller sets options, curl, is_closing and address first, and calls fini
  * even after a failure. */
 enum esk_err eski_credentials_init(struct eski_credentials *credentials, struct esk_error *error);
 void eski_credentials_fini(struct eski_credentials *credentials);
-/* Returns the keys for a request, and may block to renew them. Returns ESK_ERR_UNAVAILABLE if there
- * are no valid keys. */
-enum esk_err eski_credentials_get(struct eski_credentials *credentials, struct eski_s3_keys *keys,
+/* Returns the keys for a request, and may block to renew them. If there are no valid keys, returns
+ * ESK_ERR_AGAIN after a transient failure of the provider, and otherwise ESK_ERR_UNAVAILABLE. */
+enum esk_err eski_credentials_get(struct eski_credentials *credentials, struct eski_keys *keys,
                                   struct esk_error *error);
 /* Tries to renew keys that the store has rejected. Returns true if different keys are now
  * available. */
 bool eski_credentials_replace(struct eski_credentials *credentials,
-                              const struct eski_s3_keys *refused);
+                              const struct eski_keys *refused);
 
 #endif

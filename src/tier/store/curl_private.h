@@ -6,10 +6,29 @@
 #include "platform/curl.h"
 #include "tier/store/store_private.h"
 
-static inline void eski_curl_prepare(const struct esk_curl *curl, CURL *handle, const char *url,
-                                     bool may_use_proxy) {
+static inline void eski_curl_prepare(const struct esk_curl *curl,
+                                     const struct eski_service *service, CURL *handle,
+                                     const char *url, bool may_use_proxy) {
     esk_curl_prepare(curl, handle, url, may_use_proxy && !eski_url_is_loopback(url),
-                     eski_variable("AWS_CA_BUNDLE", NULL));
+                     eski_variable(service->authorities_variable, NULL));
+}
+
+/* Returns whether a request that ended with this code may succeed when it is repeated. */
+static inline bool eski_curl_is_transient(CURLcode code) {
+    switch (code) {
+    case CURLE_COULDNT_RESOLVE_PROXY:
+    case CURLE_COULDNT_RESOLVE_HOST:
+    case CURLE_COULDNT_CONNECT:
+    case CURLE_SSL_CONNECT_ERROR:
+    case CURLE_OPERATION_TIMEDOUT:
+    case CURLE_SEND_ERROR:
+    case CURLE_RECV_ERROR:
+    case CURLE_GOT_NOTHING:
+    case CURLE_PARTIAL_FILE:
+        return true;
+    default:
+        return false;
+    }
 }
 
 #endif

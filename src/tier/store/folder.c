@@ -222,9 +222,7 @@ static enum esk_err run_visit(struct visit *visit) {
     }
     switch (method) {
     case ESK_STORE_GET:
-        return esk_fail(
-            visit->error, ESK_ERR_NOT_FOUND,
-            "the object is missing from the store; check --tier, and run esk tier verify");
+        return eski_absence(visit->call, visit->error);
     case ESK_STORE_PUT:
         return put_file(visit);
     case ESK_STORE_DELETE:

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* AWS Signature Version 4 for requests to a bucket. libcurl can sign too, but its releases disagree
  * about queries: 8.14.1 signs "%2B" wrongly, and continuation tokens contain it. The URLs from
- * s3_address.c are already sorted and escaped, so they are signed exactly as they are sent. */
+ * address.c are already sorted and escaped, so they are signed exactly as they are sent. */
 #include "tier/store/store_private.h"
 
 #include <gnutls/crypto.h>
@@ -23,7 +23,7 @@ static void append_hex(struct esk_buffer *out, const uint8_t digest[DIGEST_BYTES
  * the next part. */
 static bool compute_signature(const char *secret, const struct esk_slice *parts, size_t count,
                               uint8_t digest[DIGEST_BYTES]) {
-    uint8_t key[sizeof("AWS4") + sizeof(((struct eski_s3_keys *)0)->secret)];
+    uint8_t key[sizeof("AWS4") + sizeof(((struct eski_keys *)0)->secret)];
     size_t size = (size_t)snprintf((char *)key, sizeof(key), "AWS4%s", secret);
     for (size_t i = 0; i < count; i++, size = DIGEST_BYTES) {
         if (gnutls_hmac_fast(GNUTLS_MAC_SHA256, key, size, parts[i].data, parts[i].size, digest)) {
@@ -61,8 +61,7 @@ void eski_s3_timestamp(int64_t wall_ms, char text[ESKI_S3_TIMESTAMP_BYTES]) {
     }
 }
 
-char *eski_s3_authorization(const struct eski_s3_request *request,
-                            const struct eski_s3_keys *keys) {
+char *eski_s3_authorization(const struct eski_s3_request *request, const struct eski_keys *keys) {
     struct esk_buffer text = {0}, names = {0}, value = {0};
     uint8_t digest[DIGEST_BYTES] = {0};
     char *scope = esk_text_format("%.*s/%s/s3/aws4_request", DATE_DIGITS, request->timestamp,

@@ -45,19 +45,51 @@ void eski_thread_lower_priority(const struct esk_store_call *call) {
     }
 }
 
+static const char *s3_option(const struct esk_store_options *options) {
+    return options->region != NULL                               ? "--tier-region"
+           : options->addressing != ESK_STORE_ADDRESSING_AUTO    ? "--tier-addressing"
+           : options->encryption != ESK_STORE_ENCRYPTION_DEFAULT ? "--tier-encryption"
+                                                                 : NULL;
+}
+
+const char *esk_store_bucket_option(const struct esk_store_options *options) {
+    return options->endpoint != NULL         ? "--tier-endpoint"
+           : options->keys_path != NULL      ? "--tier-keys"
+           : options->has_instance_role      ? "--tier-instance-role"
+           : options->encryption_key != NULL ? "--tier-encryption-key"
+                                             : s3_option(options);
+}
+
+const struct eski_service *eski_service_of(const char *location) {
+    static const struct eski_service *const services[] = {&eski_s3_service, &eski_azure_service,
+                                                          &eski_google_service};
+    for (size_t i = 0; i < sizeof(services) / sizeof(services[0]); i++) {
+        if (eski_begins_with(location, services[i]->scheme)) {
+            return services[i];
+        }
+    }
+    return NULL;
+}
+
 enum esk_err esk_store_open(const struct esk_store_options *options, struct esk_store **store,
                             struct esk_error *error) {
-    if (strncmp(options->location, ESKI_S3_SCHEME, strlen(ESKI_S3_SCHEME)) == 0) {
-        return eski_s3_open(options, store, error);
+    const struct eski_service *service = eski_service_of(options->location);
+    if (service != NULL && service != &eski_s3_service && s3_option(options) != NULL) {
+        return esk_fail(error, ESK_ERR_INVALID, "%s is only for s3://; remove it",
+                        s3_option(options));
     }
-    if (strncmp(options->location, ESKI_FOLDER_SCHEME "/", sizeof(ESKI_FOLDER_SCHEME)) != 0) {
-        return esk_fail(error, ESK_ERR_INVALID,
-                        "expected s3://BUCKET/PREFIX, or file:///FOLDER with an absolute path");
+    if (service != NULL) {
+        return eski_bucket_open(options, store, error);
     }
-    if (options->endpoint != NULL || options->region != NULL || options->keys_path != NULL ||
-        options->has_instance_role) {
+    if (!eski_begins_with(options->location, ESKI_FOLDER_SCHEME "/")) {
         return esk_fail(error, ESK_ERR_INVALID,
-                        "a file:// store takes no endpoint, region or keys");
+                        "expected s3://BUCKET/PREFIX, az://ACCOUNT/CONTAINER/PREFIX, "
+                        "gs://BUCKET/PREFIX, or file:///FOLDER with an absolute path");
+    }
+    if (esk_store_bucket_option(options) != NULL) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "a file:// store takes no endpoint, region or keys; remove %s",
+                        esk_store_bucket_option(options));
     }
     *store = eski_folder_store_create(options);
     return ESK_OK;

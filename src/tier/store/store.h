@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The object store implementations: a local folder, and S3-compatible buckets. libcurl is loaded
- * only when a bucket is opened, so other brokers avoid the cost of it and its thirty
- * dependencies. */
+/* The object store implementations: a local folder, and buckets of S3-compatible services, Azure
+ * and Google Cloud. libcurl is loaded only when a bucket is opened, so other brokers avoid the cost
+ * of it and its thirty dependencies. */
 #ifndef ESK_TIER_STORE_STORE_H
 #define ESK_TIER_STORE_STORE_H
 
@@ -9,17 +9,38 @@
 #include "platform/platform.h"
 #include "platform/store.h"
 
+/* Where a request to S3 names the bucket. */
+enum esk_store_addressing {
+    ESK_STORE_ADDRESSING_AUTO,
+    ESK_STORE_ADDRESSING_HOST,
+    ESK_STORE_ADDRESSING_PATH
+};
+/* The server-side encryption that an upload to S3 asks for. */
+enum esk_store_encryption {
+    ESK_STORE_ENCRYPTION_DEFAULT,
+    ESK_STORE_ENCRYPTION_S3,
+    ESK_STORE_ENCRYPTION_KMS,
+    ESK_STORE_ENCRYPTION_DUAL_KMS,
+};
+
 /* The pointers are borrowed while the store is open. All strings except `location` may be NULL. */
 struct esk_store_options {
     struct esk_platform *platform;
-    const char *location; /* s3://BUCKET/PREFIX or file:///FOLDER */
+    const char *location; /* The URL of --tier. */
     const char *endpoint;
     const char *region;
-    const char *keys_path;     /* If NULL, keys are found as in AWS's SDKs. */
-    bool has_instance_role;    /* Allows getting keys from the EC2 instance metadata service. */
-    const struct esk_log *log; /* May be NULL. */
-    uint64_t timeout_ms;       /* A call fails after this long without progress. */
+    enum esk_store_addressing addressing;
+    enum esk_store_encryption encryption;
+    const char *encryption_key; /* The name of a key that the store holds. */
+    const char *keys_path;      /* If NULL, keys are found as in the cloud's SDKs. */
+    bool has_instance_role;     /* Allows getting keys from the cloud's metadata service. */
+    const struct esk_log *log;  /* May be NULL. */
+    uint64_t timeout_ms;        /* A call fails after this long without progress. */
 };
+
+/* Returns the name of the first option other than --tier that is set and only a bucket takes, or
+ * NULL. */
+const char *esk_store_bucket_option(const struct esk_store_options *options);
 
 /* Validates the options without contacting the store, so that an unreachable store does not prevent
  * startup. */

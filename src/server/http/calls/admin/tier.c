@@ -76,6 +76,13 @@ static void write_status(struct esk_json_writer *writer,
     write_text_or_null(writer, "store", status->location);
     eski_write_text(writer, "state", status->location ? standings[status->claim_state] : "off");
     write_text_or_null(writer, "restore", phases[status->phase]);
+    if (status->restoring_partitions > 0) {
+        esk_json_write_key(writer, "restore_progress");
+        esk_json_open_object(writer);
+        eski_write_number(writer, "partitions", status->restoring_partitions);
+        eski_write_number(writer, "restored_partitions", status->restored_partitions);
+        esk_json_close_object(writer);
+    }
     write_cluster(writer, operation);
     write_if_known(writer, "clock_skew_ms", status->knows_skew, status->skew_ms);
     eski_write_number(writer, "deleted_topics", status->deleted_topics);
@@ -133,6 +140,25 @@ static void write_abandoned(struct esk_json_writer *writer,
     esk_json_close_array(writer);
 }
 
+static void write_steps(struct esk_json_writer *writer,
+                        const struct esk_tier_operation *operation) {
+    const struct esk_tier_step *steps = (const void *)operation->rows.data;
+    bool is_ok = true;
+    eski_write_text(writer, "store", operation->status.location);
+    esk_json_write_key(writer, "steps");
+    esk_json_open_array(writer);
+    for (size_t i = 0; i < operation->rows.size / sizeof(*steps); i++) {
+        is_ok &= steps[i].error.code == ESK_OK;
+        esk_json_open_object(writer);
+        eski_write_text(writer, "step", steps[i].name);
+        write_text_or_null(writer, "error", steps[i].error.code ? steps[i].error.text : NULL);
+        esk_json_close_object(writer);
+    }
+    esk_json_close_array(writer);
+    esk_json_write_key(writer, "ok");
+    esk_json_write_bool(writer, is_ok);
+}
+
 static void answer_operation(struct esk_tier_operation *operation, enum esk_err err) {
     struct esk_request *request = ESK_CONTAINER(operation, struct tier_call, operation)->request;
     enum esk_tier_command verb = operation->verb;
@@ -147,9 +173,12 @@ static void answer_operation(struct esk_tier_operation *operation, enum esk_err 
         write_status(&writer, operation);
     } else if (verb == ESK_TIER_LIST || verb == ESK_TIER_VERIFY) {
         write_objects(&writer, operation);
+    } else if (verb == ESK_TIER_CHECK) {
+        write_steps(&writer, operation);
     } else if (verb == ESK_TIER_RESTORE) {
         write_cluster(&writer, operation);
         eski_write_number(&writer, "topics", operation->topic_count);
+        eski_write_number(&writer, "skipped_partitions", operation->skipped_count);
         eski_write_number(&writer, "empty_partitions", operation->empty_count);
         eski_write_number(&writer, "incomplete_partitions", operation->incomplete_count);
     }
@@ -259,6 +288,10 @@ void eski_tier_verify_run(struct esk_request *request) {
 
 void eski_tier_status_run(struct esk_request *request) {
     run_verb(request, ESK_TIER_STATUS);
+}
+
+void eski_tier_check_run(struct esk_request *request) {
+    run_verb(request, ESK_TIER_CHECK);
 }
 
 void eski_tier_claim_run(struct esk_request *request) {

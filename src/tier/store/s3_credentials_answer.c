@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Parses temporary keys from the providers' responses, without I/O. Errors never quote a
+/* Parses temporary keys from AWS's providers' responses, without I/O. Errors never quote a
  * response. */
 #include "tier/store/credentials_private.h"
-
-#include "wire/json/document.h"
 
 #include <stdio.h>
 #include <time.h>
@@ -30,8 +28,8 @@ static int64_t parse_time_ms(struct esk_slice value) {
     return rest != NULL ? ((int64_t)timegm(&calendar) - zone.tm_gmtoff) * 1000 : 0;
 }
 
-static enum esk_err set_fields(const struct esk_slice fields[FIELD_COUNT],
-                               struct eski_s3_keys *keys, struct esk_error *error) {
+static enum esk_err set_fields(const struct esk_slice fields[FIELD_COUNT], struct eski_keys *keys,
+                               struct esk_error *error) {
     if (fields[KEY_ID].size == 0 || fields[SECRET].size == 0) {
         return esk_fail(error, ESK_ERR_INVALID, "the answer lacks AccessKeyId or SecretAccessKey");
     }
@@ -45,7 +43,7 @@ static enum esk_err set_fields(const struct esk_slice fields[FIELD_COUNT],
 }
 
 static enum esk_err read_json(const struct esk_json_value *root, bool is_from_process,
-                              struct eski_s3_keys *keys, struct esk_error *error) {
+                              struct eski_keys *keys, struct esk_error *error) {
     const char *const names[FIELD_COUNT] = {
         "AccessKeyId", "SecretAccessKey", is_from_process ? "SessionToken" : "Token", "Expiration"};
     struct esk_slice fields[FIELD_COUNT] = {0};
@@ -66,22 +64,17 @@ static enum esk_err read_json(const struct esk_json_value *root, bool is_from_pr
 }
 
 enum esk_err eski_keys_from_json(struct esk_slice text, bool is_from_process,
-                                 struct eski_s3_keys *keys, struct esk_error *error) {
-    struct esk_json_document *document = esk_json_document_create();
+                                 struct eski_keys *keys, struct esk_error *error) {
+    struct esk_json_document *document;
     struct esk_json_value root;
-    struct esk_buffer padded = {0};
-    esk_buffer_append(&padded, text.data, text.size);
-    memset(esk_buffer_grow(&padded, ESK_JSON_PADDING), 0, ESK_JSON_PADDING);
-    enum esk_err err =
-        esk_json_document_parse(document, esk_buffer_slice(&padded), &root, NULL) == ESK_OK
-            ? read_json(&root, is_from_process, keys, error)
-            : esk_fail(error, ESK_ERR_INVALID, "the answer is not JSON");
-    esk_buffer_fini(&padded);
+    enum esk_err err = eski_json_parse(text, &document, &root)
+                           ? read_json(&root, is_from_process, keys, error)
+                           : esk_fail(error, ESK_ERR_INVALID, "the answer is not JSON");
     esk_json_document_destroy(document);
     return err;
 }
 
-enum esk_err eski_keys_from_xml(struct esk_slice text, struct eski_s3_keys *keys,
+enum esk_err eski_keys_from_xml(struct esk_slice text, struct eski_keys *keys,
                                 struct esk_error *error) {
     static const char *const tags[FIELD_COUNT] = {"<AccessKeyId>", "<SecretAccessKey>",
                                                   "<SessionToken>", "<Expiration>"};

@@ -23,24 +23,36 @@ static const char *const setting_names[ESKI_SETTING_COUNT] = {
     [ESKI_SETTING_REGION] = "region",
     [ESKI_SETTING_ENDPOINT] = "endpoint_url",
     [ESKI_SETTING_SSO_ROLE] = "sso_role_name",
+    [ESKI_SETTING_SERVICES] = "services",
+    [ESKI_SETTING_S3_ENDPOINT] = "s3.endpoint_url",
+    [ESKI_SETTING_AZURE_KEY] = "AZURE_STORAGE_KEY",
+    [ESKI_SETTING_AZURE_SAS] = "AZURE_STORAGE_SAS_TOKEN",
+    [ESKI_SETTING_AZURE_CONNECTION] = "AZURE_STORAGE_CONNECTION_STRING",
 };
 
-enum esk_err eski_keys_set(struct eski_s3_keys *keys, const struct esk_slice values[3],
+enum esk_err eski_credential_copy(struct esk_slice value, const char *name, char *field,
+                                  size_t capacity, struct esk_error *error) {
+    for (size_t at = 0; at < value.size; at++) {
+        if (value.data[at] <= ' ' || value.data[at] >= 0x7f || at + 1 >= capacity) {
+            return esk_fail(error, ESK_ERR_INVALID,
+                            "%s is too long, or has a space or an invalid character", name);
+        }
+        field[at] = (char)value.data[at];
+    }
+    field[value.size] = '\0';
+    return ESK_OK;
+}
+
+enum esk_err eski_keys_set(struct eski_keys *keys, const struct esk_slice values[3],
                            struct esk_error *error) {
     char *const fields[] = {keys->id, keys->secret, keys->token};
     const size_t sizes[] = {sizeof(keys->id), sizeof(keys->secret), sizeof(keys->token)};
-    *keys = (struct eski_s3_keys){0};
-    for (size_t i = 0; i < 3; i++) {
-        for (size_t at = 0; at < values[i].size; at++) {
-            if (values[i].data[at] <= ' ' || values[i].data[at] >= 0x7f || at + 1 >= sizes[i]) {
-                return esk_fail(error, ESK_ERR_INVALID,
-                                "%s is too long, or has a space or an invalid character",
-                                setting_names[i]);
-            }
-            fields[i][at] = (char)values[i].data[at];
-        }
+    enum esk_err err = ESK_OK;
+    *keys = (struct eski_keys){.kind = ESKI_KEYS_SIGNING};
+    for (size_t i = 0; i < 3 && err == ESK_OK; i++) {
+        err = eski_credential_copy(values[i], setting_names[i], fields[i], sizes[i], error);
     }
-    return ESK_OK;
+    return err;
 }
 
 static char *trim(char *text, const char *characters) {
@@ -80,8 +92,9 @@ static void add_setting(struct eski_profile *profile, const char *name, char *va
 
 void eski_profile_parse(char *text, const char *name, struct eski_profile *profile) {
     bool is_ours = true;
-    /* The indent of a line like "s3 =", whose nested lines are skipped. */
+    /* The indent of a line like "s3 =", whose nested lines are no settings of the profile. */
     size_t outer_indent = SIZE_MAX;
+    bool is_in_s3 = false;
     /* A comment needs no rule here, because unknown names are ignored. */
     struct esk_text_lines lines = {.rest = text, .comments = ""};
     for (char *line; (line = esk_text_lines_next(&lines)) != NULL;) {
@@ -95,7 +108,11 @@ void eski_profile_parse(char *text, const char *name, struct eski_profile *profi
             outer_indent = SIZE_MAX;
         } else if (is_ours && value != NULL && lines.indent <= outer_indent) {
             outer_indent = *value == '\0' ? lines.indent : SIZE_MAX;
+            is_in_s3 = strcmp(key, "s3") == 0;
             add_setting(profile, key, value);
+        } else if (is_ours && value != NULL && is_in_s3 &&
+                   strcmp(key, setting_names[ESKI_SETTING_ENDPOINT]) == 0) {
+            add_setting(profile, setting_names[ESKI_SETTING_S3_ENDPOINT], value);
         }
     }
 }
@@ -135,6 +152,16 @@ enum esk_err eski_text_file_load(struct esk_platform *platform, const char *path
     return err;
 }
 
+void eski_warn_if_exposed(const struct esk_log *log, const char *path) {
+    struct stat status;
+    if (stat(path, &status) == 0 && (status.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
+        ESK_LOG(log, ESK_LOG_WARN, "tier-keys-exposed",
+                "other users may read the file with the bucket's keys; use mode 0600 unless the "
+                "file is a secret that Kubernetes or systemd has mounted",
+                esk_field_text("path", path));
+    }
+}
+
 enum esk_err eski_profile_load(struct esk_platform *platform, const struct esk_log *log,
                                const char *path, const char *name, struct eski_profile *profile,
                                struct esk_error *error) {
@@ -145,11 +172,9 @@ enum esk_err eski_profile_load(struct esk_platform *platform, const struct esk_l
         return err;
     }
     mode_t mode = stat(path, &status) == 0 ? status.st_mode : 0;
-    if ((mode & (S_IRWXG | S_IRWXO)) != 0 && strcasestr(text, setting_names[ESKI_SETTING_SECRET])) {
-        ESK_LOG(log, ESK_LOG_WARN, "tier-keys-exposed",
-                "other users may read the file with the bucket's keys; use mode 0600 unless the "
-                "file is a secret that Kubernetes or systemd has mounted",
-                esk_field_text("path", path));
+    if (strcasestr(text, setting_names[ESKI_SETTING_SECRET]) ||
+        strcasestr(text, "AZURE_STORAGE_")) {
+        eski_warn_if_exposed(log, path);
     }
     bool has_command = strcasestr(text, setting_names[ESKI_SETTING_PROCESS]) != NULL;
     eski_profile_parse(text, name, profile);

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Chooses where the keys come from. After --tier-keys the order is that of AWS's SDKs: keys in the
- * environment, web identity, the profile, the container's role, and last the instance's role, which
- * is used only with --tier-instance-role. */
+/* Chooses where the keys of an S3 bucket come from, and finds the defaults for its endpoint and
+ * region. After --tier-keys the order is that of AWS's SDKs: keys in the environment, web identity,
+ * the profile, the container's role, and last the instance's role, which is used only with
+ * --tier-instance-role. */
 #include "tier/store/credentials_private.h"
 
 #include <stdlib.h>
 #include <strings.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define DEFAULT_PROFILE "default"
@@ -20,7 +22,7 @@ static const char *missing_keys(const char *const *values) {
                                                : "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are";
 }
 
-static enum esk_err set_keys(struct eski_s3_keys *keys, const char *const *values,
+static enum esk_err set_keys(struct eski_keys *keys, const char *const *values,
                              struct esk_error *error) {
     struct esk_slice slices[3];
     for (size_t i = 0; i < 3; i++) {
@@ -30,7 +32,7 @@ static enum esk_err set_keys(struct eski_s3_keys *keys, const char *const *value
 }
 
 static enum esk_err fetch_from_environment(struct eski_credentials *credentials,
-                                           struct eski_s3_keys *keys, struct esk_error *error) {
+                                           struct eski_keys *keys, struct esk_error *error) {
     const char *const values[] = {eski_variable("AWS_ACCESS_KEY_ID", NULL),
                                   eski_variable("AWS_SECRET_ACCESS_KEY", NULL),
                                   eski_variable("AWS_SESSION_TOKEN", NULL)};
@@ -45,30 +47,44 @@ static enum esk_err fetch_from_environment(struct eski_credentials *credentials,
     return set_keys(keys, values, error);
 }
 
-/* Loads the profile from --tier-keys, or else from AWS's config file and then its credentials file,
- * which takes precedence. An unreadable file in the home directory counts as absent. */
-static enum esk_err load_profile(const struct eski_credentials *credentials,
-                                 const struct esk_log *log, struct eski_profile *profile,
-                                 struct esk_error *error) {
+static bool is_same_file(const char *path, const char *other_path) {
+    struct stat one, other;
+    return other_path != NULL && stat(path, &one) == 0 && stat(other_path, &other) == 0 &&
+           one.st_dev == other.st_dev && one.st_ino == other.st_ino;
+}
+
+/* Loads a section from AWS's config file and then its credentials file, which takes precedence. An
+ * unreadable file in the home directory counts as absent, and so does the file of --tier-keys. */
+static enum esk_err load_aws_files(const struct esk_store_options *options,
+                                   const struct esk_log *log, const char *name,
+                                   struct eski_profile *profile, struct esk_error *error) {
     static const char *const files[][2] = {{"AWS_CONFIG_FILE", "config"},
                                            {"AWS_SHARED_CREDENTIALS_FILE", "credentials"}};
-    const struct esk_store_options *options = credentials->options;
-    const char *home = eski_variable("HOME", NULL), *name = credentials->profile_name;
-    if (options->keys_path != NULL) {
-        return eski_profile_load(options->platform, log, options->keys_path, name, profile, error);
-    }
+    const char *home = eski_variable("HOME", NULL);
     enum esk_err err = ESK_OK;
     for (size_t i = 0; i < 2 && err == ESK_OK; i++) {
         const char *given = eski_variable(files[i][0], NULL);
         char *usual = esk_text_format("%s/.aws/%s", home != NULL ? home : "", files[i][1]);
-        if (given != NULL || (home != NULL && access(usual, R_OK) == 0)) {
-            err = eski_profile_load(options->platform, log, given != NULL ? given : usual, name,
-                                    profile, error);
+        const char *path = given != NULL ? given : usual;
+        if ((given != NULL || (home != NULL && access(usual, R_OK) == 0)) &&
+            !is_same_file(path, options->keys_path)) {
+            err = eski_profile_load(options->platform, log, path, name, profile, error);
         }
         err = err == ESK_ERR_NOT_FOUND ? ESK_OK : err;
         free(usual);
     }
     return err;
+}
+
+/* Loads the profile with the keys: from --tier-keys, or else from AWS's files. */
+static enum esk_err load_profile(const struct eski_credentials *credentials,
+                                 const struct esk_log *log, struct eski_profile *profile,
+                                 struct esk_error *error) {
+    const struct esk_store_options *options = credentials->options;
+    const char *name = credentials->profile_name;
+    return options->keys_path != NULL
+               ? eski_profile_load(options->platform, log, options->keys_path, name, profile, error)
+               : load_aws_files(options, log, name, profile, error);
 }
 
 static enum esk_err explain_missing_keys(const struct eski_credentials *credentials,
@@ -88,8 +104,8 @@ static enum esk_err explain_missing_keys(const struct eski_credentials *credenti
 }
 
 /* Reads the files again, since the keys in them may have been rotated. */
-static enum esk_err fetch_from_files(struct eski_credentials *credentials,
-                                     struct eski_s3_keys *keys, struct esk_error *error) {
+static enum esk_err fetch_from_files(struct eski_credentials *credentials, struct eski_keys *keys,
+                                     struct esk_error *error) {
     struct eski_profile profile = {0};
     const char *const *values = (const char *const *)profile.values;
     enum esk_err err = load_profile(credentials, NULL, &profile, error);
@@ -101,9 +117,9 @@ static enum esk_err fetch_from_files(struct eski_credentials *credentials,
     return err;
 }
 
-static const struct eski_provider environment_provider = {"the environment", false,
-                                                          fetch_from_environment};
-static const struct eski_provider file_provider = {"a file", false, fetch_from_files};
+static const struct eski_provider environment_provider = {.name = "the environment",
+                                                          .fetch = fetch_from_environment};
+static const struct eski_provider file_provider = {.name = "a file", .fetch = fetch_from_files};
 
 /* --- Choosing the provider of the keys --- */
 
@@ -189,8 +205,7 @@ static enum esk_err choose_web_identity(struct eski_credentials *credentials,
     return ESK_OK;
 }
 
-enum esk_err eski_credentials_choose(struct eski_credentials *credentials,
-                                     struct esk_error *error) {
+static enum esk_err choose_provider(struct eski_credentials *credentials, struct esk_error *error) {
     const char *name = eski_variable("AWS_PROFILE", "AWS_DEFAULT_PROFILE");
     const char *token_path = eski_variable("AWS_WEB_IDENTITY_TOKEN_FILE", NULL);
     credentials->profile_name = name != NULL ? name : DEFAULT_PROFILE;
@@ -215,4 +230,55 @@ enum esk_err eski_credentials_choose(struct eski_credentials *credentials,
                         name);
     }
     return choose_role(credentials, error);
+}
+
+/* --- The defaults for the endpoint and the region --- */
+
+/* Loads the profile from AWS's files, wherever the keys come from. A profile's endpoint for S3
+ * alone is in the section that its setting `services` names. */
+static enum esk_err load_defaults(struct eski_credentials *credentials, struct esk_error *error) {
+    const char *name = eski_variable("AWS_PROFILE", "AWS_DEFAULT_PROFILE");
+    char **values = credentials->defaults.values;
+    struct eski_profile services = {0};
+    enum esk_err err =
+        load_aws_files(credentials->options, NULL, name != NULL ? name : DEFAULT_PROFILE,
+                       &credentials->defaults, error);
+    if (err == ESK_OK && values[ESKI_SETTING_SERVICES] != NULL) {
+        char *section = esk_text_format("services %s", values[ESKI_SETTING_SERVICES]);
+        err = load_aws_files(credentials->options, NULL, section, &services, error);
+        free(section);
+    }
+    free(values[ESKI_SETTING_S3_ENDPOINT]);
+    values[ESKI_SETTING_S3_ENDPOINT] = services.values[ESKI_SETTING_S3_ENDPOINT];
+    services.values[ESKI_SETTING_S3_ENDPOINT] = NULL;
+    eski_profile_fini(&services);
+    return err;
+}
+
+static void set_default(const char **option, const char *value) {
+    *option = *option != NULL ? *option : value;
+}
+
+/* The endpoint and region come from the options, else the environment, else the profile. The file
+ * of
+ * --tier-keys supplies no endpoint, so that it cannot redirect the bucket. */
+enum esk_err eski_s3_choose_provider(struct eski_credentials *credentials,
+                                     struct esk_error *error) {
+    struct esk_store_options *options = credentials->options;
+    char *const *defaults = credentials->defaults.values;
+    struct esk_error failure;
+    enum esk_err err = choose_provider(credentials, error);
+    /* These files are not needed for the keys, so a broken one does not prevent the start. */
+    if (err == ESK_OK && load_defaults(credentials, &failure) != ESK_OK) {
+        ESK_LOG(options->log, ESK_LOG_WARN, "tier-profile-missing",
+                "AWS's profile could not be read, so its endpoint and region may not apply",
+                esk_field_text("error", failure.text));
+    }
+    set_default(&options->endpoint, eski_variable("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"));
+    set_default(&options->endpoint, defaults[ESKI_SETTING_S3_ENDPOINT]);
+    set_default(&options->endpoint, defaults[ESKI_SETTING_ENDPOINT]);
+    set_default(&options->region, eski_variable("AWS_REGION", "AWS_DEFAULT_REGION"));
+    set_default(&options->region, credentials->profile.values[ESKI_SETTING_REGION]);
+    set_default(&options->region, defaults[ESKI_SETTING_REGION]);
+    return err;
 }

@@ -96,8 +96,8 @@ static enum esk_err run_command(const struct eski_credentials *credentials,
     return ESK_OK;
 }
 
-static enum esk_err fetch_from_process(struct eski_credentials *credentials,
-                                       struct eski_s3_keys *keys, struct esk_error *error) {
+static enum esk_err fetch_from_process(struct eski_credentials *credentials, struct eski_keys *keys,
+                                       struct esk_error *error) {
     struct esk_buffer output = {0};
     enum esk_err err = run_command(credentials, &output, error);
     err = err ? err : eski_keys_from_json(esk_buffer_slice(&output), true, keys, error);
@@ -105,4 +105,5 @@ static enum esk_err fetch_from_process(struct eski_credentials *credentials,
     return err;
 }
 
-const struct eski_provider eski_process_provider = {"credential_process", true, fetch_from_process};
+const struct eski_provider eski_process_provider = {
+    .name = "credential_process", .is_remote = true, .fetch = fetch_from_process};

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Parses S3 responses, without I/O. Only the text of a few XML elements is needed, and Esker's
- * object names need no escaping. An error body may quote the request with its keys, so only its
- * code is reported. */
+/* Parses a bucket's responses, without I/O. Only the text of a few XML elements is needed, and
+ * Esker's object names need no escaping. An error body may quote the request with its keys, so only
+ * its code is reported. */
 #include "tier/store/store_private.h"
 
 #include "base/min_max.h"
@@ -37,22 +37,32 @@ static bool copy_if_named(struct esk_slice line, const char *name, char *text, s
     return is_named;
 }
 
-void eski_s3_head_add(struct eski_s3_head *head, struct esk_slice line) {
+void eski_head_add(struct eski_head *head, struct esk_slice line) {
     char first[sizeof("1.1 200")];
     if (copy_if_named(line, "HTTP/", first, sizeof(first))) {
-        *head = (struct eski_s3_head){.status = (int)strtol(first + strcspn(first, " "), NULL, 10)};
+        *head = (struct eski_head){.status = (int)strtol(first + strcspn(first, " "), NULL, 10)};
     }
     head->is_complete |= line.size > 0 && (line.data[0] == '\r' || line.data[0] == '\n');
     copy_if_named(line, "content-range:", head->range, sizeof(head->range));
     copy_if_named(line, "date:", head->date, sizeof(head->date));
     copy_if_named(line, "x-amz-checksum-crc32c:", head->checksum, sizeof(head->checksum));
+    char hashes[128]; /* Google sends its hashes in one header or in several. */
+    const char *crc = copy_if_named(line, "x-goog-hash:", hashes, sizeof(hashes))
+                          ? strstr(hashes, "crc32c=")
+                          : NULL;
+    if (crc != NULL) {
+        crc += strlen("crc32c=");
+        copy_printable(head->checksum, sizeof(head->checksum), esk_slice(crc, strcspn(crc, ", ")));
+    }
+    copy_if_named(line, "x-ms-request-id:", head->request_id, sizeof(head->request_id));
     copy_if_named(line, "x-amz-request-id:", head->request_id, sizeof(head->request_id));
     copy_if_named(line, "x-amz-bucket-region:", head->region, sizeof(head->region));
 }
 
-bool eski_s3_head_fits(const struct eski_s3_head *head, const struct esk_store_call *call) {
+bool eski_head_fits(const struct eski_head *head, const struct esk_store_call *call) {
     if (call->size == 0) {
-        return head->status == 200 || (head->status == 204 && call->method == ESK_STORE_DELETE);
+        return head->status == 200 || (head->status == 201 && call->method == ESK_STORE_PUT) ||
+               ((head->status == 202 || head->status == 204) && call->method == ESK_STORE_DELETE);
     }
     char range[sizeof(head->range)];
     snprintf(range, sizeof(range), "bytes %" PRIu64 "-%" PRIu64 "/%" PRIu64, call->position,
@@ -118,17 +128,36 @@ void eski_xml_error_code(struct esk_slice body, char code[ESKI_XML_CODE_BYTES]) 
     copy_printable(code, ESKI_XML_CODE_BYTES, first_element(body, "<Code>"));
 }
 
-enum esk_err eski_s3_refusal(const struct eski_s3_head *head, struct esk_slice body,
-                             const struct esk_store_call *call, struct esk_error *error) {
+enum esk_err eski_absence(const struct esk_store_call *call, struct esk_error *error) {
+    return call->method == ESK_STORE_DELETE
+               ? ESK_OK
+               : esk_fail(
+                     error, ESK_ERR_NOT_FOUND,
+                     "the object is missing from the store; check --tier, and run esk tier verify");
+}
+
+bool eski_status_is_transient(int status) {
+    return status == 408 || status == 429 || (status >= 500 && status != 501 && status != 505);
+}
+
+/* These codes come with status 400 or 409, and S3 documents them as transient. */
+static bool is_transient_code(const char *code) {
+    return strcmp(code, "RequestTimeout") == 0 || strcmp(code, "OperationAborted") == 0 ||
+           strcmp(code, "KMS.ThrottlingException") == 0;
+}
+
+enum esk_err eski_refusal(const struct eski_head *head, struct esk_slice body,
+                          struct esk_store_call *call, struct esk_error *error) {
     char code[ESKI_XML_CODE_BYTES], region[sizeof(head->region)];
     eski_xml_error_code(body, code);
     copy_printable(region, sizeof(region),
                    *head->region ? esk_slice_text(head->region) : first_element(body, "<Region>"));
-    if (head->status == 404 && strcmp(code, "NoSuchKey") == 0) {
-        return call->method == ESK_STORE_DELETE ? ESK_OK
-                                                : esk_fail(error, ESK_ERR_NOT_FOUND,
-                                                           "the object is missing from the store; "
-                                                           "check --tier, and run esk tier verify");
+    call->is_transient = eski_status_is_transient(head->status) || is_transient_code(code);
+    /* Any other 404, such as that for a missing bucket, says nothing about the object. */
+    if (head->status == 404 &&
+        (strcmp(code, "NoSuchKey") == 0 || strcmp(code, "BlobNotFound") == 0) &&
+        (call->method == ESK_STORE_GET || call->method == ESK_STORE_DELETE)) {
+        return eski_absence(call, error);
     }
     /* The response to a ranged GET is the whole object, which is no sign that the object is
      * damaged. */
@@ -162,17 +191,27 @@ static bool is_our_kind(struct esk_slice name, const char *asked) {
            memcmp(name.data, asked, strlen(asked)) == 0 && !memmem(name.data, name.size, "..", 2);
 }
 
+/* Returns whether the entry that continues at `rest` is a directory. An Azure account with a
+ * hierarchical namespace lists directories among its blobs, and refuses to delete one that is in
+ * use. */
+static bool is_directory(struct esk_slice rest, const char *tag) {
+    const struct esk_slice next = first_element(rest, tag);
+    rest.size = next.data != NULL ? (size_t)(next.data - rest.data) : rest.size;
+    return esk_slice_equal(first_element(rest, "<ResourceType>"), esk_slice_text("directory"));
+}
+
 /* Sets the next page's token. A page may have any number of names, so only IsTruncated and the
  * token show whether more follow. Some services send a token with the last page too. */
-static enum esk_err find_next_page(struct esk_slice body, const struct esk_store_call *call,
-                                   struct eski_s3_listing *listing, struct esk_error *error) {
+static enum esk_err find_next_page(struct esk_slice body, const char *token_tag,
+                                   const struct esk_store_call *call, struct eski_listing *listing,
+                                   struct esk_error *error) {
     const struct esk_slice truncated = first_element(body, "<IsTruncated>");
     listing->token.size = 0;
     if (esk_slice_equal(truncated, esk_slice_text("false")) ||
         (call->names_max > 0 && listing->name_count >= call->names_max)) {
         return ESK_OK;
     }
-    eski_xml_text(body, "<NextContinuationToken>", &listing->token);
+    eski_xml_text(body, token_tag, &listing->token);
     if (listing->token.size == 0 && truncated.size > 0) {
         return esk_fail(error, ESK_ERR_UNAVAILABLE,
                         "the listing is truncated but has no continuation token: the store must "
@@ -186,11 +225,15 @@ static enum esk_err find_next_page(struct esk_slice body, const struct esk_store
     return ESK_OK;
 }
 
-enum esk_err eski_s3_listing(struct esk_slice body, const char *prefix, struct esk_store_call *call,
-                             struct eski_s3_listing *listing, struct esk_error *error) {
-    const char *tag = call->method == ESK_STORE_LIST ? "<Key>" : "<Prefix>";
+enum esk_err eski_listing_read(struct esk_slice body, const struct eski_address *address,
+                               struct esk_store_call *call, struct eski_listing *listing,
+                               struct esk_error *error) {
+    const struct eski_listing_format *format = address->service->listing;
+    bool lists_folders = call->method == ESK_STORE_LIST_FOLDERS;
+    const char *tag = lists_folders ? format->folder_tag : format->object_tag,
+               *prefix = address->prefix;
     size_t length = strlen(prefix);
-    if (first_element(body, "</ListBucketResult>").data == NULL) {
+    if (first_element(body, format->end_tag).data == NULL) {
         return esk_fail(error, ESK_ERR_UNAVAILABLE,
                         "the answer is not a bucket listing; check --tier-endpoint");
     }
@@ -202,6 +245,7 @@ enum esk_err eski_s3_listing(struct esk_slice body, const char *prefix, struct e
         name = esk_slice(name.data + length, name.size - length);
         /* A folder whose objects span two pages may be named on both. */
         if (is_our_kind(name, call->name) &&
+            (lists_folders ? name.data[name.size - 1] == '/' : !is_directory(rest, tag)) &&
             !esk_slice_equal(name, esk_slice_text(listing->last_name))) {
             copy_printable(listing->last_name, sizeof(listing->last_name), name);
             listing->name_count++;
@@ -211,5 +255,5 @@ enum esk_err eski_s3_listing(struct esk_slice body, const char *prefix, struct e
             }
         }
     }
-    return find_next_page(body, call, listing, error);
+    return find_next_page(body, format->token_tag, call, listing, error);
 }

@@ -1,0 +1,199 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Restores from a bucket that fails or refuses, and the check that precedes them."""
+import itertools
+import json
+import os
+import pty
+import random
+import select
+import subprocess
+
+import pytest
+
+from harness.broker import esk_binary
+from harness.bucket import (
+    COLD,
+    QUICK,
+    Bucket,
+    figures,
+    freeze,
+    has_manifest,
+    manifest_end,
+    refusal,
+    status,
+    value,
+)
+from harness.waiting import until
+
+DENIED = refusal(403, "AccessDenied")
+
+
+@pytest.fixture
+def bucket():
+    with Bucket() as made:
+        yield made
+
+
+@pytest.fixture
+def start(bucket, make_broker):
+    def started(*options):
+        broker = make_broker(*bucket.options, *options, environment=bucket.environment)
+        broker.wait_for_event("tier-claimed")
+        return broker
+
+    return started
+
+
+def lose_cluster(start, bucket, partitions):
+    """Each partition of t uploads one record, its number, and loses a second one."""
+    old = start("--tier-interval", "10ms" if partitions < 100 else "1s", *QUICK[2:])
+    client = old.client()
+    client.create_topic("t", partitions, segment_bytes=4096)
+    for first, _ in itertools.product(range(0, partitions, 500), range(2)):
+        client.produce("t", *({"value": value(n) * 3, "partition": n}
+                              for n in range(first, min(first + 500, partitions))))
+    for partition, offset in (0, 1), (1, 2):
+        client.post("/groups/g/commit", {"topic": "t", "partition": partition, "offset": offset})
+    client.put("/topics/t/config", {"tiered": True, "segment_bytes": 4096})
+
+    def is_listed():
+        ends = [manifest_end(bucket.objects[name]) for name in bucket.names("list.b")]
+        return ends == [1] * partitions and bucket.names("commits.b")
+
+    until(is_listed, timeout_s=300)
+    old.kill9()
+
+
+def fail_some(bucket, share):
+    """Requests fail in every way that the services call transient."""
+    def cut(call):
+        code, headers, body = bucket.honestly(call)
+        return code, headers | {"Content-Length": len(body) + 1}, body[:len(body) // 2]
+
+    chance, failed = random.Random(1), []
+    faults = [*(lambda _, answer=answer: refusal(*answer) for answer in [
+        (503, "SlowDown"), (500, "InternalError"), (502, ""), (504, ""), (429, ""), (408, ""),
+        (400, "RequestTimeout")]), cut, lambda call: bucket.honestly(call) and None]
+
+    def behave(call):
+        if chance.random() >= share:
+            return bucket.honestly(call)
+        failed.append(call.command)
+        return faults[len(failed) % len(faults)](call)
+
+    bucket.behave = behave
+    return failed
+
+
+@pytest.mark.parametrize("partitions, share", [
+    (12, 0.15), pytest.param(2000, 0.05, marks=pytest.mark.slow)])
+def test_one_run_restores_everything_while_requests_fail(start, bucket, partitions, share):
+    lose_cluster(start, bucket, partitions)
+    new = start()
+    failed = fail_some(bucket, share)
+    result = json.loads(new.esk("tier", "restore", "--json", timeout_s=900).stdout)
+    assert (result["objects"], result["empty_partitions"]) == (partitions, 0)
+    assert len(failed) >= 9 and {"GET", "PUT"} <= set(failed)
+    new.esk("tier", "adopt", timeout_s=900)
+    client = new.client()
+    for n in range(0, partitions, 1 + partitions // 50):
+        assert client.values("t", n) == [value(n) * 3]
+
+
+def test_a_request_that_stalls_is_repeated(start, bucket):
+    lose_cluster(start, bucket, 2)
+    new, stalls = start("--tier-timeout", "500ms"), [bucket.hanging]
+    bucket.behave = lambda call: (stalls.pop() if stalls and "list." in call.name
+                                  else bucket.honestly)(call)
+    assert new.client().post("/admin/tier/restore", {}).json["objects"] == 2 and not stalls
+
+
+@pytest.mark.parametrize("query", ["", "?no_gap=true"])
+def test_a_repeat_skips_the_finished_partitions(start, bucket, query):
+    lose_cluster(start, bucket, 4)
+    new = start()
+    bucket.behave = lambda call: (DENIED if call.command == "PUT" and "/2/list.b" in call.name
+                                  else bucket.honestly(call))
+    assert "AccessDenied" in new.client().post("/admin/tier/restore" + query, {}).error
+    assert bucket.count("PUT", "/2/list.b") == 1 + 1, "a refusal is not repeated"
+    client = new.restart().client()
+    bucket.behave = bucket.honestly
+    bucket.calls.clear()
+    result = client.post("/admin/tier/restore" + query, {}).json
+    assert (result["objects"], result["skipped_partitions"]) == (4, 2)
+    assert {name.split("/")[3] for _, name, _ in bucket.calls if "list." in name} == {"2", "3"}
+    assert [client.values("t", n) for n in range(4)] == [[value(n) * 3] for n in range(4)]
+    # The commit within the restored records stays, and the one beyond them moves to the new end.
+    assert client.get("/groups/g/offsets").json["offsets"] == {
+        "t": {"0": 1, "1": figures(client, "t", 1)["high_watermark"]}}
+
+
+def test_a_restore_shows_its_progress(start, bucket):
+    lose_cluster(start, bucket, 4)
+    new = start()
+    bucket.behave = lambda call: (bucket.hanging if "/3/list" in call.name
+                                  else bucket.honestly)(call)
+    main, end = pty.openpty()
+    with subprocess.Popen([esk_binary(), "--server", new.url, "tier", "restore"], stderr=end,
+                          stdout=subprocess.PIPE, env=os.environ | {"TERM": "xterm"}) as process:
+        try:
+            until(lambda: select.select([main], [], [], 0)[0] and b"75%" in os.read(main, 4096))
+            assert "3 of 4 partitions" in new.esk("tier", "status").stdout
+        finally:
+            bucket.thaw.set()
+        assert b"objects     4" in process.communicate()[0]
+    os.close(main)
+    os.close(end)
+    assert "restore_progress" not in status(new.client())
+
+
+def test_only_a_listing_turns_a_refusal_into_absence(start, bucket):
+    def like_ceph(call):
+        if call.query:
+            return DENIED if "/topics/" in call.query["prefix"] and denied == "list" else (
+                bucket.honestly(call))
+        is_absent = call.command != "PUT" and call.name not in bucket.objects
+        return DENIED if is_absent or denied in call.name else bucket.honestly(call)
+
+    denied, bucket.behave = "nothing", like_ceph
+    old = start(*QUICK)
+    old.esk("tier", "check")
+    client = old.client()
+    client.create_topic("t", 2, **COLD)
+    freeze(client, 0, 8)
+    until(lambda: has_manifest(bucket, 4))
+    old.stop()
+    client = start().client()
+    for denied in "/0/list.a", "list":
+        assert "403 AccessDenied" in client.post("/admin/tier/restore", {}).error, denied
+    denied = "nothing"
+    assert client.post("/admin/tier/restore", {}).json["empty_partitions"] == 1
+    assert client.values("t") == [value(n) for n in range(4)]
+
+
+def test_a_check_names_each_missing_right_and_claims_nothing(start, bucket):
+    def failed_steps(behave):
+        bucket.behave = lambda call: behave(call) or bucket.honestly(call)
+        result = broker.esk("tier", "check", check=False)
+        steps = [line.split("  ")[0] for line in result.stdout.splitlines() if "failed" in line]
+        assert result.returncode == bool(steps)
+        return steps
+
+    broker = start(*QUICK)
+    for name in bucket.names("/claims/"):
+        bucket.remove(name)
+    broker.wait_for_event("tier-missing")
+    assert failed_steps(lambda _: None) == [] and not bucket.objects
+    assert status(broker.client())["state"] == "missing"
+    assert failed_steps(lambda call: call.command == "PUT" and DENIED) == ["write"]
+    assert failed_steps(lambda call: "delimiter" in call.query and DENIED) == ["list clusters"]
+    assert failed_steps(lambda call: "/checks/" in call.query.get("prefix", "")
+                        and bucket.listing({"prefix": "other"})) == ["list objects"]
+    assert failed_steps(lambda call: call.headers["range"] and (200, {}, b"all")) == [
+        "read a range"]
+    assert failed_steps(lambda call: call.command == "PUT" and call.name in bucket.objects
+                        and (200, {}, b"")) == ["overwrite"]
+    assert failed_steps(lambda call: call.command == "GET" and call.name in bucket.objects
+                        and DENIED) == ["read", "read a range"]
+    assert not bucket.objects
+    assert failed_steps(lambda call: call.command == "DELETE" and DENIED) == ["delete"]
