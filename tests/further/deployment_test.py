@@ -341,10 +341,29 @@ def test_the_shards_follow_the_cpu_request(render, setting, shards):
     ("external.firstNodePort=30041", "firstNodePort"),
     ("external.enabled=true,external.type=NodePort,replicas=11", "at most 10"),
     ("external.enabled=true,external.type=NodePort,external.sourceRanges={::/0}", "firewall"),
+    ("tier.instanceRole=true", "tier.url"),
     ("racks.fromZones=true,racks.kubectlImage=kubectl", "serviceAccount")])
 def test_the_chart_refuses_wrong_values(setting, named):
     assert named in tool("helm", "template", CHART, "--kube-version=1.34.0", f"--set={setting}",
                          check=False)
+
+
+def test_the_chart_passes_the_values_of_tiered_storage(render):
+    def options(pod):
+        return {text for text in pod["containers"][0]["args"] if text.startswith("--tier")}
+
+    assert options(pod_of(render())) == set()
+    assert options(pod_of(render("tier.url=gs://b/p,tier.instanceRole=true"))) == {
+        "--tier=gs://b/p", "--tier-instance-role=on"}
+    pod = pod_of(render("tier.url=s3://b,tier.endpoint=https://store.invalid,tier.region=r",
+                        "tier.addressing=host,tier.encryption=sse-kms,tier.encryptionKey=k",
+                        "tier.existingSecret=cold"))
+    mount, volume = pod["containers"][0]["volumeMounts"][-1], pod["volumes"][-1]
+    assert (volume["name"], volume["secret"]["secretName"]) == (mount["name"], "cold")
+    assert options(pod) == {
+        "--tier=s3://b", "--tier-endpoint=https://store.invalid", "--tier-region=r",
+        "--tier-addressing=host", "--tier-encryption=sse-kms", "--tier-encryption-key=k",
+        f"--tier-keys={mount['mountPath']}/keys"}
 
 
 def test_the_chart_limits_host_names_without_authentication_or_when_asked(render):

@@ -42,6 +42,20 @@ storage:
   size: 100Gi  # To change it later, follow "Enlarging the volumes" in the guide.
   className: ""  # The default is the cluster's default storage class.
 
+# Tiered storage. Each of the first six values sets an option of esker: --tier, --tier-endpoint and
+# so on. For a workload identity, see "Credentials" in docs/guides/tiered-storage.md.
+tier:
+  url: ""  # s3://BUCKET/PREFIX, az://ACCOUNT/CONTAINER/PREFIX or gs://BUCKET/PREFIX
+  endpoint: ""
+  region: ""
+  addressing: ""
+  encryption: ""
+  encryptionKey: ""
+  # A Secret whose entry `keys` holds the file of --tier-keys.
+  existingSecret: ""
+  # Lets the broker ask the cloud's metadata service, as GKE's workload identity needs.
+  instanceRole: false
+
 # The broker takes a quarter of the memory limit as its --memory, and runs one shard for each
 # requested core, rounded up, unless extraArgs has --shards. Raise both memory values together.
 resources:
@@ -98,8 +112,7 @@ userId: 10001
 
 # Further options of esker. $(POD_NAME) stands for the pod's name.
 extraArgs: []
-# Further variables, such as the credentials for tiered storage, in the format of a container's
-# `env` and `envFrom`.
+# Further variables, in the format of a container's `env` and `envFrom`.
 extraEnv: []
 extraEnvFrom: []
 extraVolumes: []

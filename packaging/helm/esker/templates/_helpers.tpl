@@ -60,6 +60,20 @@ $(POD_NAME).{{ required "external.domain must name the DNS domain in which clien
 {{- end -}}
 {{- end -}}
 
+{{/* The options for tiered storage, as a list in YAML. */}}
+{{- define "esker.tierArguments" -}}
+{{- $tier := .Values.tier | default dict -}}
+{{- $options := dict "tier" $tier.url "tier-endpoint" $tier.endpoint "tier-region" $tier.region
+    "tier-addressing" $tier.addressing "tier-encryption" $tier.encryption "tier-encryption-key" $tier.encryptionKey
+    "tier-keys" (and $tier.existingSecret "/run/secrets/tier-keys/keys") "tier-instance-role" (and $tier.instanceRole "on") -}}
+{{- $arguments := list -}}
+{{- range $name, $value := $options -}}
+{{- if $value }}{{ $arguments = append $arguments (printf "--%s=%s" $name $value) }}{{ end -}}
+{{- end -}}
+{{- if and $arguments (not $tier.url) }}{{ fail "the values of tier need tier.url" }}{{ end -}}
+{{- toYaml $arguments -}}
+{{- end -}}
+
 {{- define "esker.selector" -}}
 app.kubernetes.io/name: esker
 app.kubernetes.io/instance: {{ .Release.Name | quote }}

@@ -140,6 +140,9 @@ spec:
             {{- else if (.Values.racks).fromZones }}
             - --rack=$(ZONE)
             {{- end }}
+            {{- range include "esker.tierArguments" . | fromYamlArray }}
+            - {{ quote . }}
+            {{- end }}
             {{- range .Values.extraArgs }}
             - {{ quote . }}
             {{- end }}
@@ -214,6 +217,9 @@ spec:
             {{- if (.Values.adminKey).existingSecret }}
             - {name: admin-key, mountPath: /run/secrets/admin-key, readOnly: true}
             {{- end }}
+            {{- if (.Values.tier).existingSecret }}
+            - {name: tier-keys, mountPath: /run/secrets/tier-keys, readOnly: true}
+            {{- end }}
             {{- if $zoneImage }}
             - {name: zone, mountPath: /run/zone, readOnly: true}
             {{- end }}
@@ -233,6 +239,12 @@ spec:
         {{- end }}
         {{- with (.Values.adminKey).existingSecret }}
         - name: admin-key
+          secret:
+            secretName: {{ quote . }}
+            defaultMode: 288  # 0440
+        {{- end }}
+        {{- with (.Values.tier).existingSecret }}
+        - name: tier-keys
           secret:
             secretName: {{ quote . }}
             defaultMode: 288  # 0440
