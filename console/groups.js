@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // #/groups and #/groups/G: consumer groups and their lag.
 import { isReachable, path } from './api.js';
+import { refusedClients } from './clients.js';
 import { h, update } from './dom.js';
 import { count, duration, ranges, rate } from './format.js';
 import { removalDialog } from './forms.js';
@@ -178,5 +179,5 @@ export function groupPage(page) {
   const body = panel(page, { request, show, polls: true }, summary, jobs,
     h('h2', 'Members'), members.node, h('h2', 'Partitions'), partitions.node, history,
     curlBox({}, request));
-  return [heading(page.name, actions), body];
+  return [heading(page.name, actions), refusedClients(page, { group: page.name }), body];
 }

@@ -6,6 +6,7 @@
 // `query` change.
 import { aclsPage } from './acls.js';
 import { call, isAdmin, queryText, session, unconfirmed } from './api.js';
+import { clientPage, clientsPage } from './clients.js';
 import { clusterPage } from './cluster.js';
 import { connectionsPage } from './connections.js';
 import { consumersPage } from './consumers.js';
@@ -42,12 +43,14 @@ const ROUTES = [
   [/^\/keys$/, keysPage],
   [/^\/acls$/, aclsPage],
   [/^\/cluster$/, clusterPage],
+  [/^\/clients$/, clientsPage],
+  [/^\/clients\/details$/, clientPage],
   [/^\/connections$/, connectionsPage],
   [/^\/transactions$/, transactionsPage],
 ];
 const SECTIONS = { '': 'Overview', topics: 'Topics', groups: 'Groups', schemas: 'Schemas' };
 const ADMIN_SECTIONS = {
-  keys: 'Keys', acls: 'ACLs', cluster: 'Cluster', connections: 'Connections',
+  keys: 'Keys', acls: 'ACLs', cluster: 'Cluster', clients: 'Clients', connections: 'Connections',
   transactions: 'Transactions',
 };
 

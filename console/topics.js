@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // #/topics, #/topics/T/partitions, and the head of every page of a topic.
 import { isAdmin, mayWrite, nodeLabel, path } from './api.js';
+import { refusedClients } from './clients.js';
 import { h, update } from './dom.js';
 import { count, counted, rate, readDuration, size } from './format.js';
 import { actionDialog, dialog } from './forms.js';
@@ -112,6 +113,7 @@ export function topicHead(page, tab, { summary, produced }) {
   return [
     heading(name, summary, unlessMirrored(page,
       mayWrite(name) && writeButton('Produce', produce, 'primary'), mirroredBadge())),
+    refusedClients(page, { topic: name }),
     h('nav.tabs', { 'aria-label': 'Topic' }, Object.entries(tabs).map(([end, label]) =>
       h('a', { href: path`#/topics/${name}` + end, 'aria-current': end === tab && 'page' },
         label))),

@@ -100,7 +100,8 @@ DOCUMENT = """<!-- Made from definitions/errors.toml by tools/generate_errors.py
 
 Every failure in Esker has one of the codes below. The table shows how each protocol reports it:
 
-- **HTTP** responses have the status in the column *HTTP*.
+- **HTTP** responses have the status in the column *HTTP*, and the code in the member `code`. Every
+  500 has the code `INTERNAL`. The schema registry keeps Confluent's statuses.
 - **Kafka** responses have the error in the column *Kafka*, unless the API has a more specific
   error. For example, the group APIs report `FORBIDDEN` as `GROUP_AUTHORIZATION_FAILED`,
   `NOT_FOUND` as `GROUP_ID_NOT_FOUND`, and `NOT_LEADER` as `NOT_COORDINATOR`.

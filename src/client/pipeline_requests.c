@@ -235,14 +235,15 @@ void eski_request_refused(struct esk_pipeline *pipeline, struct eski_slot *slot,
                           enum esk_client_code code, const char *text) {
     bool is_passing = code == ESK_CLIENT_THROTTLED || code == ESK_CLIENT_UNAVAILABLE ||
                       code == ESK_CLIENT_NO_SPACE || code == ESK_CLIENT_LOST;
-    bool is_in_part = strstr(text, "some of the records were written") != NULL;
+    enum esk_es01_written written = esk_es01_error_written(esk_slice_text(text));
+    bool is_in_part = written == ESK_ES01_WRITTEN_IN_PART;
     /* A partly written request cannot get new sequences, so a retry could never close the gap that
      * a failed request left. */
     bool is_gap = code == ESK_CLIENT_SEQUENCE_GAP && !(is_in_part && pipeline->has_hole);
     bool is_explained = pipeline->backoff_count || pipeline->has_hole || pipeline->is_draining;
     /* A request that may have been written, even in part, must keep its sequences when it is
      * resent. */
-    slot->is_retried |= code == ESK_CLIENT_LOST || is_in_part;
+    slot->is_retried |= code == ESK_CLIENT_LOST || written != ESK_ES01_WRITTEN_NOTHING;
     pipeline->is_server_failing |= code == ESK_CLIENT_UNAVAILABLE;
     if (!slot->topic) {
         eski_request_fail(pipeline, slot, code, text);

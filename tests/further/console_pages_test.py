@@ -9,6 +9,7 @@ import random
 
 from harness import dead_letters, logins, queues
 from harness.bucket import COLD, QUICK, freeze
+from harness.kafka import batch
 from harness.registries import NPM, installed
 from harness.transactions import Producer
 
@@ -278,6 +279,24 @@ def test_connections_show_a_client_id_as_text(broker, visit):
     assert row[1:5] == ["ANONYMOUS", "<b>billing</b>", "librdkafka/2.3.0", "kafka"]
 
 
+def test_a_refused_client_is_listed_explained_and_named_by_its_topic(broker, client, visit):
+    client.create_topic("orders", max_message_bytes=500)
+    kafka = broker.kafka()
+    kafka.client_id = "<b>billing</b>"
+    kafka.call("ApiVersions", 3, ClientSoftwareName="librdkafka", ClientSoftwareVersion="2.3.0")
+    for size in 100, 900:
+        kafka.produce("orders", batch(b"v" * size))
+    tab = visit(broker, "/clients?filter=billing")
+    [row] = tab.rows("Clients", 1)
+    assert row[:4] == [kafka.client_id, "ANONYMOUS", "127.0.0.1", "librdkafka/2.3.0"]
+    assert row[-1] == "1"
+    tab.go("/topics/orders")
+    tab.see("<b>billing</b> (127.0.0.1) had 1 record refused for topic orders")
+    tab.click("Show the client")
+    assert tab.rows("Errors", 1)[0][:3] == ["MESSAGE_TOO_LARGE", "Produce", "orders"]
+    assert tab.rows("Topics", 1)[0][0] == "orders"
+
+
 def test_a_lost_broker_never_empties_a_list(broker, client, visit):
     client.create_topic("t")
     client.produce("t", "kept")
@@ -371,6 +390,8 @@ PAGES = [
     ("schemas", "/schemas", [], "orders-value"),
     ("schema", "/schemas/orders-value", [], "added"),
     ("level", "/schemas", ["Change level…"], "Set level"),
+    ("clients", "/clients", [], "127.0.0.1"),
+    ("client", "/clients/details?address=127.0.0.1", [], "Errors"),
     ("keys", "/keys", [], "admin *"),
     ("cluster", "/cluster", [], "catalogue"),
     ("new-key", "/keys", ["New key"], "Create key"),

@@ -35,7 +35,7 @@ def test_sessions_end_when_their_token_does(make_broker, options):
         binary.ping()
         waiting = binary.start(FETCH, consume_payload("orders") + struct.pack(">I", 30000))
         tail = broker.client(key=token).get("/topics/orders/tail?partition=0")
-        assert tail.status == 200 and b'{"error":"the token has expired"}' in tail.body
+        assert tail.status == 200 and b'{"error":"the token has expired",' in tail.body
         assert time.time() > expiry - 1
         assert b"the token has expired" in binary.finish(waiting)[1]
         with pytest.raises(Es01Error, match="the token has expired"):

@@ -12,6 +12,8 @@ import pytest
 from harness import bucket, dead_letters, members, queues, small_disks
 from harness.broker import TIMEOUT_S, esk_binary
 from harness.certificates import Authority
+from harness.kafka import batch
+from harness.kafka_errors import Errors
 from harness.transactions import Producer
 from harness.waiting import until
 
@@ -177,6 +179,41 @@ def hanging_transaction(fixture: Fixture) -> Incident:
                     lambda remedy: paste_command(broker, remedy), works)
 
 
+def refused_records(fixture: Fixture) -> Incident:
+    broker = fixture("broker")
+    broker.client().create_topic("orders", max_message_bytes=500)
+    kafka = broker.kafka()
+    kafka.client_id = "orders-api"
+
+    def works() -> bool:
+        return bool(kafka.produce("orders", batch(b"v" * 900))["ErrorCode"] == Errors.NONE)
+
+    return Incident(broker, rf"orders-api \(127.0.0.1\) had \d+ records refused for topic orders"
+                    rf" in the last {TIME}: a batch of \d+ bytes exceeds the topic's limit of 500",
+                    "The refused records were not stored", "Send smaller records .*topic config",
+                    lambda remedy: paste_command(broker, remedy.replace("SIZE", "1MiB")), works,
+                    works)
+
+
+def throttled_client(fixture: Fixture) -> Incident:
+    broker = fixture("broker")
+    broker.client().create_topic("orders")
+    broker.esk("quota", "set", "--client-id", "backfill", "--produce-rate", "10000")
+    kafka = broker.kafka()
+    kafka.client_id = "backfill"
+
+    def works() -> bool:
+        data = [{"Name": "orders", "PartitionData": [{"Index": 0, "Records": batch(b"v" * 5000)}]}]
+        answer = kafka.call("Produce", 9, Acks=-1, TimeoutMs=30000, TopicData=data)
+        return bool(answer["ThrottleTimeMs"] == 0)
+
+    return Incident(broker, rf"backfill \(127.0.0.1\) was throttled for \d+ % of the last {TIME}:"
+                    " it is over the produce quota of its client id, which is 10000 bytes",
+                    "The client cannot write or read as fast", "If that is not intended, find",
+                    lambda _: broker.esk("quota", "set", "--client-id", "backfill",
+                                         "--produce-rate", "1GiB"), works, works)
+
+
 def unreachable_object_store(fixture: Fixture) -> Incident:
     store = bucket.Bucket()
     fixture("request").addfinalizer(store.__exit__)
@@ -335,4 +372,4 @@ INCIDENTS = [dead_node, two_dead_nodes, pytest.param(full_disk, marks=pytest.mar
              expired_certificate, stuck_consumer, hanging_transaction, unreachable_object_store,
              overtaken_group, group_near_retention, hot_partition, slow_consumer,
              queue_without_workers, full_queue, blocked_dead_letters, overtaken_queue,
-             wrong_kafka_address]
+             wrong_kafka_address, refused_records, throttled_client]

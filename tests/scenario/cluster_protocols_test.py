@@ -146,8 +146,9 @@ def test_es01_and_tails_at_every_broker(cluster):
     client = cluster[2].client()
     client.produce("t", *numbered(0, 0), producer_id="p")
     body = {"producer_id": "p", "records": numbered(0, 2) + numbered(2, 0)}
-    assert re.match("sequence gap.*some of the records were written",
-                    client.post("/topics/t/produce", body).error)
+    refusal = client.post("/topics/t/produce", body).json
+    assert re.match("sequence gap.*some of the records were written", refusal["error"])
+    assert refusal["maybe_written"] and refusal["written_in_part"]
     client.produce("t", *numbered(0, 1), producer_id="p")
     results = client.post("/topics/t/produce", body).json["results"]
     assert [result.get("duplicate", False) for result in results] == [False, True]

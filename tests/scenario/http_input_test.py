@@ -43,7 +43,7 @@ def is_untouched(client):
 
 def refused(answer, status=400):
     assert answer.status == status, answer
-    assert list(answer.json) == ["error"] and answer.error
+    assert list(answer.json)[:3] == ["error", "code", "maybe_written"] and answer.error
     assert answer.headers["content-type"] == "application/json"
     return answer.error
 

@@ -57,7 +57,8 @@ def test_a_node_may_stop_when_the_others_are_in_sync(cluster):
     until(lambda: losses(asked, "blocking") ==
           dict.fromkeys(["$catalogue", "$offsets", "orders", "strict"], "majority"))
     brief = client.get("/cluster/may-stop")
-    assert brief.status == 503 and brief.json.keys() == {"error"} and "orders" not in brief.error
+    assert brief.status == 503 and b"orders" not in brief.body
+    assert brief.json.keys() == {"error", "code", "maybe_written"}
     for option in "--brief", "--ignore-unavoidable":
         assert asked.esk("cluster", "may-stop", option, "--max-wait=1ms", check=False).returncode
     with concurrent.futures.ThreadPoolExecutor() as pool:

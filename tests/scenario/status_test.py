@@ -27,7 +27,7 @@ def test_a_browser_gets_the_console_without_a_key_and_under_240_kb(make_broker):
     assert 50_000 < len(index.body) + sum(map(len, files.values())) < 240_000
     assert client.get("/console/none.js").status == 404
     for headers in ({}, {"Accept": "application/json"}, {"Accept": "application/json, */*"}):
-        assert client.get("/", headers=headers).json == {"error": "no such path"}
+        assert client.get("/", headers=headers).error == "no such path"
 
 
 def test_a_key_sees_itself_its_topics_and_nothing_of_the_machine(make_broker):

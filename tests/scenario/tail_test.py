@@ -156,7 +156,8 @@ def test_the_key_goes(make_broker):
     assert client.delete("/admin/keys/" + made["key_id"], headers=admin).status == 200
     client.post("/topics/t/produce", {"records": [{"value": "not for it"}]}, headers=admin)
     assert events.next() == {
-        "event": "error", "data": '{"error":"the key is unknown or was revoked"}'}
+        "event": "error", "data": '{"error":"the key is unknown or was revoked",'
+                                  '"code":"UNAUTHENTICATED","maybe_written":false}'}
     with pytest.raises(EOFError):  # a proper end
         events.next()
 

@@ -19,6 +19,7 @@
 #include "broker/progress/overtaken.h"
 #include "broker/queues/call.h"
 #include "broker/queues/redrive.h"
+#include "broker/report/clients/listing.h"
 #include "broker/report/connections.h"
 #include "broker/report/diagnostics.h"
 #include "broker/report/node_warnings.h"
@@ -62,6 +63,7 @@ const struct esk_rpc_kind *const eski_rpc_kinds[ESK_RPC_NUMBER_LIMIT] = {
     [ESK_RPC_MIRROR_STATUS] = &esk_mirror_status_rpc,
     [ESK_RPC_MIRROR_VERIFY] = &esk_mirror_verify_rpc,
     [ESK_RPC_CONNECTIONS] = &esk_connections_rpc,
+    [ESK_RPC_CLIENTS] = &esk_clients_rpc,
     [ESK_RPC_DIAGNOSTICS] = &esk_diagnostics_rpc,
     [ESK_RPC_NODE_WARNINGS] = &esk_node_warnings_rpc,
     [ESK_RPC_MIRROR_CONTROL] = &esk_mirror_control_rpc,

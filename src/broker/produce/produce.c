@@ -147,6 +147,7 @@ static void answer(struct eski_produce_job *job) {
         in_part |= part->err == ESK_OK;
         err = esk_produce_worse_error(err, part->err);
     }
+    produce->is_written_in_part = err != ESK_OK && in_part;
     if (err != ESK_OK && job->sequenced != NULL && job->sequenced->err == err) {
         record_part(in_part, "some not", &produce->error);
     } else if (err == ESK_ERR_OFFSET_MISMATCH) {

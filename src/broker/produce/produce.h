@@ -86,8 +86,9 @@ struct esk_produce {
     /* Optional. Runs in the same loop between the turns of a long schema validation. If it returns
      * true, the produce fails with nothing written. */
     bool (*is_abandoned)(struct esk_produce *produce);
-    struct esk_error error; /* Output; names the record and field at fault, if any. */
-    uint32_t retry_after_s; /* Output, set with ESK_ERR_THROTTLED. */
+    struct esk_error error;  /* Output; names the record and field at fault, if any. */
+    uint32_t retry_after_s;  /* Output, set with ESK_ERR_THROTTLED. */
+    bool is_written_in_part; /* Output: despite the error, some partitions took their records. */
     void *internal;
     struct eski_produce_job *job; /* Internal. */
 };

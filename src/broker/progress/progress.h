@@ -93,7 +93,8 @@ struct esk_group_seek {
     /* Outputs: */
     struct esk_commit_item *moves; /* Each has topic, partition, previous and offset set. */
     size_t move_count;
-    bool is_created; /* The group did not exist. */
+    bool is_created;  /* The group did not exist. */
+    bool lacks_group; /* ESK_ERR_NOT_FOUND is about the group. */
     struct esk_arena arena;
     struct esk_error error;
 };

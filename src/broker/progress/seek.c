@@ -41,6 +41,7 @@ static void moved(struct esk_group_request *request, enum esk_err err) {
         return;
     }
     seek->error = request->error;
+    seek->lacks_group = err == ESK_ERR_NOT_FOUND;
     finish_seek(job, err);
 }
 
@@ -125,6 +126,7 @@ static void described(struct esk_group_request *request, enum esk_err err) {
     const struct esk_group_view *view = &job->description.view;
     seek->error = request->error;
     err = err == ESK_ERR_NOT_FOUND && seek->may_create && seek->topic.size > 0 ? ESK_OK : err;
+    seek->lacks_group = err == ESK_ERR_NOT_FOUND;
     for (uint32_t t = 0; t < view->topic_count; t++) {
         const struct esk_slice topic = esk_slice_text(view->topics[t]);
         if (esk_caller_may(seek->caller, ESK_ACTION_READ, topic)) {

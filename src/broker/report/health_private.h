@@ -49,6 +49,7 @@ void eski_check_end(struct eski_checks *checks, const struct esk_error *error);
 bool eski_warn_of_limit(struct esk_problems *problems, enum esk_limit limit, uint64_t used,
                         uint64_t max, const char *subject);
 
+void eski_check_clients(struct eski_checks *checks);      /* client_warnings.c */
 void eski_check_groups(struct eski_checks *checks);       /* group_warnings.c */
 void eski_check_transactions(struct eski_checks *checks); /* transaction_warnings.c */
 void eski_check_nodes(struct eski_checks *checks);        /* node_warnings.c */

@@ -11,6 +11,7 @@ static const struct {
     {eski_check_groups, true},
     {eski_check_transactions, true},
     {eski_check_nodes, false},
+    {eski_check_clients, true},
 };
 
 void eski_check_end(struct eski_checks *checks, const struct esk_error *error) {

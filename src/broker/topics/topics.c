@@ -203,6 +203,7 @@ static enum esk_err decide_creation(struct topic_job *job, const struct esk_topi
     }
     err = err == ESK_OK ? check_setting_levels(job, error) : err;
     if (err == ESK_OK && topic != NULL) {
+        operation->is_taken = true;
         err = esk_fail(error, ESK_ERR_CONFLICT, "topic '%s' exists", topic->name);
     }
     err = err == ESK_OK ? check_replicas(job, error) : err;

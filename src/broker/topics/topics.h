@@ -62,8 +62,9 @@ struct esk_topic_operation {
     /* For create and configure: the settings to change. */
     const struct esk_topic_config_change *config;
     struct esk_replica_assignment assignment; /* For create and grow. */
-    bool has_bad_assignment;                  /* Output: ESK_ERR_INVALID is about `assignment`. */
-    bool is_dry_run;                          /* Only validates, and changes nothing. */
+    bool is_taken;           /* Output: ESK_ERR_CONFLICT means that the topic exists already. */
+    bool has_bad_assignment; /* Output: ESK_ERR_INVALID is about `assignment`. */
+    bool is_dry_run;         /* Only validates, and changes nothing. */
     /* For create: the topic is restored from tiered storage, with the given uuid. */
     bool is_restored;
     /* Not 0 if this mirror makes the change. It fails unless the mirror follows the topic. */

@@ -72,6 +72,8 @@ esk_command_function esk_schema_latest;
 esk_command_function esk_schema_references_command;
 esk_command_function esk_schema_delete_command;
 esk_command_function esk_schema_compatibility_command;
+esk_command_function esk_client_list_command;
+esk_command_function esk_client_describe_command;
 esk_command_function esk_connections;
 esk_command_function esk_debug_bundle;
 esk_command_function esk_debug_log_level;

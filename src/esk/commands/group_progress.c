@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements `esk group describe` and `esk group seek`. */
 #include "esk/cli/timestamp.h"
+#include "esk/commands/client.h"
 #include "esk/commands/commands.h"
+#include "esk/http/refusal.h"
 #include "esk/output/listing.h"
 #include "esk/output/table.h"
 #include "esk/output/terminal.h"
@@ -155,7 +157,9 @@ int esk_group_describe(struct esk_session *session) {
     }
     esk_listing_table(&session->out, &root, "partitions", columns);
     print_rebalances(&session->out, &root);
-    return esk_session_flush(session);
+    code = esk_session_flush(session);
+    return code ? code
+                : esk_print_refused_clients(session, "group", session->arguments->arguments[0]);
 }
 
 /* --- esk group seek --- */
@@ -265,12 +269,8 @@ static int confirm_moves(struct esk_session *session, const char *path,
     return code;
 }
 
-/* Returns whether the response reports an unknown group. The message is checked because an unknown
- * topic is also a 404. */
-static bool lacks_group(const struct esk_http_answer *answer) {
-    static const char words[] = "\"group '";
-    return answer->status == 404 && answer->body.size > 0 &&
-           memmem(answer->body.data, answer->body.size, words, strlen(words)) != NULL;
+static bool lacks_group(struct esk_session *session) {
+    return esk_http_was_refused(session, ESK_ERR_NOT_FOUND, ESK_REFUSED_GROUP);
 }
 
 /* A time in milliseconds is a valid offset, which would skip the whole backlog. */
@@ -300,7 +300,7 @@ int esk_group_seek(struct esk_session *session) {
     int code = ESK_EXIT_DONE;
     /* Only a missing group makes esk send `create`, which earlier releases refuse. */
     for (int creates = 0; creates <= esk_arguments_given(arguments, "topic") &&
-                          code == ESK_EXIT_DONE && (!creates || lacks_group(answer));
+                          code == ESK_EXIT_DONE && (!creates || lacks_group(session));
          creates++) {
         body.size = 0;
         code = write_request(arguments, previews, creates, &body);
@@ -311,7 +311,7 @@ int esk_group_seek(struct esk_session *session) {
         warn_of_clamping(arguments->arguments[1], &root);
         code = session->is_json ? esk_session_print_answer(session)
                                 : confirm_moves(session, path, &root);
-    } else if (lacks_group(answer)) {
+    } else if (lacks_group(session)) {
         (void)esk_print_error(code, "to create the group, name a topic with --topic");
     }
     esk_buffer_fini(&body);

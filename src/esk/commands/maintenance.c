@@ -4,6 +4,7 @@
 #include "esk/cli/nodes.h"
 #include "esk/cli/timestamp.h"
 #include "esk/commands/commands.h"
+#include "esk/http/refusal.h"
 #include "esk/output/listing.h"
 #include "esk/output/terminal.h"
 
@@ -33,10 +34,7 @@ struct answer {
 
 /* Reads the last response, and explains the 404 of a release without these routes. */
 static int read_response(struct esk_session *session, struct esk_json_value *root) {
-    static const char no_route[] = "no such path";
-    const struct esk_buffer *body = &session->client.answer.body;
-    if (session->client.answer.status == 404 && body->size > 0 &&
-        memmem(body->data, body->size, no_route, sizeof(no_route) - 1) != NULL) {
+    if (esk_http_was_refused(session, ESK_ERR_NOT_FOUND, ESK_REFUSED_PATH)) {
         return esk_print_error(
             ESK_EXIT_FAILED,
             "the node at %s runs a release that lacks this command; use esk cluster nodes --wait, "

@@ -3,6 +3,7 @@
  * that the command can name the other groups that read them before it sends anything. */
 #include "base/map.h"
 #include "esk/commands/commands.h"
+#include "esk/http/refusal.h"
 #include "esk/output/terminal.h"
 
 #include <inttypes.h>
@@ -50,10 +51,8 @@ static int call(struct redrive *redrive, bool is_dry_run, struct esk_slice curso
     int code = esk_session_call(redrive->session, "POST", path, esk_buffer_slice(&body), root);
     free(path);
     esk_buffer_fini(&body);
-    static const char no_route[] = "no such path";
-    const struct esk_buffer *answer = &redrive->session->client.answer.body;
-    if (code != ESK_EXIT_DONE && answer->size > 0 &&
-        memmem(answer->data, answer->size, no_route, strlen(no_route)) != NULL) {
+    if (code != ESK_EXIT_DONE &&
+        esk_http_was_refused(redrive->session, ESK_ERR_NOT_FOUND, ESK_REFUSED_PATH)) {
         return esk_print_error(
             code, "this broker is older than esk; use an upgraded node, or the broker's own esk");
     }

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements `esk topic create`, `list`, `describe`, `config`, `add-partitions` and `delete`. */
+#include "esk/commands/client.h"
 #include "esk/commands/commands.h"
 #include "esk/commands/topic_settings.h"
+#include "esk/http/refusal.h"
 #include "esk/output/listing.h"
 
 #include <inttypes.h>
@@ -13,10 +15,8 @@ static const char *first_argument(const struct esk_session *session) {
 }
 
 /* The status alone is not enough, because the limit on partitions gives 409 too. */
-static bool says_topic_exists(const struct esk_http_answer *answer) {
-    static const char end[] = "' exists\"";
-    return answer->status == 409 && answer->body.size > 0 &&
-           memmem(answer->body.data, answer->body.size, end, strlen(end)) != NULL;
+static bool says_topic_exists(struct esk_session *session) {
+    return esk_http_was_refused(session, ESK_ERR_CONFLICT, ESK_REFUSED_TOPIC);
 }
 
 static int print_existing(struct esk_session *session) {
@@ -52,7 +52,7 @@ int esk_topic_create(struct esk_session *session) {
         code = esk_session_exchange(session, "POST", "/topics", esk_buffer_slice(&body));
     }
     esk_buffer_fini(&body);
-    if (code == ESK_EXIT_DONE && says_topic_exists(&session->client.answer) &&
+    if (code == ESK_EXIT_DONE && says_topic_exists(session) &&
         esk_arguments_number(session->arguments, "if-not-exists")) {
         return print_existing(session);
     }
@@ -160,7 +160,10 @@ int esk_topic_describe(struct esk_session *session) {
         return code;
     }
     code = session->is_json ? esk_session_print_answer(session) : print_description(session, &root);
-    return esk_warn_of_partitions(&root) ? ESK_EXIT_FAILED : code;
+    code = esk_warn_of_partitions(&root) ? ESK_EXIT_FAILED : code;
+    return code != ESK_EXIT_DONE || session->is_json
+               ? code
+               : esk_print_refused_clients(session, "topic", first_argument(session));
 }
 
 static int reset_settings(struct esk_session *session, const char *config_path) {

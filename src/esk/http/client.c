@@ -29,7 +29,8 @@ void esk_http_request(struct esk_buffer *out, const struct esk_http_server *serv
                       const char *method, const char *path, struct esk_slice body) {
     esk_buffer_format(out, "%s ", method);
     esk_buffer_append_text(out, path); /* may be arbitrarily long */
-    esk_buffer_format(out, " HTTP/1.1\r\nHost: %s\r\n", server->authority);
+    esk_buffer_format(out, " HTTP/1.1\r\nHost: %s\r\nUser-Agent: esk/" ESK_VERSION "\r\n",
+                      server->authority);
     if (server->key) {
         esk_buffer_append_text(out, "Authorization: Bearer ");
         esk_buffer_append_text(out, server->key); /* may be arbitrarily long */

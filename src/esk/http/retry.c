@@ -4,6 +4,7 @@
 #include "base/min_max.h"
 #include "esk/cli/interrupt.h"
 #include "esk/cli/timestamp.h"
+#include "esk/http/refusal.h"
 
 #define PAUSE_MS_MIN UINT64_C(50)
 #define DOUBLINGS_MAX 6 /* The backoff doubles at most this many times, which caps it at 3.2 s. */
@@ -25,11 +26,8 @@ void esk_retry_reset(struct esk_retry *retry) {
 }
 
 bool esk_retry_pause(struct esk_retry *retry, const char *cause, uint64_t least_ms) {
-    /* This is the broker's message for a produce that only some partitions accepted. */
-    bool is_in_part = strstr(cause, "some of the records were written") != NULL;
-    retry->is_in_doubt |= is_in_part;
-    if ((is_in_part && !retry->is_idempotent) || retry->count == retry->count_max ||
-        esk_interrupted() || !(retry->session->was_reached || retry->awaits_first)) {
+    if (retry->count == retry->count_max || esk_interrupted() ||
+        !(retry->session->was_reached || retry->awaits_first)) {
         return false;
     }
     if (retry->reported_ms == 0 || esk_steady_ms() > retry->reported_ms + REPORT_INTERVAL_MS) {
@@ -44,18 +42,6 @@ bool esk_retry_pause(struct esk_retry *retry, const char *cause, uint64_t least_
     }
     (void)esk_interrupt_poll(NULL, 0, (int)pause_ms);
     return !esk_interrupted();
-}
-
-void esk_retry_refusal(const struct esk_retry *retry, struct esk_error *error) {
-    struct esk_session *session = retry->session;
-    struct esk_json_value root;
-    struct esk_slice text = {0};
-    if (esk_json_document_parse(session->document, esk_buffer_slice(&session->client.answer.body),
-                                &root, NULL) == ESK_OK) {
-        text = esk_json_field_text(&root, "error");
-    }
-    (void)esk_fail(error, ESK_ERR_INVALID, "%.*s", (int)text.size,
-                   text.data ? (const char *)text.data : "");
 }
 
 int esk_retry_exchange(struct esk_retry *retry, const char *method, const char *path,
@@ -73,16 +59,20 @@ int esk_retry_exchange(struct esk_retry *retry, const char *method, const char *
             }
             continue;
         }
-        bool is_unknown = answer->status == 502 || answer->status == 504;
-        if (!is_unknown && answer->status != 429 && answer->status != 503 &&
-            answer->status != 507) {
+        if (answer->status < 400) {
             return ESK_EXIT_DONE;
         }
-        retry->is_in_doubt |= is_unknown;
+        struct esk_http_refusal refusal = esk_http_refusal_of(retry->session);
+        retry->is_in_doubt |= refusal.is_maybe_written;
+        if (answer->status != 429 && answer->status != 507 &&
+            (answer->status < 502 || answer->status > 504)) {
+            return ESK_EXIT_DONE;
+        }
         retry->session->is_unreachable = answer->status == 503;
-        esk_retry_refusal(retry, &error);
-        esk_wrap(&error, "the broker answered %d", answer->status);
-        if (!esk_retry_pause(retry, error.text, answer->retry_after_s * 1000)) {
+        esk_wrap(&refusal.error, "the broker answered %d", answer->status);
+        /* A retry would certainly write some records twice. */
+        if ((refusal.is_written_in_part && !retry->is_idempotent) ||
+            !esk_retry_pause(retry, refusal.error.text, answer->retry_after_s * 1000)) {
             return ESK_EXIT_DONE;
         }
     }

@@ -30,7 +30,5 @@ int esk_retry_exchange(struct esk_retry *retry, const char *method, const char *
                        struct esk_slice body);
 int esk_retry_call(struct esk_retry *retry, const char *method, const char *path,
                    struct esk_slice body, struct esk_json_value *root);
-/* Copies the error message of the last response into `error`; it is empty if there is none. */
-void esk_retry_refusal(const struct esk_retry *retry, struct esk_error *error);
 
 #endif

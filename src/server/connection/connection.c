@@ -30,6 +30,7 @@ static void free_connection(struct esk_connection *connection) {
 
 static void close_now(struct esk_connection *connection) {
     connection->is_closed = true;
+    eski_account_settle(connection, esk_loop_now_ns(connection->shard->loop));
     esk_poll_stop(connection->shard->loop, &connection->poll);
     close(connection->fd);
     connection->fd = -1;

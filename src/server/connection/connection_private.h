@@ -47,6 +47,10 @@ void eski_description_free(struct esk_connection *connection);
 void eski_description_list(struct esk_connection_source *source, struct esk_arena *scratch,
                            struct esk_buffer *rows);
 
+/* account.c: adds the traffic since the last call to the client's account, if the client is
+ * known. */
+void eski_account_settle(struct esk_connection *connection, uint64_t now_ns);
+
 /* peer.c */
 uint16_t eski_port_of(const struct sockaddr_storage *address);
 struct esk_peer eski_peer_of(const struct sockaddr_storage *address);

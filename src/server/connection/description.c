@@ -16,7 +16,11 @@
 
 void eski_connection_count(struct esk_connection *connection, enum esk_traffic traffic,
                            uint64_t amount) {
-    eski_meter_add(&connection->meter, traffic, amount, esk_loop_now_ns(connection->shard->loop));
+    uint64_t now_ns = esk_loop_now_ns(connection->shard->loop);
+    eski_meter_add(&connection->meter, traffic, amount, now_ns);
+    if (traffic == ESK_TRAFFIC_BYTES_SENT) {
+        eski_account_settle(connection, now_ns);
+    }
 }
 
 bool esk_connection_count_request(struct esk_connection *connection) {
@@ -24,9 +28,11 @@ bool esk_connection_count_request(struct esk_connection *connection) {
     return connection->meter.totals[ESK_TRAFFIC_REQUESTS] == 1;
 }
 
-static void set_text(char **kept, struct esk_slice text, size_t bytes_max) {
+static void set_text(struct esk_connection *connection, char **kept, struct esk_slice text,
+                     size_t bytes_max) {
     text.size = text.size > 0 ? strnlen((const char *)text.data, ESK_MIN(text.size, bytes_max)) : 0;
     if (!esk_slice_equal(text, esk_slice_text(*kept != NULL ? *kept : ""))) {
+        connection->account = (struct esk_account_handle){0};
         free(*kept);
         *kept =
             text.size > 0 ? esk_text_format("%.*s", (int)text.size, (const char *)text.data) : NULL;
@@ -34,7 +40,12 @@ static void set_text(char **kept, struct esk_slice text, size_t bytes_max) {
 }
 
 void esk_connection_set_user(struct esk_connection *connection, struct esk_slice name) {
-    set_text(&connection->user, name, ESK_PRINCIPAL_NAME_BYTES_MAX);
+    if (connection->claimed_user != NULL) {
+        free(connection->claimed_user);
+        connection->claimed_user = NULL;
+        connection->account = (struct esk_account_handle){0};
+    }
+    set_text(connection, &connection->user, name, ESK_PRINCIPAL_NAME_BYTES_MAX);
 }
 
 bool esk_connection_change_login(struct esk_connection *connection, uint64_t id) {
@@ -44,15 +55,16 @@ bool esk_connection_change_login(struct esk_connection *connection, uint64_t id)
 }
 
 void esk_connection_set_client_id(struct esk_connection *connection, struct esk_slice id) {
-    set_text(&connection->client_id, id, CLIENT_TEXT_BYTES_MAX);
+    set_text(connection, &connection->client_id, id, CLIENT_TEXT_BYTES_MAX);
 }
 
 void esk_connection_set_software(struct esk_connection *connection, struct esk_slice software) {
-    set_text(&connection->software, software, CLIENT_TEXT_BYTES_MAX);
+    set_text(connection, &connection->software, software, CLIENT_TEXT_BYTES_MAX);
 }
 
 void eski_description_free(struct esk_connection *connection) {
     free(connection->user);
+    free(connection->claimed_user);
     free(connection->client_id);
     free(connection->software);
 }

@@ -4,6 +4,7 @@
  * mail processes the remaining connections, and those that become ready without an event. */
 #include "server/connection/listener_private.h"
 
+#include "broker/report/clients/listing.h"
 #include "runtime/loop.h"
 
 #include <stdlib.h>
@@ -88,6 +89,8 @@ void eski_shard_init(struct eski_shard *shard, struct esk_server *server, uint32
 void eski_shard_open(struct eski_shard *shard) {
     if (shard->broker) {
         shard->source.list = eski_description_list;
+        shard->source.clients = esk_account_table_create(
+            esk_broker_client_table_bytes(shard->broker), shard->server->options.log);
         esk_broker_set_connection_source(shard->broker, &shard->source);
     }
     shard->window = esk_alloc(ESK_CONNECTION_WINDOW_BYTES + ESK_CONNECTION_PADDING_BYTES);
@@ -118,6 +121,7 @@ void eski_shard_close(struct eski_shard *shard) {
 
 /* Frees the shard's resources after eski_shard_close. Any thread may call it. */
 void eski_shard_free(struct eski_shard *shard) {
+    esk_account_table_destroy(shard->source.clients);
     eski_pools_fini(shard);
     free(shard->window);
     free(shard->tls_window);

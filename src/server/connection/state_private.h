@@ -5,6 +5,7 @@
 #define ESK_SERVER_CONNECTION_STATE_PRIVATE_H
 
 #include "base/list.h"
+#include "broker/report/clients/table.h"
 #include "runtime/poll.h"
 #include "server/connection/connection.h"
 #include "server/connection/meter_private.h"
@@ -115,7 +116,11 @@ struct esk_connection {
     uint16_t peer_port;
     char *user, *client_id, *software; /* Owned; each is NULL while it is unknown. */
     uint64_t login_id;                 /* See esk_connection_change_login. */
+    char *claimed_user;                /* Owned; see esk_connection_claim_user. */
     struct eski_meter meter;
+    struct esk_account_handle account; /* Zeroed whenever one of the names changes. */
+    /* The part of the meter's totals that accounts have got, and when they last got some. */
+    uint64_t settled[ESK_TRAFFIC_COUNT], settled_ns;
     struct eski_tls *tls; /* NULL without TLS. */
     unsigned references;
     struct esk_link link;       /* In shard->connections. */

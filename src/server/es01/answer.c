@@ -6,12 +6,36 @@
 
 #include "base/assert.h"
 #include "broker/access/quotas.h"
+#include "server/connection/account.h"
 
 #include <stdio.h>
 
 #define DIRECT_BYTES_MAX (ESK_CONNECTION_RESERVE_BYTES_MAX - ESK_ES01_FRAME_HEAD_BYTES)
 
 /* --- Counting responses and refusals --- */
+
+/* ES01 does not say how long a throttled client must wait, so this least Retry-After is assumed. */
+#define THROTTLED_MS 1000
+
+static void count_error(struct eski_es01_client *client, uint8_t opcode, enum esk_err err,
+                        const char *text) {
+    struct esk_account_error error = esk_account_error_of(err, eski_es01_call(opcode)->name, text);
+    struct esk_topic_view view;
+    error.topic = client->subject.topic;
+    error.group = client->subject.group;
+    error.records = client->subject.record_count;
+    error.is_of_write = esk_es01_writes_records(opcode);
+    client->subject = (struct eski_es01_subject){0};
+    if (err == ESK_ERR_NOT_FOUND && error.topic.size > 0 &&
+        (error.is_of_write || esk_es01_reads_records(opcode))) {
+        error.is_transient = esk_broker_topic_find(client->shard->broker, error.topic, &view);
+    }
+    if (err == ESK_ERR_THROTTLED && client->is_handshake_done) {
+        esk_connection_count_throttle(client->connection, THROTTLED_MS, text);
+    } else {
+        esk_connection_count_error(client->connection, &error);
+    }
+}
 
 void eski_es01_record_refusal(struct eski_es01_client *client, uint8_t opcode, enum esk_err err,
                               const char *text) {
@@ -20,6 +44,7 @@ void eski_es01_record_refusal(struct eski_es01_client *client, uint8_t opcode, e
         err, text, "es01", eski_es01_call(opcode)->name, &client->caller, client->peer.bytes};
     esk_refusal_record(&shard->refusals, &refusal, esk_loop_now_ns(shard->loop),
                        shard->es01->options.log);
+    count_error(client, opcode, err, text);
     if (err == ESK_ERR_FORBIDDEN) {
         eski_es01_audit_refusal(client, opcode);
     }
@@ -178,6 +203,7 @@ static const char *visible(struct eski_es01_shard *shard, enum esk_err *err, con
 void eski_es01_answer_error(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
                             enum esk_err err, const char *text) {
     if (client->is_closed) {
+        client->subject = (struct eski_es01_subject){0};
         return;
     }
     struct eski_es01_request *request = eski_es01_request_create(client, id, opcode);
@@ -196,6 +222,8 @@ static void queue(struct eski_es01_request *request) {
         return;
     }
     if (request->record_bytes) {
+        esk_connection_count_topic(client->connection, eski_es01_topic(request),
+                                   ESK_ACCOUNT_CONSUMED, request->record_bytes);
         esk_quota_charge_consume(&client->caller, request->record_bytes,
                                  esk_loop_now_ns(request->shard->loop));
     }
@@ -277,6 +305,12 @@ void eski_es01_fail(struct eski_es01_request *request, enum esk_err err, const c
     ESK_ASSERT(err != ESK_OK);
     char internal[40];
     text = visible(request->shard, &err, text, internal);
+    if (request->topic_bytes > 0) {
+        request->client->subject = (struct eski_es01_subject){
+            .topic = eski_es01_topic(request),
+            .record_count =
+                esk_es01_writes_records(request->opcode) ? request->produce.record_count : 0};
+    }
     eski_es01_record_refusal(request->client, request->opcode, err, text);
     request->text.size = 0;
     uint8_t *out = esk_buffer_grow(&request->text, ESK_ES01_ERROR_BYTES_MAX);

@@ -63,6 +63,7 @@ enum esk_err eski_es01_authorise(struct eski_es01_client *client, uint8_t opcode
     }
     if (esk_need_check_topic(need, &client->caller, topic, error) != ESK_OK) {
         (void)set_name(&access->refused, topic);
+        client->subject.topic = esk_slice(access->refused.bytes, access->refused.size);
         return ESK_ERR_FORBIDDEN;
     }
     access->permitted_need = set_name(&access->permitted_topic, topic) ? need : NULL;

@@ -42,6 +42,7 @@ static void continue_compressed(struct eski_es01_client *client, uint32_t id, ui
                                 struct eski_es01_request *request) {
     if (!request) {
         request = eski_es01_request_create(client, id, opcode);
+        request->payload_bytes = (uint32_t)payload.size;
         esk_buffer_append(&request->body, payload.data, payload.size);
     }
     request->compressed =

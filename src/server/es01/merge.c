@@ -14,6 +14,7 @@
 #include "base/min_max.h"
 #include "broker/access/quotas.h"
 #include "security/usage.h"
+#include "server/connection/account.h"
 
 #include <stdlib.h>
 
@@ -89,6 +90,24 @@ static bool read_results(struct eski_es01_merge *merge, uint32_t record_count,
     return is_known;
 }
 
+static void fail_frame(const struct eski_es01_merge *merge, const struct eski_es01_merged *frame,
+                       enum esk_err err, const char *text) {
+    frame->client->subject = (struct eski_es01_subject){.topic = merge->produce.topic,
+                                                        .record_count = frame->record_count};
+    eski_es01_answer_error(frame->client, frame->id, ESK_ES01_PRODUCE, err, text);
+}
+
+/* Counts a written frame's bytes. They are passed on to the next frame if that has the same client,
+ * because a frame can be so small that counting each would be a noticeable part of its cost. */
+static void count_frame(struct eski_es01_merge *merge, struct eski_es01_merged *frame) {
+    if (frame + 1 < merge->frames + merge->frame_count && frame[1].client == frame->client) {
+        frame[1].bytes += frame->bytes;
+    } else {
+        esk_connection_count_topic(frame->client->connection, merge->produce.topic,
+                                   ESK_ACCOUNT_PRODUCED, frame->bytes);
+    }
+}
+
 /* Responds to each unanswered frame whose results are all known. *run is empty or holds the
  * produce's first run of results. A frame fails only if some of its own records were not
  * written. */
@@ -103,12 +122,13 @@ static void answer(struct eski_es01_merge *merge, struct esk_produce_run *run) {
             continue;
         }
         if (err == ESK_OK) {
+            count_frame(merge, frame);
             eski_es01_answer(client, frame->id, ESK_ES01_PRODUCE, payload, false,
                              frame->started_ns);
         } else {
             struct esk_error error;
             err = esk_produce_explain(err, payload.size > 4, &error);
-            eski_es01_answer_error(client, frame->id, ESK_ES01_PRODUCE, err, error.text);
+            fail_frame(merge, frame, err, error.text);
         }
         frame->client = NULL;
         eski_es01_client_done(client);
@@ -131,8 +151,7 @@ static void merged(struct esk_produce *produce, enum esk_err err) {
     /* The produce failed before any record was sent to a partition. */
     for (uint32_t i = 0; i < merge->frame_count; i++) {
         const struct eski_es01_merged *frame = &merge->frames[i];
-        eski_es01_answer_error(frame->client, frame->id, ESK_ES01_PRODUCE, err,
-                               produce->error.text);
+        fail_frame(merge, frame, err, produce->error.text);
         eski_es01_client_done(frame->client);
     }
     give(merge);
@@ -317,6 +336,7 @@ bool eski_es01_merge_add(struct eski_es01_client *client, uint32_t id, struct es
         .client = client,
         .id = id,
         .record_count = record_count,
+        .bytes = (uint32_t)records.size,
         .started_ns = esk_loop_now_ns(shard->loop),
     };
     client->in_flight++;

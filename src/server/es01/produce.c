@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "model/limits.h"
 #include "model/names.h"
+#include "server/connection/account.h"
 
 #include <inttypes.h>
 
@@ -80,6 +81,8 @@ static void produced(struct esk_produce *produce, enum esk_err err) {
         eski_es01_respond_text(request, false);
         return;
     }
+    esk_connection_count_topic(request->client->connection, produce->topic, ESK_ACCOUNT_PRODUCED,
+                               request->payload_bytes);
     request->answer = ESKI_ES01_ANSWER_RESULTS;
     request->answer_bytes = 4 + (uint64_t)produce->record_count * ESK_ES01_RESULT_BYTES;
     request->run.count = 0;
@@ -353,6 +356,9 @@ void eski_es01_produce(struct eski_es01_client *client, uint32_t id, uint8_t opc
     }
     if (!request) {
         request = eski_es01_request_create(client, id, opcode);
+    }
+    if (request->payload_bytes == 0) {
+        request->payload_bytes = (uint32_t)payload.size;
     }
     if (payload.data != request->body.data) {
         request->body.size = 0;

@@ -88,6 +88,11 @@ void eski_es01_query_end(struct eski_es01_query *query, enum esk_err err,
     if (err == ESK_OK) {
         eski_es01_respond_text(request, false);
     } else {
+        struct eski_es01_subject *subject = &request->client->subject;
+        subject->group = query->parsed.group;
+        if (subject->topic.size == 0 && query->parsed.topic_count == 1) {
+            subject->topic = query->parsed.topics[0];
+        }
         eski_es01_fail(request, err, error->text);
     }
     free(query);

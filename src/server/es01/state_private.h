@@ -123,6 +123,7 @@ struct eski_es01_merge {
         struct eski_es01_client *client; /* NULL once the frame is answered. */
         uint32_t id;
         uint32_t record_count;
+        uint32_t bytes;
         uint64_t started_ns;
     } * frames;
     uint32_t record_count;
@@ -153,6 +154,12 @@ struct eski_es01_client {
     struct esk_link answers;  /* Responses to write, in order. The first may be partly written. */
     struct esk_caller caller; /* Set by a successful handshake. */
     struct eski_es01_access *access; /* See authorize.c; NULL at first. */
+    /* What the error that is reported next concerns, where its request does not say so. The names
+     * are borrowed until that report, which zeroes the struct. */
+    struct eski_es01_subject {
+        struct esk_slice topic, group;
+        uint32_t record_count;
+    } subject;
 };
 
 struct eski_es01_shard {

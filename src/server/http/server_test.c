@@ -194,6 +194,7 @@ static void internal_errors_show_an_id_only(void **state) {
         char *id = strstr(got, "{\"error\":\"internal error (id ");
         assert_non_null(id);
         assert_null(strstr(got, "secret"));
+        assert_non_null(strstr(got, "\"code\":\"INTERNAL\",\"maybe_written\":true}"));
         id += strlen("{\"error\":\"internal error (id ");
         id[8] = '\0';
         assert_non_null(strstr(logged, id));

@@ -5,8 +5,11 @@
 #include "base/time_units.h"
 #include "broker/access/keys.h"
 #include "broker/core/shards.h"
+#include "security/file_users.h"
+#include "server/connection/account.h"
 #include "server/connection/connection.h"
 #include "server/connection/description.h"
+#include "server/connection/listener.h"
 
 #include <stdlib.h>
 
@@ -70,6 +73,20 @@ static bool is_audited(const struct esk_login *login, enum esk_err err) {
                                        caller->key != NULL ? caller->key_id : caller->owner);
 }
 
+/* Returns the user that a failed login has named, if that user exists. Any other name may be a
+ * password in the wrong field, and must not be kept. */
+static struct esk_slice known_user(const struct esk_login *login) {
+    struct esk_key *key;
+    if (login->caller->source != ESK_PRINCIPAL_ANONYMOUS) {
+        return esk_caller_name(login->caller);
+    }
+    bool exists = login->has_user &&
+                  (esk_file_user_find(esk_connection_listener(login->connection)->users,
+                                      login->user) != NULL ||
+                   esk_broker_key_find(login->shard, login->user, &key, NULL) != ESK_ERR_NOT_FOUND);
+    return exists ? login->user : esk_slice("", 0);
+}
+
 enum esk_err eski_login_finish(const struct esk_login *login, enum esk_err err) {
     struct esk_logins *logins = login->logins;
     if (err == ESK_OK && login->caller->key != NULL) {
@@ -82,6 +99,7 @@ enum esk_err eski_login_finish(const struct esk_login *login, enum esk_err err) 
         esk_caller_set_address(login->caller, esk_connection_peer(login->connection).bytes);
         return ESK_OK;
     }
+    esk_connection_claim_user(login->connection, known_user(login));
     esk_caller_release(login->caller);
     /* Keys and tokens cannot be guessed, so they are always checked, and keep their own error. */
     bool is_counted_here = logins != NULL && login->mechanism != NULL && !login->has_user;

@@ -140,6 +140,20 @@ size_t esk_es01_error_write(enum esk_err code, const char *text,
     return size < ESK_ES01_ERROR_BYTES_MAX ? (size_t)size : ESK_ES01_ERROR_BYTES_MAX - 1;
 }
 
+static bool has_phrase(struct esk_slice text, const char *phrase) {
+    return text.size > 0 && memmem(text.data, text.size, phrase, strlen(phrase)) != NULL;
+}
+
+enum esk_es01_written esk_es01_error_written(struct esk_slice text) {
+    if (has_phrase(text, "some of the records were written")) {
+        return ESK_ES01_WRITTEN_IN_PART;
+    }
+    return begins_with_phrase(text, esk_err_phrase(ESK_ERR_OUTCOME_UNKNOWN)) ||
+                   has_phrase(text, "may be written when there is room")
+               ? ESK_ES01_WRITTEN_PERHAPS
+               : ESK_ES01_WRITTEN_NOTHING;
+}
+
 enum esk_err esk_es01_error_code(struct esk_slice text) {
     enum esk_err found = ESK_ERR_INTERNAL;
     size_t longest = 0;

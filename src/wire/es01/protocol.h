@@ -150,4 +150,12 @@ size_t esk_es01_error_write(enum esk_err code, const char *text,
  * phrase matches. */
 enum esk_err esk_es01_error_code(struct esk_slice text);
 
+enum esk_es01_written {
+    ESK_ES01_WRITTEN_NOTHING,
+    ESK_ES01_WRITTEN_PERHAPS,
+    ESK_ES01_WRITTEN_IN_PART, /* Some partitions have taken their records. */
+};
+/* Returns what a failed write has stored, by the fixed phrases in the text of its error frame. */
+enum esk_es01_written esk_es01_error_written(struct esk_slice text);
+
 #endif

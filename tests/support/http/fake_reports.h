@@ -9,6 +9,7 @@
 #include "broker/cluster/health/overview.h"
 #include "broker/cluster/integrity/accept_loss.h"
 #include "broker/cluster/placement/admin.h"
+#include "broker/report/clients/listing.h"
 #include "broker/report/connections.h"
 #include "broker/report/diagnostics.h"
 #include "broker/report/health_query.h"
@@ -36,6 +37,19 @@ static inline void connections_listed(void *context, enum esk_err err) {
 void esk_broker_list_connections(struct esk_broker_shard *shard,
                                  struct esk_connection_listing *listing) {
     answer_later(shard, listing, ESK_OK, connections_listed);
+}
+
+uint64_t esk_broker_client_table_bytes(const struct esk_broker_shard *shard) {
+    (void)shard;
+    return 1 << 20;
+}
+static inline void clients_listed(void *context, enum esk_err err) {
+    struct esk_account_listing *listing = context;
+    (void)err;
+    listing->done(listing);
+}
+void esk_broker_list_clients(struct esk_broker_shard *shard, struct esk_account_listing *listing) {
+    answer_later(shard, listing, ESK_OK, clients_listed);
 }
 
 static inline void diagnostics_done(void *context, enum esk_err err) {

@@ -176,6 +176,11 @@ static inline void expect(const char *method, const char *path, const char *body
     if (size >= 2 && strcmp(got + size - 2, "}\n") == 0) {
         got[size - 1] = '\0';
     }
+    /* Of an error, only the message is compared. The scenario tests check the other members. */
+    char *code = status >= 400 ? strstr(got, "\",\"code\":\"") : NULL;
+    if (code != NULL) {
+        memcpy(code, "\"}", 3);
+    }
     if (!found || atoi(got + 9) != status || (answer && strcmp(found + 4, answer) != 0)) {
         print_error("%s %s %s\nwanted %d %s\ngot %s\n", method, path, body, status,
                     answer ? answer : "", got);

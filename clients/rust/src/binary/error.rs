@@ -142,6 +142,13 @@ impl Error {
         self.text.contains("some of the records were written")
     }
 
+    /// The records of a failed produce may be stored all the same. ES01 says so in fixed phrases.
+    pub(super) fn is_maybe_written(&self) -> bool {
+        self.kind == Lost
+            || self.is_in_part()
+            || self.text.contains("may be written when there is room")
+    }
+
     /// Of an error frame's payload.
     pub(super) fn told(payload: &[u8]) -> Self {
         let text = String::from_utf8_lossy(&payload[..payload.len().min(TEXT_BYTES_MAX)]);

@@ -282,7 +282,7 @@ impl Requests {
         };
         let partition = records[0].0;
         let is_explained = self.holds > 0 || self.has_hole || self.is_settling;
-        request.is_uncertain |= error.kind() == Lost || error.is_in_part();
+        request.is_uncertain |= error.is_maybe_written();
         match error.kind() {
             Throttled | Unavailable | NoSpace | Lost => {
                 self.hold = Some(Instant::now() + options.pause(self.holds));

@@ -7,6 +7,7 @@
 #include "esk/cli/random.h"
 #include "esk/cli/timestamp.h"
 #include "esk/commands/produce/produce_private.h"
+#include "esk/http/refusal.h"
 #include "model/limits.h"
 
 #include <inttypes.h>
@@ -137,11 +138,10 @@ static int64_t number_after(const char *text, const char *words) {
 /* Reads the partition's expected sequence from a "sequence too low" error into known_below. Listing
  * a producer's sequences would require an admin key. Returns whether known_below advanced. */
 static bool learn_from_refusal(struct eski_produce_state *producer) {
-    struct esk_error refusal;
-    esk_retry_refusal(&producer->retry, &refusal);
+    const struct esk_error refusal = esk_http_refusal_of(producer->session).error;
     int64_t partition = number_after(refusal.text, ", partition ");
     int64_t expected = number_after(refusal.text, " expects ");
-    if (!strstr(refusal.text, "sequence too low") || partition < 0 ||
+    if (refusal.code != ESK_ERR_SEQUENCE_TOO_LOW || partition < 0 ||
         partition >= ESK_TOPIC_PARTITIONS_MAX ||
         expected <= producer->destinations[partition].known_below) {
         return false;

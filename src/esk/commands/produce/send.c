@@ -4,7 +4,9 @@
 #include "esk/cli/binary.h"
 #include "esk/cli/interrupt.h"
 #include "esk/commands/produce/produce_private.h"
+#include "esk/http/refusal.h"
 #include "model/limits.h"
+#include "wire/es01/protocol.h"
 
 #include <esker/records.h>
 #include <inttypes.h>
@@ -135,14 +137,19 @@ static int send_binary(struct eski_produce_state *producer) {
     };
     struct esk_client_error error;
     enum esk_client_code result;
+    enum esk_es01_written stored;
     esk_retry_reset(retry);
     do {
         result = producer->request.is_conditional
                      ? esk_client_append(producer->binary, &append, written, NULL, &error)
                      : esk_client_produce(producer->binary, producer->topic, records, count,
                                           written, &error);
-        retry->is_in_doubt |= result == ESK_CLIENT_LOST || result == ESK_CLIENT_TIMEOUT;
+        stored = result == ESK_CLIENT_OK ? ESK_ES01_WRITTEN_NOTHING
+                                         : esk_es01_error_written(esk_slice_text(error.text));
+        retry->is_in_doubt |= result == ESK_CLIENT_LOST || result == ESK_CLIENT_TIMEOUT ||
+                              stored != ESK_ES01_WRITTEN_NOTHING;
     } while (result != ESK_CLIENT_OK && esk_client_code_retriable(result) &&
+             (stored != ESK_ES01_WRITTEN_IN_PART || retry->is_idempotent) &&
              esk_retry_pause(retry, error.text, 0));
     for (size_t i = 0; i < count && result == ESK_CLIENT_OK; i++) {
         count_result(producer, written[i].partition, written[i].offset);
@@ -203,8 +210,7 @@ static int send_http(struct eski_produce_state *producer) {
         free(path);
     } while (code == ESK_EXIT_DONE && eski_produce_adjust_for_retry(producer));
     if (code == ESK_EXIT_DONE && session->client.answer.status / 100 == 4) {
-        struct esk_error refusal;
-        esk_retry_refusal(&producer->retry, &refusal);
+        struct esk_error refusal = esk_http_refusal_of(session).error;
         if (name_line(producer, refusal.text, sizeof refusal.text)) {
             return esk_print_error(ESK_EXIT_FAILED, "the broker answered %d: %s",
                                    session->client.answer.status, refusal.text);
@@ -231,7 +237,7 @@ int eski_produce_send(struct eski_produce_state *producer) {
     if (code != ESK_EXIT_DONE && producer->request.is_conditional) {
         return is_in_doubt
                    ? esk_print_error(
-                         code, "an earlier attempt got no response, and may have been written")
+                         code, "the result of an attempt is unknown, so it may have been written")
                    : code;
     }
     if (code != ESK_EXIT_DONE) {

@@ -68,7 +68,7 @@ uint64_t eski_body_bytes_max(const struct esk_request *request) {
 }
 
 static void route_authenticated(struct esk_request *request, const struct esk_http_head *head) {
-    if (is_guarded(request)) {
+    if (is_guarded(request) || is_unknown_call(request)) {
         esk_connection_set_user(request->connection, esk_caller_name(&request->caller));
     }
     uint64_t limit = eski_body_bytes_max(request);
@@ -173,6 +173,7 @@ static bool reads_catalogue(const struct esk_route *route) {
         [ESK_OPERATION_READY_PARTITIONS] = true, [ESK_OPERATION_MAY_STOP_PARTITIONS] = true,
         [ESK_OPERATION_CONNECTION_LIST] = true,  [ESK_OPERATION_DIAGNOSTICS] = true,
         [ESK_OPERATION_LOG_LEVEL_GET] = true,    [ESK_OPERATION_TRACE] = true,
+        [ESK_OPERATION_CLIENT_LIST] = true,
     };
     return (route->method == ESK_HTTP_GET || route->access == ESK_ACCESS_READ) &&
            route->access != ESK_ACCESS_NONE && !is_about_node[route->operation];
@@ -315,12 +316,14 @@ static void refuse_without_route(struct esk_request *request) {
         esk_respond_error_text(request, ESK_ERR_METHOD, "method not allowed; allowed: %s%s%s",
                                request->response.allow, advice, route);
     } else {
+        request->error_resource = "path";
         esk_respond_error_text(request, ESK_ERR_NOT_FOUND, "no such path%s%s", advice, route);
     }
 }
 
 void eski_request_dispatch(struct esk_request *request, struct esk_slice body) {
     const struct esk_route *route = request->route;
+    request->body_bytes = request->body_bytes > 0 ? request->body_bytes : body.size;
     if (request->refusal) {
         esk_respond_error(request, request->refusal, &request->error);
         return;

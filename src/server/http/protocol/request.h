@@ -77,6 +77,7 @@ struct esk_request {
     /* While a token is checked, the head's bytes, from which routing continues afterwards. */
     struct esk_slice head_text;
     bool is_logging_in;
+    bool is_challenged; /* The request has no credentials, and the response asks for a password. */
     struct esk_caller caller;
     /* The decoded names that the request was authorized for, and the ACLs' version at that time.
      * `topic` may also be a schema subject. */
@@ -102,6 +103,8 @@ struct esk_request {
     /* Continues after decompression. */
     void (*decompressed)(struct esk_request *request, struct esk_slice body);
     uint64_t content_length;
+    uint64_t body_bytes;   /* The size of the complete body, before decompression. */
+    uint32_t record_count; /* The records that a produce has parsed, for the client's account. */
     struct esk_http_chunks *chunks;
     struct esk_buffer body;  /* The bytes collected so far, followed by padding. */
     struct esk_slice source; /* The body's JSON text; valid only while `read` runs. */
@@ -117,6 +120,9 @@ struct esk_request {
 
     /* The following members hold the response. */
     struct esk_http_response response;
+    /* The next two members add to an error response; see esk_error_write_code. */
+    bool is_written_in_part;
+    const char *error_resource;
     bool is_head_sent;
     bool is_sent; /* The whole response is in the output queue. */
     esk_request_fill fill;
@@ -174,6 +180,8 @@ enum esk_err esk_request_authorize_again(struct esk_request *request, struct esk
 /* Makes a revocation of the caller's key wake the connection, which then cancels a waiting
  * request. */
 void esk_request_watch_key(struct esk_request *request);
+/* Counts an error in the client's account. esk_respond_error does so by itself. */
+void esk_request_count_error(struct esk_request *request, enum esk_err err, const char *text);
 /* Returns the HTTP server's options. */
 const struct esk_http_options *esk_request_options(const struct esk_request *request);
 /* Runs the mail in the compute pool, where the callers take turns. */

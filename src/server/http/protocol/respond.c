@@ -111,6 +111,25 @@ void esk_request_log_internal(struct esk_request *request, enum esk_err err, con
             esk_field_text("operation", esk_operation_names[operation]));
 }
 
+void esk_error_write_code(struct esk_json_writer *writer, const struct esk_request *request,
+                          enum esk_err err) {
+    bool is_internal = esk_err_http_status(err) == 500;
+    bool may_write = request->route != NULL && request->route->method != ESK_HTTP_GET;
+    bool is_unknown = is_internal || err == ESK_ERR_OUTCOME_UNKNOWN || err == ESK_ERR_AGAIN;
+    esk_json_write_key(writer, "code");
+    esk_json_write_text(writer, esk_err_name(is_internal ? ESK_ERR_INTERNAL : err));
+    esk_json_write_key(writer, "maybe_written");
+    esk_json_write_bool(writer, request->is_written_in_part || (may_write && is_unknown));
+    if (request->is_written_in_part) {
+        esk_json_write_key(writer, "written_in_part");
+        esk_json_write_bool(writer, true);
+    }
+    if (request->error_resource != NULL) {
+        esk_json_write_key(writer, "resource");
+        esk_json_write_text(writer, request->error_resource);
+    }
+}
+
 static void fail(struct esk_request *request, enum esk_err err, const char *text) {
     char visible[40];
     int status = esk_err_http_status(err);
@@ -129,6 +148,7 @@ static void fail(struct esk_request *request, enum esk_err err, const char *text
     esk_refusal_record(&request->shard->refusals, &refusal,
                        esk_loop_now_ns(esk_broker_shard_loop(request->broker)),
                        request->shard->http->options.log);
+    esk_request_count_error(request, err, refusal.text);
     /* A fill function may report the error, in which case the response restarts. */
     ESK_ASSERT(!request->is_head_sent);
     request->state = ESK_REQUEST_RUNNING;
@@ -139,6 +159,7 @@ static void fail(struct esk_request *request, enum esk_err err, const char *text
     esk_json_write_key(&writer, "error");
     text = text && *text ? text : esk_err_meaning(err);
     esk_json_write_text(&writer, text);
+    esk_error_write_code(&writer, request, err);
     if (request->route ? esk_route_is_registry(request->route) || request->is_registry_client
                        : eski_path_is_registry(request->path)) {
         esk_registry_write_error(&writer, status, text);
@@ -283,6 +304,7 @@ bool eski_answer_continue(struct esk_request *request) {
     if (out->size == 0 && !is_last) {
         return false;
     }
+    eski_account_records(request, out->size);
     if (is_last && ends_in_line_feed(request)) {
         esk_buffer_u8(out, '\n');
     }

@@ -18,6 +18,10 @@ void esk_respond_error(struct esk_request *request, enum esk_err err,
                        const struct esk_error *error);
 void esk_respond_error_text(struct esk_request *request, enum esk_err err, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/* Writes the members of an error response that programs read: `code`, `maybe_written` and, if
+ * request->error_resource is set, `resource`. esk_respond_error does so by itself. */
+void esk_error_write_code(struct esk_json_writer *writer, const struct esk_request *request,
+                          enum esk_err err);
 /* Logs an internal error under a new id, and writes the message for the client to `visible`. */
 void esk_request_log_internal(struct esk_request *request, enum esk_err err, const char *text,
                               char visible[40]);

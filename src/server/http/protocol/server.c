@@ -23,15 +23,16 @@
 /* The most pipelined requests served on one connection in a loop iteration. */
 #define REQUESTS_PER_ITERATION 16
 
-#define PLAIN_ANSWER "{\"error\":\"this port speaks TLS: use https\"}"
+#define PLAIN_ANSWER                                                                               \
+    "{\"error\":\"this port speaks TLS: use https\",\"code\":\"INVALID\",\"maybe_written\":false}"
 #define PLAIN_HEAD                                                                                 \
-    "HTTP/1.1 400 Bad Request\r\nContent-Type: application/json\r\nContent-Length: 43\r\n"         \
+    "HTTP/1.1 400 Bad Request\r\nContent-Type: application/json\r\nContent-Length: 82\r\n"         \
     "Connection: close\r\n"
 static const char answer_without_tls[] = PLAIN_HEAD "\r\n" PLAIN_ANSWER;
 /* Used when CORS origins are configured. The request is not parsed, so any origin is allowed. */
 static const char answer_to_pages_without_tls[] =
     PLAIN_HEAD "Access-Control-Allow-Origin: *\r\n\r\n" PLAIN_ANSWER;
-_Static_assert(sizeof PLAIN_ANSWER - 1 == 43, "the Content-Length above");
+_Static_assert(sizeof PLAIN_ANSWER - 1 == 82, "the Content-Length above");
 
 static char head_mark; /* Its address is the connection's data while a head is incomplete. */
 

@@ -63,6 +63,9 @@ struct esk_http {
 /* metrics.c */
 void eski_metrics_register(struct eski_http_shard *shard);
 
+/* accounting.c: counts the records of a successful request, before each piece of its response. */
+void eski_account_records(struct esk_request *request, size_t piece_bytes);
+
 /* audit.c */
 /* Writes an audit log line if the answered request is an administrative action, or was
  * refused by the authorizer. */

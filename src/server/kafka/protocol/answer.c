@@ -42,6 +42,12 @@ static void end_call(struct eski_kafka_request *request) {
     if (request->is_forbidden && !request->has_audited_refusal) {
         eski_kafka_audit_refusal(request);
     }
+    if (request->close_reason.size > 0 && !request->has_counted_error) {
+        enum esk_err err = request->is_failed ? ESK_ERR_INVALID : ESK_ERR_UNAVAILABLE;
+        eski_kafka_count_disconnect(client, request->first_err != ESK_OK ? request->first_err : err,
+                                    shard->kafka->by_key[request->key]->name,
+                                    (const char *)request->close_reason.data);
+    }
     esk_permit_release(&request->permit);
     request->is_ended = true;
     request->call.expedite = NULL;
@@ -81,6 +87,15 @@ static void seal_answer(struct eski_kafka_request *request, const void *response
     eski_kafka_trace_response(request, response, false);
 }
 
+static void count_errors(struct eski_kafka_request *request, const struct esk_kafka_layout *layout,
+                         const void *response) {
+    struct eski_kafka_errors errors;
+    eski_kafka_errors_find(request, layout, response, &errors);
+    if (errors.count > 0) {
+        eski_kafka_errors_count(request, &errors);
+    }
+}
+
 static void encode_answer(struct eski_kafka_request *request, const void *response) {
     struct esk_buffer *answer = &request->answer;
     struct esk_error error;
@@ -88,10 +103,13 @@ static void encode_answer(struct eski_kafka_request *request, const void *respon
         const struct esk_slice *token = response;
         esk_buffer_u32(answer, 0);
         esk_buffer_append(answer, token->data, token->size);
-    } else if (esk_kafka_encode(eski_kafka_write_head(request, answer), response, answer, &error) !=
-               ESK_OK) {
-        give_up(request, &error);
-        return;
+    } else {
+        const struct esk_kafka_layout *layout = eski_kafka_write_head(request, answer);
+        if (esk_kafka_encode(layout, response, answer, &error) != ESK_OK) {
+            give_up(request, &error);
+            return;
+        }
+        count_errors(request, layout, response);
     }
     seal_answer(request, response);
 }
@@ -113,6 +131,7 @@ struct long_answer {
     struct esk_buffer bytes;
     enum esk_err err;
     struct esk_error error;
+    struct eski_kafka_errors errors; /* Those that the response reports. */
 };
 
 static void send_long_answer(struct esk_mail *mail) {
@@ -122,6 +141,7 @@ static void send_long_answer(struct esk_mail *mail) {
     request->answer = answer->bytes;
     eski_kafka_audit_answer(request, answer->response);
     if (answer->err == ESK_OK) {
+        eski_kafka_errors_count(request, &answer->errors);
         seal_answer(request, answer->response);
     } else {
         give_up(request, &answer->error);
@@ -133,8 +153,9 @@ static void encode_long_answer(struct esk_mail *mail) {
     struct long_answer *answer = ESK_CONTAINER(mail, struct long_answer, mail);
     struct eski_kafka_request *request = answer->request;
     answer->response = answer->build(&request->call);
-    answer->err = esk_kafka_encode(eski_kafka_write_head(request, &answer->bytes), answer->response,
-                                   &answer->bytes, &answer->error);
+    const struct esk_kafka_layout *layout = eski_kafka_write_head(request, &answer->bytes);
+    answer->err = esk_kafka_encode(layout, answer->response, &answer->bytes, &answer->error);
+    eski_kafka_errors_find(request, layout, answer->response, &answer->errors);
     mail->run = send_long_answer;
     esk_post(&request->client->shard->loop->executor, mail);
 }
@@ -167,8 +188,9 @@ void esk_kafka_send_records(struct esk_kafka_call *call, const void *response,
     esk_kafka_pieces_init(&pieces, 1);
     (void)esk_buffer_grow(&pieces.bytes, PIECES_BYTES_FIRST);
     (void)esk_buffer_grow(&pieces.pieces, PIECES_BYTES_FIRST);
-    if (esk_kafka_encode_pieces(eski_kafka_write_head(request, head), response, &pieces, &error) !=
-        ESK_OK) {
+    const struct esk_kafka_layout *layout = eski_kafka_write_head(request, head);
+    count_errors(request, layout, response);
+    if (esk_kafka_encode_pieces(layout, response, &pieces, &error) != ESK_OK) {
         give_up(request, &error);
     } else if (esk_connection_is_open(connection)) {
         esk_store_u32(head->data, (uint32_t)(head->size - ESKI_KAFKA_SIZE_BYTES + pieces.size));
@@ -193,6 +215,9 @@ int16_t esk_kafka_fail(struct esk_kafka_call *call, enum esk_err err, const char
     struct eski_kafka_request *request = eski_kafka_request_of(call);
     struct eski_kafka_shard *shard = request->client->shard;
     request->is_forbidden |= err == ESK_ERR_FORBIDDEN;
+    if (err == ESK_ERR_FORBIDDEN && text != NULL && request->forbidden_text.size == 0) {
+        request->forbidden_text = esk_arena_copy(&call->arena, esk_slice_text(text));
+    }
     if (err != ESK_OK && !request->is_failed) {
         struct esk_peer peer = esk_connection_peer(call->session->connection);
         const struct esk_refusal refusal = {

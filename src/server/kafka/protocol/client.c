@@ -142,5 +142,10 @@ void esk_kafka_session_admit(struct esk_kafka_session *session, struct esk_calle
 }
 
 void esk_kafka_close_after_response(struct esk_kafka_call *call, const char *reason) {
-    eski_kafka_client_disconnect(eski_kafka_request_of(call)->client, reason);
+    struct eski_kafka_request *request = eski_kafka_request_of(call);
+    if (request->close_reason.size == 0) {
+        request->close_reason =
+            esk_slice_text(esk_arena_text(&call->arena, esk_slice_text(reason)));
+    }
+    eski_kafka_client_disconnect(request->client, reason);
 }

@@ -237,6 +237,7 @@ static void open_frame(struct eski_kafka_client *client) {
     bool is_bare = client->session.bare_handler != NULL;
     struct esk_error error;
     if (input.size >= ESKI_KAFKA_SIZE_BYTES && check_size(client, input.data, &error) != ESK_OK) {
+        eski_kafka_count_disconnect(client, error.code, "none", error.text);
         eski_kafka_client_disconnect(client, error.text);
         return;
     }
@@ -246,6 +247,7 @@ static void open_frame(struct eski_kafka_client *client) {
     int16_t key = (int16_t)(is_bare ? ESKI_KAFKA_BARE_KEY : esk_load_u16(input.data + 4));
     int16_t version = (int16_t)(is_bare ? 0 : esk_load_u16(input.data + 6));
     if (check_api(client, key, version, &error) != ESK_OK) {
+        eski_kafka_count_disconnect(client, error.code, "none", error.text);
         eski_kafka_client_disconnect(client, error.text);
         return;
     }

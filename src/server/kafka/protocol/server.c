@@ -38,8 +38,10 @@ static void on_opened(struct esk_connection *connection) {
     }
     client->is_counted = esk_addresses_enter(shard->kafka->addresses, &peer);
     if (!client->is_counted) {
-        eski_kafka_client_disconnect(
-            client, "its address has too many connections; see --kafka-max-connections-per-ip");
+        static const char reason[] =
+            "its address has too many connections; see --kafka-max-connections-per-ip";
+        eski_kafka_count_disconnect(client, ESK_ERR_POLICY, "none", reason);
+        eski_kafka_client_disconnect(client, reason);
         esk_connection_abort(connection);
     }
 }

@@ -32,6 +32,9 @@ struct eski_kafka_request {
     bool is_audited;        /* The handler has written an audit line. */
     enum esk_err first_err; /* The first error that esk_kafka_fail received. */
     struct esk_slice refused_name;
+    struct esk_slice forbidden_text; /* The authorizer's first message. */
+    struct esk_slice close_reason;   /* See esk_kafka_close_after_response; ends with a NUL. */
+    bool has_counted_error;          /* The client's account has an error of this request. */
     bool is_ended;
     bool overlaps;
     uint64_t started_ns;
@@ -170,6 +173,29 @@ void eski_kafka_dispatch(struct eski_kafka_request *request);
 /* frames.c */
 void eski_kafka_frames_take(struct eski_kafka_client *client);
 void eski_kafka_frames_drop(struct eski_kafka_client *client); /* Discards the incomplete frame. */
+
+/* accounting.c */
+#define ESKI_KAFKA_ERRORS_MAX 32 /* The further errors of one response are not counted. */
+struct eski_kafka_errors {
+    size_t count;
+    struct eski_kafka_error {
+        int16_t code;
+        struct esk_slice topic, group, text;
+        const struct esk_kafka_uuid *topic_id;
+        uint64_t records;
+    } items[ESKI_KAFKA_ERRORS_MAX];
+};
+/* Lists the errors in a response, whose texts they borrow. Any thread may call it. */
+void eski_kafka_errors_find(const struct eski_kafka_request *request,
+                            const struct esk_kafka_layout *layout, const void *response,
+                            struct eski_kafka_errors *errors);
+void eski_kafka_errors_count(struct eski_kafka_request *request,
+                             const struct eski_kafka_errors *errors);
+/* Counts an error that only a disconnect reports. `operation` must be static. */
+void eski_kafka_count_disconnect(struct eski_kafka_client *client, enum esk_err err,
+                                 const char *operation, const char *reason);
+void eski_kafka_count_throttle(struct esk_kafka_call *call, enum esk_quota quota,
+                               uint32_t delay_ms);
 
 /* audit.c: writes the audit line for a request that was refused and has no such line yet. */
 void eski_kafka_audit_refusal(struct eski_kafka_request *request);

@@ -43,10 +43,11 @@ void eski_kafka_throttle_fit_buffer(struct eski_kafka_client *client, struct esk
     }
 }
 
-static int32_t mute(struct esk_kafka_call *call, uint32_t delay_ms) {
+static int32_t mute(struct esk_kafka_call *call, enum esk_quota quota, uint32_t delay_ms) {
     struct eski_kafka_client *client = eski_kafka_request_of(call)->client;
     struct esk_loop *loop = client->shard->loop;
     if (delay_ms > 0) {
+        eski_kafka_count_throttle(call, quota, delay_ms);
         client->is_throttled = true;
         esk_timer_start(loop, &client->throttle,
                         esk_loop_now_ns(loop) + (uint64_t)delay_ms * ESK_NS_PER_MS);
@@ -55,7 +56,8 @@ static int32_t mute(struct esk_kafka_call *call, uint32_t delay_ms) {
 }
 
 int32_t esk_kafka_throttle_produce(struct esk_kafka_call *call, uint64_t bytes) {
-    return mute(call, esk_client_quota_produce(call->broker, call->caller, call->client_id, bytes));
+    return mute(call, ESK_QUOTA_PRODUCE,
+                esk_client_quota_produce(call->broker, call->caller, call->client_id, bytes));
 }
 
 bool esk_kafka_reserve_fetch(struct esk_kafka_call *call, int32_t *throttle_ms) {
@@ -65,7 +67,8 @@ bool esk_kafka_reserve_fetch(struct esk_kafka_call *call, int32_t *throttle_ms) 
         return false;
     }
     *throttle_ms =
-        mute(call, esk_client_quota_reserve(call->broker, call->caller, call->client_id, fetches));
+        mute(call, ESK_QUOTA_CONSUME,
+             esk_client_quota_reserve(call->broker, call->caller, call->client_id, fetches));
     return *throttle_ms == 0;
 }
 
@@ -78,6 +81,6 @@ bool esk_kafka_settle_fetch(struct esk_kafka_call *call, struct esk_fetch_yield 
     yield.bytes = is_late ? 0 : yield.bytes;
     bool is_charged = esk_client_quota_settle(call->broker, call->caller, call->client_id, fetches,
                                               yield, &delay_ms);
-    *throttle_ms = mute(call, delay_ms);
+    *throttle_ms = mute(call, ESK_QUOTA_CONSUME, delay_ms);
     return is_charged && !is_late;
 }

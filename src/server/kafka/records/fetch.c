@@ -13,6 +13,7 @@
 #include "broker/core/memory.h"
 #include "broker/metadata/replica_set.h"
 #include "server/connection/connection.h"
+#include "server/kafka/protocol/accounting.h"
 #include "server/kafka/protocol/isolation.h"
 #include "server/kafka/protocol/nodes.h"
 #include "server/kafka/records/fetch_session_private.h"
@@ -356,6 +357,7 @@ static void answer_fetch(struct esk_kafka_call *call) {
         rotate_entries(fetch);
     }
     esk_kafka_charge_records(call, held_bytes);
+    esk_kafka_count_fetched(call, &response);
     esk_kafka_send_records(call, &response, send_item);
     end_fetch(fetch);
     esk_kafka_answer(call, NULL);

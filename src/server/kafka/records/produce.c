@@ -14,7 +14,9 @@
 #include "broker/access/quotas.h"
 #include "broker/metadata/split_keys.h"
 #include "broker/produce/append.h"
+#include "server/connection/account.h"
 #include "server/connection/connection.h"
+#include "server/kafka/protocol/accounting.h"
 #include "server/kafka/protocol/nodes.h"
 #include "server/kafka/protocol/server.h"
 #include "server/kafka/protocol/steps.h"
@@ -42,6 +44,7 @@
 
 struct part {
     struct part *next;
+    struct esk_slice topic;
     struct eski_batch_validation validation;
     struct eski_batch_order order;
     struct esk_append append;
@@ -50,6 +53,7 @@ struct part {
 struct produce {
     struct esk_kafka_produce_response response;
     struct esk_kafka_produce_response_topic_produce_response *topics; /* Those of the response. */
+    uint32_t **record_counts; /* Those that the batches claim, by topic and partition. */
     int16_t acks;
     bool has_failure;
     bool may_wait;
@@ -76,6 +80,7 @@ static void answer_produce(struct esk_kafka_call *call) {
     esk_send_pattern_answer(&call->session->produces, now_ns(call));
     if (produce->has_failure) {
         (void)esk_kafka_fail(call, ESK_ERR_INVALID, NULL);
+        esk_kafka_count_refused_batches(call, &produce->response, produce->record_counts);
         eski_batch_order_limit(call);
     }
     /* With acks=0, only a disconnect can signal the error. */
@@ -143,6 +148,8 @@ static void on_appended(struct esk_append *append, enum esk_err err) {
     if (err == ESK_OK) {
         validation->result->base_offset = (int64_t)append->base_offset;
         eski_batch_order_written(validation->call, part->order);
+        esk_connection_count_topic(validation->call->session->connection, part->topic,
+                                   ESK_ACCOUNT_PRODUCED, validation->records.size);
     } else {
         validation->result->error_code = eski_kafka_partition_code(validation->call, err);
         validation->result->error_message = esk_slice_text(esk_err_meaning(err));
@@ -372,6 +379,7 @@ static int16_t add_part(const struct eski_batch_validation *validation,
     struct part *part = esk_kafka_alloc(call, 1, sizeof *part);
     part->validation = *validation;
     part->order = order;
+    part->topic = topic->name;
     part->validation.partition_count = topic->partition_count;
     part->validation.schemas =
         esk_schema_validator_acquire(call->broker, topic->name, &topic->config);
@@ -380,6 +388,14 @@ static int16_t add_part(const struct eski_batch_validation *validation,
     produce->part_count++;
     produce->end = &part->next;
     return ESK_KAFKA_ERR_NONE;
+}
+
+/* Returns 0 for bytes that are no batch. */
+static uint32_t claimed_record_count(struct esk_slice records) {
+    return records.size >= ESK_BATCH_HEADER_BYTES &&
+                   records.data[ESK_BATCH_AT_MAGIC] == ESK_BATCH_MAGIC
+               ? esk_load_u32(records.data + ESK_BATCH_HEADER_BYTES - 4) & INT32_MAX
+               : 0;
 }
 
 static void add_topic(void *context, int32_t index) {
@@ -401,12 +417,15 @@ static void add_topic(void *context, int32_t index) {
     if (code == ESK_KAFKA_ERR_NONE) {
         validation.config = memcpy(esk_arena_alloc(&call->arena, sizeof topic.config),
                                    &topic.config, sizeof topic.config);
+        topic.name = esk_arena_copy(&call->arena, topic.name);
     }
     struct esk_slice name_or_id =
         call->version >= ESKI_KAFKA_TOPIC_ID_VERSION
             ? esk_slice(data->topic_id.bytes, sizeof(data->topic_id.bytes))
             : data->name;
-    answer->name = esk_arena_copy(&call->arena, data->name);
+    answer->name =
+        code == ESK_KAFKA_ERR_NONE ? topic.name : esk_arena_copy(&call->arena, data->name);
+    ESK_KAFKA_NEW(call, produce->record_counts[index], data->partition_data.count);
     answer->topic_id = data->topic_id;
     answer->partition_responses.count = data->partition_data.count;
     answer->partition_responses.items =
@@ -422,6 +441,7 @@ static void add_topic(void *context, int32_t index) {
         };
         validation.records = data->partition_data.items[i].records;
         produce->received_bytes += validation.records.size;
+        produce->record_counts[index][i] = claimed_record_count(validation.records);
         const struct eski_batch_order order =
             eski_batch_order_of(name_or_id, validation.result->index, validation.records);
         if (code == ESK_KAFKA_ERR_NONE) {
@@ -463,6 +483,7 @@ void esk_kafka_produce(struct esk_kafka_call *call) {
     produce->end = &produce->parts;
     produce->response.responses.count = count;
     produce->response.responses.items = ESK_KAFKA_NEW(call, produce->topics, count);
+    ESK_KAFKA_NEW(call, produce->record_counts, count);
     if (count == 1) { /* The usual request needs no state for steps. */
         add_topic(call, 0);
         on_topics_added(call);

@@ -4,6 +4,8 @@
  * records unless it is smaller as stored (broker/queues/delivery.c). */
 #include "server/kafka/shares/exchange_private.h"
 
+#include "server/kafka/protocol/accounting.h"
+
 typedef struct esk_kafka_share_fetch_response_partition_data response_partition;
 
 struct share_fetch {
@@ -80,6 +82,7 @@ static void answer_share_fetch(struct share_fetch *fetch) {
             topic->topic_id = row->topic_partition.topic;
             topic->partitions.items = data;
         }
+        esk_kafka_count_consumed(call, esk_slice(NULL, 0), &topic->topic_id, data->records.size);
         topic->partitions.count++;
         data++;
     }

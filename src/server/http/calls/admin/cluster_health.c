@@ -108,6 +108,7 @@ static void respond_with_verdict(struct esk_health_query *query) {
         eski_write_text(&writer, "error",
                         health->status == ESK_HEALTH_DEGRADED ? "the cluster is degraded"
                                                               : "the cluster is unavailable");
+        esk_error_write_code(&writer, call->request, ESK_ERR_UNAVAILABLE);
     }
     write_members(&writer, query);
     esk_json_close_object(&writer);

@@ -230,6 +230,7 @@ static void moved(struct esk_group_seek *seek, enum esk_err err) {
     struct esk_request *request = ESK_CONTAINER(seek, struct seek_call, seek)->request;
     request->clean = clean_seek;
     if (err) {
+        request->error_resource = seek->lacks_group ? "group" : NULL;
         esk_respond_error(request, err, &seek->error);
     } else {
         for (size_t i = 0; i < seek->move_count; i++) {

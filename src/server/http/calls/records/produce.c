@@ -279,7 +279,7 @@ static enum esk_err read_records(struct location *location, const struct esk_jso
     if (!produce->records) {
         return esk_request_out_of_memory(location->error);
     }
-    produce->record_count = (uint32_t)count;
+    produce->record_count = location->request->record_count = (uint32_t)count;
     struct esk_json_iterator iterator = esk_json_each(array);
     struct esk_slice sources = {0};
     if (location->is_json) {
@@ -443,6 +443,8 @@ static void respond_mismatch(struct esk_request *request, const struct esk_produ
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
     eski_write_text(&writer, "error", produce->error.text);
+    esk_error_write_code(&writer, request, ESK_ERR_OFFSET_MISMATCH);
+    esk_request_count_error(request, ESK_ERR_OFFSET_MISMATCH, produce->error.text);
     eski_write_number(&writer, "end_offset", produce->condition.end_offset);
     esk_json_close_object(&writer);
     esk_respond(request, esk_err_http_status(ESK_ERR_OFFSET_MISMATCH));
@@ -455,6 +457,7 @@ static void produced(struct esk_produce *produce, enum esk_err err) {
         return;
     }
     if (err) {
+        request->is_written_in_part = produce->is_written_in_part;
         request->response.retry_after_s = err == ESK_ERR_THROTTLED ? produce->retry_after_s : 0;
         esk_respond_error(request, err, &produce->error);
         return;

@@ -258,6 +258,8 @@ void eski_tail_write_error(struct esk_request *request, enum esk_err err, struct
     esk_json_open_object(&writer);
     esk_json_write_key(&writer, "error");
     esk_json_write_text(&writer, *text ? text : esk_err_meaning(err));
+    esk_error_write_code(&writer, request, err);
+    esk_request_count_error(request, err, text);
     esk_json_close_object(&writer);
     esk_buffer_append_text(out, "\n\n");
 }

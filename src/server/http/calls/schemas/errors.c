@@ -72,6 +72,12 @@ void eski_registry_fail(struct esk_request *request, int status, int code, const
     esk_json_open_object(&writer);
     esk_json_write_key(&writer, "error");
     esk_json_write_text(&writer, text);
+    enum esk_err err = status == 404   ? ESK_ERR_NOT_FOUND
+                       : status == 409 ? ESK_ERR_CONFLICT
+                                       : ESK_ERR_INVALID;
+    esk_error_write_code(&writer, request, err);
+    /* Unlike other conflicts, an incompatible schema stops a producer until somebody acts. */
+    esk_request_count_error(request, err == ESK_ERR_CONFLICT ? ESK_ERR_INVALID : err, text);
     if (request->is_registry_client) {
         char message[ESK_ERROR_TEXT_BYTES + 512];
         phrase(esk_request_call(request, sizeof(struct eski_schema_call)), code, text, message,

@@ -96,6 +96,7 @@ static void warn_of_size(struct esk_request *request, const struct esk_topic_con
 static void created(struct esk_topic_operation *operation, enum esk_err err) {
     struct esk_request *request = request_of(operation);
     if (err) {
+        request->error_resource = err == ESK_ERR_CONFLICT && operation->is_taken ? "topic" : NULL;
         esk_respond_error(request, err, &operation->error);
         return;
     }

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+// #/clients: the clients of the last 15 minutes, and #/clients/details: the accounts of one client.
+import { isAdmin, nodeLabel, queryText } from './api.js';
+import { h, update } from './dom.js';
+import { count, duration, rate, size } from './format.js';
+import { listPanel } from './list.js';
+import { panel } from './panel.js';
+import { Table } from './table.js';
+import { badge, curlBox, facts, heading, link, soft } from './widgets.js';
+
+const PATH = '/admin/clients';
+const orDash = text => text ?? soft('–');
+const nameOf = client => client.client_id ?? `${client.protocol} client`;
+const keyOf = client => [client.client_id, client.user, client.address, client.protocol].join(' ');
+const linkTo = ({ client_id, user, address }, text) =>
+  link(`/clients/details${queryText({ client_id, user, address })}`, text);
+const bytesColumn = (title, name, unit = '/s') =>
+  ({ title, kind: 'number', sort: name, width: 7, cell: row => size(row[name]) + unit });
+
+/** Only a remedy has commands. An explanation quotes the client, so it stays plain text. */
+const refusalsOf = (client, more) => client.errors.filter(error => !error.transient).map(error =>
+  h('p.notice.warn', h('span', error.explanation, ' ',
+    error.remedy.split('`').map((part, index) => index % 2 ? h('code', part) : part), ' ', more)));
+
+const omissions = ({ truncated, nodes_missed }) => [
+  truncated && h('p.notice.warn', 'There are more clients than this page shows.'),
+  nodes_missed.map(node => h('p.notice.warn',
+    `The clients of ${nodeLabel(node)} are missing: `,
+    'it is down, or the cluster is being upgraded.')),
+];
+
+/** Notices about the clients that a `topic` or a `group` has refused. Only admins see them. */
+export function refusedClients(page, query) {
+  if (!isAdmin()) return null;
+  const notices = h('div');
+  const show = ({ clients }) =>
+    update(notices, clients.map(client => refusalsOf(client, linkTo(client, 'Show the client'))));
+  panel(page, { request: { path: PATH, query: { ...query, limit: 5 } }, show, polls: true });
+  return notices;
+}
+
+export function clientsPage(page) {
+  const notices = h('div');
+  const list = listPanel(page, {
+    label: 'Clients',
+    request: { path: PATH, query: { limit: 1000 } },
+    polls: true,
+    rowsOf(answer) {
+      update(notices, omissions(answer));
+      return answer.clients;
+    },
+    columns: [
+      { title: 'Client id', kind: 'main', sort: 'client_id',
+        cell: row => linkTo(row, nameOf(row)) },
+      { title: 'User', sort: 'user', cell: row => orDash(row.user) },
+      { title: 'Address', sort: 'address', cell: row => row.address },
+      { title: 'Software', kind: 'minor', cell: row => orDash(row.software) },
+      { title: 'Requests', kind: 'number minor', sort: 'requests_per_sec', width: 6,
+        cell: row => rate(row.requests_per_sec) },
+      bytesColumn('In', 'bytes_received_per_sec'),
+      bytesColumn('Out', 'bytes_sent_per_sec'),
+      { title: 'Throttled', kind: 'number', sort: 'throttled_ms', width: 6,
+        cell: row => row.throttled_ms ? duration(row.throttled_ms) : soft('–') },
+      { title: 'Refusals', kind: 'number', sort: 'refusals', width: 6,
+        cell: row => row.refusals ? badge('warn', count(row.refusals)) : soft('–') },
+    ],
+    keyOf,
+    textOf: row => `${keyOf(row)} ${row.software ?? ''}`,
+    sort: '-refusals',
+    empty: () => 'No client was active in the last 15 minutes.',
+  });
+  return [heading('Clients'), notices, list];
+}
+
+const TOPIC_COLUMNS = [
+  { title: 'Topic', kind: 'main', sort: 'topic', cell: row => row.topic },
+  bytesColumn('Producing', 'bytes_produced_per_sec'),
+  bytesColumn('Consuming', 'bytes_consumed_per_sec'),
+  bytesColumn('Produced', 'bytes_produced', ''),
+  bytesColumn('Consumed', 'bytes_consumed', ''),
+];
+const ERROR_COLUMNS = [
+  { title: 'Error', kind: 'main', sort: 'kind', cell: row => row.kind },
+  { title: 'Operation', kind: 'minor', cell: row => row.operation },
+  { title: 'Topic', sort: 'topic', cell: row => orDash(row.topic) },
+  { title: 'Group', sort: 'group', cell: row => orDash(row.group) },
+  { title: 'Count', kind: 'number', sort: 'count', cell: row => count(row.count) },
+  { title: 'Last', kind: 'number', sort: 'last_ms', cell: row => `${duration(row.last_ms)} ago` },
+];
+
+export function clientPage(page) {
+  const { client_id, user, address } = page.query;
+  const request = { path: PATH, query: { client_id, user, address, details: 1 } };
+  const summary = h('div');
+  const topics = new Table(page,
+    { label: 'Topics', columns: TOPIC_COLUMNS, keyOf: row => row.topic });
+  const errors = new Table(page, { label: 'Errors', columns: ERROR_COLUMNS,
+    keyOf: row => [row.kind, row.topic, row.group, row.transient].join(' ') });
+
+  function show(answer) {
+    // A URL cannot ask for the clients that have no id or no user.
+    const found = answer.clients.filter(client => (client_id || !client.client_id)
+      && (user || !client.user));
+    update(summary, omissions(answer),
+      !found.length && h('p.empty', 'This client was not active in the last 15 minutes.'),
+      found.map(client => [
+        h('div.card', facts({ User: client.user, Address: client.address, Protocol: client.protocol,
+          Software: client.software, Requests: rate(client.requests_per_sec),
+          In: `${size(client.bytes_received_per_sec)}/s`,
+          Out: `${size(client.bytes_sent_per_sec)}/s`, Idle: duration(client.idle_ms) })),
+        client.throttling && h('p.notice.warn', client.throttling), refusalsOf(client)]));
+    topics.show(found.flatMap(client => client.topics), { empty: 'The client moved no records.' });
+    errors.show(found.flatMap(client => client.errors), { empty: 'The client had no errors.' });
+  }
+
+  return [heading(client_id ?? 'Client without an id'),
+    panel(page, { request, show, polls: true }, summary, h('h2', 'Topics'), topics.node,
+      h('h2', 'Errors'), errors.node, curlBox({}, request))];
+}

@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Counts an account's errors by kind, topic and group, and logs those that last. */
+#include "broker/report/clients/table_private.h"
+#include "observe/log.h"
+
+#include <stdlib.h>
+
+/* The most errors that an account lists with their own topic and group. Transient errors have
+ * their own limit, so that an election in many topics does not hide a refusal. */
+#define NAMED_ERRORS_MAX 16
+#define LOG_INTERVAL_NS ESK_NS_PER_S
+
+void eski_client_errors_expire(struct esk_account *account, uint64_t oldest_ns) {
+    for (struct eski_client_error **at = &account->errors; *at != NULL;) {
+        struct eski_client_error *entry = *at;
+        if (entry->last_ns < oldest_ns) {
+            *at = entry->next;
+            account->table->bytes -= sizeof *entry;
+            free(entry);
+        } else {
+            at = &entry->next;
+        }
+    }
+}
+
+static bool contains(struct esk_slice text, const char *words) {
+    return memmem(text.data, text.size, words, strlen(words)) != NULL;
+}
+
+/* Cuts a message before the first clause that may show a part of a record. Such a clause has a
+ * quotation other than a subject's or a topic's name, or is a schema's reason for refusing. */
+static struct esk_slice without_contents(struct esk_slice text) {
+    size_t kept = 0;
+    for (size_t start = 0; start < text.size; start = kept + 2) {
+        const uint8_t *colon = memmem(text.data + start, text.size - start, ": ", 2);
+        size_t end = colon != NULL ? (size_t)(colon - text.data) : text.size;
+        const struct esk_slice clause = esk_slice(text.data + start, end - start);
+        if (contains(clause, "field '") ||
+            (contains(clause, " '") && !contains(clause, "the subject '") &&
+             !contains(clause, "topic '")) ||
+            (clause.size > 0 && clause.data[0] == '\'')) {
+            break;
+        }
+        kept = end;
+        if (contains(clause, "does not fit schema")) {
+            break;
+        }
+    }
+    return esk_slice(text.data, kept);
+}
+
+/* Returns NULL if the account lacks the entry and has no room for it. */
+static struct eski_client_error *find(struct esk_account *account,
+                                      const struct esk_account_error *error, const char *topic,
+                                      const char *group, size_t count_max) {
+    size_t count = 0;
+    struct eski_client_error *entry = account->errors;
+    for (; entry != NULL; entry = entry->next) {
+        if (entry->is_transient != error->is_transient) {
+            continue;
+        }
+        if (strcmp(entry->kind, error->kind) == 0 && strcmp(entry->topic, topic) == 0 &&
+            strcmp(entry->group, group) == 0) {
+            return entry;
+        }
+        count++;
+    }
+    if (count >= count_max ||
+        !eski_client_table_charge(account->table, sizeof *entry, error->is_transient ? 7 : 8)) {
+        return NULL;
+    }
+    entry = esk_alloc_zeroed(1, sizeof *entry);
+    entry->next = account->errors;
+    entry->kind = error->kind;
+    entry->is_transient = error->is_transient;
+    memcpy(entry->topic, topic, strlen(topic) + 1);
+    memcpy(entry->group, group, strlen(group) + 1);
+    return account->errors = entry;
+}
+
+static void log_if_lasting(const struct esk_account *account, struct eski_client_error *entry) {
+    struct esk_account_table *table = account->table;
+    if (entry->is_transient || entry->is_logged ||
+        entry->streak_count < ESK_ACCOUNT_LASTING_COUNT ||
+        entry->last_ns < entry->streak_ns + ESK_ACCOUNT_LASTING_MS * ESK_NS_PER_MS ||
+        entry->last_ns < table->logged_ns + LOG_INTERVAL_NS) {
+        return;
+    }
+    entry->is_logged = true;
+    table->logged_ns = entry->last_ns;
+    ESK_LOG(table->log, ESK_LOG_WARN, "client-refused", entry->text,
+            esk_field_text("client_id", entry->client_id), esk_field_text("user", account->user),
+            esk_field_text("peer", account->address), esk_field_text("topic", entry->topic),
+            esk_field_text("group", entry->group), esk_field_text("code", entry->kind),
+            esk_field_u64("count", entry->streak_count));
+}
+
+void esk_account_count_error(struct esk_account *account, const char *client_id,
+                             const struct esk_account_error *error, uint64_t now_ns) {
+    char topic[ESKI_CLIENT_NAME_BYTES], group[ESKI_CLIENT_NAME_BYTES];
+    account->active_ns = now_ns;
+    eski_client_errors_expire(account,
+                              now_ns - ESK_MIN(now_ns, ESK_ACCOUNT_WINDOW_MS * ESK_NS_PER_MS));
+    eski_client_keep_text(topic, sizeof topic, error->topic);
+    eski_client_keep_text(group, sizeof group, error->group);
+    struct eski_client_error *entry = find(account, error, topic, group, NAMED_ERRORS_MAX);
+    if (entry == NULL) {
+        entry = find(account, error, topic[0] != '\0' ? ESK_ACCOUNT_OTHERS : "",
+                     group[0] != '\0' ? ESK_ACCOUNT_OTHERS : "", (size_t)2 * NAMED_ERRORS_MAX);
+    }
+    if (entry == NULL) {
+        return;
+    }
+    if (entry->streak_count == 0) {
+        entry->first_ns = entry->streak_ns = now_ns;
+    } else if (now_ns > entry->last_ns + ESK_ACCOUNT_STREAK_GAP_MS * ESK_NS_PER_MS) {
+        entry->streak_ns = now_ns;
+        entry->streak_count = 0;
+        entry->is_logged = false;
+    }
+    entry->streak_count++;
+    entry->last_ns = now_ns;
+    entry->operation = error->operation;
+    eski_series_add(&entry->count, 1, now_ns);
+    eski_series_add(&entry->records, error->records, now_ns);
+    eski_client_keep_text(entry->client_id, sizeof entry->client_id, esk_slice_text(client_id));
+    eski_client_keep_text(entry->text, sizeof entry->text,
+                          error->is_of_write ? without_contents(error->text) : error->text);
+    log_if_lasting(account, entry);
+}

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Lists the clients of all nodes. A listing is an operation as described in broker.h, and cannot
+ * fail. It shows every user, topic and group, so only admins may see the result. */
+#ifndef ESK_BROKER_REPORT_CLIENTS_LISTING_H
+#define ESK_BROKER_REPORT_CLIENTS_LISTING_H
+
+#include "broker/report/clients/rows.h"
+
+/* Returns the memory that the table of one shard may use. */
+uint64_t esk_broker_client_table_bytes(const struct esk_broker_shard *shard);
+
+struct esk_account_listing {
+    struct esk_account_query query;
+    void (*done)(struct esk_account_listing *listing);
+    /* Output; the caller zeroes it first, and frees the arena after `done`. */
+    struct esk_arena arena;
+    struct esk_account_rows clients;
+    /* The nodes whose clients are missing, because they did not respond or because the cluster has
+     * not reached ESK_LEVEL_CLIENT_ACCOUNTS. */
+    struct esk_node_set missed;
+};
+void esk_broker_list_clients(struct esk_broker_shard *shard, struct esk_account_listing *listing);
+
+extern const struct esk_rpc_kind esk_clients_rpc;
+
+#endif

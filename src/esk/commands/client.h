@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What other commands show of the accounts of clients. */
+#ifndef ESK_ESK_COMMANDS_CLIENT_H
+#define ESK_ESK_COMMANDS_CLIENT_H
+
+#include "esk/cli/session.h"
+
+/* Prints the worst clients that were refused for the "topic" or "group" (`kind`) with this name.
+ * Prints nothing if the caller may not see clients, or if the broker is too old. Sends a request,
+ * and so replaces the session's last response. Returns an enum esk_exit. */
+int esk_print_refused_clients(struct esk_session *session, const char *kind, const char *name);
+
+#endif

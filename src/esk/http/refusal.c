@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "esk/http/refusal.h"
+
+#include "wire/es01/protocol.h"
+
+static bool is_true(const struct esk_json_value *root, const char *name) {
+    struct esk_json_value value;
+    return esk_json_find(root, name, &value) && value.type == ESK_JSON_BOOL && value.boolean;
+}
+
+static void read_fields(const struct esk_json_value *root, struct esk_http_refusal *refusal) {
+    static const char *const resources[] = {
+        [ESK_REFUSED_PATH] = "path", [ESK_REFUSED_TOPIC] = "topic", [ESK_REFUSED_GROUP] = "group"};
+    for (int code = 1; code < ESK_ERR_COUNT; code++) {
+        if (esk_slice_equal(esk_json_field_text(root, "code"),
+                            esk_slice_text(esk_err_name((enum esk_err)code)))) {
+            refusal->error.code = (enum esk_err)code;
+        }
+    }
+    for (enum esk_refused_resource i = ESK_REFUSED_PATH; i <= ESK_REFUSED_GROUP; i++) {
+        if (esk_slice_equal(esk_json_field_text(root, "resource"), esk_slice_text(resources[i]))) {
+            refusal->resource = i;
+        }
+    }
+    refusal->is_maybe_written = is_true(root, "maybe_written");
+    refusal->is_written_in_part = is_true(root, "written_in_part");
+}
+
+/* The fallback for a proxy's response, and for the releases before 0.7, whose words are final. */
+static void read_words(int status, struct esk_http_refusal *refusal) {
+    static const struct {
+        const char *words;
+        enum esk_err code;
+        enum esk_refused_resource resource;
+    } known[] = {
+        {"no such path", ESK_ERR_NOT_FOUND, ESK_REFUSED_PATH},
+        {"group '", ESK_ERR_NOT_FOUND, ESK_REFUSED_GROUP},
+        {"' exists", ESK_ERR_CONFLICT, ESK_REFUSED_TOPIC},
+        {"sequence too low", ESK_ERR_SEQUENCE_TOO_LOW, ESK_REFUSED_OTHER},
+    };
+    const struct esk_slice text = esk_slice_text(refusal->error.text);
+    for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
+        if (status == esk_err_http_status(known[i].code) &&
+            strstr(refusal->error.text, known[i].words) != NULL) {
+            refusal->error.code = known[i].code;
+            refusal->resource = known[i].resource;
+        }
+    }
+    enum esk_es01_written written = esk_es01_error_written(text);
+    refusal->is_written_in_part = written == ESK_ES01_WRITTEN_IN_PART;
+    refusal->is_maybe_written =
+        status == 500 || status == 502 || status == 504 || written != ESK_ES01_WRITTEN_NOTHING;
+}
+
+struct esk_http_refusal esk_http_refusal_of(struct esk_session *session) {
+    const struct esk_http_answer *answer = &session->client.answer;
+    struct esk_http_refusal refusal = {0};
+    struct esk_json_value root;
+    if (answer->status < 400) {
+        return refusal;
+    }
+    bool is_json = esk_json_document_parse(session->document, esk_buffer_slice(&answer->body),
+                                           &root, NULL) == ESK_OK &&
+                   root.type == ESK_JSON_OBJECT;
+    const struct esk_slice text = is_json ? esk_json_field_text(&root, "error") : esk_slice("", 0);
+    (void)esk_fail(&refusal.error, ESK_OK, "%.*s", (int)text.size,
+                   text.data ? (const char *)text.data : "");
+    struct esk_json_value flag;
+    if (is_json && esk_json_find(&root, "maybe_written", &flag)) {
+        read_fields(&root, &refusal);
+    } else {
+        read_words(answer->status, &refusal);
+    }
+    return refusal;
+}

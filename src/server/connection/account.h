@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What a protocol server counts in the account of a connection's client (broker/report/clients/
+ * table.h). The client is the one that description.h last described. These functions run in the
+ * connection's loop, also after the connection has closed. */
+#ifndef ESK_SERVER_CONNECTION_ACCOUNT_H
+#define ESK_SERVER_CONNECTION_ACCOUNT_H
+
+#include "broker/report/clients/table.h"
+
+struct esk_connection;
+
+/* Names the user of a failed login, or none if `name` is empty. It counts as the client's user
+ * until the next esk_connection_set_user. */
+void esk_connection_claim_user(struct esk_connection *connection, struct esk_slice name);
+
+void esk_connection_count_topic(struct esk_connection *connection, struct esk_slice topic,
+                                enum esk_account_flow flow, uint64_t bytes);
+void esk_connection_count_throttle(struct esk_connection *connection, uint64_t delay_ms,
+                                   const char *reason);
+void esk_connection_count_error(struct esk_connection *connection,
+                                const struct esk_account_error *error);
+/* Fills in an error of the broker's own kinds. The caller adds the topic and the group. */
+struct esk_account_error esk_account_error_of(enum esk_err err, const char *operation,
+                                              const char *text);
+
+#endif
