@@ -109,7 +109,8 @@ struct esk_submit {
      * (KIP-890). If it does not hold, the submit fails with ESK_ERR_TRANSACTION_STATE. */
     struct esk_verification_guard verification_guard;
     uint64_t owner; /* The owner of the sending API key, shown in producer lists; 0 if none. */
-    /* Whose memory the producer's state counts as: `owner`, or else a hash of Kafka's client id. */
+    /* Whose memory the producer's state counts as: `owner` after a login. Otherwise the high half
+     * is a hash of the client's address, and the low half one of its client id's stem. */
     uint64_t client_id;
     /* On a busy disk, a batch may overtake the batches of other connections. 0 is a connection too.
      */

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The state of Kafka's producers at its memory limit."""
+import socket
+import zlib
+
 import pytest
 
 from harness.kafka import KafkaClient, batch
@@ -38,6 +41,39 @@ def test_active_producers_are_kept_and_the_largest_client_retries(make_broker):
     broker.wait_for_event("limit-reached", limit="kafka_producer_memory")
     broker.wait_for_event("producer-refused", client_id="greedy")
     greedy.close()
+
+
+def connect_from(broker, host, client_id):
+    kafka = KafkaClient(broker.door("kafka"), client_id=client_id)
+    peer = kafka.raw.socket.getpeername()
+    kafka.raw.socket.close()
+    kafka.raw.socket = socket.create_connection(peer, 60, source_address=(host, 0))
+    return kafka
+
+
+OPEN = ("--auth", "required", "--super-users", "User:ANONYMOUS", "--bind-kafka", "none",
+        "--listener", "name=kafka,protocol=kafka,bind=127.0.0.1:0,auth=off")
+
+
+@pytest.mark.parametrize(("options", "name_of", "other"), [
+    ((), "producer-{}".format, ("127.0.0.1", "checkout")),
+    (OPEN, "producer-{}".format, ("127.0.0.2", "producer-1")),
+    ((), lambda number: f"{zlib.crc32(bytes(number)):x}-writer", ("127.0.0.2", "checkout")),
+])
+def test_a_producer_for_each_request_locks_out_no_other_service(make_broker, options, name_of,
+                                                                other):
+    broker = make_broker("--memory", "32MiB", "--shards", "1", *options)
+    (broker.admin() if options else broker.client()).create_topic("t", partitions=100)
+    flood = broker.kafka()
+
+    def is_refused(number):
+        flood.client_id = name_of(number)
+        return write_everywhere(flood, range(100)) == {Errors.KAFKA_STORAGE_ERROR}
+
+    assert any(map(is_refused, range(200)))
+    kafka = connect_from(broker, *other)
+    assert write_everywhere(kafka, range(10)) == {Errors.NONE}
+    kafka.close()
 
 
 def test_restarts_do_not_let_one_client_take_all_room(make_broker):

@@ -18,21 +18,48 @@
 /* A client gets no further states once it holds this many times the free room. The client that
  * holds the most is therefore refused first, and one client alone leaves a tenth to the others. */
 #define HELD_PER_FREE 9
+/* The same for all clients at one address, whose ids may change in ways that no rule recognizes.
+ * One address alone leaves a hundredth to the others. */
+#define HELD_AT_ADDRESS_PER_FREE 99
 /* Whatever is counted against a client without proof, it may hold the free room divided by this. */
 #define FREE_PER_ASSURED 4
 
-/* A user, or without authentication a client id. */
+/* A user, or without a login an application at one address (struct esk_submit). A row of the same
+ * form counts all clients at an address. */
 struct eski_state_client {
     uint64_t id;
     size_t state_count; /* Counts only the states in use. */
 };
+
+static uint64_t address_row_of(uint64_t client_id) {
+    return client_id | UINT32_MAX;
+}
+
+static struct eski_state_client *count_in(struct eski_producer_index *index, uint64_t id) {
+    struct eski_state_client *row = esk_u64_map_get(&index->clients, id);
+    if (row == NULL) {
+        row = esk_alloc_zeroed(1, sizeof(*row));
+        row->id = id;
+        esk_u64_map_put(&index->clients, id, row);
+    }
+    row->state_count++;
+    return row;
+}
+
+static void count_out(struct eski_producer_index *index, uint64_t id) {
+    struct eski_state_client *row = esk_u64_map_get(&index->clients, id);
+    if (--row->state_count == 0) {
+        free(esk_u64_map_remove(&index->clients, id));
+    }
+}
 
 static int64_t time_ms(const struct eski_producers *producers) {
     return producers->index->time_ms != NULL ? producers->index->time_ms(producers) : 0;
 }
 
 static size_t states_max(const struct eski_producer_index *index) {
-    return index->bytes_max == 0 ? SIZE_MAX / HELD_PER_FREE : index->bytes_max / 2 / STATE_BYTES;
+    return index->bytes_max == 0 ? SIZE_MAX / HELD_AT_ADDRESS_PER_FREE
+                                 : index->bytes_max / 2 / STATE_BYTES;
 }
 
 static struct eski_producer_state *first_state(struct eski_producer_index *index,
@@ -49,9 +76,8 @@ static void leave_client(struct eski_producer_state *state) {
         return;
     }
     index->used_state_count--;
-    if (--state->client->state_count == 0) {
-        free(esk_u64_map_remove(&index->clients, state->client->id));
-    }
+    count_out(index, address_row_of(state->client->id));
+    count_out(index, state->client->id);
     state->client = NULL;
 }
 
@@ -70,13 +96,8 @@ void eski_producer_state_touch(struct eski_producer_state *state, uint64_t clien
         return;
     }
     leave_client(state);
-    state->client = esk_u64_map_get(&index->clients, client_id);
-    if (state->client == NULL) {
-        state->client = esk_alloc_zeroed(1, sizeof(*state->client));
-        state->client->id = client_id;
-        esk_u64_map_put(&index->clients, client_id, state->client);
-    }
-    state->client->state_count++;
+    state->client = count_in(index, client_id);
+    (void)count_in(index, address_row_of(client_id));
     index->used_state_count++;
 }
 
@@ -209,7 +230,8 @@ static bool has_client_above(const struct eski_producer_index *index, size_t hel
     size_t position = 0;
     for (void *row; esk_u64_map_next(&index->clients, &position, NULL, &row);) {
         const struct eski_state_client *client = row;
-        if (client->id != 0 && client->state_count > held) {
+        if (client->id != 0 && client->id != address_row_of(client->id) &&
+            client->state_count > held) {
             return true;
         }
     }
@@ -225,7 +247,8 @@ bool eski_producer_state_has_room(struct eski_producer_index *index, uint64_t cl
     size_t unattributed = client_id != 0 ? held_by(index, 0) : 0;
     size_t most = states_max(index);
     size_t room = most > index->used_state_count ? most - index->used_state_count : 0;
-    if (held >= HELD_PER_FREE * room) {
+    if (held >= HELD_PER_FREE * room ||
+        held_by(index, address_row_of(client_id)) >= HELD_AT_ADDRESS_PER_FREE * room) {
         return false;
     }
     return held + unattributed < HELD_PER_FREE * room || held * FREE_PER_ASSURED < room ||

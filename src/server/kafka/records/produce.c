@@ -14,6 +14,7 @@
 #include "broker/access/quotas.h"
 #include "broker/metadata/split_keys.h"
 #include "broker/produce/append.h"
+#include "model/client_id.h"
 #include "server/connection/account.h"
 #include "server/connection/connection.h"
 #include "server/kafka/protocol/accounting.h"
@@ -181,11 +182,20 @@ static void on_appended(struct esk_append *append, enum esk_err err) {
     }
 }
 
+/* Returns whose share of the memory for producers the call uses; see struct esk_submit. */
+static uint64_t memory_holder(const struct esk_kafka_call *call) {
+    const struct esk_caller *caller = call->caller;
+    if (caller->owner != 0 && caller->source != ESK_PRINCIPAL_ANONYMOUS) {
+        return caller->owner;
+    }
+    const struct esk_slice stem = esk_client_id_stem(call->client_id);
+    return esk_hash64(caller->address, sizeof caller->address) << 32 |
+           (uint32_t)esk_hash64(stem.data, stem.size);
+}
+
 static void append_parts(struct esk_kafka_call *call) {
     struct produce *produce = call->state;
-    uint64_t client_id = call->caller->owner != 0
-                             ? call->caller->owner
-                             : esk_hash64(call->client_id.data, call->client_id.size);
+    uint64_t client_id = memory_holder(call);
     for (struct part *part = produce->parts; part != NULL; part = part->next) {
         if (part->validation.batch == NULL) {
             produce->has_failure = true;
