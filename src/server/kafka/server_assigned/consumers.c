@@ -17,20 +17,35 @@ typedef struct esk_kafka_consumer_group_describe_response_described_group shown_
 
 /* --- ConsumerGroupHeartbeat --- */
 
+/* Checks the names to which the member has subscribed earlier. A topic that it may no longer
+ * describe is taken from it, so no Fetch would report the loss. */
+static struct eski_outcome check_stored_names(struct esk_kafka_call *call,
+                                              const struct esk_member_state *member_state) {
+    struct eski_outcome outcome = ESKI_ACCEPTED;
+    struct esk_slice names = member_state->attributes[ESK_ATTRIBUTE_TOPICS], name;
+    while (!call->caller->admin && outcome.code == 0 && esk_texts_next(&names, &name)) {
+        outcome = eski_require_readable(call, name);
+    }
+    return outcome;
+}
+
 static void respond_to_consumer(struct eski_heartbeat *heartbeat, struct eski_outcome outcome) {
     const struct esk_server_assigned_operation *operation = &heartbeat->operation;
     const struct esk_member_state member_state = esk_member_state_of(&operation->member);
+    bool stays = operation->member.member_state != NULL;
+    if (outcome.code == 0 && stays && operation->call.epoch >= 0) {
+        outcome = check_stored_names(heartbeat->call, &member_state);
+    }
     struct esk_kafka_consumer_group_heartbeat_response response = {
         .error_code = outcome.code, .error_message = outcome.message};
     struct esk_kafka_consumer_group_heartbeat_response_assignment assignment = {0};
-    bool stays = operation->member.member_state != NULL;
     if (outcome.code == 0) {
         response.member_id = operation->call.name;
         response.member_epoch = stays ? member_state.epoch : operation->call.epoch;
         response.heartbeat_interval_ms =
             stays ? eski_heartbeat_interval_ms(heartbeat, &member_state) : 0;
     }
-    if (stays && eski_heartbeat_sends_assignment(heartbeat, &member_state)) {
+    if (outcome.code == 0 && stays && eski_heartbeat_sends_assignment(heartbeat, &member_state)) {
         const struct eski_partition_lists runs = eski_topic_partition_lists(
             heartbeat->call, operation->directory, member_state.assigned);
         struct esk_kafka_consumer_group_heartbeat_response_topic_partitions *topics =
