@@ -78,8 +78,11 @@ static const struct pair pairs[] = {
     /* Logical types must keep their meaning: 12.34 must not be read as 0.1234. */
     {DECIMAL("9", "2"), DECIMAL("9", "4"),
      "type of the schema changes from decimal(9,2) to decimal(9,4)"},
-    {RECORD(FIELD("a", DECIMAL("9", "2"))), RECORD(FIELD("a", DECIMAL("12", "2"))),
-     "type of 'a' changes from decimal(9,2) to decimal(12,2)"},
+    {RECORD(FIELD("a", DECIMAL("9", "2"))), RECORD(FIELD("a", DECIMAL("12", "2"))), NULL},
+    {RECORD(FIELD("a", DECIMAL("12", "2"))), RECORD(FIELD("a", DECIMAL("9", "2"))),
+     "type of 'a' changes from decimal(12,2) to decimal(9,2)"},
+    {DECIMAL("9", "2"), DECIMAL("12", "4"),
+     "type of the schema changes from decimal(9,2) to decimal(12,4)"},
     {"{\"type\":\"bytes\",\"logicalType\":\"decimal\",\"precision\":4}", DECIMAL("4", "0"), NULL},
     {DECIMAL("9", "2"), "\"bytes\"", NULL},
     {DECIMAL("9", "2"), "\"string\"", "type of the schema changes from decimal(9,2) to string"},

@@ -10,8 +10,8 @@
  *   symbols or have a default. A fixed must keep its size.
  * - Each branch of the writer's union needs a reader branch: the branch with the same type and
  *   name, or else the first branch that matches.
- * - A logical type may be added or removed but not changed. A decimal must keep its scale and
- *   precision, because 12.34 could otherwise be read as 0.1234.
+ * - A logical type may be added or removed but not changed. A decimal must keep its scale, because
+ *   12.34 could otherwise be read as 0.1234. Its precision may grow, which changes no value.
  *
  * A pair of named types that has been seen before counts as readable, which terminates cycles. This
  * is safe because the first mismatch ends the whole comparison. */
@@ -269,7 +269,7 @@ static bool meanings_match(const struct eski_avro *reader, const struct eski_avr
         return reader->kind == writer->kind || (reader->precision == 0 && writer->precision == 0);
     }
     return esk_slice_equal(reader->logical, writer->logical) &&
-           reader->precision == writer->precision && reader->scale == writer->scale;
+           reader->precision >= writer->precision && reader->scale == writer->scale;
 }
 
 static bool compare(struct comparison *comparison, const struct eski_avro *reader,
