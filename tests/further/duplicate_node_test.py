@@ -59,3 +59,23 @@ def test_a_node_that_a_copy_has_displaced_exits_and_is_rebuilt(cluster, nodes):
     expect_refused(original)
     original.start().wait_for_event("catalogue-rebuilt")
     expect_rebuilt(cluster, original, EARLY + LATE[:3])
+
+
+def test_restarts_do_not_let_two_copies_displace_each_other(cluster, nodes):
+    """The loser is started again after each exit, as systemd does."""
+    leader, original, copy = nodes
+    for _ in range(3):
+        expect_refused(copy.start(ready=False))
+    assert original.running
+    pause(original.process)
+    try:
+        copy.start(ready=False).wait_for_event("ready")
+    finally:
+        original.process.send_signal(signal.SIGCONT)
+    expect_refused(original)
+    for _ in range(3):
+        expect_refused(original.start(ready=False))
+    leader.client().create_topic("later")
+    cluster.until(lambda: copy.client().get("/topics/later").status == 200,
+                  "the copy's catalogue is current")
+    assert copy.running

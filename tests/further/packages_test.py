@@ -3,12 +3,13 @@
 import configparser
 import json
 import shutil
+import subprocess
 
 import pytest
 from as_a_user import attempt, need, run, run_or_skip
 from bare_system import System, minimal_system, need_root
 
-from harness.broker import ROOT
+from harness.broker import ROOT, esker_binary
 from harness.es01 import Es01Client
 from harness.http import HttpClient
 from harness.kafka import KafkaClient
@@ -98,6 +99,18 @@ def test_the_deb_from_installation_to_purge(packages, system):
         assert system.shell("esk consume orders").startswith("kept\n")
     system.shell(purge, input="yes\n")
     assert system.shell("find /etc /usr /var/lib -name '*esker*'") == ""
+
+
+def test_the_unit_restarts_after_a_failure_but_not_after_a_refused_configuration():
+    unit = configparser.ConfigParser()
+    unit.read(ROOT / "packaging/esker.service")
+    service, limit = unit["Service"], unit["Unit"]
+    refused = subprocess.run([esker_binary(), "--shards", "many"], capture_output=True, check=False)
+    assert (service["Restart"], service["RestartPreventExitStatus"]) == (
+        "on-failure", str(refused.returncode))
+    # The limit would never be reached if the pauses alone filled its interval.
+    pauses_s = int(limit["StartLimitBurst"]) * int(service["RestartSec"].removesuffix("s"))
+    assert 0 < pauses_s < 60 * int(limit["StartLimitIntervalSec"].removesuffix("min")) / 2
 
 
 def test_systemd_takes_the_unit(tmp_path):
