@@ -6,6 +6,9 @@
 #include "base/memory.h"
 
 #include <gnutls/x509.h>
+#include <stdlib.h>
+
+#define URI_BYTES_MAX 2048 /* The longest SPIFFE id that must be accepted. */
 
 /* The tags of the ASN.1 string types whose bytes Java reads as UTF-8. */
 enum { UTF8_STRING = 12, PRINTABLE_STRING = 19, T61_STRING = 20, IA5_STRING = 22 };
@@ -113,6 +116,36 @@ char *esk_certificate_subject(struct esk_slice certificate) {
     bool is_valid = gnutls_x509_crt_import(parsed, &bytes, GNUTLS_X509_FMT_DER) == 0 &&
                     gnutls_x509_crt_get_subject(parsed, &name) == 0;
     char *text = is_valid ? format_name(name) : NULL;
+    gnutls_x509_crt_deinit(parsed);
+    return text;
+}
+
+static char *find_only_uri(gnutls_x509_crt_t parsed) {
+    char *uri = NULL, name[URI_BYTES_MAX + 1];
+    for (unsigned i = 0;; i++) {
+        size_t size = sizeof name;
+        int type = gnutls_x509_crt_get_subject_alt_name(parsed, i, name, &size, NULL);
+        if (type == GNUTLS_E_REQUESTED_DATA_NOT_AVAILABLE) {
+            return uri;
+        }
+        if (type < 0 || (type == GNUTLS_SAN_URI && (uri != NULL || memchr(name, 0, size)))) {
+            free(uri);
+            return NULL;
+        }
+        if (type == GNUTLS_SAN_URI) {
+            uri = esk_text_format(ESK_URI_PREFIX "%.*s", (int)size, name);
+        }
+    }
+}
+
+char *esk_certificate_uri(struct esk_slice certificate) {
+    const gnutls_datum_t bytes = {(unsigned char *)certificate.data, (unsigned)certificate.size};
+    gnutls_x509_crt_t parsed;
+    if (gnutls_x509_crt_init(&parsed) < 0) {
+        return NULL;
+    }
+    bool is_valid = gnutls_x509_crt_import(parsed, &bytes, GNUTLS_X509_FMT_DER) == 0;
+    char *text = is_valid ? find_only_uri(parsed) : NULL;
     gnutls_x509_crt_deinit(parsed);
     return text;
 }

@@ -4,6 +4,7 @@
 #include "identity/user_rules.h"
 
 #include "base/memory.h"
+#include "identity/subject.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -16,6 +17,7 @@
 
 struct rule {
     pcre2_code *pattern; /* NULL for DEFAULT. */
+    bool is_for_uri;
     char *replacement;
     const char *case_change; /* A replacement that changes the case of the result, or NULL. */
 };
@@ -87,6 +89,8 @@ static enum esk_err take_rule(const char **rest, struct rule *rule, struct esk_e
     }
     bool is_rule = strncmp(*rest, "RULE:", 5) == 0;
     *rest += is_rule ? 5 : 0;
+    rule->is_for_uri =
+        strncmp(*rest + (**rest == '^'), ESK_URI_PREFIX, strlen(ESK_URI_PREFIX)) == 0;
     if (!is_rule || !take_part(rest, &pattern) || !take_part(rest, &replacement)) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "expected DEFAULT or RULE:PATTERN/REPLACEMENT/, which L or U may follow");
@@ -166,18 +170,23 @@ static char *replace(const pcre2_code *pattern, const char *text, const char *re
     return result >= 0 ? esk_text_copy((const char *)out) : NULL;
 }
 
-char *esk_user_rules_apply(const struct esk_user_rules *rules, const char *subject) {
+char *esk_user_rules_apply(const struct esk_user_rules *rules, const char *subject,
+                           const char *uri) {
     for (size_t i = 0; i < rules->count; i++) {
         const struct rule *rule = &rules->list[i];
-        if (rule->pattern == NULL) {
-            return esk_text_copy(subject);
+        const char *text = rule->is_for_uri ? uri : subject;
+        if (text == NULL || *text == '\0') {
+            continue;
         }
-        int result = match_whole(rule->pattern, subject);
+        if (rule->pattern == NULL) {
+            return esk_text_copy(text);
+        }
+        int result = match_whole(rule->pattern, text);
         if (result == PCRE2_ERROR_NOMATCH) {
             continue;
         }
         /* After any other error, a later rule must not give the subject a different name. */
-        char *name = result >= 0 ? replace(rule->pattern, subject, rule->replacement, 0) : NULL;
+        char *name = result >= 0 ? replace(rule->pattern, text, rule->replacement, 0) : NULL;
         if (name == NULL || rule->case_change == NULL) {
             return name;
         }

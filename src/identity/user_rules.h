@@ -5,7 +5,10 @@
  *   RULE:^CN=(.*?),OU=Services,.*$/$1/L, DEFAULT
  *
  * The first rule whose pattern matches the whole subject gives the name, and DEFAULT keeps the
- * subject as it is. Rules are immutable, so any thread may use them. */
+ * subject as it is. A pattern that begins with "URI:" or "^URI:" is matched against the
+ * certificate's URI instead. No other rule sees the URI, because a pattern that was written for
+ * subjects might find another user's name in it. Rules are immutable, so any thread may use them.
+ */
 #ifndef ESK_IDENTITY_USER_RULES_H
 #define ESK_IDENTITY_USER_RULES_H
 
@@ -19,8 +22,10 @@ enum esk_err esk_user_rules_create(const char *text, struct esk_user_rules **rul
                                    struct esk_error *error);
 void esk_user_rules_destroy(struct esk_user_rules *rules); /* Does nothing for NULL. */
 
-/* Returns the user name, which the caller frees, or NULL if no rule gives a name. Matching can
- * backtrack, so do not call this on an event loop. */
-char *esk_user_rules_apply(const struct esk_user_rules *rules, const char *subject);
+/* Returns the user name, which the caller frees, or NULL if no rule gives a name. An empty subject
+ * matches no rule, and `uri` (see subject.h) may be NULL. Matching can backtrack, so do not call
+ * this on an event loop. */
+char *esk_user_rules_apply(const struct esk_user_rules *rules, const char *subject,
+                           const char *uri);
 
 #endif

@@ -9,10 +9,11 @@
 #include <cmocka.h>
 
 /* `expected` is NULL if the subject must get no name. */
-static void assert_maps(const char *text, const char *subject, const char *expected) {
+static void assert_maps_with_uri(const char *text, const char *subject, const char *uri,
+                                 const char *expected) {
     struct esk_user_rules *rules;
     assert_int_equal(esk_user_rules_create(text, &rules, NULL), ESK_OK);
-    char *name = esk_user_rules_apply(rules, subject);
+    char *name = esk_user_rules_apply(rules, subject, uri);
     if (expected == NULL) {
         assert_null(name);
     } else {
@@ -21,6 +22,20 @@ static void assert_maps(const char *text, const char *subject, const char *expec
     }
     free(name);
     esk_user_rules_destroy(rules);
+}
+
+static void assert_maps(const char *text, const char *subject, const char *expected) {
+    assert_maps_with_uri(text, subject, NULL, expected);
+}
+
+static void only_a_rule_for_uris_sees_the_uri(void **state) {
+    (void)state;
+    const char *rules = "RULE:^.*CN=(.*)$/$1/,RULE:^URI:spiffe:\\/\\/shop\\/(.*)$/$1/,DEFAULT";
+    assert_maps_with_uri(rules, "", "URI:spiffe://shop/app", "app");
+    assert_maps_with_uri(rules, "O=SPIRE", "URI:spiffe://shop/app", "app");
+    assert_maps_with_uri(rules, "CN=ann", "URI:spiffe://shop/app", "ann");
+    assert_maps_with_uri(rules, "", "URI:spiffe://other/CN=admin", NULL);
+    assert_maps_with_uri("RULE:.*/all/,DEFAULT", "", NULL, NULL);
 }
 
 static void the_first_rule_that_matches_the_whole_subject_decides(void **state) {
@@ -77,6 +92,7 @@ static void an_invalid_rule_is_named(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_first_rule_that_matches_the_whole_subject_decides),
+        cmocka_unit_test(only_a_rule_for_uris_sees_the_uri),
         cmocka_unit_test(the_case_of_the_whole_name_changes),
         cmocka_unit_test(a_replacement_has_the_syntax_of_java),
         cmocka_unit_test(a_subject_that_is_not_utf8_does_not_reach_a_later_rule),

@@ -394,9 +394,10 @@ esk_client_certificate_create(const struct esk_certificates *certificates,
     const gnutls_datum_t *chain = gnutls_certificate_get_peers(session, &count);
     if (chain && count > 0) {
         client->subject = esk_certificate_subject(esk_slice(chain[0].data, chain[0].size));
+        client->uri = esk_certificate_uri(esk_slice(chain[0].data, chain[0].size));
     }
     if (client->subject) {
-        client->user = esk_user_rules_apply(certificates->user_rules, client->subject);
+        client->user = esk_user_rules_apply(certificates->user_rules, client->subject, client->uri);
     }
     return client;
 }
@@ -404,6 +405,7 @@ esk_client_certificate_create(const struct esk_certificates *certificates,
 void esk_client_certificate_destroy(struct esk_client_certificate *client) {
     if (client) {
         free(client->subject);
+        free(client->uri);
         free(client->user);
         free(client);
     }

@@ -52,7 +52,8 @@ unsigned esk_certificates_session_flags(const struct esk_certificates *certifica
 
 struct esk_client_certificate {
     char *subject; /* NULL if the client has presented no certificate. */
-    char *user;    /* NULL if there is no subject, or if no rule gives it a name. */
+    char *uri;     /* See esk_certificate_uri. */
+    char *user;    /* NULL if there is no certificate, or if no rule gives it a name. */
 };
 /* Returns the client's certificate after a successful handshake, or NULL if certificates name no
  * users. This applies the rules, so do not call it on an event loop. */

@@ -39,7 +39,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct esk_user_rules *rules;
     char *text = esk_text_format("%.*s", (int)size, size > 0 ? (const char *)data : "");
     if (esk_user_rules_create(text, &rules, NULL) == ESK_OK) {
-        free(esk_user_rules_apply(rules, "CN=ann,O=Shop"));
+        free(esk_user_rules_apply(rules, "CN=ann,O=Shop", "URI:spiffe://shop/ann"));
         esk_user_rules_destroy(rules);
     }
     free(text);

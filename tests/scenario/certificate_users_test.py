@@ -30,20 +30,24 @@ def authority(tmp_path_factory):
     return made
 
 
-def identity(authority, subject=None, issuer=None, usage=ExtendedKeyUsageOID.CLIENT_AUTH):
+def identity(authority, subject=None, issuer=None, usage=ExtendedKeyUsageOID.CLIENT_AUTH, uris=()):
     """A client's TLS context, with a certificate for the subject if there is one."""
     context = ssl.create_default_context(cafile=authority.certificate)
     if subject is None:
         return context
     issuer = issuer or authority
     key, now = ec.generate_private_key(ec.SECP256R1()), datetime.datetime.now(datetime.UTC)
-    certificate = x509.CertificateBuilder(
+    builder = x509.CertificateBuilder(
         x509.load_pem_x509_certificate(issuer.certificate.read_bytes()).subject,
         x509.Name.from_rfc4514_string(subject) if isinstance(subject, str) else subject,
         key.public_key(), x509.random_serial_number(),
     ).not_valid_before(now - datetime.timedelta(hours=1)).not_valid_after(
         now + datetime.timedelta(days=1),
-    ).add_extension(x509.ExtendedKeyUsage([usage]), critical=False).sign(
+    ).add_extension(x509.ExtendedKeyUsage([usage]), critical=False)
+    if uris:
+        builder = builder.add_extension(x509.SubjectAlternativeName(
+            [x509.DNSName("pod"), *map(x509.UniformResourceIdentifier, uris)]), critical=True)
+    certificate = builder.sign(
         serialization.load_pem_private_key(issuer.key.read_bytes(), None), hashes.SHA256())
     path = authority.folder / f"user-{next(NUMBERS)}.pem"
     path.write_bytes(certificate.public_bytes(serialization.Encoding.PEM) + key.private_bytes(
@@ -139,7 +143,7 @@ def test_a_subject_is_spelled_as_in_java_and_needs_a_rule_or_a_key(start, author
     assert response.error == (
         "no rule of --tls-user-rules gives a user name to the certificate 1.2.840.113549.1.9.1="
         r"#1603614062,CN=ann\,OU\=Services,L=a+UID=b,O=\ Müller \#1\ ,C=DE,DC=org")
-    with pytest.raises(ConnectionError):
+    with pytest.raises(ssl.SSLError, match="ACCESS_DENIED"):
         kafka(broker, user).call("Metadata", 12)
     with binary(broker, user) as connection:
         assert connection.welcome[0] == AUTH_FAILED and "no rule" in connection.welcome[2]
@@ -210,3 +214,25 @@ def test_wrong_options_prevent_the_start(make_broker, authority):
         broker = make_broker(*options, start=False).start(ready=False)
         assert broker.wait_exit() != 0
         assert reason in broker.log_text()
+
+
+def test_only_an_explicit_rule_makes_a_user_of_a_uri(start, authority):
+    broker = start("--auth", "required", "--tls-user-rules",
+                   r"RULE:^URI:spiffe:\/\/shop\/(.*)$/$1/,DEFAULT")
+
+    def nameless(*uris):
+        return identity(authority, x509.Name([]), uris=uris)
+
+    for context in nameless("spiffe://shop/app"), identity(authority, "O=SPIRE",
+                                                           uris=["spiffe://shop/app"]):
+        assert https(broker, context).get("/whoami").json["user"] == "app"
+        assert kafka(broker, context).call("Metadata", 12)["Brokers"]
+    refusal = https(broker, nameless("spiffe://other/app")).get("/whoami")
+    assert refusal.status == 401
+    assert "URI:spiffe://other/app; it has an empty subject" in refusal.error
+    ambiguous = nameless("spiffe://shop/app", "spiffe://shop/admin")
+    assert "needs one URI" in https(broker, ambiguous).get("/whoami").error
+    with pytest.raises(ssl.SSLError, match="ACCESS_DENIED"):
+        kafka(broker, ambiguous).call("Metadata", 12)
+    assert "empty subject" in str(broker.wait_for_event("connection-closed"))
+    assert https(broker, ambiguous, key=broker.bootstrap_key()).get("/whoami").json["admin"]

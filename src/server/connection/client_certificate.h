@@ -11,5 +11,8 @@ struct esk_connection;
  * name users. The result lives as long as the connection. Call it in the connection's loop. */
 const struct esk_client_certificate *
 esk_connection_certificate(const struct esk_connection *connection);
+/* Makes the connection end with the TLS alert access_denied, for a protocol that has no response
+ * for a refused certificate. Does nothing without TLS. */
+void esk_connection_deny_certificate(struct esk_connection *connection);
 
 #endif

@@ -241,6 +241,12 @@ esk_connection_certificate(const struct esk_connection *connection) {
     return tls && tls->state == ESKI_TLS_ESTABLISHED ? tls->client : NULL;
 }
 
+void esk_connection_deny_certificate(struct esk_connection *connection) {
+    if (connection->tls) {
+        connection->tls->is_denied = true;
+    }
+}
+
 void esk_connection_server_name(const struct esk_connection *connection, char *name, size_t size) {
     ESK_ASSERT(connection->tls->state == ESKI_TLS_ESTABLISHED);
     char given[256];

@@ -23,6 +23,7 @@ struct eski_tls {
     struct esk_certificates *certificates;
     /* Set by the last handshake step if certificates name users; otherwise NULL. */
     struct esk_client_certificate *client;
+    bool is_denied; /* The last alert is access_denied instead of close_notify. */
     struct gnutls_session_int *session; /* NULL until the client sends its first byte. */
     struct esk_mail mail;               /* Carries a step to the helper and back. */
     int result;                         /* The GnuTLS result of the last step. */

@@ -260,7 +260,9 @@ ssize_t eski_tls_write(struct esk_connection *connection, const struct iovec *pi
 int eski_tls_close_notify(struct esk_connection *connection) {
     struct eski_tls *tls = connection->tls;
     if (!tls->has_sent_close_notify) {
-        (void)gnutls_bye(tls->session, GNUTLS_SHUT_WR);
+        (void)(tls->is_denied
+                   ? gnutls_alert_send(tls->session, GNUTLS_AL_FATAL, GNUTLS_A_ACCESS_DENIED)
+                   : gnutls_bye(tls->session, GNUTLS_SHUT_WR));
         tls->has_sent_close_notify = true;
     }
     return send_backlog(tls) ? 0 : -1;

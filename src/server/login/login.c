@@ -77,12 +77,17 @@ static enum esk_err login_certificate(const struct esk_login *login) {
     if (certificate->user != NULL) {
         return eski_login_keyless(login, ESK_PRINCIPAL_CERTIFICATE, certificate->user);
     }
-    bool is_printable =
-        esk_principal_name_check(esk_slice_text(certificate->subject), NULL) == ESK_OK &&
-        strlen(certificate->subject) <= ESK_ERROR_TEXT_BYTES / 2;
+    bool has_subject = *certificate->subject != '\0';
+    const char *name =
+        has_subject || certificate->uri == NULL ? certificate->subject : certificate->uri;
+    bool is_printable = esk_principal_name_check(esk_slice_text(name), NULL) == ESK_OK &&
+                        strlen(name) <= ESK_ERROR_TEXT_BYTES / 2;
     return esk_fail(login->error, ESK_ERR_UNAUTHENTICATED,
-                    "no rule of --tls-user-rules gives a user name to the certificate%s%s",
-                    is_printable ? " " : "", is_printable ? certificate->subject : "");
+                    "no rule of --tls-user-rules gives a user name to the certificate%s%s%s",
+                    is_printable ? " " : "", is_printable ? name : "",
+                    has_subject ? ""
+                                : "; it has an empty subject, so it needs one URI and a rule that "
+                                  "begins with RULE:^URI:");
 }
 
 static enum esk_err login_secret(const struct esk_login *login) {

@@ -11,6 +11,7 @@
 #include "base/min_max.h"
 #include "model/limits.h"
 #include "observe/limits.h"
+#include "server/connection/client_certificate.h"
 #include "server/login/login.h"
 
 /* A frame begins with its size, the API's number (Kafka's ApiKey) and the version. */
@@ -172,6 +173,8 @@ static enum esk_err admit_without_sasl(struct eski_kafka_client *client, struct 
     enum esk_err err = esk_login_start(&login);
     if (err == ESK_OK) {
         esk_kafka_session_admit(&client->session, &caller);
+    } else {
+        esk_connection_deny_certificate(client->session.connection);
     }
     return err;
 }
