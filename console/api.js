@@ -47,13 +47,15 @@ export function queryText(query = {}) {
 const urlOf = request =>
   new URL('.' + request.path + queryText(request.query), location.origin + location.pathname).href;
 
+const withoutPassword = body => 'password' in body ? { ...body, password: 'PASSWORD' } : body;
+
 export function curlOf(request) {
   const quoted = text => `'${text.replaceAll("'", "'\\''")}'`;
   const first = ['curl', request.flags, request.method && `-X ${request.method}`];
   return [
     [...first, quoted(urlOf(request))].filter(Boolean).join(' '),
     hasCredentials() && '-H "Authorization: Bearer $ESK_KEY"',
-    request.body && `-d ${quoted(stringify(request.body))}`,
+    request.body && `-d ${quoted(stringify(withoutPassword(request.body)))}`,
   ].filter(Boolean).join(' \\\n  ');
 }
 

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// #/keys. To change a key, it is replaced by one that takes over its groups, then revoked.
+// #/keys. To change a key, it is replaced by one that takes over its groups, then revoked. A user
+// with a password is a key without grants.
 import { isAdmin, path, session } from './api.js';
 import { h } from './dom.js';
-import { readSize, size } from './format.js';
 import { actionDialog, dialog, removalDialog, rowList } from './forms.js';
 import { listPanel } from './list.js';
+import { quotaOf, readQuota } from './quotas.js';
 import { second, zone } from './time.js';
 import {
   announce, badge, button, copyButton, facts, field, heading, input, select, writeButton,
@@ -12,7 +13,6 @@ import {
 
 const grantsOf = key => key.acls.map(acl =>
   [badge(acl.action === 'admin' ? 'warn' : 'plain', `${acl.action} ${acl.topic_prefix}`), ' ']);
-const quotaOf = bytes => bytes === null ? 'unlimited' : `${size(bytes)}/s`;
 
 function grantEditor(acl) {
   const action = select('action', ['read', 'write', 'admin'], { value: acl?.action });
@@ -22,12 +22,6 @@ function grantEditor(acl) {
     node: [field('Action', action), field('Topics with the prefix', prefix)],
     read: () => ({ action: action.value, topic_prefix: prefix.value }),
   };
-}
-
-function readQuota(text) {
-  const bytes = readSize(text);
-  if (text && bytes === null) throw new Error(`“${text}” is not a size, such as 500 kB or 1 MiB.`);
-  return bytes ?? undefined;
 }
 
 function createDialog(old, changed) {
@@ -48,8 +42,8 @@ function createDialog(old, changed) {
     request: ({ name, produce, consume }) => ({ method: 'POST', path: '/admin/keys', body: {
       name,
       acls: grants.read(),
-      produce_bytes_per_sec: readQuota(produce),
-      consume_bytes_per_sec: readQuota(consume),
+      produce_bytes_per_sec: readQuota(produce) ?? undefined,
+      consume_bytes_per_sec: readQuota(consume) ?? undefined,
       replaces: old?.key_id,
       expires_ms: old?.expires_ms && Date.now() + old.expires_ms - old.created_ms,
     } }),
@@ -59,6 +53,31 @@ function createDialog(old, changed) {
         warning && h('p.notice.warn', `Warning: ${warning}.`),
         h('p', 'The secret is shown only once.'),
         h('pre.listing', secret), copyButton('Copy secret', () => secret)));
+    },
+  });
+}
+
+/** Creates a user, or changes the password of `key`. */
+function passwordDialog(key, changed) {
+  const secret = name =>
+    input(name, { type: 'password', required: true, autocomplete: 'new-password' });
+  actionDialog(key ? `Set the password of ${key.name}` : 'New user', {
+    fields: [
+      key ? h('p', 'The password replaces the secret of the key in SCRAM logins.')
+        : field('Name', input('name', { required: true }), 'ACLs give the user its rights.'),
+      h('div.fields', field('Password', secret('password')),
+        field('Repeat the password', secret('again'))),
+    ],
+    label: key ? 'Set password' : 'Create user',
+    check({ password, again }) {
+      if (password !== again) throw new Error('The two passwords differ.');
+    },
+    request: ({ name, password }) => key
+      ? { method: 'PUT', path: path`/admin/users/${key.key_id}/password`, body: { password } }
+      : { method: 'POST', path: '/admin/users', body: { name, password } },
+    done() {
+      announce(key ? `${key.name} has a new password.` : 'The user is created.');
+      changed();
     },
   });
 }
@@ -86,6 +105,7 @@ function keyDialog(key, changed) {
       'Produce quota': quotaOf(key.produce_bytes_per_sec),
       'Consume quota': quotaOf(key.consume_bytes_per_sec) }),
     h('div.row', writeButton('Replace…', instead(() => createDialog(key, changed))),
+      writeButton('Set password…', instead(() => passwordDialog(key, changed))),
       writeButton('Revoke…', instead(revoke), 'danger'))));
 }
 
@@ -111,6 +131,7 @@ export function keysPage(page) {
   });
   return [
     heading('Keys',
+      isAdmin() && writeButton('New user', () => passwordDialog(null, list.refresh)),
       isAdmin() && writeButton('New key', () => createDialog(null, list.refresh), 'primary')),
     session.identity.auth === 'off' && h('p.notice.warn',
       'Keys are not checked until the broker is started with --auth required.'),

@@ -18,6 +18,7 @@ import { keysPage } from './keys.js';
 import { returnFromProvider } from './oidc.js';
 import { overviewPage } from './overview.js';
 import { retryMs } from './panel.js';
+import { quotasPage } from './quotas.js';
 import { recordsPage } from './records.js';
 import { replicasPage } from './replicas.js';
 import { subjectPage, subjectsPage } from './schemas.js';
@@ -42,6 +43,7 @@ const ROUTES = [
   [/^\/schemas\/([^/]+)$/, subjectPage],
   [/^\/keys$/, keysPage],
   [/^\/acls$/, aclsPage],
+  [/^\/quotas$/, quotasPage],
   [/^\/cluster$/, clusterPage],
   [/^\/clients$/, clientsPage],
   [/^\/clients\/details$/, clientPage],
@@ -50,8 +52,8 @@ const ROUTES = [
 ];
 const SECTIONS = { '': 'Overview', topics: 'Topics', groups: 'Groups', schemas: 'Schemas' };
 const ADMIN_SECTIONS = {
-  keys: 'Keys', acls: 'ACLs', cluster: 'Cluster', clients: 'Clients', connections: 'Connections',
-  transactions: 'Transactions',
+  keys: 'Keys', acls: 'ACLs', quotas: 'Quotas', cluster: 'Cluster', clients: 'Clients',
+  connections: 'Connections', transactions: 'Transactions',
 };
 
 const main = document.querySelector('main');

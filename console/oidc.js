@@ -18,21 +18,31 @@ function askProvider(grant) {
   }).finally(() => worker.terminate());
 }
 
-/** Returns how long a JWT lasts. This clock may be wrong, so it can only shorten the lifetime. */
-function lifetimeS(jwt) {
+/** Returns null unless the token is a JWT. */
+function claimsOf(token) {
   try {
-    const claims = jwt.split('.')[1].replaceAll('-', '+').replaceAll('_', '/');
-    const { exp, iat } = JSON.parse(atob(claims));
-    return Math.min(...[exp - iat, exp - Date.now() / 1000].filter(seconds => seconds > 0));
+    const text = atob(token.split('.')[1].replaceAll('-', '+').replaceAll('_', '/'));
+    return JSON.parse(new TextDecoder().decode(Uint8Array.from(text, each => each.charCodeAt())));
   } catch {
-    return Infinity;
+    return null;
   }
 }
 
+/** Returns how long a JWT lasts. This clock may be wrong, so it can only shorten the lifetime. */
+function lifetimeS(jwt) {
+  const { exp, iat } = claimsOf(jwt);
+  return Math.min(...[exp - iat, exp - Date.now() / 1000].filter(seconds => seconds > 0));
+}
+
+const isForBroker = jwt => provider.audiences.split(',').some(audience =>
+  [claimsOf(jwt)[provider.audience_claim]].flat().includes(audience.trim()));
+
 async function credentialsFor(grant) {
   const tokens = await askProvider(grant);
-  // The broker cannot check an opaque access token.
-  const secret = [tokens.access_token, tokens.id_token].find(each => each?.split('.').length === 3);
+  // An access token may be opaque, or meant for the provider alone, as those of Okta's org server
+  // are. If no token names the broker, the broker's refusal says so.
+  const jwts = [tokens.access_token, tokens.id_token].filter(claimsOf);
+  const secret = jwts.find(isForBroker) ?? jwts[0];
   if (!secret) throw new Error('The provider sent no JWT. Check --oidc-console-scope.');
   // `expires_in` is the lifetime of the access token only.
   const statedS = secret === tokens.access_token && tokens.expires_in || Infinity;

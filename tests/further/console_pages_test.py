@@ -222,6 +222,41 @@ def test_a_second_key_with_a_name_shows_a_warning(broker, client, visit):
     tab.see("has this name too")
 
 
+def test_a_user_is_created_and_gets_a_new_password(make_broker, visit):
+    broker = make_broker("--auth", "required")
+    tab = visit(broker, "/keys", key=broker.bootstrap_key())
+    tab.click("New user")
+    tab.submit(name="ann", password="first-secret", again="typo")
+    tab.see("passwords differ")
+    assert "first-secret" not in tab.text
+    tab.submit(again="first-secret")
+    tab.rows("Keys", 2)
+    logins.logged_in(broker.kafka(), "first-secret", "ann")
+    for label in ("ann", "Set password…"):
+        tab.click(label)
+    tab.submit(password="second", again="second")
+    tab.see("has a new password")
+    logins.logged_in(broker.kafka(), "second", "ann")
+
+
+def test_quotas_are_shown_set_and_removed(make_broker, visit):
+    broker = make_broker("--auth", "required")
+    tab = visit(broker, "/quotas", key=broker.bootstrap_key())
+    tab.click("New quota")
+    tab.submit(user="<default>", client_id="<b>app", produce="fast")
+    tab.see("is not a size")
+    tab.submit(produce="1 MiB")
+    name = "user <default>, client id <b>app"
+    assert tab.rows("Quotas", 1)[0][::2] == [name, "unlimited"]
+    assert broker.admin().get("/admin/quotas").json["quotas"] == [{
+        "user": "<default>", "client_id": "<b>app", "produce_bytes_per_sec": 1 << 20,
+        "consume_bytes_per_sec": None}]
+    tab.click(name)
+    tab.submit(produce="")
+    tab.see("no quotas yet")
+    assert broker.admin().get("/admin/quotas").json["quotas"] == []
+
+
 def test_a_key_sees_its_part_a_403_never_signs_out_and_a_revocation_does(make_broker, visit):
     broker = make_broker("--auth", "required")
     admin = broker.admin()
@@ -395,6 +430,9 @@ PAGES = [
     ("keys", "/keys", [], "admin *"),
     ("cluster", "/cluster", [], "catalogue"),
     ("new-key", "/keys", ["New key"], "Create key"),
+    ("quotas", "/quotas", [], "no quotas yet"),
+    ("new-user", "/keys", ["New user"], "Create user"),
+    ("new-quota", "/quotas?sort=name", ["New quota"], "Set quota"),
     ("acls", "/acls", [], "User:bootstrap"),
     ("new-acl", "/acls?sort=operation", ["New ACL"], "Add ACL"),
     ("check-access", "/acls", ["Check access"], "Address of the client"),

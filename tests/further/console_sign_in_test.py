@@ -96,6 +96,12 @@ def test_a_foreign_code_is_refused_and_an_id_token_replaces_an_opaque_one(make_b
     insecure.see("over HTTPS")
 
 
+def test_an_id_token_replaces_an_access_token_for_another_audience(make_broker, provider, visit):
+    broker = start(make_broker, provider, "--oidc-audience", "other,console",
+                   "--oidc-console-scope", "openid broker")
+    sign_in(visit(broker, "/topics"), provider, "ann")
+
+
 def test_a_password_signs_in_until_it_changes_and_is_not_kept(make_broker, visit):
     admin = Admin(make_broker("--auth", "required"))
     for topic in ("orders", "salaries"):

@@ -49,6 +49,8 @@ static void respond_provider(struct esk_request *request) {
         eski_write_text(&writer, "issuer", oidc->policy.issuer);
         eski_write_text(&writer, "client", oidc->console_client);
         eski_write_text(&writer, "scope", oidc->console_scope);
+        eski_write_text(&writer, "audiences", oidc->policy.audiences);
+        eski_write_text(&writer, "audience_claim", oidc->policy.audience_claim);
         esk_json_close_object(&writer);
     } else {
         esk_json_write_null(&writer);
