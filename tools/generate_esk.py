@@ -123,10 +123,15 @@ PROFILES = """
 
 1. the options on the command line;
 2. the profile that `--profile` names;
-3. the variables `ESK_SERVER`, `ESK_BINARY_SERVER`, `ESK_KEY` and `ESK_CA`;
+3. the variables `ESK_SERVER`, `ESK_BINARY_SERVER`, `ESK_KEY`, `ESK_LOGIN`, `ESK_PASSWORD` and
+   `ESK_CA`;
 4. the profile that `ESK_PROFILE` names, or else the profile `[default]`.
 
-`esk` sends an API key only to the server for which the key was configured. A profile's key,
+The first source that has a key or a login decides which of the two is used. With a login, `esk`
+opens a session, and opens another if that ends. A connection with `--binary` does not outlast its
+session of eight hours.
+
+`esk` sends a key or a password only to the server for which it was configured. A profile's key,
 certificates and binary server apply only to the profile's `server`, or to the default server if
 the profile names none. If `ESK_SERVER` is set, the other variables apply only to that server. For
 example, `--server` with the address of another broker connects without the profile's key, unless
@@ -134,7 +139,8 @@ you also give `--key`. `esk` does not follow redirects.
 
 A profile is a section of the file `~/.config/esk/profiles`. If `XDG_CONFIG_HOME` is set, the file
 is `esk/profiles` in that folder, and `ESK_PROFILES` can name any other file. A profile can set
-`server`, `binary-server`, `key`, `ca`, `cert`, `cert-key`, `timeout` and `insecure = true`.
+`server`, `binary-server`, `key`, `login`, `password`, `ca`, `cert`, `cert-key`, `timeout` and
+`insecure = true`.
 
 The file must be UTF-8. A `#` or `;` after a space begins a comment, so put quotes around a value
 that contains such a sequence. An invalid line makes every command exit with 2, even if the line is

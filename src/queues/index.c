@@ -35,9 +35,16 @@ bool esk_queue_run_read(struct esk_reader *reader, uint64_t *offset, struct esk_
     run->deliveries = esk_read_u8(reader);
     run->holder = esk_read_uvarint(reader);
     run->until_ms = esk_read_uvarint(reader);
+    if (run->deliveries & ESK_QUEUE_RUN_HAS_REASON) {
+        run->deliveries &= (uint8_t)~ESK_QUEUE_RUN_HAS_REASON;
+        run->reason = esk_read_bytes(reader, esk_read_uvarint(reader));
+        if (run->reason.size == 0 || run->reason.size > ESK_QUEUE_REASON_BYTES_MAX ||
+            !esk_queue_run_is_archiving(run)) {
+            return false;
+        }
+    }
     return !reader->failed && count > 0 && count <= ESK_QUEUE_TRACKED_MAX &&
-           run->first <= INT64_MAX && run->deliveries != ESK_QUEUE_RUN_DONE &&
-           (run->holder == 0 || run->deliveries > 0) &&
+           run->first <= INT64_MAX && (run->holder == 0 || run->deliveries > 0) &&
            !__builtin_add_overflow(run->end, done, offset) && *offset <= INT64_MAX;
 }
 

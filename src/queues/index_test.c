@@ -115,7 +115,7 @@ static void fill(struct replica *replica, uint64_t holders, uint64_t length) {
     window.runs = esk_alloc(holders * sizeof *window.runs);
     for (uint64_t i = 0; i < holders; i++) {
         window.runs[i] = (struct esk_queue_run){i * length, (i + 1) * length, 2 + i,
-                                                LOCK_MS + i * 397 % LOCK_MS, 1};
+                                                LOCK_MS + i * 397 % LOCK_MS, .deliveries = 1};
     }
     store(replica, &window, 0);
     esk_queue_window_fini(&window);
@@ -135,10 +135,10 @@ static void an_operation_on_a_full_window_decodes_a_few_blocks(void **state) {
     (void)state;
     fill(&replica, ESK_QUEUE_PENDING_MAX, 1);
     for (size_t i = 0; i < sizeof ranges / sizeof *ranges; i++) {
-        perform(
-            &replica,
-            (struct operation){first_rules(), {holders[i], LOCK_MS + i, 2, false, 0}, 0, ranges[i]},
-            &seen);
+        perform(&replica,
+                (struct operation){
+                    first_rules(), {holders[i], LOCK_MS + i, .records_left = 2}, 0, ranges[i]},
+                &seen);
         assert_in_range(replica.decoded_count, 1, 10 * ESK_QUEUE_BLOCK_RUNS_MAX);
     }
     assert_int_equal(replica.start, 1);

@@ -35,11 +35,8 @@ static void next_piece(struct piece_cursor *cursor) {
         return;
     }
     cursor->order = cursor->next_offset + 1;
-    cursor->next_offset += esk_read_uvarint(reader); /* The number of records in the run. */
-    cursor->next_offset += esk_read_uvarint(reader); /* The finished records after the run. */
-    (void)esk_read_u8(reader);                       /* Skip the delivery count. */
-    (void)esk_read_uvarint(reader);                  /* Skip the lock's holder. */
-    (void)esk_read_uvarint(reader);                  /* Skip the lock's expiry time. */
+    struct esk_queue_run run;
+    (void)esk_queue_run_read(reader, &cursor->next_offset, &run); /* Both windows are valid. */
     cursor->bytes = esk_slice(from, (size_t)(reader->at - from));
 }
 

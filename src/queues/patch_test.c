@@ -13,7 +13,8 @@ static const struct esk_queue_limits rules = {
     .now_ms = 1, .pending_max = ESK_QUEUE_PENDING_MAX, .deliveries_max = 100};
 
 static void take(struct esk_queue_window *window, uint64_t holder, uint32_t count) {
-    struct esk_queue_acquisition acquisition = {holder, UINT64_C(1800000000000), count, false, 0};
+    struct esk_queue_acquisition acquisition = {holder, UINT64_C(1800000000000),
+                                                .records_left = count};
     struct esk_buffer ranges = {0};
     esk_queue_window_acquire(window, &rules, 0, INT32_MAX, &acquisition, &ranges);
     esk_buffer_fini(&ranges);

@@ -180,7 +180,8 @@ static size_t split_at(struct esk_queue_window *window, uint64_t offset) {
 
 static bool continues_run(const struct esk_queue_run *before, const struct esk_queue_run *run) {
     return before->end == run->first && before->holder == run->holder &&
-           before->until_ms == run->until_ms && before->deliveries == run->deliveries;
+           before->until_ms == run->until_ms && before->deliveries == run->deliveries &&
+           esk_slice_equal(before->reason, run->reason);
 }
 
 static uint64_t backoff_ms(const struct esk_queue_backoff *backoff, uint8_t deliveries) {
@@ -210,6 +211,9 @@ static void advance_run(struct esk_queue_window *window, const struct esk_queue_
         window->given_up += run->end - run->first;
         window->is_changed = true;
         run->until_ms = ESK_QUEUE_UNTIL_EXHAUSTED;
+    }
+    if (!esk_queue_run_is_archiving(run)) {
+        run->reason = esk_slice(NULL, 0);
     }
 }
 
@@ -273,6 +277,12 @@ void esk_queue_window_list_archiving(struct esk_queue_window *window, uint64_t s
     }
 }
 
+struct esk_slice esk_queue_window_reason(const struct esk_queue_window *window, uint64_t offset) {
+    size_t at = position_of(window, offset);
+    ESK_ASSERT(at < window->count);
+    return window->runs[at].reason;
+}
+
 static void acknowledge_run(struct esk_queue_run *run, uint8_t outcome,
                             const struct esk_queue_acquisition *acquisition) {
     if (outcome == ESK_ACK_TYPE_RENEW) {
@@ -280,6 +290,7 @@ static void acknowledge_run(struct esk_queue_run *run, uint8_t outcome,
         return;
     }
     run->holder = run->until_ms = 0;
+    run->reason = acquisition->reason;
     if (outcome == ESK_ACK_TYPE_UNSENT) {
         run->deliveries--;
     } else if (outcome == ESK_ACK_TYPE_RELEASE) {
@@ -406,9 +417,13 @@ static void encode_run(const struct esk_queue_run *run, uint64_t next, struct es
     ESK_ASSERT(run->deliveries != DONE);
     esk_buffer_uvarint(out, run->end - run->first);
     esk_buffer_uvarint(out, next - run->end);
-    esk_buffer_u8(out, run->deliveries);
+    esk_buffer_u8(out, run->deliveries | (run->reason.size > 0 ? ESK_QUEUE_RUN_HAS_REASON : 0));
     esk_buffer_uvarint(out, run->holder);
     esk_buffer_uvarint(out, run->until_ms);
+    if (run->reason.size > 0) {
+        esk_buffer_uvarint(out, run->reason.size);
+        esk_buffer_append(out, run->reason.data, run->reason.size);
+    }
 }
 
 /* Appends an undecoded block. Its bytes depend on `next`, the offset at which the following run

@@ -25,6 +25,9 @@
 #define ESK_QUEUE_DELAYED_MAX 20000
 #define ESK_QUEUE_TRACKED_MAX (ESK_QUEUE_PENDING_MAX + ESK_QUEUE_DELAYED_MAX)
 #define ESK_QUEUE_DELAY_MS_MAX 604800000 /* Seven days, which is the default retention. */
+#define ESK_QUEUE_REASON_BYTES_MAX                                                                 \
+    256 /* The longest text in which a worker explains a failure.                                  \
+         */
 /* A flag bit in a holder id. Such a holder's locks end when the coordinator's epoch changes,
  * because its connection may have ended too. */
 #define ESK_HOLDER_IS_SESSION UINT64_C(1)
@@ -53,6 +56,8 @@ struct esk_queue_range {
 /* The value of `deliveries` that marks a run of records as finished, until normalizing the window
  * drops the run. */
 #define ESK_QUEUE_RUN_DONE UINT8_MAX
+/* A flag in a stored run's delivery count: the run ends with a reason. */
+#define ESK_QUEUE_RUN_HAS_REASON 0x80
 
 /* Values of until_ms in a run without a holder. The first two are stored and mark the run as
  * archiving. The third marks a released run until normalizing the window applies the back-off. */
@@ -66,6 +71,9 @@ struct esk_queue_run {
     uint64_t holder;   /* The holder of the lock, or 0. */
     uint64_t until_ms; /* The end of the lock or the delay; 0 if the records are available. */
     uint8_t deliveries;
+    /* Why the records failed. Only an archiving run keeps its reason. It is borrowed from the
+     * stored window or from an acknowledgement. */
+    struct esk_slice reason;
 };
 
 static inline bool esk_queue_run_is_archiving(const struct esk_queue_run *run) {
@@ -132,6 +140,8 @@ struct esk_queue_counts esk_queue_window_counts(const struct esk_queue_window *w
  * offsets. The outcome is ESK_ACK_TYPE_REJECT, or ESK_ACK_TYPE_RELEASE for the delivery limit. */
 void esk_queue_window_list_archiving(struct esk_queue_window *window, uint64_t span,
                                      struct esk_buffer *ranges);
+/* Returns the reason of the run that begins at an offset which that function has listed. */
+struct esk_slice esk_queue_window_reason(const struct esk_queue_window *window, uint64_t offset);
 
 /* Ends expired locks and delays, gives up records at the delivery limit, drops finished runs and
  * merges equal neighbours. Call it after decoding or acknowledging, before any other use of the
@@ -148,6 +158,7 @@ struct esk_queue_acquisition {
     bool has_records;
     /* When released records become available again; 0 applies the group's back-off. */
     uint64_t available_ms;
+    struct esk_slice reason; /* Why released or rejected records failed; may be empty. */
 };
 /* Returns how many more records may be unfinished. */
 uint64_t esk_queue_window_room(const struct esk_queue_window *window,

@@ -227,12 +227,45 @@ static void only_its_dead_letter_finishes_an_archiving_record(void **state) {
     esk_queue_window_fini(&window);
 }
 
+static void only_an_archiving_run_stores_its_reason(void **state) {
+    (void)state;
+    /* The epoch, a rejected record with its reason, and a released record without one. */
+    static const char stored[] = "\0\0\0\7"
+                                 "\1\0\x81\0\xff\xff\xff\xff\xff\xff\xff\xff\xff\1\3bad"
+                                 "\1\0\1\0\0";
+    const struct esk_queue_limits rules = {
+        .now_ms = 1, .epoch = 7, .pending_max = 9, .deliveries_max = 5, .has_dead_letters = true};
+    struct esk_queue_acquisition acquisition = {2, 1000, 2, .reason = esk_slice_text("bad")};
+    struct esk_queue_window window = {0};
+    struct esk_buffer bytes = {0};
+    esk_queue_window_acquire(&window, &rules, 0, 2, &acquisition, &bytes);
+    esk_queue_window_acknowledge(&window, &acquisition,
+                                 (struct esk_queue_range){0, 1, 0, ESK_ACK_TYPE_REJECT});
+    esk_queue_window_acknowledge(&window, &acquisition,
+                                 (struct esk_queue_range){1, 2, 0, ESK_ACK_TYPE_RELEASE});
+    esk_queue_window_normalize(&window, &rules);
+    bytes.size = 0;
+    esk_queue_window_encode(&window, 7, &bytes);
+    assert_int_equal(bytes.size, sizeof stored - 1);
+    assert_memory_equal(bytes.data, stored, bytes.size);
+    esk_queue_window_fini(&window);
+    assert_int_equal(esk_queue_window_decode(0, esk_buffer_slice(&bytes), 7, &window), ESK_OK);
+    assert_true(esk_slice_equal(esk_queue_window_reason(&window, 0), acquisition.reason));
+    assert_int_equal(window.runs[0].deliveries, 1);
+    esk_queue_window_fini(&window);
+    assert_int_equal(esk_queue_window_decode(0, esk_slice(stored, 21), 7, &window),
+                     ESK_ERR_CORRUPT);
+    esk_queue_window_fini(&window);
+    esk_buffer_fini(&bytes);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_record_has_one_holder_at_a_time_and_comes_to_an_end),
         cmocka_unit_test(reads_that_fail_after_their_locks_ran_out_cost_no_delivery),
         cmocka_unit_test(the_back_off_grows_to_its_maximum_after_releases_and_expiries),
         cmocka_unit_test(only_its_dead_letter_finishes_an_archiving_record),
+        cmocka_unit_test(only_an_archiving_run_stores_its_reason),
         cmocka_unit_test(a_gap_is_skipped_only_if_it_covers_the_next_offset),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

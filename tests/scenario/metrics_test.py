@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """/metrics: every series that the docs promise, each family once, quick for many partitions."""
+import gzip
 import pathlib
 import re
 import time
@@ -108,3 +109,34 @@ def test_ten_thousand_partitions(client):
     found = scrape(client)
     assert len(found["esker_partition_segments"]) == 10000
     assert max(found["esker_loop_turn_recent_max_seconds"].values()) > 0
+
+
+def test_a_scrape_is_compressed_if_the_client_accepts_gzip(client):
+    client.create_topic("t", partitions=200)
+    for accepted, is_compressed in [("gzip", True), ("br, GZIP;q=0.5", True), ("*", True),
+                                    ("identity", False), ("gzip; q=0.0, *", False)]:
+        answer = client.get("/metrics", headers={"Accept-Encoding": accepted})
+        assert answer.headers["vary"] == "Accept-Encoding"
+        assert answer.headers.get("content-encoding") == ("gzip" if is_compressed else None)
+        text = gzip.decompress(answer.body) if is_compressed else answer.body
+        assert text.count(b"\nesker_raft_term{") == 200 and text.endswith(b"\n")
+        assert (len(answer.body) < len(text) / 5) == is_compressed
+
+
+def test_a_scrape_can_leave_out_the_series_of_partitions(client):
+    client.create_topic("t", partitions=2)
+    client.post("/groups/g/commit", {"topic": "t", "partition": 0, "offset": 0})
+    table = tomllib.loads(TABLE.read_text())
+    detailed = {row["name"] for row in table["metric"] if "partition" in row["labels"]}
+
+    def families(query):
+        return set(re.findall(r"# TYPE esker_(\w+)", client.get("/metrics" + query).body.decode()))
+
+    assert families("?partitions=true") - families("?partitions=false") == detailed
+    assert b'partition="' not in client.get("/metrics?partitions=false").body
+    assert client.get("/metrics?partitions=no").status == 400
+    guide = (TABLE.parents[1] / "docs/guides/monitoring.md").read_text()
+    said = guide[guide.index("params: {partitions"):].split("\n\n")[0]
+    assert set(re.findall(r"`Esker(\w+)`", said)) == {
+        alert["name"] for alert in table["alert"]
+        if detailed & set(re.findall(r"\$(\w+)", alert["expression"]))}

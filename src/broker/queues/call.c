@@ -117,11 +117,15 @@ static void serde_ranges(struct esk_serde *serde, struct esk_queue_item *item) {
     }
 }
 
-static void serde_delay(struct esk_serde *serde, const struct esk_queue_call *call,
-                        struct esk_queue_delay *delay) {
-    if (call->action == ESK_QUEUE_ACK_DELAYED) {
+static void serde_failure(struct esk_serde *serde, const struct esk_queue_call *call,
+                          struct esk_queue_delay *delay, struct esk_slice *reason) {
+    if (call->action == ESK_QUEUE_ACK_DELAYED || call->action == ESK_QUEUE_ACK_EXPLAINED) {
         ESK_SERDE(serde, delay->is_given);
         ESK_SERDE(serde, delay->ms);
+    }
+    if (call->action == ESK_QUEUE_ACK_EXPLAINED) {
+        esk_serde_bytes(serde, reason);
+        esk_serde_require(serde, reason->size <= ESK_QUEUE_REASON_BYTES_MAX);
     }
 }
 
@@ -136,10 +140,11 @@ static void serde_request(struct esk_serde *serde, struct esk_rpc *rpc) {
     ESK_SERDE(serde, call->records_max);
     ESK_SERDE(serde, call->first_item);
     ESK_SERDE(serde, call->rest);
-    serde_delay(serde, call, &call->rest_delay);
+    serde_failure(serde, call, &call->rest_delay, &call->rest_reason);
     bool needs_holder = call->action == ESK_QUEUE_ACQUIRE ||
                         (call->action >= ESK_QUEUE_ACK_ALL && call->action != ESK_QUEUE_COUNT);
-    esk_serde_require(serde, call->action <= ESK_QUEUE_COUNT && call->rest <= ESK_ACK_TYPE_RENEW &&
+    esk_serde_require(serde, call->action <= ESK_QUEUE_ACK_EXPLAINED &&
+                                 call->rest <= ESK_ACK_TYPE_RENEW &&
                                  (call->holder != 0 || !needs_holder));
     ESK_SERDE_ARRAY(serde, call->items, call->item_count);
     for (size_t i = 0; i < call->item_count; i++) {
@@ -152,7 +157,7 @@ static void serde_request(struct esk_serde *serde, struct esk_rpc *rpc) {
         esk_serde_err(serde, &item->err);
         esk_serde_require(serde, (item->log_start | item->log_end) <= INT64_MAX);
         serde_ranges(serde, item);
-        serde_delay(serde, call, &item->delay);
+        serde_failure(serde, call, &item->delay, &item->reason);
     }
 }
 
@@ -191,7 +196,7 @@ const struct esk_rpc_kind esk_queue_rpc = {
 };
 
 void esk_broker_queue_call(struct esk_broker_shard *shard, struct esk_queue_call *call) {
-    ESK_ASSERT(call->action <= ESK_QUEUE_COUNT);
+    ESK_ASSERT(call->action <= ESK_QUEUE_ACK_EXPLAINED);
     call->rpc = (struct esk_rpc){
         .kind = &esk_queue_rpc,
         .group_id =

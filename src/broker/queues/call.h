@@ -30,6 +30,8 @@ enum esk_queue_action {
     /* The next two actions need ESK_LEVEL_RECORDS. */
     ESK_QUEUE_ACK_DELAYED, /* Like ESK_QUEUE_ACK_ALL, with the delays of the call and its items. */
     ESK_QUEUE_COUNT,       /* Like ESK_QUEUE_DESCRIBE, with the counts and the dead-letter state. */
+    /* Like ESK_QUEUE_ACK_DELAYED, with their reasons too. It needs ESK_LEVEL_FAILURE_REASONS. */
+    ESK_QUEUE_ACK_EXPLAINED,
     /* Only the coordinator's own dead-letter writer uses the last two actions. */
     ESK_QUEUE_LIST_ARCHIVING, /* Fills the only item from the next partition with such records. */
     ESK_QUEUE_ARCHIVE,        /* Finishes the archiving records in the item's ranges. */
@@ -52,6 +54,8 @@ struct esk_queue_item {
     struct esk_queue_range *ranges; /* Input of an acknowledgement, and output of an acquire. */
     uint32_t range_count;
     struct esk_queue_delay delay;
+    struct esk_slice reason;   /* Why the released or rejected records failed; may be empty. */
+    struct esk_slice *reasons; /* Output of ESK_QUEUE_LIST_ARCHIVING: one for each range. */
     /* An item that already has an error is skipped. Errors on return include ESK_ERR_NOT_FOUND and
      * ESK_ERR_NOT_HELD. */
     enum esk_err err;
@@ -78,6 +82,7 @@ struct esk_queue_call {
      * there are no items. */
     enum esk_ack_type rest;
     struct esk_queue_delay rest_delay;
+    struct esk_slice rest_reason;
     struct esk_queue_item *items;
     size_t item_count;
     uint64_t acknowledged; /* Output: the number of records acknowledged. */
@@ -92,6 +97,9 @@ extern const struct esk_rpc_kind esk_queue_rpc;
 /* Returns ESK_ERR_CONFLICT until the actions that need ESK_LEVEL_RECORDS may be used. */
 enum esk_err esk_queues_require_delays(const struct esk_broker_shard *shard, const char *feature,
                                        struct esk_error *error);
+/* The same for ESK_QUEUE_ACK_EXPLAINED. */
+enum esk_err esk_queues_require_reasons(const struct esk_broker_shard *shard,
+                                        struct esk_error *error);
 
 struct esk_caller;
 struct esk_consumer_group_state;

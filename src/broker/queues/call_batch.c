@@ -159,10 +159,11 @@ static void count_items(struct call_batch *call_batch, struct esk_queue_call *ca
 static void list_archiving(struct call_batch *call_batch, struct esk_queue_call *call) {
     size_t count = call_batch->state != NULL ? call_batch->state->windows.count : 0;
     struct esk_buffer ranges = {0};
+    struct open_window *open = NULL;
     for (size_t i = 0; i < count && ranges.size == 0; i++) {
         size_t at = call->first_item % count;
         const struct esk_committed *row = &call_batch->state->windows.items[at];
-        struct open_window *open = window_of(call_batch, row->topic, row->partition);
+        open = window_of(call_batch, row->topic, row->partition);
         call->first_item = (uint32_t)at + 1;
         call->items[0] = (struct esk_queue_item){.topic = row->topic, .partition = row->partition};
         if (open != NULL) {
@@ -170,10 +171,16 @@ static void list_archiving(struct call_batch *call_batch, struct esk_queue_call 
             esk_queue_window_list_archiving(&open->window, ESKI_DEAD_LETTERS_PER_ROUND, &ranges);
         }
     }
-    call->items[0].range_count = (uint32_t)(ranges.size / sizeof *call->items->ranges);
+    struct esk_queue_item *item = call->items;
+    struct esk_arena *arena = call->rpc.arena;
+    item->range_count = (uint32_t)(ranges.size / sizeof *item->ranges);
     if (ranges.size > 0) {
-        call->items[0].ranges =
-            memcpy(esk_arena_alloc(call->rpc.arena, ranges.size), ranges.data, ranges.size);
+        item->ranges = memcpy(esk_arena_alloc(arena, ranges.size), ranges.data, ranges.size);
+        item->reasons = esk_arena_alloc_array(arena, item->range_count, sizeof *item->reasons);
+        for (uint32_t r = 0; r < item->range_count; r++) {
+            item->reasons[r] = esk_arena_copy(
+                arena, esk_queue_window_reason(&open->window, item->ranges[r].first));
+        }
     }
     esk_buffer_fini(&ranges);
 }
@@ -256,9 +263,11 @@ static enum esk_err check_held(struct call_batch *call_batch, struct esk_queue_c
     return item->err;
 }
 
-static struct esk_queue_acquisition with_delay(const struct call_batch *call_batch,
-                                               struct esk_queue_acquisition acquisition,
-                                               struct esk_queue_delay delay) {
+static struct esk_queue_acquisition with_failure(const struct call_batch *call_batch,
+                                                 struct esk_queue_acquisition acquisition,
+                                                 struct esk_queue_delay delay,
+                                                 struct esk_slice reason) {
+    acquisition.reason = reason;
     acquisition.available_ms = delay.is_given ? call_batch->rules.now_ms + delay.ms : 0;
     return acquisition;
 }
@@ -285,8 +294,8 @@ static void acknowledge_rest(struct open_window *open, struct esk_queue_call *ca
 
 static enum esk_err acknowledge_records(struct call_batch *call_batch,
                                         struct esk_queue_call *call) {
-    const struct esk_queue_acquisition acquisition =
-        with_delay(call_batch, acquisition_of(call_batch, call), call->rest_delay);
+    const struct esk_queue_acquisition acquisition = with_failure(
+        call_batch, acquisition_of(call_batch, call), call->rest_delay, call->rest_reason);
     bool needs_locks = call->action != ESK_QUEUE_CORRECT && call->action != ESK_QUEUE_ARCHIVE;
     call->acknowledged = 0;
     for (size_t i = 0; i < call->item_count && needs_locks; i++) {
@@ -299,7 +308,7 @@ static enum esk_err acknowledge_records(struct call_batch *call_batch,
         struct esk_queue_item *item = &call->items[i];
         struct open_window *open = open_item(call_batch, item);
         const struct esk_queue_acquisition of_item =
-            with_delay(call_batch, acquisition, item->delay);
+            with_failure(call_batch, acquisition, item->delay, item->reason);
         for (uint32_t r = 0; open != NULL && open->exists && r < item->range_count; r++) {
             call->acknowledged += acknowledge_range(&open->window, &of_item, item, item->ranges[r]);
         }

@@ -19,6 +19,12 @@ enum esk_err esk_queues_require_delays(const struct esk_broker_shard *shard, con
     return esk_require_level(shard->broker, ESK_LEVEL_RECORDS, feature, ESK_ERR_CONFLICT, error);
 }
 
+enum esk_err esk_queues_require_reasons(const struct esk_broker_shard *shard,
+                                        struct esk_error *error) {
+    return esk_require_level(shard->broker, ESK_LEVEL_FAILURE_REASONS, "reason", ESK_ERR_CONFLICT,
+                             error);
+}
+
 static uint32_t setting_of(const struct esk_broker_shard *shard, struct esk_slice group,
                            enum esk_group_setting_id id) {
     return (uint32_t)esk_group_setting(&shard->catalogue.group_settings, group, id);

@@ -97,6 +97,13 @@ static bool close_letter(const struct letters *letters, struct esk_produce_recor
            ESK_BATCH_HEADER_BYTES + *bytes <= (uint64_t)letters->target->config.max_message_bytes;
 }
 
+static void add_if_fits(struct letters *letters, struct esk_produce_record *letter,
+                        const char *name, struct esk_slice value) {
+    uint64_t bytes;
+    add_header(letters, name, value);
+    letters->headers.size -= close_letter(letters, letter, &bytes) ? 0 : sizeof *letter->headers;
+}
+
 static void copy_headers(struct letters *letters, struct esk_record record) {
     const struct esk_slice prefix = esk_slice_text(ESKI_LETTER_HEADER_PREFIX);
     for (struct esk_record_header header; esk_record_header_next(&record, &header);) {
@@ -160,9 +167,12 @@ static enum esk_err add_letter(struct letters *letters, const struct esk_queue_r
     bool is_complete = record == NULL || !letters->copies || copy_record(letters, record, &letter);
     uint64_t bytes;
     if (record != NULL && letter.key.data == NULL && letter.value.data == NULL) {
-        add_header(letters, ESKI_LETTER_WRITTEN, eski_letter_written(&letters->walk, written));
-        letters->headers.size -=
-            close_letter(letters, &letter, &bytes) ? 0 : sizeof *letter.headers;
+        add_if_fits(letters, &letter, ESKI_LETTER_WRITTEN,
+                    eski_letter_written(&letters->walk, written));
+    }
+    const struct esk_slice reason = letters->item->reasons[range - letters->item->ranges];
+    if (reason.size > 0) {
+        add_if_fits(letters, &letter, ESKI_LETTER_REASON, reason);
     }
     (void)close_letter(letters, &letter, &bytes);
     letters->batch_bytes += bytes;

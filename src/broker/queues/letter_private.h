@@ -17,6 +17,7 @@
 /* Kafka's letters do not have the following headers. */
 #define ESKI_LETTER_TOPIC_ID "__dlq.errors.topic.id"
 #define ESKI_LETTER_WRITTEN "__dlq.errors.written"
+#define ESKI_LETTER_REASON "__dlq.errors.reason"
 #define ESKI_LETTER_KEY "__dlq.errors.key"
 #define ESKI_LETTER_HEADER_PREFIX "__dlq.errors.header."
 #define ESKI_LETTER_HEADERS_OMITTED "__dlq.errors.headers.omitted"

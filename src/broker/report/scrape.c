@@ -383,6 +383,9 @@ static size_t count_of(const struct job *job) {
 static void write_run(struct esk_mail *mail) {
     struct job *job = ESK_CONTAINER(mail, struct job, mail);
     struct esk_buffer *out = &job->scrape->text;
+    if (job->scrape->omits_partitions && (job->family == 0 || job->family == COMMITS_FIRST)) {
+        job->family = job->family == 0 ? FAMILY_COUNT : ALL_FAMILIES;
+    }
     if (job->family < ALL_FAMILIES) {
         if (job->next == 0) {
             esk_metrics_family(out, metric_of(job->family));
@@ -430,6 +433,9 @@ static bool sees_group(const struct job *job, struct esk_slice group) {
 static void add_commit(struct job *job, uint64_t topic, uint32_t partition, uint64_t offset) {
     struct esk_limit_usage *uncommitted = &job->limits[ESK_LIMIT_UNCOMMITTED_LAG_SERIES];
     job->step_count++;
+    if (job->scrape->omits_partitions) {
+        return;
+    }
     if (offset == ESK_NO_COMMIT && ++uncommitted->used > uncommitted->max) {
         if (uncommitted->used == uncommitted->max + 1) {
             esk_limit_refuse(ESK_LIMIT_UNCOMMITTED_LAG_SERIES);

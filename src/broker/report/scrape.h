@@ -15,6 +15,7 @@ struct esk_metrics_scrape {
     /* Filters the series. An admin, or NULL, gets all of them. Other callers get the topics that
      * they may read, the groups that they own, and their own API key. */
     const struct esk_caller *caller;
+    bool omits_partitions; /* Leaves out the series that have the label `partition`. */
     void (*done)(struct esk_metrics_scrape *scrape);
     void *internal;
 };

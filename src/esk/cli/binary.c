@@ -16,6 +16,23 @@ static char *default_addresses(const struct esk_http_servers *servers) {
     return (char *)list.data;
 }
 
+/* Returns the token of the login's session, which is opened over HTTP, or NULL. */
+static const char *session_token(const struct esk_session *session) {
+    const char *user = session->settings.binary_identity.login;
+    struct esk_http_client client;
+    struct esk_error error;
+    if (!user || !session->client.server->login ||
+        strcmp(user, session->settings.identity.login) != 0) {
+        return NULL;
+    }
+    esk_http_client_init(&client, session->client.server, session->client.timeout_ms);
+    if (esk_http_login_open(&client, &error) != ESK_OK) {
+        (void)esk_print_error(ESK_EXIT_FAILED, "%s", error.text);
+    }
+    esk_http_client_fini(&client);
+    return *session->login.token ? session->login.token : NULL;
+}
+
 void esk_binary_init(struct esk_binary *binary, const struct esk_session *session) {
     const struct esk_settings *settings = &session->settings;
     const struct esk_client_identity *identity = &settings->binary_identity;
@@ -24,7 +41,7 @@ void esk_binary_init(struct esk_binary *binary, const struct esk_session *sessio
                                               : default_addresses(&session->servers);
     esk_client_options_init(options);
     options->address = binary->address;
-    options->key = identity->key;
+    options->key = identity->key ? identity->key : session_token(session);
     options->tls = session->client.server->is_secure;
     options->tls_ca_file = identity->ca;
     options->tls_insecure = identity->insecure;

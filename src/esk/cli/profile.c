@@ -13,10 +13,12 @@
 #include <strings.h>
 
 #define FILE_BYTES_MAX (1024 * 1024)
-#define NAMES "server, binary-server, key, ca, cert, cert-key, insecure and timeout"
+#define NAMES                                                                                      \
+    "server, binary-server, key, login, password, ca, cert, cert-key, insecure and timeout"
 
 const char *const esk_profile_setting_names[ESK_PROFILE_SETTING_COUNT] = {
-    "server", "binary-server", "key", "ca", "cert", "cert-key", "insecure", "timeout",
+    "server", "binary-server", "key",      "login",    "password",
+    "ca",     "cert",          "cert-key", "insecure", "timeout",
 };
 
 struct section {

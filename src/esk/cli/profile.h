@@ -20,6 +20,8 @@ enum esk_profile_setting {
     ESK_SETTING_SERVER,
     ESK_SETTING_BINARY_SERVER,
     ESK_SETTING_KEY,
+    ESK_SETTING_LOGIN,
+    ESK_SETTING_PASSWORD, /* It has no option, because other users can read command lines. */
     ESK_SETTING_CA,
     ESK_SETTING_CERT,
     ESK_SETTING_CERT_KEY,

@@ -39,6 +39,9 @@ int esk_print_error(int code, const char *format, ...) {
 }
 
 const char *esk_key_hint(const struct esk_client_identity *identity) {
+    if (identity->login) {
+        return ""; /* The broker's message says what is wrong with the session. */
+    }
     return identity->is_key_withheld ? "; the configured key is for another server, so it was not "
                                        "sent; the key comes from --key, ESK_KEY or the profile"
                                      : "; the key comes from --key, ESK_KEY or the profile";

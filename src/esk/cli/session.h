@@ -19,6 +19,7 @@ struct esk_session {
     struct esk_arguments *arguments;
     struct esk_settings settings;
     struct esk_http_tls tls;
+    struct esk_http_login login;
     struct esk_http_servers servers;
     struct esk_http_client client;
     /* The last parsed response, which JSON values point into. */

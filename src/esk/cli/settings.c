@@ -14,10 +14,9 @@
 #define SOURCES 3
 
 static const char *const variables[ESK_PROFILE_SETTING_COUNT] = {
-    [ESK_SETTING_SERVER] = "ESK_SERVER",
-    [ESK_SETTING_BINARY_SERVER] = "ESK_BINARY_SERVER",
-    [ESK_SETTING_KEY] = "ESK_KEY",
-    [ESK_SETTING_CA] = "ESK_CA",
+    [ESK_SETTING_SERVER] = "ESK_SERVER",     [ESK_SETTING_BINARY_SERVER] = "ESK_BINARY_SERVER",
+    [ESK_SETTING_KEY] = "ESK_KEY",           [ESK_SETTING_LOGIN] = "ESK_LOGIN",
+    [ESK_SETTING_PASSWORD] = "ESK_PASSWORD", [ESK_SETTING_CA] = "ESK_CA",
 };
 
 enum source_kind { OPTIONS, ENVIRONMENT, PROFILE };
@@ -80,11 +79,13 @@ static void find_sources(struct choice *choice, const struct esk_arguments *argu
     environment->kind = ENVIRONMENT;
     section->kind = PROFILE;
     for (unsigned i = 0; i < ESK_PROFILE_SETTING_COUNT; i++) {
-        const struct esk_tool_value *value =
-            esk_arguments_value(arguments, esk_profile_setting_names[i]);
-        options->values[i] = !value->count               ? NULL
-                             : i == ESK_SETTING_INSECURE ? "true"
-                                                         : value->text;
+        if (i != ESK_SETTING_PASSWORD) {
+            const struct esk_tool_value *value =
+                esk_arguments_value(arguments, esk_profile_setting_names[i]);
+            options->values[i] = !value->count               ? NULL
+                                 : i == ESK_SETTING_INSECURE ? "true"
+                                                             : value->text;
+        }
         environment->values[i] = variable(variables[i]);
         section->values[i] = profile->values[i];
     }
@@ -177,6 +178,20 @@ static void choose_servers(struct choice *choice) {
     }
 }
 
+/* Takes what the identity still lacks of a key, or of a login and its password. A password that
+ * stands beside another user's name is never taken. */
+static void take_credentials(const struct source *source, struct esk_client_identity *identity) {
+    const char *login = source->values[ESK_SETTING_LOGIN];
+    if (!identity->key && !identity->login) {
+        identity->key = source->values[ESK_SETTING_KEY];
+        identity->login = login;
+    }
+    if (!identity->password &&
+        (!login || (identity->login && strcmp(login, identity->login) == 0))) {
+        identity->password = source->values[ESK_SETTING_PASSWORD];
+    }
+}
+
 static void identify(const struct choice *choice, bool is_binary,
                      struct esk_client_identity *identity) {
     const char *values[ESK_PROFILE_SETTING_COUNT] = {NULL};
@@ -184,23 +199,36 @@ static void identify(const struct choice *choice, bool is_binary,
         const struct source *source = &choice->sources[i];
         bool counts =
             is_binary ? applies_to_binary(choice, source) : applies_to_server(choice, source);
-        for (unsigned k = ESK_SETTING_KEY; counts && k <= ESK_SETTING_INSECURE; k++) {
+        if (counts) {
+            take_credentials(source, identity);
+        }
+        for (unsigned k = ESK_SETTING_CA; counts && k <= ESK_SETTING_INSECURE; k++) {
             values[k] = values[k] ? values[k] : source->values[k];
         }
-        identity->is_key_withheld |= !counts && source->values[ESK_SETTING_KEY];
+        identity->is_key_withheld |=
+            !counts && (source->values[ESK_SETTING_KEY] || source->values[ESK_SETTING_LOGIN]);
     }
-    identity->key = values[ESK_SETTING_KEY];
     identity->ca = values[ESK_SETTING_CA];
     identity->cert = values[ESK_SETTING_CERT];
     identity->cert_key = values[ESK_SETTING_CERT_KEY];
     identity->insecure = values[ESK_SETTING_INSECURE] != NULL;
-    identity->is_key_withheld &= !identity->key;
+    identity->is_key_withheld &= !identity->key && !identity->login;
 }
 
 static enum esk_err check(const struct esk_settings *settings, struct esk_error *error) {
     const struct esk_client_identity *identity = &settings->identity;
     if (identity->key && strpbrk(identity->key, "\r\n")) {
         return esk_fail(error, ESK_ERR_INVALID, "--key must not contain a line break");
+    }
+    if (identity->key && identity->login) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "a key and a login are given together; remove one of them");
+    }
+    if (identity->login && (!*identity->login || strchr(identity->login, ':'))) {
+        return esk_fail(
+            error, ESK_ERR_INVALID,
+            "--login '%s': expected a name without a colon, or the id of the user's key",
+            identity->login);
     }
     if (settings->binary_server && !esk_binary_server_valid(settings->binary_server)) {
         return esk_fail(error, ESK_ERR_INVALID,

@@ -15,11 +15,12 @@
 /* The credentials to present to a server and the settings to verify it. Unset strings are NULL. */
 struct esk_client_identity {
     const char *key;
+    const char *login, *password; /* An identity has a key or a login, but not both. */
     const char *ca;
     const char *cert;
     const char *cert_key;
     bool insecure;
-    bool is_key_withheld; /* A key is configured, but for a different server. */
+    bool is_key_withheld; /* A key or a login is configured, but for a different server. */
 };
 
 struct esk_settings {

@@ -7,6 +7,7 @@
 #include "base/version.h"
 #include "esk/cli/help.h"
 #include "esk/cli/interrupt.h"
+#include "esk/cli/password.h"
 #include "esk/cli/spellings.h"
 #include "esk/commands/commands.h"
 #include "esk/commands/kafka/kafka.h"
@@ -99,8 +100,37 @@ static int run_none(struct esk_session *session) {
     return ESK_EXIT_USAGE;
 }
 
-/* Resolves the settings, servers and TLS credentials of the session. */
-static enum esk_err prepare(struct esk_session *session, struct esk_error *error) {
+/* Gives the servers the user's login. The prompt uses the controlling terminal, because standard
+ * input may carry records. */
+static enum esk_err prepare_login(struct esk_session *session, bool may_ask,
+                                  struct esk_error *error) {
+    const struct esk_client_identity *identity = &session->settings.identity;
+    struct esk_buffer typed = {0};
+    int terminal = may_ask && !identity->password ? open("/dev/tty", O_RDONLY | O_CLOEXEC) : -1;
+    if (terminal >= 0) {
+        esk_password_ask(terminal, "Password: ", &typed);
+        close(terminal);
+    }
+    struct esk_slice password =
+        identity->password ? esk_slice_text(identity->password) : esk_buffer_slice(&typed);
+    bool has_password = password.size > 0;
+    if (has_password) {
+        esk_http_login_init(&session->login, identity->login, password);
+    }
+    esk_buffer_fini(&typed);
+    for (size_t i = 0; has_password && i < session->servers.count; i++) {
+        session->servers.items[i].login = &session->login;
+    }
+    return has_password || !may_ask
+               ? ESK_OK
+               : esk_fail(
+                     error, ESK_ERR_INVALID,
+                     "the user %s needs a password; set ESK_PASSWORD, or `password` in the profile",
+                     identity->login);
+}
+
+/* Resolves the settings, servers and credentials of the session. */
+static enum esk_err prepare(struct esk_session *session, bool may_ask, struct esk_error *error) {
     const struct esk_settings *settings = &session->settings;
     const struct esk_client_identity *identity = &settings->identity;
     enum esk_err err = esk_settings_init(&session->settings, session->arguments, error);
@@ -114,6 +144,9 @@ static enum esk_err prepare(struct esk_session *session, struct esk_error *error
     for (size_t i = 0; err == ESK_OK && i < session->servers.count; i++) {
         session->servers.items[i].key = identity->key;
         session->servers.items[i].tls = &session->tls;
+    }
+    if (err == ESK_OK && identity->login) {
+        err = prepare_login(session, may_ask, error);
     }
     if (err == ESK_OK && session->servers.items[0].is_secure) {
         err = esk_http_tls_init(&session->tls, identity->ca, identity->cert, identity->cert_key,
@@ -146,7 +179,7 @@ static void end_by_signal(const struct esk_session *session) {
 static int run_command(struct esk_session *session, esk_command_function *function) {
     struct esk_error error;
     int code;
-    if (prepare(session, &error) != ESK_OK) {
+    if (prepare(session, function != esk_names, &error) != ESK_OK) {
         code = esk_print_error(ESK_EXIT_USAGE, "%s", error.text);
     } else {
         esk_http_client_init(&session->client, session->servers.items,
@@ -157,6 +190,7 @@ static int run_command(struct esk_session *session, esk_command_function *functi
         esk_json_document_destroy(session->document);
         esk_http_client_fini(&session->client);
     }
+    esk_http_login_fini(&session->login);
     esk_http_tls_fini(&session->tls);
     esk_settings_fini(&session->settings);
     return code;

@@ -102,8 +102,13 @@ int esk_queue_ack(struct esk_session *session) {
     esk_json_write_key(&writer, "action");
     esk_json_write_text(&writer, esk_arguments_text(session->arguments, "action"));
     write_option(&writer, session, "delay", "delay_ms");
+    if (esk_arguments_given(session->arguments, "reason")) {
+        esk_json_write_key(&writer, "reason");
+        esk_json_write_text(&writer, esk_arguments_text(session->arguments, "reason"));
+    }
     esk_json_close_object(&writer);
     int code = call_group(session, "POST", "/ack", &body, &root);
+    esk_session_print_warning(session);
     esk_buffer_fini(&body);
     return code == ESK_EXIT_DONE ? esk_listing_fields(session, &root) : code;
 }

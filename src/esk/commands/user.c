@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements `esk user`. A password is never an argument, because other users of the machine can
  * read the arguments. */
-#include "esk/cli/interrupt.h"
 #include "esk/cli/lines.h"
+#include "esk/cli/password.h"
 #include "esk/commands/commands.h"
 #include "esk/output/listing.h"
 #include "model/names.h"
@@ -10,35 +10,14 @@
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <termios.h>
 #include <unistd.h>
 
-#define INPUT_BYTES_MAX 4096 /* The longest line that a terminal delivers. */
-
-/* Reads one line from the terminal. The line stays empty after a signal. */
-static void ask(const char *prompt, struct esk_buffer *line) {
-    struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
-    uint8_t *text = esk_buffer_grow(line, INPUT_BYTES_MAX);
-    fputs(prompt, stderr);
-    ssize_t size =
-        esk_interrupt_poll(&input, 1, -1) > 0 ? read(STDIN_FILENO, text, INPUT_BYTES_MAX) : 0;
-    line->size = size > 0 ? (size_t)size - (text[size - 1] == '\n') : 0;
-    fputs("\n", stderr);
-}
-
-static enum esk_err ask_twice(const struct termios *usual, struct esk_buffer *password,
-                              struct esk_error *error) {
-    struct termios silent = *usual;
+static enum esk_err ask_twice(struct esk_buffer *password, struct esk_error *error) {
     struct esk_buffer again = {0};
-    silent.c_lflag &= ~(tcflag_t)ECHO;
-    esk_interrupt_begin(); /* Ctrl-C must not leave the echo off. */
-    tcsetattr(STDIN_FILENO, TCSANOW, &silent);
-    ask("New password: ", password);
+    esk_password_ask(STDIN_FILENO, "New password: ", password);
     if (password->size > 0) {
-        ask("Repeat the password: ", &again);
+        esk_password_ask(STDIN_FILENO, "Repeat the password: ", &again);
     }
-    tcsetattr(STDIN_FILENO, TCSANOW, usual);
-    esk_interrupt_end();
     bool is_same = esk_slice_equal(esk_buffer_slice(password), esk_buffer_slice(&again));
     esk_buffer_fini(&again);
     return is_same ? ESK_OK
@@ -47,12 +26,11 @@ static enum esk_err ask_twice(const struct termios *usual, struct esk_buffer *pa
 }
 
 static int read_password(const char *path, struct esk_buffer *password) {
-    struct termios terminal;
     struct esk_error error;
-    enum esk_err err =
-        path == NULL && tcgetattr(STDIN_FILENO, &terminal) == 0
-            ? ask_twice(&terminal, password, &error)
-            : esk_lines_read_all(path != NULL ? path : "-", INPUT_BYTES_MAX, password, &error);
+    enum esk_err err = path == NULL && isatty(STDIN_FILENO)
+                           ? ask_twice(password, &error)
+                           : esk_lines_read_all(path != NULL ? path : "-",
+                                                ESK_PASSWORD_LINE_BYTES_MAX, password, &error);
     if (err != ESK_OK) {
         return esk_print_error(ESK_EXIT_FAILED, "%s", error.text);
     }

@@ -31,9 +31,12 @@ void esk_http_request(struct esk_buffer *out, const struct esk_http_server *serv
     esk_buffer_append_text(out, path); /* may be arbitrarily long */
     esk_buffer_format(out, " HTTP/1.1\r\nHost: %s\r\nUser-Agent: esk/" ESK_VERSION "\r\n",
                       server->authority);
-    if (server->key) {
-        esk_buffer_append_text(out, "Authorization: Bearer ");
-        esk_buffer_append_text(out, server->key); /* may be arbitrarily long */
+    const struct esk_http_login *login = server->login;
+    bool is_basic = login && login->is_opening;
+    const char *secret = is_basic ? login->basic : login ? login->token : server->key;
+    if (secret && (!login || *secret)) {
+        esk_buffer_append_text(out, is_basic ? "Authorization: Basic " : "Authorization: Bearer ");
+        esk_buffer_append_text(out, secret); /* may be arbitrarily long */
         esk_buffer_append_text(out, "\r\n");
     }
     if (body.data) {
@@ -147,28 +150,37 @@ static enum esk_err connect_to_any(struct esk_http_client *client, struct esk_er
     return err;
 }
 
-enum esk_err esk_http_client_send(struct esk_http_client *client, const char *method,
-                                  const char *path, struct esk_slice body,
-                                  struct esk_error *error) {
+static enum esk_err ensure_connection(struct esk_http_client *client, struct esk_error *error) {
     struct pollfd poller = {.fd = client->stream.fd, .events = POLLIN};
     bool is_open = client->stream.fd >= 0;
     if (is_open && poll(&poller, 1, 0) != 0 && esk_http_client_read_ahead(client)) {
         disconnect(client); /* The server closed the idle connection. */
     }
-    if (client->stream.fd < 0) {
-        enum esk_err err = connect_to_any(client, error);
-        if (err != ESK_OK) {
-            return err;
-        }
-    }
-    client->request.size = 0;
-    esk_http_request(&client->request, client->server, method, path, body);
+    return client->stream.fd < 0 ? connect_to_any(client, error) : ESK_OK;
+}
+
+static enum esk_err send_request(struct esk_http_client *client, struct esk_error *error) {
     esk_http_answer_begin(&client->answer);
     enum esk_err err = send_all(client, error);
     if (err != ESK_OK) {
         disconnect(client);
     }
     return err;
+}
+
+enum esk_err esk_http_client_send(struct esk_http_client *client, const char *method,
+                                  const char *path, struct esk_slice body,
+                                  struct esk_error *error) {
+    const struct esk_http_login *login = client->server->login;
+    enum esk_err err = esk_http_login_open(client, error);
+    err = err ? err : ensure_connection(client, error);
+    if (err != ESK_OK) {
+        return err;
+    }
+    client->has_session = login && !login->is_opening && *login->token;
+    client->request.size = 0;
+    esk_http_request(&client->request, client->server, method, path, body);
+    return send_request(client, error);
 }
 
 bool esk_http_client_read_ahead(struct esk_http_client *client) {
@@ -242,8 +254,8 @@ enum esk_err esk_http_client_pull(struct esk_http_client *client, uint32_t timeo
     return err;
 }
 
-enum esk_err esk_http_client_receive(struct esk_http_client *client, uint32_t extra_ms,
-                                     struct esk_error *error) {
+static enum esk_err receive(struct esk_http_client *client, uint32_t extra_ms,
+                            struct esk_error *error) {
     uint64_t deadline = esk_steady_ms() + client->timeout_ms + extra_ms;
     struct esk_http_answer *answer = &client->answer;
     enum esk_err err = ESK_ERR_AGAIN;
@@ -255,4 +267,18 @@ enum esk_err esk_http_client_receive(struct esk_http_client *client, uint32_t ex
     }
     memset(esk_buffer_grow(&answer->body, ESK_JSON_PADDING), 0, ESK_JSON_PADDING);
     return err;
+}
+
+/* A session ends after eight hours, and with a single broker's process. A request that got 401 had
+ * no effect, so it is sent once more in a new session. */
+enum esk_err esk_http_client_receive(struct esk_http_client *client, uint32_t extra_ms,
+                                     struct esk_error *error) {
+    enum esk_err err = receive(client, extra_ms, error);
+    if (err != ESK_OK || client->answer.status != 401 || !client->has_session) {
+        return err;
+    }
+    err = esk_http_login_renew(client, error);
+    err = err ? err : ensure_connection(client, error);
+    err = err ? err : send_request(client, error);
+    return err ? err : receive(client, extra_ms, error);
 }

@@ -5,6 +5,7 @@
 #define ESK_ESK_HTTP_CLIENT_H
 
 #include "esk/http/answer.h"
+#include "esk/http/login.h"
 #include "esk/http/stream.h"
 
 #define ESK_HTTP_HOST_BYTES_MAX 256
@@ -17,10 +18,11 @@ struct esk_http_server {
     bool is_secure;                               /* https */
     const struct esk_http_tls *tls;               /* borrowed; set when is_secure */
     const char *key;                    /* The bearer token for Authorization; NULL if none. */
+    struct esk_http_login *login;       /* Used instead of `key`; borrowed, or NULL. */
     const struct esk_http_server *next; /* The next server in a ring; NULL for a single server. */
 };
 
-/* Parses "http[s]://host[:port][/]", where the scheme is optional. Does not set `tls` or `key`.
+/* Parses "http[s]://host[:port][/]", where the scheme is optional. Sets no credentials.
  * Returns ESK_ERR_INVALID for a malformed URL. */
 enum esk_err esk_http_server_parse(struct esk_http_server *server, const char *url,
                                    struct esk_error *error);
@@ -54,6 +56,7 @@ struct esk_http_client {
     struct esk_buffer request;
     struct esk_buffer input; /* Received bytes; those from `parsed` on are unparsed. */
     size_t parsed;
+    bool has_session;              /* The request carries the token of the server's login. */
     bool is_cut;                   /* The response arrived before the request was fully sent. */
     struct esk_http_answer answer; /* The last response. */
 };
@@ -65,7 +68,7 @@ void esk_http_client_fini(struct esk_http_client *client);
 void esk_http_client_next_server(struct esk_http_client *client);
 
 /* Sends a request, connecting if needed. Returns ESK_ERR_UNAVAILABLE without a connection,
- * ESK_ERR_UNAUTHENTICATED if TLS fails, or ESK_ERR_TIMEOUT. */
+ * ESK_ERR_UNAUTHENTICATED if TLS fails, ESK_ERR_FORBIDDEN if the login does, or ESK_ERR_TIMEOUT. */
 enum esk_err esk_http_client_send(struct esk_http_client *client, const char *method,
                                   const char *path, struct esk_slice body, struct esk_error *error);
 /* Call this when the socket is readable. Returns whether response bytes are available or the

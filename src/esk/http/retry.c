@@ -54,7 +54,8 @@ int esk_retry_exchange(struct esk_retry *retry, const char *method, const char *
         enum esk_err err = esk_session_try(retry->session, method, path, body, &was_sent, &error);
         if (err != ESK_OK) {
             retry->is_in_doubt |= was_sent;
-            if (err == ESK_ERR_CORRUPT || !esk_retry_pause(retry, error.text, 0)) {
+            if (err == ESK_ERR_CORRUPT || err == ESK_ERR_FORBIDDEN ||
+                !esk_retry_pause(retry, error.text, 0)) {
                 return esk_session_print_error(retry->session, err, &error);
             }
             continue;

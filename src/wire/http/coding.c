@@ -74,6 +74,32 @@ enum esk_err esk_http_coding_find(const struct esk_http_head *head, enum esk_htt
     return ESK_OK;
 }
 
+/* --- Parsing the Accept-Encoding header --- */
+
+bool esk_http_accepts_gzip(const struct esk_http_head *head) {
+    bool accepts_any = false;
+    for (uint32_t i = 0; i < head->header_count; i++) {
+        struct esk_slice list = head->headers[i].value;
+        while (list.size && is_word(head->headers[i].name, "accept-encoding")) {
+            const struct esk_slice element = take_element(&list);
+            struct esk_slice name = esk_slice(element.data, 0);
+            while (name.size < element.size && strchr("; \t", name.data[name.size]) == NULL) {
+                name.size++;
+            }
+            /* The only parameter is the weight, and a weight of 0 refuses the coding. */
+            bool is_accepted = name.size == element.size;
+            for (size_t k = name.size; k < element.size; k++) {
+                is_accepted |= element.data[k] >= '1' && element.data[k] <= '9';
+            }
+            if (is_word(name, "gzip") || is_word(name, "x-gzip")) {
+                return is_accepted;
+            }
+            accepts_any |= is_accepted && is_word(name, "*");
+        }
+    }
+    return accepts_any;
+}
+
 /* --- Decompressing a body --- */
 
 /* Returns whether the input starts with a zlib header: the deflate method, and check bits that make

@@ -18,6 +18,9 @@ enum esk_http_coding {
 enum esk_err esk_http_coding_find(const struct esk_http_head *head, enum esk_http_coding *coding,
                                   struct esk_error *error);
 
+/* Returns whether the Accept-Encoding headers allow a response in gzip (RFC 9110, 12.5.3). */
+bool esk_http_accepts_gzip(const struct esk_http_head *head);
+
 /* Appends the decompressed body, at most limit_bytes, to `output`. Blocks while it computes and
  * needs about 40 KiB of working memory. Returns ESK_ERR_INVALID if the input is not in that coding,
  * is damaged or is truncated, and ESK_ERR_TOO_LARGE if the body exceeds limit_bytes. After an error

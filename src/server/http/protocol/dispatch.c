@@ -121,6 +121,8 @@ void eski_request_route(struct esk_request *request, const struct esk_http_head 
     if (request->route && request->route->operation == ESK_OPERATION_CONSOLE) {
         request->accept = esk_arena_copy(&request->arena, esk_http_header_find(head, "accept"));
     }
+    request->accepts_gzip = request->route && request->route->operation == ESK_OPERATION_METRICS &&
+                            esk_http_accepts_gzip(head);
     if (eski_path_is_registry(request->path)) {
         eski_registry_identify_client(request, head);
     }

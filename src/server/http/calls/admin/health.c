@@ -4,6 +4,7 @@
 #include "broker/cluster/planned_restart.h"
 #include "broker/report/node_stats.h"
 #include "server/http/calls/calls_private.h"
+#include "wire/es01/gzip.h"
 
 /* --- GET /healthz --- */
 
@@ -58,11 +59,13 @@ void eski_readyz_run(struct esk_request *request) {
 struct metrics_call {
     struct esk_request *request;
     struct esk_metrics_scrape scrape;
+    struct esk_es01_deflater *deflater; /* NULL unless the response is compressed. */
 };
 
 static void clean_health(struct esk_request *request) {
     struct metrics_call *call = esk_request_call(request, sizeof *call);
     esk_buffer_fini(&call->scrape.text);
+    esk_es01_deflater_destroy(call->deflater);
 }
 
 static bool fill_metrics(struct esk_request *request, struct esk_buffer *out) {
@@ -70,23 +73,48 @@ static bool fill_metrics(struct esk_request *request, struct esk_buffer *out) {
     const struct esk_buffer *text = &call->scrape.text;
     size_t left = text->size - request->position;
     size_t size = ESK_MIN(left, ESK_FILL_BYTES);
-    esk_buffer_append(out, text->data + request->position, size);
+    const struct esk_slice piece = esk_slice(text->data + request->position, size);
     request->position += size;
-    return request->position == text->size;
+    if (call->deflater == NULL) {
+        esk_buffer_append(out, piece.data, piece.size);
+        return size == left;
+    }
+    /* The member ends with an empty piece of its own. */
+    esk_es01_deflate_more(call->deflater, piece, left == 0, out);
+    return left == 0;
 }
 
 static void scraped(struct esk_metrics_scrape *scrape) {
-    struct esk_request *request = ESK_CONTAINER(scrape, struct metrics_call, scrape)->request;
+    struct metrics_call *call = ESK_CONTAINER(scrape, struct metrics_call, scrape);
+    struct esk_request *request = call->request;
     /* These series describe the whole broker, so they need Describe on the cluster. */
     if (esk_caller_sees_broker_metrics(&request->caller)) {
         esk_request_write_metrics(request, &scrape->text);
     }
     request->response.content_type = "text/plain; version=0.0.4; charset=utf-8";
+    request->response.more = "\r\nVary: Accept-Encoding";
+    if (request->accepts_gzip) {
+        request->response.more = "\r\nVary: Accept-Encoding\r\nContent-Encoding: gzip";
+        call->deflater = esk_es01_deflater_create();
+        esk_es01_deflate_begin(call->deflater);
+    }
     esk_respond_fill(request, fill_metrics);
 }
 
 void eski_metrics_run(struct esk_request *request) {
     struct metrics_call *call = esk_request_call(request, sizeof *call);
+    struct esk_query_parameter partitions = {.name = "partitions", .is_text = true};
+    struct esk_error error;
+    if (esk_query_read(request, &partitions, 1, &error) != ESK_OK) {
+        esk_respond_error(request, error.code, &error);
+        return;
+    }
+    call->scrape.omits_partitions = esk_slice_equal(partitions.text, esk_slice_text("false"));
+    if (partitions.is_given && !call->scrape.omits_partitions &&
+        !esk_slice_equal(partitions.text, esk_slice_text("true"))) {
+        esk_respond_error_text(request, ESK_ERR_INVALID, "partitions must be true or false");
+        return;
+    }
     request->clean = clean_health;
     call->scrape.caller = &request->caller;
     call->scrape.done = scraped;

@@ -3,6 +3,7 @@
 #include "server/http/calls/groups/queue_private.h"
 
 #include "broker/queues/call.h"
+#include "model/names.h"
 
 #include <stdlib.h>
 
@@ -18,7 +19,7 @@ struct ack_call {
     struct esk_request *request;
     struct esk_queue_call queue_call;
     struct named_record *records; /* Parallel to queue_call.items; NULL for the whole lease. */
-    bool has_delay;
+    bool has_delay, has_reason, has_cut_reason;
     struct eski_lease_access access;
 };
 
@@ -55,32 +56,40 @@ static struct esk_queue_delay read_delay(struct ack_call *call, struct eski_body
     return (struct esk_queue_delay){true, (uint32_t)delay_ms};
 }
 
+/* Reads `reason`, which is allowed only with the actions release and reject, or returns `absent`.
+ */
+static struct esk_slice read_reason(struct ack_call *call, struct eski_body_reader *reader,
+                                    unsigned action, struct esk_slice absent) {
+    struct esk_json_value value;
+    if (reader->err != ESK_OK || !esk_json_find(reader->object, "reason", &value) ||
+        value.type == ESK_JSON_NULL) {
+        return absent;
+    }
+    struct esk_slice reason = eski_body_reader_text(reader, "reason");
+    if (reader->err == ESK_OK && action != ESK_ACK_TYPE_RELEASE && action != ESK_ACK_TYPE_REJECT) {
+        reader->err =
+            esk_fail(reader->error, ESK_ERR_INVALID, "reason needs the action release or reject");
+    }
+    /* A refusal would leave the job to fail again, so a long text, such as a stack trace, is cut.
+     */
+    if (reason.size > ESK_QUEUE_REASON_BYTES_MAX) {
+        reason.size = esk_utf8_valid_size(esk_slice(reason.data, ESK_QUEUE_REASON_BYTES_MAX));
+        call->has_cut_reason = true;
+    }
+    call->has_reason |= reason.size > 0;
+    return reason;
+}
+
 static enum esk_err read_record(struct ack_call *call, const struct esk_json_value *value,
                                 struct esk_error *error) {
     /* Allow every field that take returns, so that a client can send a record back unchanged. */
-    static const char *const known[] = {"topic",
-                                        "partition",
-                                        "offset",
-                                        "action",
-                                        "delivery_count",
-                                        "timestamp_ms",
-                                        "size_bytes",
-                                        "key",
-                                        "key_encoding",
-                                        "key_bytes",
-                                        "value",
-                                        "value_encoding",
-                                        "value_bytes",
-                                        "header_count",
-                                        "headers",
-                                        "delay_ms",
-                                        "key_schema_id",
-                                        "key_text_bytes",
-                                        "key_error",
-                                        "value_schema_id",
-                                        "value_text_bytes",
-                                        "value_error",
-                                        NULL};
+    static const char *const known[] = {
+        "topic",           "partition",        "offset",         "action",
+        "delivery_count",  "timestamp_ms",     "size_bytes",     "key",
+        "key_encoding",    "key_bytes",        "value",          "value_encoding",
+        "value_bytes",     "header_count",     "headers",        "delay_ms",
+        "reason",          "key_schema_id",    "key_text_bytes", "key_error",
+        "value_schema_id", "value_text_bytes", "value_error",    NULL};
     struct eski_body_reader reader = {call->request, value, error, ESK_OK};
     struct named_record *record = &call->records[call->queue_call.item_count];
     struct esk_queue_item *item = &call->queue_call.items[call->queue_call.item_count];
@@ -99,6 +108,7 @@ static enum esk_err read_record(struct ack_call *call, const struct esk_json_val
     record->range = (struct esk_queue_range){
         offset, offset + 1, .outcome = (uint8_t)(action != 0 ? action : call->queue_call.rest)};
     item->delay = read_delay(call, &reader, record->range.outcome, call->queue_call.rest_delay);
+    item->reason = read_reason(call, &reader, record->range.outcome, call->queue_call.rest_reason);
     return reader.err;
 }
 
@@ -130,7 +140,8 @@ static enum esk_err read_records(struct ack_call *call, const struct esk_json_va
 
 enum esk_err eski_ack_read(struct esk_request *request, const struct esk_json_value *body,
                            struct esk_error *error) {
-    static const char *const known[] = {"lease", "action", "lease_ms", "delay_ms", "records", NULL};
+    static const char *const known[] = {"lease",  "action",  "lease_ms", "delay_ms",
+                                        "reason", "records", NULL};
     struct ack_call *call = esk_request_call(request, sizeof *call);
     struct eski_body_reader reader = {request, body, error, esk_request_group(request, error)};
     struct esk_json_value list;
@@ -141,6 +152,7 @@ enum esk_err eski_ack_read(struct esk_request *request, const struct esk_json_va
     unsigned action = eski_body_reader_choice(&reader, "action", ACTIONS);
     call->queue_call.rest = action != 0 ? (enum esk_ack_type)action : ESK_ACK_TYPE_ACCEPT;
     call->queue_call.rest_delay = read_delay(call, &reader, action, (struct esk_queue_delay){0});
+    call->queue_call.rest_reason = read_reason(call, &reader, action, esk_slice(NULL, 0));
     return reader.err == ESK_OK && esk_json_find(body, "records", &list)
                ? read_records(call, &list, error)
                : reader.err;
@@ -196,10 +208,20 @@ void eski_ack_run(struct esk_request *request) {
     if (call->has_delay && !eski_queue_require_level(request, "delay_ms")) {
         return;
     }
+    struct esk_error error;
+    if (call->has_reason && esk_queues_require_reasons(request->broker, &error) != ESK_OK) {
+        esk_respond_error(request, error.code, &error);
+        return;
+    }
+    if (call->has_cut_reason) {
+        esk_request_warn(request, "reason was cut to %d bytes", ESK_QUEUE_REASON_BYTES_MAX);
+    }
     queue_call->rpc.done = on_acknowledged;
     queue_call->request = (struct esk_group_request){
         request->parameters[0], request->group_access.owner, .admin = request->group_access.admin};
-    queue_call->action = call->has_delay ? ESK_QUEUE_ACK_DELAYED : ESK_QUEUE_ACK_ALL;
+    queue_call->action = call->has_reason  ? ESK_QUEUE_ACK_EXPLAINED
+                         : call->has_delay ? ESK_QUEUE_ACK_DELAYED
+                                           : ESK_QUEUE_ACK_ALL;
     if (call->records == NULL && !request->caller.admin) {
         eski_lease_authorize_and_call(&call->access, request, queue_call);
     } else {
