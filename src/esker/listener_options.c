@@ -22,6 +22,7 @@ enum key {
     ADVERTISE,
     AUTH,
     USERS,
+    STORED_PASSWORDS,
     SASL,
     TLS,
     TLS_CERT,
@@ -38,6 +39,7 @@ static const char *const key_names[KEY_COUNT] = {"name",
                                                  "advertise",
                                                  "auth",
                                                  "users",
+                                                 "stored-passwords",
                                                  "sasl",
                                                  "tls",
                                                  "tls-cert",
@@ -46,6 +48,10 @@ static const char *const key_names[KEY_COUNT] = {"name",
                                                  "tls-client-users",
                                                  "tls-password-file",
                                                  "tls-client-ca-password-file"};
+
+/* In the order of enum esk_stored_passwords. */
+static const char *const password_choices[] = {"all", "no-scram", "none"};
+#define PASSWORD_CHOICES (sizeof password_choices / sizeof *password_choices)
 
 /* One listener as the user wrote it. A key that was not given has the value NULL. */
 struct given {
@@ -65,6 +71,10 @@ static unsigned index_of(const char *text, const char *const *names, unsigned co
 
 static enum esk_protocol protocol_named(const char *name) {
     return (enum esk_protocol)index_of(name, esk_protocol_names, ESK_PROTOCOL_COUNT);
+}
+
+static unsigned stored_passwords_of(const char *const *values) {
+    return index_of(values[STORED_PASSWORDS] ?: "all", password_choices, PASSWORD_CHOICES);
 }
 
 static bool equals(const char *value, const char *text) {
@@ -97,8 +107,9 @@ static enum esk_err read_pairs(char *text, struct given *given, struct esk_error
         if (key == KEY_COUNT) {
             return esk_fail(error, ESK_ERR_INVALID,
                             "unknown key '%.60s'; expected one of name, protocol, bind, advertise, "
-                            "auth, users, sasl, tls, tls-cert, tls-key, tls-password-file, "
-                            "tls-client-ca, tls-client-ca-password-file and tls-client-users",
+                            "auth, users, stored-passwords, sasl, tls, tls-cert, tls-key, "
+                            "tls-password-file, tls-client-ca, tls-client-ca-password-file and "
+                            "tls-client-users",
                             name);
         }
         if (given->values[key] != NULL) {
@@ -178,6 +189,9 @@ static enum esk_err check_security(const char *const *values, struct esk_error *
         return esk_fail(
             error, ESK_ERR_INVALID,
             "sasl needs protocol=kafka, and some of PLAIN+SCRAM-SHA-256+SCRAM-SHA-512+OAUTHBEARER");
+    }
+    if (stored_passwords_of(values) == PASSWORD_CHOICES) {
+        return esk_fail(error, ESK_ERR_INVALID, "stored-passwords must be all, no-scram or none");
     }
     if (values[AUTH] != NULL && !equals(values[AUTH], "required") && !equals(values[AUTH], "off")) {
         return esk_fail(error, ESK_ERR_INVALID, "auth must be required or off");
@@ -288,6 +302,7 @@ static enum esk_err add_named(struct esk_listener_plans *plans, const char *cons
                      .bind = values[BIND],
                      .advertised = values[ADVERTISE],
                      .mechanisms = values[SASL],
+                     .stored_passwords = (enum esk_stored_passwords)stored_passwords_of(values),
                      .allows_anonymous = requires_auth && equals(values[AUTH], "off")},
         .protocol = protocol_named(values[PROTOCOL]),
         .users_file = values[USERS],

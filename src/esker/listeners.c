@@ -88,6 +88,22 @@ static void advertise(const struct esk_listeners *listeners, char *const *addres
     esk_buffer_fini(&list);
 }
 
+/* For a port that is taken. Kafka's settings turn these options into listeners of these names, so
+ * a user may never have written the listener or its port. */
+static void add_remedy(const struct esk_listener_plan *plan, struct esk_error *error) {
+    static const char *const remedies[][2] = {
+        {"http", "--bind or ESKER_BIND"},
+        {"binary", "--bind-binary or ESKER_BIND_BINARY"},
+        {"registry", "--bind-registry or ESKER_BIND_REGISTRY"}};
+    for (size_t i = 0; i < sizeof remedies / sizeof *remedies; i++) {
+        if (strcmp(plan->settings.name, remedies[i][0]) == 0) {
+            const struct esk_error cause = *error;
+            esk_fail(error, cause.code, "%.300s; choose another port with %s", cause.text,
+                     remedies[i][1]);
+        }
+    }
+}
+
 enum esk_err esk_listeners_open(const struct esk_listeners *listeners, struct esk_error *error) {
     const struct esk_listener_plans *plans = listeners->plans;
     char *addresses[ESK_LISTENERS_MAX] = {0};
@@ -95,6 +111,9 @@ enum esk_err esk_listeners_open(const struct esk_listeners *listeners, struct es
     for (uint32_t i = 0; i < plans->count && err == ESK_OK; i++) {
         err = plans->all[i].is_optional ? ESK_OK
                                         : open_one(listeners, &plans->all[i], &addresses[i], error);
+        if (err == ESK_ERR_CONFLICT) {
+            add_remedy(&plans->all[i], error);
+        }
         if (err != ESK_OK) {
             esk_listener_plan_wrap(&plans->all[i], error);
         }

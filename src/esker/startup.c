@@ -12,6 +12,7 @@
 #include "broker/broker.h"
 #include "broker/cluster/health/conditions.h"
 #include "esker/initial_topics.h"
+#include "esker/kafka/config.h"
 #include "esker/listeners.h"
 #include "esker/log_output.h"
 #include "esker/machine.h"
@@ -660,6 +661,7 @@ static enum esk_err start_program(struct startup *startup, struct esk_error *err
         ESK_LOG(startup->log, ESK_LOG_INFO, "ready", "serving",
                 esk_field_u64("milliseconds",
                               (esk_monotonic_ns(startup->platform) - began_ns) / ESK_NS_PER_MS));
+        esk_kafka_announce(startup->log);
     }
     return err;
 }

@@ -3,8 +3,8 @@
 #include "esker/user_files.h"
 
 #include "base/assert.h"
-#include "esker/properties.h"
 #include "security/file_users.h"
+#include "security/java/properties.h"
 #include "security/key.h"
 #include "security/principal.h"
 

@@ -270,7 +270,7 @@ static enum esk_err fill(struct esk_certificates *made, const struct esk_certifi
     if (result < 0) {
         return esk_fail(error, ESK_ERR_IO, "cannot start TLS: %s", gnutls_strerror(result));
     }
-    enum esk_err err = add_own(made, files, key, error);
+    enum esk_err err = files->certificate != NULL ? add_own(made, files, key, error) : ESK_OK;
     if (err == ESK_OK && files->client_authorities) {
         made->ask_clients = true;
         err = add_authorities(made, files->client_authorities, files->authorities_password, error);
@@ -329,6 +329,11 @@ void esk_certificates_release(struct esk_certificates *certificates) {
     }
     esk_user_rules_destroy(certificates->user_rules);
     free(certificates);
+}
+
+struct gnutls_certificate_credentials_st *
+esk_certificates_credentials(const struct esk_certificates *certificates) {
+    return certificates->credentials;
 }
 
 int64_t esk_certificates_from_ms(const struct esk_certificates *certificates) {

@@ -35,6 +35,11 @@ enum esk_err esk_certificates_load(const struct esk_certificate_files *files,
 struct esk_certificates *esk_certificates_retain(struct esk_certificates *certificates);
 void esk_certificates_release(struct esk_certificates *certificates); /* Does nothing for NULL. */
 
+/* For a TLS client, whose `client_authorities` verify the server, and whose `certificate` may be
+ * NULL. The result is borrowed. */
+struct gnutls_certificate_credentials_st *
+esk_certificates_credentials(const struct esk_certificates *certificates);
+
 /* These functions return the validity period of the server's certificate, in milliseconds since
  * 1970. */
 int64_t esk_certificates_from_ms(const struct esk_certificates *certificates);

@@ -7,6 +7,17 @@
 #define JKS_MAGIC 0xfeedfeed
 #define JCEKS_MAGIC 0xcececece
 
+int eski_pem_append(const char *label, struct esk_slice der, struct esk_buffer *pem) {
+    const gnutls_datum_t datum = {(uint8_t *)(uintptr_t)der.data, (unsigned)der.size};
+    gnutls_datum_t text;
+    int result = gnutls_pem_base64_encode2(label, &datum, &text);
+    if (result >= 0) {
+        esk_buffer_append(pem, text.data, text.size);
+        gnutls_free(text.data);
+    }
+    return result;
+}
+
 /* This function and the next return GnuTLS's codes. */
 static int append_bag(gnutls_pkcs12_bag_t bag, const char *password, struct esk_buffer *pem,
                       bool *has_key) {
@@ -19,12 +30,10 @@ static int append_bag(gnutls_pkcs12_bag_t bag, const char *password, struct esk_
                             : type == GNUTLS_BAG_PKCS8_KEY           ? "PRIVATE KEY"
                             : type == GNUTLS_BAG_PKCS8_ENCRYPTED_KEY ? "ENCRYPTED PRIVATE KEY"
                                                                      : NULL;
-        gnutls_datum_t der, text;
-        if (label != NULL && (result = gnutls_pkcs12_bag_get_data(bag, i, &der)) >= 0 &&
-            (result = gnutls_pem_base64_encode2(label, &der, &text)) >= 0) {
+        gnutls_datum_t der;
+        if (label != NULL && (result = gnutls_pkcs12_bag_get_data(bag, i, &der)) >= 0) {
             *has_key |= type != GNUTLS_BAG_CERTIFICATE;
-            esk_buffer_append(pem, text.data, text.size);
-            gnutls_free(text.data);
+            result = eski_pem_append(label, esk_slice(der.data, der.size), pem);
         }
     }
     return result;
@@ -54,28 +63,37 @@ enum esk_err eski_key_store_to_pem(const char *path, const char *password, bool 
     }
     const gnutls_datum_t der = {contents->data, (unsigned)contents->size};
     gnutls_pkcs12_t store;
+    struct esk_buffer pem = {0};
     bool has_key = false;
     int result = gnutls_pkcs12_init(&store);
     if (result >= 0) {
-        if (gnutls_pkcs12_import(store, &der, GNUTLS_X509_FMT_DER, 0) >= 0) {
-            contents->size = 0;
-            bool is_wrong = password != NULL &&
-                            gnutls_pkcs12_verify_mac(store, password) == GNUTLS_E_MAC_VERIFY_FAILED;
-            result = is_wrong
-                         ? GNUTLS_E_MAC_VERIFY_FAILED
-                         : append_bags(store, password != NULL ? password : "", contents, &has_key);
+        if (gnutls_pkcs12_import(store, &der, GNUTLS_X509_FMT_DER, 0) < 0) {
+            gnutls_pkcs12_deinit(store);
+            return ESK_OK;
         }
+        bool is_wrong = password != NULL &&
+                        gnutls_pkcs12_verify_mac(store, password) == GNUTLS_E_MAC_VERIFY_FAILED;
+        result = is_wrong ? GNUTLS_E_MAC_VERIFY_FAILED
+                          : append_bags(store, password ?: "", &pem, &has_key);
         gnutls_pkcs12_deinit(store);
     }
+    enum esk_err err = ESK_OK;
     if (result < 0) {
-        return esk_fail(error, ESK_ERR_INVALID,
-                        "the PKCS #12 store %s cannot be opened; check its password: %s", path,
-                        gnutls_strerror(result));
+        err = esk_fail(error, ESK_ERR_INVALID,
+                       "the PKCS #12 store %s cannot be opened; check its password: %s", path,
+                       gnutls_strerror(result));
+    } else if (is_trust_store && has_key) {
+        explicit_bzero(pem.data, pem.size);
+        pem.size = 0;
+        if (!eski_trusted_entries_to_pem(esk_buffer_slice(contents), password ?: "", &pem)) {
+            err = esk_fail(error, ESK_ERR_INVALID,
+                           "%s has a private key and an older encryption, so its trusted entries "
+                           "are unknown; copy it to a new file with keytool -importkeystore of "
+                           "Java 17 or later, or give a store with only the trusted certificates",
+                           path);
+        }
     }
-    /* Java does not trust the issuers in a key's chain, and GnuTLS cannot tell them from others. */
-    return is_trust_store && has_key
-               ? esk_fail(error, ESK_ERR_INVALID,
-                          "%s has a private key; give a store with only the trusted certificates",
-                          path)
-               : ESK_OK;
+    esk_buffer_fini(contents);
+    *contents = pem;
+    return err;
 }

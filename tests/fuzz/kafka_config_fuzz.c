@@ -3,8 +3,8 @@
 #include "fuzz.h"
 
 #include "base/assert.h"
-#include "esker/kafka/jaas.h"
-#include "esker/properties.h"
+#include "security/java/jaas.h"
+#include "security/java/properties.h"
 
 #include <stdlib.h>
 
@@ -17,6 +17,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     (void)esk_property_decode(&arena, text);
     (void)esk_jaas_read_users(text, NULL, &users, NULL);
     (void)esk_jaas_read_users(text, "KafkaServer", &users, NULL);
+    (void)esk_jaas_read_options(text, "KafkaClient", &users, NULL);
     esk_buffer_u8(&users, '\0');
     ESK_ASSERT(esk_properties_parse(&arena, (const char *)users.data, &first, NULL) == ESK_OK);
     esk_buffer_fini(&users);

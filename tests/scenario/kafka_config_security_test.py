@@ -16,6 +16,7 @@ from harness.kafka import KafkaClient, batch
 from harness.kafka_config import AUTHORIZER, PLAIN_MODULE, options_for, print_config, variables
 from harness.kafka_errors import Errors
 from harness.logins import is_admin, logged_in, sasl, set_password
+from harness.registries import required
 from harness.waiting import until
 
 TWO = "A://127.0.0.1:0,B://127.0.0.1:0"
@@ -65,6 +66,28 @@ def test_users_belong_to_their_listener_and_last_while_they_are_named(make_broke
 
     jaas.write_text(f"KafkaServer {{ {PLAIN_MODULE} user_bob=second; }};")
     assert broker.restart().client().post("/sessions", headers=basic).status == 401
+
+
+@pytest.mark.parametrize("mechanism", ["SCRAM-SHA-256", "PLAIN"])
+def test_scram_users_stay_out_of_listeners_without_scram(make_broker, connect, mechanism):
+    broker = make_broker(environment=variables(
+        listeners=TWO, listener_security_protocol_map="A:SASL_PLAINTEXT,B:SASL_PLAINTEXT",
+        sasl_enabled_mechanisms="PLAIN",
+        listener_name_b_sasl_enabled_mechanisms=f"PLAIN,{mechanism}",
+        listener_name_a_plain_sasl_jaas_config=f"{PLAIN_MODULE} user_root=first;"))
+    set_password(logged_in(connect(broker, "A"), "first", "root"), "tenant", "a password")
+    assert broker.admin().post("/admin/users", {"name": "of-esk",
+                                                "password": "a long password"}).status == 201
+
+    def admits(listener, *login):
+        return sasl(connect(broker, listener), *login)["ErrorCode"] == Errors.NONE
+
+    has_scram = mechanism != "PLAIN"
+    assert [admits(name, "a password", "tenant") for name in "AB"] == [False, has_scram]
+    assert [admits(name, "a long password", "of-esk") for name in "AB"] == [False, True]
+    assert admits("A", broker.bootstrap_key(), "key")
+    basic = {"Authorization": "Basic " + base64.b64encode(b"tenant:a password").decode()}
+    assert (broker.client().post("/sessions", headers=basic).status != 401) == has_scram
 
 
 def test_an_authorizer_admits_super_users_and_resources_without_acls(make_broker, connect):
@@ -144,6 +167,39 @@ def test_the_other_ports_get_the_strictest_listeners_tls(make_broker, stores, ki
                     f"-Xssl.certificate.location={pair.certificate}",
                     "-Xssl.endpoint.identification.algorithm=none"],
                    input=b"x", check=True, timeout=TIMEOUT_S)
+
+
+@pytest.mark.parametrize("imports", [False, True])
+def test_a_store_with_a_key_trusts_only_what_java_trusts(make_broker, tmp_path, imports):
+    issuer, trusted = Authority(tmp_path, "issuer"), Authority(tmp_path, "trusted")
+    own, store = issuer.client("own"), tmp_path / "both.p12"
+    subprocess.run(["openssl", "pkcs12", "-export", "-passout", "pass:hidden", "-in",
+                    own.certificate, "-inkey", own.key, "-certfile", issuer.certificate, "-caname",
+                    "issuer", "-out", store], check=True)
+    if imports:
+        subprocess.run([required("keytool"), "-J-XX:TieredStopAtLevel=1", "-importcert",
+                        "-noprompt", "-keystore", store, "-storepass", "hidden", "-file",
+                        trusted.certificate], check=True)
+    broker = make_broker(start=False, environment=variables(
+        listeners="SSL://127.0.0.1:0", ssl_client_auth="required", ssl_keystore_location=store,
+        ssl_truststore_location=store, ssl_keystore_password="hidden",
+        ssl_truststore_password="hidden"))
+    broker.start(ready=False).wait_for_event("ready")
+
+    def admits(pair):
+        context = ssl.create_default_context()
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        context.load_cert_chain(pair.certificate, pair.key)
+        with contextlib.closing(http.client.HTTPSConnection(address(broker, "http"),
+                                                            context=context)) as client:
+            try:
+                client.request("GET", "/topics")
+                return client.getresponse().status == 200
+            except OSError:
+                return False
+
+    assert [admits(pair) for pair in (own, trusted.client("a"), issuer.client("b"))] == [
+        True, imports, False]
 
 
 def test_http_combines_the_protection_of_two_listeners(stores):

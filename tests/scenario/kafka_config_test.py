@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """--kafka-config, --kafka-env and --print-config, apart from encryption and users."""
+import socket
 import subprocess
 
 import pytest
@@ -106,6 +107,17 @@ def test_a_file_that_may_be_misread_is_refused(tmp_path, contents, cause):
     ({"listeners": "A://:1,ssl.key.password=hidden"}, "is no listener"),
     ({"listener_security_protocol_map": "A:SSL,\u00a0PLAINTEXT:SSL"}, "invisible"),
     ({"security_inter_broker_protocol": "SASL_SSL"}, "No listener has this protocol"),
+    ({"inter_broker_listener_name": "SECURE", "listener": "SECURE://:1"}, "has this name"),
+    ({"listener_security_protocol_map": "SECURE:SASL_SSL"}, "Map the listener PLAINTEXT"),
+    ({"listener_security_protocol_map": "PLAINTEXT:PLAINTEXT,B:SASL"}, "Map the listener B"),
+    ({"listener_security_protocol_map": "PLAINTEXT:SSL,PLAINTEXT:PLAINTEXT"}, "two protocols"),
+    (SASL | {"listeners": "SASL_PLAINTEXT://:1,PLAINTEXT://:2",
+             "security_inter_broker_protocol": "SASL_PLAINTEXT",
+             "inter_broker_listener_name": "PLAINTEXT"}, "has the protocol PLAINTEXT"),
+    (SASL | {"listeners": "SASL_PLAINTEXT://:1,PLAINTEXT://:2", "controller_listener_names": "Q",
+             "process_roles": "broker,controller"}, "PLAINTEXT would admit every client"),
+    ({"listeners": "PLAINTEXT://:1", "process_roles": "broker,controller",
+      "controller_quorum_voters": "1@host:1"}, "PLAINTEXT would admit every client"),
     (SASL | {JAAS: f'{PLAIN_MODULE} user_a="";'}, "password is empty"),
     (SASL | {"opts": f"{JAAS_FILE}=/first {JAAS_FILE}=/last"}, "/last"),
     ({"log_dirs": '"/data"'}, "without quotes"),
@@ -168,3 +180,18 @@ def test_the_printed_configuration_has_each_outcome_and_no_secret():
     assert "hidden" not in text and "users=/run/secrets/SASL_PLAINTEXT.users,sasl=PLAIN" in text
     for outcome in ("LISTENERS: applied", "JMX_PORT: not needed", "OTHER: ignored"):
         assert f"# KAFKA_{outcome}. " in text
+
+
+def test_an_empty_list_of_listeners_opens_no_default(tmp_path):
+    (tmp_path / "file").write_text("listeners=\n")
+    assert "It is empty" in print_config(f"--kafka-config={tmp_path}/file").stderr
+
+
+@pytest.mark.parametrize("option, variable", [("bind", "BIND"), ("bind-registry", "BIND_REGISTRY")])
+def test_a_taken_port_names_its_remedy(tmp_path, option, variable):
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        done = subprocess.run(
+            [esker_binary(), f"--data-dir={tmp_path}", "--bind=127.0.0.1:0",
+             f"--{option}=127.0.0.1:{taken.getsockname()[1]}"], env=variables(listeners=LOCAL),
+            capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
+    assert done.returncode != 0 and f"port with --{option} or ESKER_{variable}" in done.stderr

@@ -113,6 +113,11 @@ def test_log_dirs_and_quorum_tell_what_http_tells(broker, client):
         [folder] = kafka.call("DescribeLogDirs", version, Topics=None)["Results"]
         assert folder["LogDir"] == str(broker.data_dir)
         assert folder["Topics"][0]["Partitions"][0]["PartitionSize"] == size
+    [internal] = kafka.call("Metadata", 12, Topics=[{"Name": "__consumer_offsets"}])["Topics"]
+    asked = [{"Topic": internal["Name"], "Partitions": [0]}]
+    assert [len(kafka.call("DescribeLogDirs", 4, Topics=topics)["Results"][0]["Topics"][-1]
+                ["Partitions"]) for topics in (None, asked)] == [len(internal["Partitions"]), 1]
+    assert folder["Topics"][-1]["Name"] == internal["Name"]
     assert folder["TotalBytes"] >= folder["UsableBytes"] > 0
     for version in versions("AlterReplicaLogDirs"):
         answer = kafka.call("AlterReplicaLogDirs", version, Dirs=[

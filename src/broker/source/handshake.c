@@ -93,7 +93,8 @@ static void fetch_token(struct esk_mail *mail) {
 }
 
 static void compute_proof(struct esk_mail *mail) {
-    eski_source_sasl_prove(&handshake_of(mail)->sasl);
+    struct eski_source_sasl *sasl = &handshake_of(mail)->sasl;
+    esk_scram_client_prove(&sasl->scram, sasl->credentials->password, &sasl->message);
     eski_post(handshake_of(mail)->shard, mail, on_returned);
 }
 
@@ -192,7 +193,9 @@ static enum esk_err on_proof(struct eski_source_handshake *handshake, struct esk
 static enum esk_err on_challenge(struct eski_source_handshake *handshake, struct esk_error *error) {
     const struct esk_kafka_sasl_authenticate_response *response = handshake->call.response;
     enum esk_err err = check_login(handshake, error);
-    err = err ? err : eski_source_sasl_challenge(&handshake->sasl, response->auth_bytes, error);
+    err = err ? err
+              : esk_scram_client_challenge(&handshake->sasl.scram, response->auth_bytes,
+                                           &handshake->sasl.message, error);
     if (err == ESK_OK) {
         handshake->next = on_proof;
         give_to_helper(handshake, compute_proof);

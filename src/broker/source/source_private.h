@@ -9,7 +9,7 @@
 #include "broker/source/credentials.h"
 #include "broker/source/source.h"
 #include "platform/network.h"
-#include "security/scram.h"
+#include "security/scram_client.h"
 
 struct eski_source_broker {
     int32_t node; /* ESK_SOURCE_ANY for a bootstrap server. */
@@ -115,24 +115,16 @@ void eski_source_token_fini(struct eski_source_token *token); /* Wipes it, and l
 
 /* --- sasl.c --- */
 
-#define ESKI_SOURCE_NONCE_BYTES 32
-
 struct eski_source_sasl {
     const struct esk_source_credentials *credentials;
-    struct esk_buffer message;    /* The next message for the broker. */
-    struct esk_buffer transcript; /* The AuthMessage of RFC 5802. */
-    uint8_t nonce[ESKI_SOURCE_NONCE_BYTES];
-    struct esk_scram_verifier verifier;
+    struct esk_buffer message; /* The next message for the broker. */
+    struct esk_scram_client scram;
 };
 
 /* Builds the only message of OAUTHBEARER. */
 void eski_source_sasl_present(struct eski_source_sasl *sasl, const char *token);
 /* Builds the first message of SCRAM, or the only message of PLAIN. */
 void eski_source_sasl_begin(struct eski_source_sasl *sasl, struct esk_platform *platform);
-enum esk_err eski_source_sasl_challenge(struct eski_source_sasl *sasl, struct esk_slice challenge,
-                                        struct esk_error *error);
-/* Builds the response to the challenge. This takes milliseconds, so a worker calls it. */
-void eski_source_sasl_prove(struct eski_source_sasl *sasl);
 /* Checks that the broker's last message proves that it knows the password too. */
 enum esk_err eski_source_sasl_verify(const struct eski_source_sasl *sasl, struct esk_slice message,
                                      struct esk_error *error);

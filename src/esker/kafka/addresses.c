@@ -10,6 +10,10 @@
 #include <strings.h>
 #include <unistd.h>
 
+#define UNMAPPED                                                                                   \
+    "Map the listener %s to PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL in "                        \
+    "listener.security.protocol.map."
+
 const char *eski_kafka_prefixed(struct esk_kafka_config *config,
                                 const struct eski_kafka_listener *listener, const char *name) {
     return eski_kafka_name(config,
@@ -144,29 +148,47 @@ static void read_advertised(struct esk_kafka_config *config, struct eski_kafka_l
     }
 }
 
-static void read_protocol(struct esk_kafka_config *config, struct eski_kafka_listener *listener) {
+static bool is_protocol(const char *text) {
+    text += strncasecmp(text, "SASL_", 5) == 0 ? 5 : 0;
+    return strcasecmp(text, "SSL") == 0 || strcasecmp(text, "PLAINTEXT") == 0;
+}
+
+/* Returns the protocol that the map gives a listener, or NULL. */
+static const char *mapped_protocol(struct esk_kafka_config *config, const char *name) {
     struct eski_kafka_setting *map = eski_kafka_take(config, "listener.security.protocol.map");
-    const char *rest = eski_kafka_value(map, NULL), *protocol = listener->name;
+    const char *rest = eski_kafka_value(map, NULL), *protocol = NULL;
     for (const char *pair; (pair = eski_kafka_item(config, &rest, ",")) != NULL;) {
-        const char *name = eski_kafka_item(config, &pair, ":"),
+        const char *key = eski_kafka_item(config, &pair, ":"),
                    *value = eski_kafka_item(config, &pair, ":");
-        if (value == NULL || *pair != '\0' || name[name_size(name)] != '\0') {
+        if (value == NULL || *pair != '\0' || key[name_size(key)] != '\0') {
             eski_kafka_mark(config, map, ESKI_REFUSED,
                             "Write NAME:PROTOCOL without quotes or invisible characters, and put "
                             "commas between the pairs.");
-        } else if (strcasecmp(name, listener->name) == 0) {
+        } else if (!is_protocol(value)) {
+            eski_kafka_mark(config, map, ESKI_REFUSED, UNMAPPED, key);
+        } else if (strcasecmp(key, name) == 0) {
+            if (protocol != NULL && strcasecmp(protocol, value) != 0) {
+                eski_kafka_mark(config, map, ESKI_REFUSED, "It gives %s two protocols. Remove one.",
+                                name);
+            }
             protocol = value;
         }
     }
+    return protocol;
+}
+
+static void read_protocol(struct esk_kafka_config *config, struct eski_kafka_listener *listener) {
+    struct eski_kafka_setting *map = eski_kafka_find(config, "listener.security.protocol.map");
+    const char *protocol = mapped_protocol(config, listener->name);
+    /* A map replaces Kafka's default, in which each protocol is a listener's name too. */
+    if (protocol == NULL && (!is_protocol(listener->name) ||
+                             (map != NULL && strcmp(listener->name, "PLAINTEXT") == 0))) {
+        eski_kafka_mark(config, map, ESKI_REFUSED, UNMAPPED, listener->name);
+    }
+    protocol = protocol ?: listener->name;
     listener->has_sasl = strncasecmp(protocol, "SASL_", 5) == 0;
     protocol += listener->has_sasl ? 5 : 0;
     listener->has_tls = strcasecmp(protocol, "SSL") == 0;
-    if (!listener->has_tls && strcasecmp(protocol, "PLAINTEXT") != 0) {
-        eski_kafka_mark(config, map, ESKI_REFUSED,
-                        "Map the listener %s to PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL in "
-                        "listener.security.protocol.map.",
-                        listener->name);
-    }
 }
 
 struct eski_kafka_listener *eski_kafka_read_listeners(struct esk_kafka_config *config) {

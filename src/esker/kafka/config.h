@@ -35,5 +35,8 @@ void esk_kafka_config_print(const struct esk_kafka_config *config, bool is_usabl
 /* Warns of ignored settings, and of KAFKA_ variables without --kafka-env. */
 void esk_kafka_config_warn(const struct esk_kafka_config *config, char *const *environment,
                            const struct esk_log *log);
+/* Logs, at any level, the words of Kafka's log for which Testcontainers and scripts wait. Does
+ * nothing outside the image that replaces Kafka's. Call it when the broker is ready. */
+void esk_kafka_announce(const struct esk_log *log);
 
 #endif

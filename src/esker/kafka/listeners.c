@@ -11,7 +11,7 @@ struct translation {
     struct eski_kafka_listener strictest;
     const char *given; /* The user's --listener, which may be empty. */
     const char *text;  /* The new value of --listener. */
-    bool requires_auth;
+    bool requires_auth, offers_scram;
 };
 
 static const char *port_of(const char *address) {
@@ -107,13 +107,30 @@ static bool is_port_given(const struct translation *translation, const char *add
                     eski_kafka_text(translation->config, "*%s", port_of(address)));
 }
 
+/* A listener without SCRAM admits only its JAAS users, as in Kafka. If it names none, the users of
+ * esk remain. The other protocols have no SCRAM, so they admit its users if a Kafka listener does.
+ */
+static const char *passwords_key(const struct translation *translation, bool is_kafka,
+                                 const struct eski_kafka_listener *listener) {
+    const char *no_scram = ",stored-passwords=no-scram";
+    if (!is_kafka) {
+        return translation->offers_scram ? "" : no_scram;
+    }
+    if (strstr(listener->sasl_key, "SCRAM") != NULL) {
+        return "";
+    }
+    return *listener->users_key != '\0' ? ",stored-passwords=none" : no_scram;
+}
+
 static void add(struct translation *translation, const char *protocol,
                 const struct eski_kafka_listener *listener) {
     struct esk_kafka_config *config = translation->config;
     const char *login = "";
     if (translation->requires_auth && listener->has_sasl) {
-        login = eski_kafka_text(config, "%s%s", listener->users_key,
-                                strcmp(protocol, "kafka") == 0 ? listener->sasl_key : "");
+        const bool is_kafka = strcmp(protocol, "kafka") == 0;
+        login = eski_kafka_text(config, "%s%s%s", listener->users_key,
+                                is_kafka ? listener->sasl_key : "",
+                                passwords_key(translation, is_kafka, listener));
     } else if (translation->requires_auth && listener->has_client_certificates) {
         login = config->is_users[ESK_OPTION_TLS_CLIENT_USERS] ? "" : ",tls-client-users=on";
     } else if (translation->requires_auth && !config->is_users[ESK_OPTION_AUTH]) {
@@ -216,21 +233,13 @@ static void allow_hosts(struct esk_kafka_config *config, const struct eski_kafka
 }
 
 /* Reports the settings that promise a protection which no listener has. */
-static void check_unused_protection(struct esk_kafka_config *config,
-                                    const struct eski_kafka_listener *strictest) {
-    struct eski_kafka_setting *setting = eski_kafka_find(config, "security.inter.broker.protocol");
-    const char *protocol = eski_kafka_value(setting, "");
-    if ((strcasestr(protocol, "SASL") != NULL && !strictest->has_sasl) ||
-        (strcasestr(protocol, "SSL") != NULL && !strictest->has_tls)) {
-        eski_kafka_mark(
-            config, setting, ESKI_REFUSED,
-            "No listener has this protocol. Add one to listeners, or remove the setting.");
-    }
+static void check_unused_protection(struct esk_kafka_config *config) {
     const char *patterns = "*client.auth *ssl.keystore.location *ssl.keystore.filename "
                            "*ssl.keystore.key *plain.sasl.jaas.config sasl.jaas.config "
                            "sasl.enabled.mechanisms client.passwords super.users";
     for (const char *pattern; (pattern = eski_kafka_item(config, &patterns, " ")) != NULL;) {
-        for (setting = config->settings; setting != NULL; setting = setting->next) {
+        for (struct eski_kafka_setting *setting = config->settings; setting != NULL;
+             setting = setting->next) {
             if (setting->outcome == ESKI_NOT_NEEDED && setting->row->outcome == ESKI_APPLIED &&
                 fnmatch(pattern, setting->name, 0) == 0 && strcmp(setting->value, "none") != 0) {
                 eski_kafka_mark(config, setting, ESKI_IGNORED,
@@ -257,11 +266,13 @@ void eski_kafka_apply_listeners(struct esk_kafka_config *config) {
         }
         if (each->has_sasl) {
             eski_kafka_apply_sasl(config, each);
+            translation.offers_scram |= strstr(each->sasl_key, "SCRAM") != NULL;
         }
     }
     translation.strictest = find_strictest(translation.listeners);
     apply_authorizer(config, translation.strictest.has_sasl);
-    check_unused_protection(config, &translation.strictest);
+    eski_kafka_check_listeners(config, translation.listeners);
+    check_unused_protection(config);
     translation.requires_auth =
         strcmp(config->options->values[ESK_OPTION_AUTH].text, "required") == 0;
     add_kafka_listeners(&translation);

@@ -25,6 +25,9 @@ struct eski_kafka_setting *eski_kafka_take_for(struct esk_kafka_config *config,
 const char *eski_kafka_prefixed(struct esk_kafka_config *config,
                                 const struct eski_kafka_listener *listener, const char *name);
 
+/* Refuses what Kafka refuses too, if a port would otherwise be less protected than was meant. */
+void eski_kafka_check_listeners(struct esk_kafka_config *config,
+                                const struct eski_kafka_listener *all);
 void eski_kafka_apply_tls(struct esk_kafka_config *config, struct eski_kafka_listener *listener);
 void eski_kafka_apply_sasl(struct esk_kafka_config *config, struct eski_kafka_listener *listener);
 

@@ -3,8 +3,10 @@
 #include "esker/kafka/settings_private.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 #define SECRET_PATH "/run/secrets/%s"
+#define ENTRY_POINT "/usr/bin/start-esker" /* Only the image that replaces Kafka's has it. */
 
 static const char *const outcomes[] = {[ESKI_NOT_NEEDED] = "not needed",
                                        [ESKI_APPLIED] = "applied",
@@ -140,5 +142,17 @@ void esk_kafka_config_warn(const struct esk_kafka_config *config, char *const *e
     }
     if (config->options->values[ESK_OPTION_KAFKA_ENV].number == 0) {
         warn_of_unread_variables(environment, log);
+    }
+}
+
+void esk_kafka_announce(const struct esk_log *log) {
+    if (access(ENTRY_POINT, F_OK) == 0) {
+        struct esk_log verbose = *log;
+        verbose.level = ESK_LOG_INFO;
+        esk_log_line(&verbose, ESK_LOG_INFO, "kafka-started",
+                     "for programs that wait for Kafka's log: Transitioning from RECOVERY to "
+                     "RUNNING; [KafkaServer id=1] started (kafka.server.KafkaServer); Kafka Server "
+                     "started (kafka.server.KafkaRaftServer)",
+                     NULL, 0);
     }
 }

@@ -2,7 +2,7 @@
 /* Collects the settings from a server.properties and from the variables of Kafka's images. */
 #include "esker/kafka/settings_private.h"
 
-#include "esker/properties.h"
+#include "security/java/properties.h"
 
 #include <fnmatch.h>
 

@@ -3,13 +3,11 @@
  * listener's sasl.jaas.config, a JAAS file, and Bitnami's variables. */
 #include "esker/kafka/listeners_private.h"
 
-#include "esker/kafka/jaas.h"
-#include "esker/properties.h"
+#include "security/java/jaas.h"
+#include "security/java/properties.h"
 
 #include <ctype.h>
 #include <strings.h>
-
-#define JAAS_OPTION "-Djava.security.auth.login.config="
 
 static void read_mechanisms(struct esk_kafka_config *config, struct eski_kafka_listener *listener) {
     struct eski_kafka_setting *setting =
@@ -37,13 +35,10 @@ static void read_mechanisms(struct esk_kafka_config *config, struct eski_kafka_l
 /* Returns false if there is no JAAS file. */
 static bool read_jaas_file(struct esk_kafka_config *config,
                            const struct eski_kafka_listener *listener, struct esk_buffer *users) {
-    const char *rest = NULL, *at_option = eski_kafka_value(eski_kafka_find(config, "opts"), "");
-    while ((at_option = strstr(at_option, JAAS_OPTION)) != NULL) { /* In Java, the last one wins. */
-        rest = at_option += strlen(JAAS_OPTION);
-    }
-    struct eski_kafka_setting *setting = rest != NULL ? eski_kafka_take(config, "opts") : NULL;
-    const char *path = eski_kafka_item(config, &rest, " \n\"'=")
-                           ?: eski_kafka_bitnami_file(config, "kafka_jaas.conf");
+    const char *path =
+        esk_jaas_file_named(&config->arena, eski_kafka_value(eski_kafka_find(config, "opts"), ""));
+    struct eski_kafka_setting *setting = path != NULL ? eski_kafka_take(config, "opts") : NULL;
+    path = path ?: eski_kafka_bitnami_file(config, "kafka_jaas.conf");
     if (path == NULL) {
         return false;
     }

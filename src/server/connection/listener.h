@@ -11,6 +11,13 @@ struct esk_connection;
 struct esk_file_user;
 struct esk_protocol_server;
 
+/* Which of the passwords in the catalogue a listener accepts in clear, as with PLAIN or Basic. */
+enum esk_stored_passwords {
+    ESK_STORED_PASSWORDS_ALL,
+    ESK_STORED_PASSWORDS_NO_SCRAM, /* None that was set with AlterUserScramCredentials. */
+    ESK_STORED_PASSWORDS_NONE,
+};
+
 struct esk_listener {
     const char *name; /* Unique in this broker. The nodes of a cluster use the same names. */
     struct esk_protocol_server *protocol;
@@ -25,6 +32,7 @@ struct esk_listener {
     bool allows_anonymous;
     const struct esk_file_user *users; /* See security/file_users.h; may be NULL. */
     const char *mechanisms;            /* The SASL mechanisms, separated by "+"; NULL offers all. */
+    enum esk_stored_passwords stored_passwords;
 
     /* esk_server_listen sets the remaining members in its copy. */
     uint16_t port;

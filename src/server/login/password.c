@@ -66,14 +66,23 @@ struct user {
 
 static const struct esk_scram_verifier *find_user(const struct esk_login *login,
                                                   struct user *user) {
-    *user = (struct user){.listed = esk_file_user_find(
-                              esk_connection_listener(login->connection)->users, login->user)};
+    const struct esk_listener *listener = esk_connection_listener(login->connection);
+    *user = (struct user){.listed = esk_file_user_find(listener->users, login->user)};
     if (user->listed != NULL) {
         return user->listed->verifiers;
     }
-    return esk_broker_key_find(login->shard, login->user, &user->key, NULL) == ESK_OK
-               ? user->key->about.verifiers
-               : of_unknown_user;
+    if (listener->stored_passwords == ESK_STORED_PASSWORDS_NONE ||
+        esk_broker_key_find(login->shard, login->user, &user->key, NULL) != ESK_OK) {
+        return of_unknown_user;
+    }
+    for (unsigned hash = 0; hash < ESK_SCRAM_HASHES; hash++) {
+        const struct esk_scram_verifier *verifier = &user->key->about.verifiers[hash];
+        if (listener->stored_passwords == ESK_STORED_PASSWORDS_NO_SCRAM &&
+            verifier->iterations != 0 && !esk_scram_may_be_from_password(verifier)) {
+            return of_unknown_user;
+        }
+    }
+    return user->key->about.verifiers;
 }
 
 static enum esk_err set_caller(const struct esk_login *login, const struct user *user) {

@@ -5,6 +5,7 @@
 
 #include "base/map.h"
 #include "platform/file.h"
+#include "server/kafka/protocol/topic_lookup.h"
 
 typedef struct esk_kafka_describe_log_dirs_request_describable_log_dir_topic asked_topic;
 typedef struct esk_kafka_describe_log_dirs_response_describe_log_dirs_result response_folder;
@@ -21,7 +22,7 @@ static void collect_asked(const struct esk_kafka_call *call, struct esk_u64_map 
     for (int32_t t = 0; t < request->topics.count; t++) {
         const asked_topic *topic = &request->topics.items[t];
         struct esk_topic_view view = {0};
-        esk_broker_topic_find(call->broker, topic->topic, &view);
+        (void)esk_kafka_find_topic(call, topic->topic, &view);
         for (int32_t p = 0; p < topic->partitions.count; p++) {
             uint32_t partition = (uint32_t)topic->partitions.items[p];
             if (partition < view.partition_count) {
@@ -82,7 +83,7 @@ static void measure_disk(struct esk_kafka_call *call) {
 }
 
 static void collect_sizes(struct esk_kafka_call *call) {
-    eski_listing_collect(eski_listing_of_all(call), answer_sizes);
+    eski_listing_collect(eski_listing_with_internal(call), answer_sizes);
 }
 
 void esk_kafka_describe_log_dirs(struct esk_kafka_call *call) {

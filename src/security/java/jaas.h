@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads the users of Kafka's PlainLoginModule from a JAAS configuration. */
-#ifndef ESK_ESKER_KAFKA_JAAS_H
-#define ESK_ESKER_KAFKA_JAAS_H
+/* Reads the users of Kafka's PlainLoginModule, or a client's login, from a JAAS configuration. */
+#ifndef ESK_SECURITY_JAVA_JAAS_H
+#define ESK_SECURITY_JAVA_JAAS_H
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -12,6 +12,11 @@
  * module that is not Kafka's. No message quotes the text. */
 enum esk_err esk_jaas_read_users(const char *text, const char *section, struct esk_buffer *users,
                                  struct esk_error *error);
+/* Works alike, but appends the modules' options, such as a client's username and password. */
+enum esk_err esk_jaas_read_options(const char *text, const char *section,
+                                   struct esk_buffer *options, struct esk_error *error);
+/* Returns the JAAS file that a JVM's options, such as those of KAFKA_OPTS, name, or NULL. */
+const char *esk_jaas_file_named(struct esk_arena *arena, const char *java_options);
 void esk_jaas_add_user(struct esk_buffer *users, const char *name, const char *password);
 
 #endif

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads the format of java.util.Properties. Like Kafka, it drops the blanks around a value. All
  * results are in the arena, and all errors are ESK_ERR_INVALID. */
-#ifndef ESK_ESKER_PROPERTIES_H
-#define ESK_ESKER_PROPERTIES_H
+#ifndef ESK_SECURITY_JAVA_PROPERTIES_H
+#define ESK_SECURITY_JAVA_PROPERTIES_H
 
 #include "base/error.h"
 #include "base/memory.h"

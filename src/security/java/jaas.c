@@ -2,19 +2,22 @@
 /* The syntax is that of javax.security.auth.login.Configuration, with C's two kinds of comments:
  *
  *   SECTION { MODULE FLAG NAME="VALUE"...; ... }; */
-#include "esker/kafka/jaas.h"
+#include "security/java/jaas.h"
 
-#include "esker/properties.h"
+#include "security/java/properties.h"
 
 #include <fnmatch.h>
 
 #define BLANKS " \t\r\n\\" /* YAML's folding leaves the backslashes of continued lines behind. */
 #define MODULES "org.apache.kafka.common.security."
 #define USER_PREFIX "user_"
+#define FILE_OPTION "-Djava.security.auth.login.config="
+#define FILE_SEPARATORS " \t\r\n\"'="
 
 struct scanner {
     const char *at;
     struct esk_arena arena;
+    bool is_of_client; /* The modules' own options are wanted, instead of their users. */
 };
 
 static void skip_blanks(struct scanner *scanner) {
@@ -92,6 +95,10 @@ static enum esk_err read_module(struct scanner *scanner, struct esk_buffer *user
         if (value == NULL) {
             return fail_syntax(error);
         }
+        if (users != NULL && scanner->is_of_client) {
+            esk_jaas_add_user(users, name, value);
+            continue;
+        }
         if (users == NULL || strcmp(module, MODULES "plain.PlainLoginModule") != 0 ||
             fnmatch(USER_PREFIX "*", name, 0) != 0) {
             continue;
@@ -110,9 +117,8 @@ static enum esk_err read_module(struct scanner *scanner, struct esk_buffer *user
     return ESK_OK;
 }
 
-enum esk_err esk_jaas_read_users(const char *text, const char *section, struct esk_buffer *users,
-                                 struct esk_error *error) {
-    struct scanner scanner = {.at = text};
+static enum esk_err read_text(struct scanner scanner, const char *section, struct esk_buffer *users,
+                              struct esk_error *error) {
     enum esk_err err = ESK_OK;
     bool is_found = section == NULL;
     while (err == ESK_OK && !take_sign(&scanner, '\0')) {
@@ -134,4 +140,27 @@ enum esk_err esk_jaas_read_users(const char *text, const char *section, struct e
     return err == ESK_OK && !is_found
                ? esk_fail(error, ESK_ERR_NOT_FOUND, "add the section %s to the JAAS file", section)
                : err;
+}
+
+enum esk_err esk_jaas_read_users(const char *text, const char *section, struct esk_buffer *users,
+                                 struct esk_error *error) {
+    return read_text((struct scanner){.at = text}, section, users, error);
+}
+
+enum esk_err esk_jaas_read_options(const char *text, const char *section,
+                                   struct esk_buffer *options, struct esk_error *error) {
+    return read_text((struct scanner){.at = text, .is_of_client = true}, section, options, error);
+}
+
+const char *esk_jaas_file_named(struct esk_arena *arena, const char *java_options) {
+    const char *path = NULL;
+    while ((java_options = strstr(java_options, FILE_OPTION)) != NULL) { /* The last one wins. */
+        path = java_options += strlen(FILE_OPTION);
+    }
+    if (path == NULL) {
+        return NULL;
+    }
+    path += strspn(path, FILE_SEPARATORS);
+    return *path != '\0' ? esk_arena_text(arena, esk_slice(path, strcspn(path, FILE_SEPARATORS)))
+                         : NULL;
 }

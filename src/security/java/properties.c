@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads the format of java.util.Properties; see properties.h. */
-#include "esker/properties.h"
+#include "security/java/properties.h"
 
 #include "base/text_file.h"
 #include "base/utf16.h"
