@@ -10,7 +10,7 @@ ARG OPTIMIZATION=-O2
 # .dockerignore leaves just enough of .git to name the commit, but Git also wants these folders.
 RUN if [ -d .git ]; then mkdir -p .git/objects .git/refs; fi
 RUN cmake --preset release -DCMAKE_C_FLAGS_RELWITHDEBINFO="$OPTIMIZATION -DNDEBUG" && \
-    ninja -C build/release esker esk libesker libesker_static
+    ninja -C build/release esker esk kafka_tools libesker libesker_static
 RUN python3 -B packaging/package.py --image-root build/release /image && \
     chown 10001:10001 /image/var/lib/esker
 
@@ -22,7 +22,7 @@ RUN python3 -B packaging/package.py --kafka-image-root build/release /kafka-imag
 FROM scratch AS kafka
 COPY --from=build-kafka /kafka-image /
 USER 0:0
-ENV PATH=/usr/bin ESKER_CONFIG=/etc/esker.conf ESKER_KAFKA_ENV=true
+ENV PATH=/usr/bin ESKER_CONFIG=/etc/esker.conf ESKER_KAFKA_ENV=true KAFKA_HOME=/opt/kafka
 EXPOSE 8081/tcp 9000/tcp 9001/tcp 9092/tcp
 VOLUME /var/lib/esker
 ENTRYPOINT ["/usr/bin/start-esker"]

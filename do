@@ -248,7 +248,7 @@ package)
     fi
     at_most_a_folder "$@"
     packages build package
-    compile $preset esker esk libesker libesker_static
+    compile $preset esker esk kafka_tools libesker libesker_static
     exec python3 -B "$root/packaging/package.py" "$root/build/$preset" "${1:-$root/build/packages}"
     ;;
 help | --help | -h)

@@ -189,7 +189,9 @@ function(esk_program name deps system)
     add_dependencies(${name} esk_generated)
     target_link_libraries(${name} PRIVATE esk_commit esk_${name})
     set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
-    install(TARGETS ${name} RUNTIME DESTINATION bin)
+    if(NOT name STREQUAL kafka_tools) # Only packaging/kafka_image.py ships that one.
+        install(TARGETS ${name} RUNTIME DESTINATION bin)
+    endif()
 endfunction()
 
 # Defines the libraries and programs of definitions/layers.toml, and lists them in ESK_FOLDERS.

@@ -17,6 +17,7 @@ class Installation:
     """The stripped files are in `tree`, and their debug symbols at the same paths in `symbols`."""
 
     def __init__(self, build: Path, work: Path) -> None:
+        self.build = build
         self.tree, self.symbols = work / "installed", work / "symbols"
         self.triplet, sysroot = (build / "target.txt").read_text().splitlines()
         self.root = Path(sysroot or "/")

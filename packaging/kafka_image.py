@@ -1,41 +1,54 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Makes the image that takes the place of Kafka's images: Esker's image with a shell, and with the
-folders and scripts that definitions for those images name."""
+"""Makes the image that takes the place of Kafka's images: Esker's image with a shell and Kafka's
+commands, and with the folders and scripts that definitions for those images name."""
 import sys
 from pathlib import Path
 
 from installation import Installation
 from notices import add_notices
 from oci_image import image_options, make_image_root, pack_image
-from package_files import DATA, HERE, tar_of, write
+from package_files import DATA, HERE, run, tar_of, write
 
+# Testcontainers for Python and Node reads a tag as a version of Confluent's, and chooses its start
+# script by that. This one allows both ZooKeeper and KRaft.
+TESTCONTAINERS_NAME = "localhost/esker-kafka:7.9.0"
+STEP_FOLDERS = ["etc/kafka/docker", "etc/confluent/docker"]  # Each gets the files of kafka/docker.
 # Apache's and Confluent's images run as the user 1000, Bitnami's as 1001, and wurstmeister's as
 # root. A new volume takes the owner of its folder.
 OWNERS = {
     **dict.fromkeys([DATA, "var/lib/kafka", "var/lib/kafka/data", "tmp/kafka-logs",
-                     "tmp/kraft-combined-logs", "etc/kafka/secrets"], (1000, 0)),
+                     "tmp/kraft-combined-logs", "etc/kafka", "etc/kafka/secrets",
+                     *STEP_FOLDERS, *(f"{folder}/{step}" for folder in STEP_FOLDERS
+                                      for step in ("configure", "ensure"))], (1000, 0)),
     **dict.fromkeys(["bitnami/kafka", "bitnami/kafka/data", "opt/bitnami/kafka/config"], (1001, 0)),
     "kafka": (0, 0),
 }
 # The programs and their packages. The nc of Debian's BusyBox lacks -z.
 TOOLS = {"busybox": "busybox", "bash": "bash", "nc.openbsd": "netcat-openbsd",
          "setpriv": "util-linux"}
-APPLETS = ["[", "awk", "cat", "chmod", "chown", "cp", "cut", "dirname", "echo", "env", "grep",
-           "head", "hostname", "id", "ls", "mkdir", "mv", "netstat", "printf", "ps", "rm", "sed",
-           "sh", "sleep", "stat", "tail", "test", "timeout", "touch", "tr", "true", "wc", "wget"]
-START_SCRIPTS = ["etc/kafka/docker/run", "etc/confluent/docker/run", "usr/bin/start-kafka.sh",
-                 "opt/bitnami/scripts/kafka/entrypoint.sh", "opt/bitnami/scripts/kafka/run.sh",
-                 "entrypoint.sh", "run.sh"]
-KAFKA_TOOLS = ["acls", "broker-api-versions", "cluster", "configs", "console-consumer",
-               "console-producer", "consumer-groups", "metadata-quorum", "server-start", "storage",
-               "topics"]
+APPLETS = ["[", "awk", "basename", "cat", "chmod", "chown", "cp", "cut", "date", "dirname", "echo",
+           "env", "false", "grep", "head", "hostname", "id", "kill", "ln", "ls", "mkdir", "mktemp",
+           "mv", "netstat", "printf", "ps", "rm", "sed", "seq", "sh", "sleep", "sort", "stat",
+           "tail", "tee", "test", "timeout", "touch", "tr", "true", "wc", "wget", "xargs"]
+START_SCRIPTS = ["usr/bin/start-kafka.sh", "opt/bitnami/scripts/kafka/entrypoint.sh",
+                 "opt/bitnami/scripts/kafka/run.sh", "entrypoint.sh", "run.sh"]
+COMMANDS = {
+    **dict.fromkeys(["broker-api-versions", "cluster", "configs", "console-consumer",
+                     "console-producer", "consumer-groups", "get-offsets", "metadata-quorum",
+                     "storage", "topics"], "kafka_tools"),
+    **dict.fromkeys(["acls", "consumer-perf-test", "delete-records", "log-dirs",
+                     "producer-perf-test", "reassign-partitions", "run-class"], "missing-tool"),
+}
 LINKS = {
     **dict.fromkeys(["bin", "opt/kafka/bin", "opt/bitnami/kafka/bin"], "/usr/bin"),
     **dict.fromkeys(START_SCRIPTS, "/usr/bin/start-esker"),
     **{f"usr/bin/{name}": "busybox" for name in APPLETS},
-    **{f"usr/bin/kafka-{name}{ending}": "missing-tool"
-       for name in KAFKA_TOOLS for ending in ("", ".sh")},
-    **{f"usr/bin/{name}": "missing-tool" for name in ("cub", "redpanda", "rpk")},
+    **{f"usr/bin/kafka-{name}{ending}": program
+       for name, program in COMMANDS.items() for ending in ("", ".sh")},
+    **{f"usr/bin/{name}-server-start.sh": f"{name}-server-start"
+       for name in ("kafka", "zookeeper")},
+    **{f"usr/bin/{name}": "missing-tool" for name in ("redpanda", "rpk")},
+    "usr/bin/cub": "kafka_tools",
     "usr/bin/nc": "nc.openbsd",
 }
 
@@ -56,13 +69,21 @@ def make_kafka_image_root(installed: Installation, root: Path) -> None:
     for path in libraries.keys() - installed.libraries.keys():
         write(root / "lib" / installed.triplet / path.name, path.read_bytes(), 0o755)
     add_notices(root / "usr", {*TOOLS.values(), *libraries.values()}, installed.root)
-    for script in (HERE / "kafka").iterdir():
+    # It needs no library that the broker lacks.
+    run(f"{installed.triplet}-objcopy", "--strip-unneeded", installed.build / "kafka_tools",
+        root / "usr/bin/kafka_tools")
+    for script in (HERE / "kafka").glob("*.sh"):
         write(root / "usr/bin" / script.stem, script.read_bytes(), 0o755)
+    for folder in STEP_FOLDERS:
+        for script in (HERE / "kafka/docker").iterdir():
+            write(root / folder / script.stem, script.read_bytes(), 0o755)
+    (root / "usr/sbin").mkdir()  # Testcontainers for Go puts its start script there.
     for link, target in LINKS.items():
         (root / link).parent.mkdir(parents=True, exist_ok=True)
         (root / link).symlink_to(target)
     for folder in OWNERS:
-        (root / folder).mkdir(parents=True, exist_ok=True)
+        if not (root / folder).exists():
+            (root / folder).mkdir(parents=True)
         (root / folder).chmod(0o777 if folder == DATA else 0o775)  # DATA serves any `user:`.
     write(root / "etc/esker.conf", image_options() + "\nbind-registry = 0.0.0.0:8081\n")
     write(root / "etc/passwd", "root:x:0:0::/:/bin/sh\nappuser:x:1000:1000::/:/bin/sh\n"
@@ -72,4 +93,5 @@ def make_kafka_image_root(installed: Installation, root: Path) -> None:
 
 def make_kafka_image(installed: Installation, work: Path, out: Path) -> Path:
     make_kafka_image_root(installed, work / "root")
-    return pack_image(installed, tar_of(work / "root", OWNERS), "kafka", work, out)
+    return pack_image(installed, tar_of(work / "root", OWNERS), "kafka", work, out,
+                      TESTCONTAINERS_NAME)

@@ -64,7 +64,8 @@ def make_image(installed: Installation, work: Path, out: Path) -> Path:
     return pack_image(installed, layer, "esker", work, out)
 
 
-def pack_image(installed: Installation, layer: bytes, stage: str, work: Path, out: Path) -> Path:
+def pack_image(installed: Installation, layer: bytes, stage: str, work: Path, out: Path,
+               *other_names: str) -> Path:
     """An OCI image layout of one layer, with the list that older `docker load` reads instead."""
     layout = work / "layout"
 
@@ -96,6 +97,7 @@ def pack_image(installed: Installation, layer: bytes, stage: str, work: Path, ou
     }).encode())
     names = {tag: f"localhost/esker:{tag}"
              for tag in (installed.version + suffix, "latest" + suffix)}
+    names |= {name.rpartition(":")[2]: name for name in other_names}
     manifests = [manifest | {"annotations": {"org.opencontainers.image.ref.name": tag,
                                              "io.containerd.image.name": name}}
                  for tag, name in names.items()]

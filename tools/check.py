@@ -108,6 +108,7 @@ def run_parts(steps: Steps, preset: str, parts: list[str]) -> None:
                 "containers": ["env", "ESKER_TEST_CONTAINERS=1", f"ESKER_CASES={CASES}",
                                "/usr/bin/python3", "-B", "tools/run_pytest.py", "-qsrs",
                                "tests/further/kafka_image_test.py",
+                               "tests/further/testcontainers_test.py",
                                "tests/further/container_engine_test.py"]}
     if "containers" in parts:
         steps.run("packages for containers", "sh", "tools/install-packages.sh", "containers")

@@ -15,6 +15,8 @@ from deployment_test import tool
 from packages_test import DO
 from podman import Podman
 
+from harness.kafka_config import PLAIN_MODULE
+
 IMAGE = "localhost/esker:latest-kafka"
 SCRAM = ["-Xsecurity.protocol=SASL_PLAINTEXT", "-Xsasl.mechanism=SCRAM-SHA-512",
          "-Xsasl.username=shop", "-Xsasl.password=second"]
@@ -22,8 +24,7 @@ pytestmark = pytest.mark.skipif("ESKER_TEST_CONTAINERS" not in os.environ,
                                 reason="run ./do check containers")
 
 
-@pytest.fixture(scope="module")
-def podman():
+def engine_with_image():
     with tempfile.TemporaryDirectory(prefix="esker-podman-") as name:
         folder = pathlib.Path(name)
         engine = Podman(folder)
@@ -34,6 +35,11 @@ def podman():
         tool("docker-compose", "version")  # It is installed while the registry can be reached.
         with engine.serving():
             yield engine
+
+
+@pytest.fixture(scope="module")
+def podman():
+    yield from engine_with_image()
 
 
 def in_container(podman, network, script):
@@ -63,8 +69,61 @@ def test_a_definition_serves_the_host_and_containers_from_its_volume(podman, nam
         project.compose("down", "--volumes")
 
 
+def in_image(podman, script, *options):
+    return podman.attempt("run", "--rm", "--network=none", *options, IMAGE, "bash", "-ec", script)
+
+
+def test_kafkas_commands_are_in_the_folders_of_all_images(podman):
+    done = in_image(podman, """
+        /etc/confluent/docker/run >/tmp/log 2>&1 &
+        cub kafka-ready -b localhost:9092 1 60
+        for command in {/usr,/opt/kafka,/opt/bitnami/kafka,$KAFKA_HOME}/bin/kafka-topics{,.sh}
+        do $command --bootstrap-server localhost:9092 --create --topic t$((++n)); done
+        until grep -q 'Transitioning from RECOVERY to RUNNING' /tmp/log; do sleep 0.1; done
+        """, "--env=KAFKA_LOG4J_ROOT_LOGLEVEL=WARN", "--timeout=60")
+    assert done.returncode == 0 and done.stdout.count("Created topic") == 8, done.stdout
+
+
+PROTECTED = f"""listeners=SASL_PLAINTEXT://:9092
+sasl.enabled.mechanisms=PLAIN
+listener.name.sasl_plaintext.plain.sasl.jaas.config={PLAIN_MODULE} user_ann="secret";"""
+LOGIN = f"""security.protocol=SASL_PLAINTEXT
+sasl.mechanism=PLAIN
+sasl.jaas.config={PLAIN_MODULE} username="ann" password="secret";"""
+
+
+@pytest.mark.parametrize("start, partitions", [
+    ('f=/etc/kafka/server.properties; echo "$FILE" >$f; kafka-server-start -daemon $f', 1),
+    ('echo "$FILE" >own; kafka-server-start.sh -daemon own --override num.partitions=3', 3),
+    ("""/etc/confluent/docker/configure; echo "$FILE" >>/etc/kafka/kafka.properties
+        /etc/confluent/docker/launch &""", 2)])
+def test_a_file_that_a_command_names_protects_the_broker(podman, start, partitions):
+    done = in_image(podman, f"""{start}
+        echo "$LOGIN" >login
+        topics="kafka-topics --bootstrap-server localhost:9092 --command-config login --topic t"
+        $topics --create && $topics --describe
+        ! kafka-broker-api-versions --bootstrap-server localhost:9092""", f"--env=FILE={PROTECTED}",
+                    f"--env=LOGIN={LOGIN}", "--env=KAFKA_LISTENERS=PLAINTEXT://:9092",
+                    "--env=KAFKA_NUM_PARTITIONS=2")
+    assert done.returncode == 0 and f"PartitionCount: {partitions}" in done.stdout, done.stdout
+
+
+def test_bitnamis_user_needs_no_volume_and_data_keeps_its_owner(podman):
+    def user(volume, *variables):
+        return in_image(podman, """/run.sh 2>/dev/null &
+            cub kafka-ready -b localhost:9092 1 60; stat -c %u /proc/$!; kill $!; wait""",
+                        f"--volume={volume}:/var/lib/esker", *variables).stdout.strip()
+
+    bitnami = "--env=KAFKA_CFG_NODE_ID=0"
+    assert [user("new", bitnami), user("new")] == ["1001", "1001"]
+    assert [user("old"), user("old", bitnami)] == ["1000", "1000"]
+
+
 @pytest.mark.parametrize("script, advice", [
-    ("/opt/kafka/bin/kafka-topics.sh --list", "nc -z localhost 9092"),
+    ("/opt/kafka/bin/kafka-acls.sh --list", "use esk"),
+    ("kafka-server-start /config/server.properties", "does not exist"),
+    ("""echo kafka-storage format -t a -c b --add-scram c >>/etc/confluent/docker/configure
+        /etc/confluent/docker/run""", "kafka-configs --alter"),
     ("mkdir /kafka/kafka-logs-old; touch /kafka/kafka-logs-old/meta.properties; /run.sh", "mirror"),
     ("touch /var/lib/esker/esker.meta; /run.sh", "Esker's data is in /var/lib/esker")])
 def test_a_failure_says_what_to_change(podman, script, advice):

@@ -1,0 +1,66 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# usage: kafka-server-start [-daemon] FILE [--override NAME=VALUE]...
+# Starts the broker with a file of Kafka's. As with Kafka's script, the KAFKA_ variables then do not
+# apply, except for the JAAS file of KAFKA_OPTS. They do stand in for a file that Kafka's images
+# would have brought or written themselves.
+set -eu
+
+fail() {
+    echo "kafka-server-start: $*" >&2
+    exit 1
+}
+
+if [ "${1:-}" = -daemon ]; then
+    shift
+    "$0" "$@" </dev/null &
+    exit
+fi
+[ $# -gt 0 ] || fail "name a server.properties"
+file=$1
+shift
+overrides=
+while [ $# -gt 0 ]; do
+    case $1 in
+    --override=*=*) pair=${1#*=} ;;
+    --override) shift && pair=${1:-} ;;
+    *) fail "${1%%=*} is not supported; write FILE [--override NAME=VALUE]..." ;;
+    esac
+    [ "${pair#*=}" != "$pair" ] || fail "--override needs NAME=VALUE"
+    overrides=$(printf '%s\n' "$overrides" && printf '%s' "$pair" | sed 's/\\/&&/g')
+    shift
+done
+
+has_variables=
+if [ -e "$file" ]; then
+    ! grep -qs '^# The KAFKA_ variables apply' "$file" || has_variables=yes # See docker/configure.
+else
+    case $(echo "$file" | sed 's,/kraft/,/,; s,^/opt/bitnami/,/opt/,') in
+    /etc/kafka/server.properties | /etc/kafka/kafka.properties) ;;
+    /opt/kafka/config/server.properties) ;;
+    *) fail "$file does not exist" ;;
+    esac
+    has_variables=yes
+    echo "esker: $file is not mounted, so the KAFKA_ variables apply" >&2
+    file=/dev/null
+fi
+if [ -n "$overrides" ]; then
+    joined=$(mktemp)
+    chmod 640 "$joined" # The broker's user stays in root's group.
+    { cat "$file" && printf '\n%s\n' "$overrides"; } >"$joined"
+    file=$joined
+fi
+
+if [ -n "$has_variables" ]; then
+    grep -q '^ *[a-z]' "$file" || exec start-esker
+    dropped=$(sed -n 's/^ *\([a-z][a-z0-9._-]*\).*/KAFKA_\1/p' "$file" | tr a-z.- A-Z__)
+else
+    dropped=$(awk 'BEGIN { for (name in ENVIRON) print name }' | grep '^KAFKA_[^ ]*$' |
+        grep -vx 'KAFKA_OPTS\|KAFKA_HOME' || true)
+    [ -z "$dropped" ] || echo "esker: as in Kafka, the file replaces the KAFKA_ variables" >&2
+fi
+set --
+for name in $dropped; do
+    set -- "$@" -u "$name"
+done
+exec env "$@" start-esker --kafka-config "$file"

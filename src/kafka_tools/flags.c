@@ -1,0 +1,195 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps a command's flags and properties, and notes which of them the command has used. */
+#include "kafka_tools/program.h"
+
+#include <fnmatch.h>
+#include <strings.h>
+
+#define MANUAL "docs/reference/kafka-commands.md"
+
+struct given {
+    const char *name, *value; /* An operand has the name "". */
+    bool is_used, is_from_file;
+};
+static struct {
+    struct given *items;
+    int32_t count;
+} flags, properties[2];
+
+static bool is_listed(const char *list, const char *name, const char *ending) {
+    return strstr(esk_tool_format(" %s ", list), esk_tool_format(" %s%s ", name, ending)) != NULL;
+}
+
+static _Noreturn void print_help(const struct esk_tool *tool) {
+    printf("Usage: %s %s%sFLAG...\nEsker's version of this command has these flags; see " MANUAL
+           ".\n",
+           tool->name, tool->operands ?: "", tool->operands != NULL ? " " : "");
+    const char *rest = tool->flags;
+    for (const char *flag; (flag = esk_tool_split(&rest, " ")) != NULL;) {
+        const int size = (int)strcspn(flag, "=?");
+        if (size > 0) {
+            printf("  %s%.*s%s\n", size > 1 ? "--" : "-", size, flag,
+                   flag[size] == '='   ? " VALUE"
+                   : flag[size] == '?' ? " [VALUE]"
+                                       : "");
+        }
+    }
+    exit(0);
+}
+
+void esk_flags_parse(const struct esk_tool *tool, char **words) {
+    for (; *words != NULL; words++) {
+        if (**words != '-') {
+            ESK_ADD(flags, {.name = "", .value = *words});
+            continue;
+        }
+        const char *value = *words + ((*words)[1] == '-' ? 2 : 1);
+        const char *name = esk_tool_split(&value, "=");
+        if (strcmp(name, "help") == 0 || strcmp(name, "h") == 0) {
+            print_help(tool);
+        } else if (strcmp(name, "version") == 0) {
+            printf("Esker " ESK_VERSION "\n");
+            exit(0);
+        } else if (is_listed(tool->flags, name, "=")) {
+            if (value == NULL && (value = *++words) == NULL) {
+                esk_tool_fail("--%s needs a value", name);
+            }
+        } else if (is_listed(tool->flags, name, "?")) {
+            value = value == NULL && words[1] != NULL && *words[1] != '-' ? *++words : value;
+        } else if (*name == '\0' || !is_listed(tool->flags, name, "")) {
+            esk_tool_fail("Esker's %s has no flag %.*s; %s", tool->name, (int)strcspn(*words, "="),
+                          *words,
+                          strcmp(name, "zookeeper") == 0 ? "use --bootstrap-server"
+                                                         : "--help lists its flags");
+        } else if (value != NULL) {
+            esk_tool_fail("--%s takes no value", name);
+        }
+        ESK_ADD(flags, {.name = name, .value = value ?: ""});
+    }
+}
+
+struct esk_texts esk_flag_values(const char *names) {
+    struct esk_texts values = {0};
+    ESK_EACH(flag, flags) {
+        if (*flag->name != '\0' && is_listed(names, flag->name, "")) {
+            flag->is_used = true;
+            ESK_ADD(values, flag->value);
+        }
+    }
+    return values;
+}
+
+const char *esk_flag_value(const char *names) {
+    const struct esk_texts values = esk_flag_values(names);
+    if (values.count > 1) {
+        esk_tool_fail("--%s is given more than once", esk_tool_split(&names, " "));
+    }
+    return values.count > 0 ? values.items[0] : NULL;
+}
+
+const char *esk_flag_required(const char *names) {
+    const char *value = esk_flag_value(names);
+    if (value == NULL) {
+        esk_tool_fail("--%s is missing", esk_tool_split(&names, " "));
+    }
+    return value;
+}
+
+bool esk_flag_given(const char *names) {
+    return esk_flag_values(names).count > 0;
+}
+
+int64_t esk_flag_number(const char *names, int64_t otherwise, int64_t min, int64_t max) {
+    const char *value = esk_flag_value(names);
+    return value != NULL
+               ? esk_tool_number(value, esk_tool_format("--%s", esk_tool_split(&names, " ")), min,
+                                 max)
+               : otherwise;
+}
+
+const char *esk_flag_choice(const char *names, const char *what) {
+    const char *chosen = NULL, *all = "";
+    unsigned count = 0;
+    for (const char *name; (name = esk_tool_split(&names, " ")) != NULL;) {
+        all = esk_tool_format("%s --%s", all, name);
+        if (esk_flag_given(name)) {
+            chosen = name;
+            count++;
+        }
+    }
+    if (count != 1) {
+        esk_tool_fail("give exactly one %s:%s", what, all);
+    }
+    return chosen;
+}
+
+const char *esk_flag_operand(const char *what) {
+    ESK_EACH(flag, flags) {
+        if (*flag->name == '\0' && !flag->is_used) {
+            flag->is_used = true;
+            return flag->value;
+        }
+    }
+    esk_tool_fail("%s is missing", what);
+}
+
+void esk_properties_add(enum esk_property_kind kind, const char *file_flags,
+                        const char *pair_flags) {
+    const char *path = esk_flag_value(file_flags);
+    struct esk_property *line = NULL;
+    struct esk_error error;
+    if (path != NULL && esk_properties_load(esk_tool_arena, path, &line, &error) != ESK_OK) {
+        esk_tool_fail("%s", error.text);
+    }
+    for (; line != NULL; line = line->next) {
+        ESK_ADD(properties[kind], {.name = line->name, .value = line->value, .is_from_file = true});
+    }
+    const struct esk_texts pairs = esk_flag_values(pair_flags);
+    ESK_EACH(pair, pairs) {
+        const char *value = *pair, *name = esk_tool_split(&value, "=");
+        ESK_ADD(properties[kind], {.name = name, .value = value ?: ""});
+    }
+}
+
+const char *esk_property_value(enum esk_property_kind kind, const char *name,
+                               const char *otherwise) {
+    ESK_EACH(property, properties[kind]) {
+        if (strcmp(property->name, name) == 0) {
+            property->is_used = true;
+            otherwise = property->value;
+        }
+    }
+    return otherwise;
+}
+
+bool esk_property_is_true(enum esk_property_kind kind, const char *name, bool otherwise) {
+    const char *value = esk_property_value(kind, name, otherwise ? "true" : "false");
+    if (strcasecmp(value, "true") != 0 && strcasecmp(value, "false") != 0) {
+        esk_tool_fail("%s must be true or false", name);
+    }
+    return strcasecmp(value, "true") == 0;
+}
+
+void esk_flags_check_used(void) {
+    ESK_EACH(flag, flags) {
+        if (!flag->is_used && *flag->name == '\0') {
+            esk_tool_fail("'%s' belongs to no flag", flag->value);
+        } else if (!flag->is_used) {
+            esk_tool_fail("--%s does not go with the other flags", flag->name);
+        }
+    }
+    for (unsigned kind = ESK_OF_CLIENT; kind <= ESK_OF_FORMAT; kind++) {
+        ESK_EACH(property, properties[kind]) {
+            const char *name = property->name;
+            if (property->is_used) {
+                continue;
+            }
+            if (kind == ESK_OF_FORMAT || !property->is_from_file ||
+                fnmatch("@(ssl|sasl|security).*", name, FNM_EXTMATCH) == 0) {
+                esk_tool_fail("the property %s is not supported; see " MANUAL, name);
+            }
+            fprintf(stderr, "Warning: the property %s has no effect on this command.\n", name);
+            property->is_used = true;
+        }
+    }
+}

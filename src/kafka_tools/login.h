@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The TLS and SASL settings of a Java client's properties. */
+#ifndef ESK_KAFKA_TOOLS_LOGIN_H
+#define ESK_KAFKA_TOOLS_LOGIN_H
+
+#include "client/tls/session.h"
+
+struct esk_tool_login {
+    struct esk_tls_client_options tls; /* tls.credentials is NULL without TLS. */
+    const char *mechanism;             /* NULL without SASL. */
+    const char *user, *password;
+};
+
+/* Reads the properties and the stores that they name. `protocol` applies if they name none. */
+struct esk_tool_login esk_tool_login_read(const char *protocol);
+
+#endif
