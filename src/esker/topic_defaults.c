@@ -72,6 +72,17 @@ struct update {
     struct esk_broker_settings_change operation;
 };
 
+static void warn_of_leftover(void *context, const char *name, const char *value) {
+    char *text = esk_text_format(
+        "the configuration no longer gives this stored default, which still applies to the topics; "
+        "remove it with `esk cluster defaults --reset %s`, or keep it with `esk cluster defaults "
+        "%s=%s`",
+        name, name, value);
+    ESK_LOG(esk_broker_shard_options(context)->log, ESK_LOG_WARN, "topic-default-left", text,
+            esk_field_text("setting", name), esk_field_text("value", value));
+    free(text);
+}
+
 static void on_stored(struct esk_broker_settings_change *operation, enum esk_err err) {
     struct esk_start_step *step = &ESK_CONTAINER(operation, struct update, operation)->step;
     for (enum esk_setting_id id = 0; err == ESK_OK && id < ESK_SETTING_COUNT; id++) {
@@ -82,6 +93,10 @@ static void on_stored(struct esk_broker_settings_change *operation, enum esk_err
                     "with esk cluster defaults",
                     esk_field_text("setting", esk_topic_settings[id].name));
         }
+    }
+    if (err == ESK_OK) {
+        esk_option_defaults_note(step->shard, operation->topic_defaults->values.given);
+        esk_leftover_defaults_each(step->shard, warn_of_leftover, step->shard);
     }
     esk_wrap(&operation->change.error, "--topic-default");
     esk_start_step_end(step, err, &operation->change.error);
@@ -109,10 +124,8 @@ enum esk_err esk_topic_defaults_store(struct esk_broker *broker, const char *lis
         .step = {.begin = store,
                  .retry_event = "topic-default-not-stored",
                  .retry_message = "--topic-default could not be stored yet; the node tries again"}};
-    if (list == NULL) {
-        return ESK_OK;
-    }
     update.step.shard = esk_broker_shard(broker, 0);
-    enum esk_err err = esk_topic_defaults_parse(list, &update.wanted.values, error);
+    enum esk_err err =
+        list != NULL ? esk_topic_defaults_parse(list, &update.wanted.values, error) : ESK_OK;
     return err == ESK_OK ? esk_start_step_run(&update.step, error) : err;
 }

@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """--topic-default, which stores cluster-wide defaults at the start."""
+import re
+
 import pytest
 
+from harness.kafka_config import variables
 from harness.waiting import until
 
 
@@ -55,3 +58,47 @@ def test_defaults_are_stored_before_the_feature_option_defaults(make_cluster, mo
 def test_a_wrong_default_is_refused(make_broker, item, cause):
     broker = make_broker(f"--topic-default={item}", start=False).start(ready=False)
     assert broker.wait_exit() == 2 and cause in broker.log_text()
+
+
+def leftovers(broker):
+    """Returns the commands that the status gives, by setting."""
+    health = broker.client().get("/status?stuck_after_ms=300000").json["health"]
+    commands = [re.findall("`esk (.*?)`", each["remedy"]) for each in health.get("problems", [])
+                if each["reason"] == "topic_default_left"]
+    return {reset.split()[-1]: (reset, keep) for reset, keep in commands}
+
+
+def test_a_default_that_is_no_longer_given_warns_until_it_is_reset_or_kept(make_broker):
+    given = variables(log_retention_hours=1, log_cleanup_policy="compact,delete", log_roll_ms=5000,
+                      log_retention_bytes=7000, listeners="PLAINTEXT://127.0.0.1:0")
+    broker = make_broker(environment=given)
+    broker.client().create_topic("orders")
+    assert not leftovers(broker)
+    for name in ("RETENTION_HOURS", "CLEANUP_POLICY", "RETENTION_BYTES"):
+        del broker.environment[f"KAFKA_LOG_{name}"]
+    for _ in range(2):
+        found = leftovers(broker.restart())
+        assert sorted(found) == ["cleanup_policy", "retention_bytes", "retention_ms"]
+        assert {line["setting"]: tuple(re.findall("`esk (.*?)`", line["text"]))
+                for line in broker.events("topic-default-left")} == found
+    assert "--reset retention_ms" in broker.esk("status").stdout
+    for name, (reset, keep) in found.items():
+        broker.esk(*(reset if name == "retention_bytes" else keep).split())
+    assert not leftovers(broker)
+    assert not leftovers(broker.restart()) and not broker.events("topic-default-left")
+    shown = broker.client().get("/topics/orders").json["config"]
+    assert shown["retention_ms"] == 3600000 and shown["retention_bytes"] != 7000
+    assert shown["seal_expired"]
+
+
+def test_only_the_node_whose_option_counts_finds_leftovers(make_cluster):
+    cluster = make_cluster(0)
+    first = cluster.add("--topic-default=retention.ms=5h")
+    second = cluster.add()
+    cluster.settle()
+    assert not leftovers(second)
+    first.options.remove("--topic-default=retention.ms=5h")
+    first.restart()
+    until(lambda: "retention_ms" in leftovers(second))
+    second.esk("cluster", "defaults", "retention_ms=5h")
+    until(lambda: not leftovers(second))

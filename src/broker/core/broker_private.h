@@ -146,7 +146,9 @@ struct esk_broker {
     atomic_uint raised_conditions; /* See esk_broker_set_condition. */
     atomic_uint_fast64_t split_keys_group;    /* A Raft group of esk_split_keys_topic, or 0. */
     atomic_int_fast64_t certificate_until_ms; /* When the first certificate expires; 0 if none. */
-    struct esk_referrals *referrals;          /* See report/kafka_referrals.h. */
+    /* The ESK_SETTING_BIT of each setting that --topic-default lacks. Only shard 0 uses it. */
+    uint64_t defaults_not_given;
+    struct esk_referrals *referrals; /* See report/kafka_referrals.h. */
     /* A standalone broker's advertised Kafka addresses, as in a node's entry of the catalogue. They
      * may be read once is_advertised is set. */
     char *advertised_kafka, *advertised_listeners;

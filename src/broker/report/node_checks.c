@@ -11,6 +11,7 @@
 #include "broker/report/node_stats.h"
 #include "broker/report/scrape_private.h"
 #include "broker/report/topic_stats.h"
+#include "broker/topics/defaults.h"
 #include "observe/limit_status.h"
 
 #include <inttypes.h>
@@ -193,6 +194,11 @@ static void check_mirror(void *context, const struct esk_mirror_stats *mirror) {
     free(name);
 }
 
+static void warn_of_default(void *context, const char *name, const char *value) {
+    warn(context, ESK_REASON_TOPIC_DEFAULT_LEFT, strncmp(name, "retention", 9) == 0,
+         (struct esk_problem_values){.detail = name, .figure = value});
+}
+
 /* --- Collecting the figures --- */
 
 static void on_limits(struct eski_visits *visits) {
@@ -206,6 +212,7 @@ static void on_limits(struct eski_visits *visits) {
     check_certificate(job);
     check_aborts(job);
     esk_mirror_control_each(job->shard, check_mirror, job);
+    esk_leftover_defaults_each(job->shard, warn_of_default, job);
     checks->uptime_ms = job->node_stats.uptime_ms;
     esk_topic_stats_fini(&job->topic_stats);
     free(job);

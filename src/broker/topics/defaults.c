@@ -42,6 +42,11 @@ static enum esk_err merge_defaults(struct esk_broker_settings_change *operation,
     return err == ESK_OK && *differs ? check_topics(catalogue, after, error) : err;
 }
 
+static bool is_first_member(const struct esk_broker *broker,
+                            const struct esk_catalogue *catalogue) {
+    return catalogue->nodes.count == 0 || catalogue->nodes.all[0].id == broker->node;
+}
+
 static uint64_t find_due(const struct esk_broker *broker, const struct esk_catalogue *catalogue,
                          struct esk_broker_settings_change *operation) {
     const struct esk_broker_settings *settings = &catalogue->broker_settings;
@@ -54,14 +59,39 @@ static uint64_t find_due(const struct esk_broker *broker, const struct esk_catal
     esk_buffer_fini(&wanted);
     uint64_t from_run_time =
         esk_topic_defaults_difference(current, esk_slice("", 0)) & ~settings->from_option;
-    bool is_first = catalogue->nodes.count == 0 || catalogue->nodes.all[0].id == broker->node;
-    operation->overruled = is_first ? differing & from_run_time : differing;
+    operation->overruled =
+        is_first_member(broker, catalogue) ? differing & from_run_time : differing;
     return differing & ~operation->overruled;
 }
 
 uint64_t esk_option_defaults_due(const struct esk_broker_shard *shard,
                                  struct esk_broker_settings_change *operation) {
     return find_due(shard->broker, &shard->catalogue, operation);
+}
+
+void esk_option_defaults_note(const struct esk_broker_shard *shard0, uint64_t given) {
+    shard0->broker->defaults_not_given = ~given;
+}
+
+void esk_leftover_defaults_each(const struct esk_broker_shard *shard0,
+                                void (*visit)(void *context, const char *name, const char *value),
+                                void *context) {
+    const struct esk_broker_settings *settings = esk_broker_settings(shard0);
+    const uint64_t leftover = settings->from_option & shard0->broker->defaults_not_given;
+    struct esk_setting_values stored;
+    if (!is_first_member(shard0->broker, &shard0->catalogue) ||
+        esk_setting_values_read(esk_topic_defaults(settings), &stored, NULL) != ESK_OK) {
+        return;
+    }
+    for (enum esk_setting_id id = 0; id < ESK_SETTING_COUNT; id++) {
+        if (leftover & stored.given & ESK_SETTING_BIT(id)) {
+            struct esk_buffer value = {0};
+            esk_setting_values_format(&stored, id, &value);
+            esk_buffer_u8(&value, '\0');
+            visit(context, esk_topic_settings[id].name, (const char *)value.data);
+            esk_buffer_fini(&value);
+        }
+    }
 }
 
 static struct esk_catalogue_change entry_with_origin(struct esk_broker_settings_change *operation,
@@ -95,17 +125,32 @@ static enum esk_err decide_option(struct esk_change *change, const struct esk_ca
     return err;
 }
 
+/* Confirming the retention that --topic-default has stored must not reset its seal_expired. */
+static struct esk_topic_config_change keeping_seal(const struct esk_broker_settings *settings,
+                                                   struct esk_topic_config_change change) {
+    const enum esk_setting_id id = ESK_SETTING_RETENTION_MS;
+    struct esk_setting_values stored;
+    if ((settings->from_option & change.values.given & ESK_SETTING_BIT(id)) &&
+        esk_setting_values_read(esk_topic_defaults(settings), &stored, NULL) == ESK_OK &&
+        stored.of[id].number == change.values.of[id].number &&
+        stored.of[ESK_SETTING_SEAL_EXPIRED].number != 0) {
+        esk_setting_give(&change.values, ESK_SETTING_SEAL_EXPIRED, true);
+    }
+    return change;
+}
+
 static enum esk_err decide_settings(struct esk_change *change,
                                     const struct esk_catalogue *catalogue,
                                     struct esk_catalogue_change *entry, struct esk_error *error) {
     struct esk_broker_settings_change *operation =
         ESK_CONTAINER(change, struct esk_broker_settings_change, change);
     uint32_t node = operation->throttles.node;
-    bool differs = false;
+    bool differs = false, has_new_rate = false;
     operation->stored.size = 0;
     if (node == ESK_WHOLE_CLUSTER) {
-        enum esk_err err =
-            merge_defaults(operation, operation->topic_defaults, catalogue, &differs, error);
+        const struct esk_topic_config_change defaults =
+            keeping_seal(&catalogue->broker_settings, *operation->topic_defaults);
+        enum esk_err err = merge_defaults(operation, &defaults, catalogue, &differs, error);
         if (err != ESK_OK) {
             return err;
         }
@@ -118,7 +163,7 @@ static enum esk_err decide_settings(struct esk_change *change,
         int64_t rate = operation->throttles.rates[i];
         if (rate != ESK_RATE_UNCHANGED && rate != throttles.rates[i]) {
             throttles.rates[i] = rate;
-            differs = true;
+            differs = has_new_rate = true;
         }
     }
     if (differs && esk_require_level(operation->broker, ESK_LEVEL_DEPLOYMENT,
@@ -126,13 +171,15 @@ static enum esk_err decide_settings(struct esk_change *change,
         return ESK_ERR_INVALID;
     }
     const uint64_t from_option = catalogue->broker_settings.from_option;
-    if (differs && !operation->is_dry_run) {
+    if (!operation->is_dry_run && node == ESK_WHOLE_CLUSTER && !has_new_rate &&
+        (from_option & operation->topic_defaults->values.given)) {
+        /* The given values now count as set at run time, even those that stay the same. */
+        const uint64_t changed = esk_topic_defaults_difference(
+            esk_topic_defaults(&catalogue->broker_settings), esk_buffer_slice(&operation->stored));
+        *entry = entry_with_origin(operation, from_option & ~changed &
+                                                  ~operation->topic_defaults->values.given);
+    } else if (differs && !operation->is_dry_run) {
         *entry = esk_broker_settings_entry(&throttles, esk_buffer_slice(&operation->stored));
-    } else if (!operation->is_dry_run && node == ESK_WHOLE_CLUSTER &&
-               (from_option & operation->topic_defaults->values.given)) {
-        /* The values stay, but now count as set at run time. */
-        *entry =
-            entry_with_origin(operation, from_option & ~operation->topic_defaults->values.given);
     }
     return ESK_OK;
 }

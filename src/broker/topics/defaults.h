@@ -33,4 +33,12 @@ void esk_broker_settings_change(struct esk_broker_shard *shard,
 uint64_t esk_option_defaults_due(const struct esk_broker_shard *shard,
                                  struct esk_broker_settings_change *operation);
 
+/* Notes the settings that this node's --topic-default gives. Call it in shard 0 at the start. */
+void esk_option_defaults_note(const struct esk_broker_shard *shard0, uint64_t given);
+/* Visits each default that --topic-default has stored and no longer gives, as NAME and VALUE for
+ * esk cluster defaults. Only the member whose option counts finds any. It runs in shard 0. */
+void esk_leftover_defaults_each(const struct esk_broker_shard *shard0,
+                                void (*visit)(void *context, const char *name, const char *value),
+                                void *context);
+
 #endif
