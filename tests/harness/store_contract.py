@@ -17,8 +17,8 @@ def check_contract(make_broker, store, environment):
 
     old = start()
     client = old.client()
-    assert client.post("/admin/tier/check").json["steps"] == [
-        {"step": step, "error": None} for step in STEPS]
+    steps = client.post("/admin/tier/check").json["steps"]
+    assert steps == [{"step": step, "error": None} for step in STEPS], steps
     assert not store.names("/checks/")
     client.create_topic("t", 2, **COLD)
     for first, end in (0, 8), (8, 12), (12, 16):

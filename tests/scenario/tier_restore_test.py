@@ -114,8 +114,9 @@ def test_a_repeat_skips_the_finished_partitions(start, bucket, query):
     new = start()
     bucket.behave = lambda call: (DENIED if call.command == "PUT" and "/2/list.b" in call.name
                                   else bucket.honestly(call))
+    bucket.calls.clear()
     assert "AccessDenied" in new.client().post("/admin/tier/restore" + query, {}).error
-    assert bucket.count("PUT", "/2/list.b") == 1 + 1, "a refusal is not repeated"
+    assert bucket.count("PUT", "/2/list.b") == 1, "a refusal is not repeated"
     client = new.restart().client()
     bucket.behave = bucket.honestly
     bucket.calls.clear()
@@ -180,9 +181,7 @@ def test_a_check_names_each_missing_right_and_claims_nothing(start, bucket):
         return steps
 
     broker = start(*QUICK)
-    for name in bucket.names("/claims/"):
-        bucket.remove(name)
-    broker.wait_for_event("tier-missing")
+    until(lambda: bucket.objects.clear() or status(broker.client())["state"] == "missing")
     assert failed_steps(lambda _: None) == [] and not bucket.objects
     assert status(broker.client())["state"] == "missing"
     assert failed_steps(lambda call: call.command == "PUT" and DENIED) == ["write"]
