@@ -82,10 +82,11 @@ def full_disk(fixture: Fixture) -> Incident:
     client.create_topic("orders")
     client.create_topic("clicks")
     small_disks.write_until(client, "clicks", 507)
+    written = ["clicks"]  # Writes to the deleted topic would be a problem of their own.
     return Incident(broker, "The disk of the broker is full",
                     "The topics orders and clicks refuse writes", "Enlarge .*esk topic delete",
-                    lambda _: broker.esk("topic", "delete", "clicks"), writer(broker),
-                    lambda: small_disks.write(client, "clicks", quarters=4))
+                    lambda _: broker.esk("topic", "delete", written.pop()), writer(broker),
+                    lambda: [small_disks.write(client, topic, quarters=4) for topic in written])
 
 
 def slow_disk(fixture: Fixture) -> Incident:

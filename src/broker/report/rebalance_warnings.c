@@ -18,7 +18,8 @@ static const struct {
     [ESK_REBALANCE_SESSION_EXPIRED] =
         {"sent no heartbeat within its session timeout[ of {time}]",
          "Check whether its process crashes or pauses, or loses its network. For pauses, raise the "
-         "session timeout."},
+         "session timeout: `session.timeout.ms` of a classic member, the group's "
+         "`consumer.session.timeout.ms`, or `--coord-member-timeout` for HTTP and ES01."},
     [ESK_REBALANCE_TOO_SLOW] = {"did not take part in a rebalance in time[ ({time})]",
                                 "Raise its `max.poll.interval.ms`, or process fewer records "
                                 "between polls."},
