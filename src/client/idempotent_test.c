@@ -120,7 +120,10 @@ static const char *apply_in_part(struct table *table, struct table_row *row,
     }
     bool in_part = written.size > 0;
     esk_buffer_fini(&written);
-    return loses_leader ? "outcome unknown: the leader was lost"
+    const char *unknown =
+        count % 2 == 0 ? "outcome unknown: the leader was lost"
+                       : "try again: the disk is full: this may be written when there is room";
+    return loses_leader ? unknown
            : is_too_low ? "sequence too low"
            : in_part    ? "sequence gap: some of the records were written, some not"
                         : "sequence gap";

@@ -11,34 +11,34 @@
 
 struct job {
     struct eski_checks *checks;
-    struct esk_account_listing listing;
+    struct esk_clients_listing listing;
 };
 
 /* The instances of one application have many addresses, and must not fill the status. */
-static bool is_same_case(const struct esk_account_row *one, const struct esk_account_error_row *a,
-                         const struct esk_account_row *other,
-                         const struct esk_account_error_row *b) {
+static bool is_same_case(const struct esk_clients_row *one, const struct esk_clients_error_row *a,
+                         const struct esk_clients_row *other,
+                         const struct esk_clients_error_row *b) {
     return strcmp(one->stem, other->stem) == 0 && strcmp(one->user, other->user) == 0 &&
            strcmp(a->kind, b->kind) == 0 && strcmp(a->topic, b->topic) == 0 &&
            strcmp(a->group, b->group) == 0;
 }
 
-static const struct esk_account_error_row *lasting_error(const struct esk_account_row *row,
+static const struct esk_clients_error_row *lasting_error(const struct esk_clients_row *row,
                                                          uint64_t lasting_ms) {
     for (size_t i = 0; i < row->error_count; i++) {
-        if (esk_account_error_lasts(&row->errors[i], lasting_ms)) {
+        if (esk_clients_error_lasts(&row->errors[i], lasting_ms)) {
             return &row->errors[i];
         }
     }
     return NULL;
 }
 
-static void warn_of_refusals(struct esk_problems *problems, const struct esk_account_row *row,
-                             const struct esk_account_error_row *error, uint64_t address_count) {
+static void warn_of_refusals(struct esk_problems *problems, const struct esk_clients_row *row,
+                             const struct esk_clients_error_row *error, uint64_t address_count) {
     struct esk_buffer cause = {0}, effect = {0}, remedy = {0};
-    esk_account_explain_error(&cause, row, error);
-    esk_account_describe_effect(&effect, error);
-    esk_account_advise_on_error(&remedy, row, error);
+    esk_clients_explain_error(&cause, row, error);
+    esk_clients_describe_effect(&effect, error);
+    esk_clients_advise_on_error(&remedy, row, error);
     const struct esk_problem_values values = {.detail = esk_problem_text(&cause),
                                               .outcome = esk_problem_text(&effect),
                                               .advice = esk_problem_text(&remedy),
@@ -50,9 +50,9 @@ static void warn_of_refusals(struct esk_problems *problems, const struct esk_acc
     esk_buffer_fini(&remedy);
 }
 
-static void check_refusals(struct esk_problems *problems, const struct esk_account_rows *clients,
+static void check_refusals(struct esk_problems *problems, const struct esk_clients_rows *clients,
                            uint64_t lasting_ms) {
-    const struct esk_account_error_row **errors =
+    const struct esk_clients_error_row **errors =
         esk_alloc_zeroed(clients->count + 1, sizeof(const void *));
     for (size_t i = 0; i < clients->count; i++) {
         errors[i] = lasting_error(&clients->rows[i], lasting_ms);
@@ -73,18 +73,18 @@ static void check_refusals(struct esk_problems *problems, const struct esk_accou
     free((void *)errors);
 }
 
-static void on_listed(struct esk_account_listing *listing) {
+static void on_listed(struct esk_clients_listing *listing) {
     struct job *job = ESK_CONTAINER(listing, struct job, listing);
     struct esk_health_query *query = job->checks->query;
-    uint64_t lasting_ms = ESK_MIN(query->stuck_after_ms, ESK_ACCOUNT_LASTING_MS);
+    uint64_t lasting_ms = ESK_MIN(query->stuck_after_ms, ESK_CLIENTS_LASTING_MS);
     check_refusals(&query->problems, &listing->clients, lasting_ms);
     for (size_t i = 0; i < listing->clients.count; i++) {
-        const struct esk_account_row *row = &listing->clients.rows[i];
-        if (esk_account_throttling_lasts(row, lasting_ms)) {
+        const struct esk_clients_row *row = &listing->clients.rows[i];
+        if (esk_clients_throttling_lasts(row, lasting_ms)) {
             struct esk_buffer cause = {0};
-            esk_account_explain_throttling(&cause, row);
+            esk_clients_explain_throttling(&cause, row);
             esk_problems_add_case(&query->problems, ESK_REASON_CLIENT_THROTTLED,
-                                  esk_account_throttled_percent(row),
+                                  esk_clients_throttled_percent(row),
                                   &(struct esk_problem_values){.detail = esk_problem_text(&cause)});
             esk_buffer_fini(&cause);
         }
@@ -98,7 +98,7 @@ void eski_check_clients(struct eski_checks *checks) {
     struct job *job = esk_alloc_zeroed(1, sizeof(*job));
     job->checks = checks;
     job->listing.query =
-        (struct esk_account_query){.only_troubled = true, .limit = ESK_ACCOUNT_ROWS_MAX};
+        (struct esk_clients_query){.only_troubled = true, .limit = ESK_CLIENTS_ROWS_MAX};
     job->listing.done = on_listed;
     esk_broker_list_clients(checks->home, &job->listing);
 }

@@ -42,7 +42,7 @@ struct esk_connection_source {
      * The texts must stay valid until `scratch` is freed or the loop iteration ends. */
     void (*list)(struct esk_connection_source *source, struct esk_arena *scratch,
                  struct esk_buffer *rows);
-    struct esk_account_table *clients; /* The shard's accounts of clients (clients/table.h). */
+    struct esk_clients_table *clients; /* The shard's accounts of clients (clients/table.h). */
 };
 /* Sets the shard's source, which is borrowed; NULL removes it. Call it in the shard's loop. */
 void esk_broker_set_connection_source(struct esk_broker_shard *shard,

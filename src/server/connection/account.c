@@ -31,7 +31,7 @@ static const char *id_of(const struct esk_connection *connection, char agent[AGE
 static void open_account(struct esk_connection *connection, uint64_t now_ns) {
     char address[ESK_PEER_TEXT_BYTES], agent[AGENT_BYTES];
     esk_peer_format(&connection->peer, address);
-    const struct esk_account_identity identity = {
+    const struct esk_clients_identity identity = {
         .user = connection->claimed_user != NULL ? connection->claimed_user
                                                  : or_empty(connection->user),
         .client_id = id_of(connection, agent),
@@ -40,12 +40,13 @@ static void open_account(struct esk_connection *connection, uint64_t now_ns) {
         .protocol = or_empty(connection->listener->protocol_name),
     };
     connection->account =
-        esk_account_table_open(connection->shard->source.clients, &identity, now_ns);
+        esk_clients_table_open(connection->shard->source.clients, &identity, now_ns);
 }
 
 /* Returns NULL if the server has no broker. */
-static inline struct esk_account *account_of(struct esk_connection *connection, uint64_t now_ns) {
-    if (!esk_account_handle_is_valid(&connection->account) &&
+static inline struct esk_client_account *account_of(struct esk_connection *connection,
+                                                    uint64_t now_ns) {
+    if (!esk_clients_handle_is_valid(&connection->account) &&
         connection->shard->source.clients != NULL) {
         open_account(connection, now_ns);
     }
@@ -60,28 +61,28 @@ void eski_account_settle(struct esk_connection *connection, uint64_t now_ns) {
     bool is_known =
         connection->account.account != NULL ||
         (connection->user != NULL && connection->meter.totals[ESK_TRAFFIC_REQUESTS] > 0);
-    struct esk_account *account = any && is_known ? account_of(connection, now_ns) : NULL;
+    struct esk_client_account *account = any && is_known ? account_of(connection, now_ns) : NULL;
     if (account != NULL) {
         memcpy(connection->settled, connection->meter.totals, sizeof connection->settled);
         connection->settled_ns = now_ns;
-        esk_account_count_traffic(account, amounts, now_ns);
+        esk_clients_count_traffic(account, amounts, now_ns);
     }
 }
 
 void esk_connection_claim_user(struct esk_connection *connection, struct esk_slice name) {
     free(connection->claimed_user);
     connection->claimed_user = esk_text_format("%.*s", (int)name.size, (const char *)name.data);
-    connection->account = (struct esk_account_handle){0};
+    connection->account = (struct esk_clients_handle){0};
 }
 
 void esk_connection_count_topic(struct esk_connection *connection, struct esk_slice topic,
-                                enum esk_account_flow flow, uint64_t bytes) {
+                                enum esk_clients_flow flow, uint64_t bytes) {
     uint64_t now_ns = esk_loop_now_ns(connection->shard->loop);
-    struct esk_account *account = account_of(connection, now_ns);
+    struct esk_client_account *account = account_of(connection, now_ns);
     if (account == NULL) {
         return;
     }
-    esk_account_count_topic(account, topic, flow, bytes, now_ns);
+    esk_clients_count_topic(account, topic, flow, bytes, now_ns);
     if (now_ns > connection->settled_ns + ESKI_TICK_MS * UINT64_C(1000000)) {
         eski_account_settle(connection, now_ns); /* A producer with acks=0 is sent nothing. */
     }
@@ -90,29 +91,29 @@ void esk_connection_count_topic(struct esk_connection *connection, struct esk_sl
 void esk_connection_count_throttle(struct esk_connection *connection, uint64_t delay_ms,
                                    const char *reason) {
     uint64_t now_ns = esk_loop_now_ns(connection->shard->loop);
-    struct esk_account *account = account_of(connection, now_ns);
+    struct esk_client_account *account = account_of(connection, now_ns);
     if (account != NULL) {
-        esk_account_count_throttle(account, delay_ms, reason, now_ns);
+        esk_clients_count_throttle(account, delay_ms, reason, now_ns);
     }
 }
 
 void esk_connection_count_error(struct esk_connection *connection,
-                                const struct esk_account_error *error) {
+                                const struct esk_clients_error *error) {
     uint64_t now_ns = esk_loop_now_ns(connection->shard->loop);
-    struct esk_account *account = account_of(connection, now_ns);
+    struct esk_client_account *account = account_of(connection, now_ns);
     char agent[AGENT_BYTES];
     if (account != NULL) {
-        esk_account_count_error(account, id_of(connection, agent), error, now_ns);
+        esk_clients_count_error(account, id_of(connection, agent), error, now_ns);
     }
 }
 
-struct esk_account_error esk_account_error_of(enum esk_err err, const char *operation,
+struct esk_clients_error esk_clients_error_of(enum esk_err err, const char *operation,
                                               const char *text) {
     const char *kind = esk_err_name(esk_err_http_status(err) == 500 ? ESK_ERR_INTERNAL : err);
-    return (struct esk_account_error){
+    return (struct esk_clients_error){
         .kind = kind,
         .operation = operation,
         .text = esk_slice_text(text != NULL && *text != '\0' ? text : esk_err_meaning(err)),
-        .is_transient = esk_account_error_is_transient(kind, esk_err_retriable(err)),
+        .is_transient = esk_clients_error_is_transient(kind, esk_err_retriable(err)),
     };
 }

@@ -14,13 +14,13 @@ struct esk_connection;
 void esk_connection_claim_user(struct esk_connection *connection, struct esk_slice name);
 
 void esk_connection_count_topic(struct esk_connection *connection, struct esk_slice topic,
-                                enum esk_account_flow flow, uint64_t bytes);
+                                enum esk_clients_flow flow, uint64_t bytes);
 void esk_connection_count_throttle(struct esk_connection *connection, uint64_t delay_ms,
                                    const char *reason);
 void esk_connection_count_error(struct esk_connection *connection,
-                                const struct esk_account_error *error);
+                                const struct esk_clients_error *error);
 /* Fills in an error of the broker's own kinds. The caller adds the topic and the group. */
-struct esk_account_error esk_account_error_of(enum esk_err err, const char *operation,
+struct esk_clients_error esk_clients_error_of(enum esk_err err, const char *operation,
                                               const char *text);
 
 #endif

@@ -32,7 +32,7 @@ static void set_text(struct esk_connection *connection, char **kept, struct esk_
                      size_t bytes_max) {
     text.size = text.size > 0 ? strnlen((const char *)text.data, ESK_MIN(text.size, bytes_max)) : 0;
     if (!esk_slice_equal(text, esk_slice_text(*kept != NULL ? *kept : ""))) {
-        connection->account = (struct esk_account_handle){0};
+        connection->account = (struct esk_clients_handle){0};
         free(*kept);
         *kept =
             text.size > 0 ? esk_text_format("%.*s", (int)text.size, (const char *)text.data) : NULL;
@@ -43,7 +43,7 @@ void esk_connection_set_user(struct esk_connection *connection, struct esk_slice
     if (connection->claimed_user != NULL) {
         free(connection->claimed_user);
         connection->claimed_user = NULL;
-        connection->account = (struct esk_account_handle){0};
+        connection->account = (struct esk_clients_handle){0};
     }
     set_text(connection, &connection->user, name, ESK_PRINCIPAL_NAME_BYTES_MAX);
 }

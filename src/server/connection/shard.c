@@ -89,7 +89,7 @@ void eski_shard_init(struct eski_shard *shard, struct esk_server *server, uint32
 void eski_shard_open(struct eski_shard *shard) {
     if (shard->broker) {
         shard->source.list = eski_description_list;
-        shard->source.clients = esk_account_table_create(
+        shard->source.clients = esk_clients_table_create(
             esk_broker_client_table_bytes(shard->broker), shard->server->options.log);
         esk_broker_set_connection_source(shard->broker, &shard->source);
     }
@@ -121,7 +121,7 @@ void eski_shard_close(struct eski_shard *shard) {
 
 /* Frees the shard's resources after eski_shard_close. Any thread may call it. */
 void eski_shard_free(struct eski_shard *shard) {
-    esk_account_table_destroy(shard->source.clients);
+    esk_clients_table_destroy(shard->source.clients);
     eski_pools_fini(shard);
     free(shard->window);
     free(shard->tls_window);

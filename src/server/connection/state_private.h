@@ -118,7 +118,7 @@ struct esk_connection {
     uint64_t login_id;                 /* See esk_connection_change_login. */
     char *claimed_user;                /* Owned; see esk_connection_claim_user. */
     struct eski_meter meter;
-    struct esk_account_handle account; /* Zeroed whenever one of the names changes. */
+    struct esk_clients_handle account; /* Zeroed whenever one of the names changes. */
     /* The part of the meter's totals that accounts have got, and when they last got some. */
     uint64_t settled[ESK_TRAFFIC_COUNT], settled_ns;
     struct eski_tls *tls; /* NULL without TLS. */

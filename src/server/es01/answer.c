@@ -19,7 +19,7 @@
 
 static void count_error(struct eski_es01_client *client, uint8_t opcode, enum esk_err err,
                         const char *text) {
-    struct esk_account_error error = esk_account_error_of(err, eski_es01_call(opcode)->name, text);
+    struct esk_clients_error error = esk_clients_error_of(err, eski_es01_call(opcode)->name, text);
     struct esk_topic_view view;
     error.topic = client->subject.topic;
     error.group = client->subject.group;
@@ -223,7 +223,7 @@ static void queue(struct eski_es01_request *request) {
     }
     if (request->record_bytes) {
         esk_connection_count_topic(client->connection, eski_es01_topic(request),
-                                   ESK_ACCOUNT_CONSUMED, request->record_bytes);
+                                   ESK_CLIENTS_CONSUMED, request->record_bytes);
         esk_quota_charge_consume(&client->caller, request->record_bytes,
                                  esk_loop_now_ns(request->shard->loop));
     }

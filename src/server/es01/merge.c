@@ -104,7 +104,7 @@ static void count_frame(struct eski_es01_merge *merge, struct eski_es01_merged *
         frame[1].bytes += frame->bytes;
     } else {
         esk_connection_count_topic(frame->client->connection, merge->produce.topic,
-                                   ESK_ACCOUNT_PRODUCED, frame->bytes);
+                                   ESK_CLIENTS_PRODUCED, frame->bytes);
     }
 }
 

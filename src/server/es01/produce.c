@@ -81,7 +81,7 @@ static void produced(struct esk_produce *produce, enum esk_err err) {
         eski_es01_respond_text(request, false);
         return;
     }
-    esk_connection_count_topic(request->client->connection, produce->topic, ESK_ACCOUNT_PRODUCED,
+    esk_connection_count_topic(request->client->connection, produce->topic, ESK_CLIENTS_PRODUCED,
                                request->payload_bytes);
     request->answer = ESKI_ES01_ANSWER_RESULTS;
     request->answer_bytes = 4 + (uint64_t)produce->record_count * ESK_ES01_RESULT_BYTES;

@@ -44,11 +44,11 @@ uint64_t esk_broker_client_table_bytes(const struct esk_broker_shard *shard) {
     return 1 << 20;
 }
 static inline void clients_listed(void *context, enum esk_err err) {
-    struct esk_account_listing *listing = context;
+    struct esk_clients_listing *listing = context;
     (void)err;
     listing->done(listing);
 }
-void esk_broker_list_clients(struct esk_broker_shard *shard, struct esk_account_listing *listing) {
+void esk_broker_list_clients(struct esk_broker_shard *shard, struct esk_clients_listing *listing) {
     answer_later(shard, listing, ESK_OK, clients_listed);
 }
 

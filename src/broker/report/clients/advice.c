@@ -78,12 +78,12 @@ static bool is_among(const char *kinds, const char *kind) {
     return at != NULL;
 }
 
-bool esk_account_error_is_transient(const char *kind, bool is_retriable) {
+bool esk_clients_error_is_transient(const char *kind, bool is_retriable) {
     return is_retriable || is_among(transient_kinds, kind);
 }
 
-bool esk_account_error_lasts(const struct esk_account_error_row *error, uint64_t lasting_ms) {
-    if (error->is_transient || error->streak_count < ESK_ACCOUNT_LASTING_COUNT ||
+bool esk_clients_error_lasts(const struct esk_clients_error_row *error, uint64_t lasting_ms) {
+    if (error->is_transient || error->streak_count < ESK_CLIENTS_LASTING_COUNT ||
         error->streak_ms < error->last_ms + lasting_ms) {
         return false;
     }
@@ -92,19 +92,19 @@ bool esk_account_error_lasts(const struct esk_account_error_row *error, uint64_t
     return error->last_ms <= ESK_MAX(lasting_ms, 3 * mean_gap_ms);
 }
 
-bool esk_account_throttling_lasts(const struct esk_account_row *row, uint64_t lasting_ms) {
+bool esk_clients_throttling_lasts(const struct esk_clients_row *row, uint64_t lasting_ms) {
     return row->throttle_streak_ms >= row->throttle_last_ms + lasting_ms &&
-           row->throttle_last_ms <= lasting_ms && esk_account_throttled_percent(row) > 50;
+           row->throttle_last_ms <= lasting_ms && esk_clients_throttled_percent(row) > 50;
 }
 
 /* --- Words --- */
 
-void esk_account_append_id(struct esk_buffer *out, const struct esk_account_row *row) {
+void esk_clients_append_id(struct esk_buffer *out, const struct esk_clients_row *row) {
     size_t size = strlen(row->stem);
     if (!row->has_several_ids) {
         esk_buffer_append_text(out, row->client_id);
-    } else if (strcmp(row->stem, ESK_ACCOUNT_OTHERS) == 0) {
-        esk_buffer_append_text(out, ESK_ACCOUNT_OTHERS);
+    } else if (strcmp(row->stem, ESK_CLIENTS_OTHERS) == 0) {
+        esk_buffer_append_text(out, ESK_CLIENTS_OTHERS);
     } else {
         bool has_separator =
             strlen(row->client_id) > size && strchr("-_.:#@/", row->client_id[size]) != NULL;
@@ -114,18 +114,18 @@ void esk_account_append_id(struct esk_buffer *out, const struct esk_account_row 
 }
 
 /* Appends, for example, "orders-api (user shop, 10.0.3.7)". */
-static void append_client(struct esk_buffer *out, const struct esk_account_row *row) {
+static void append_client(struct esk_buffer *out, const struct esk_clients_row *row) {
     bool has_user = row->user[0] != '\0' && strcmp(row->user, ESK_PRINCIPAL_ANONYMOUS_NAME) != 0;
-    if (strcmp(row->stem, ESK_ACCOUNT_OTHERS) == 0) {
+    if (strcmp(row->stem, ESK_CLIENTS_OTHERS) == 0) {
         esk_buffer_append_text(out, "One of many clients");
     } else if (row->client_id[0] == '\0' && !row->has_several_ids) {
         esk_buffer_append_text(out, strcmp(row->protocol, "binary") == 0
                                         ? "An ES01 client"
                                         : "A client without an id");
     } else {
-        esk_account_append_id(out, row);
+        esk_clients_append_id(out, row);
     }
-    if (strcmp(row->address, ESK_ACCOUNT_OTHERS) != 0) {
+    if (strcmp(row->address, ESK_CLIENTS_OTHERS) != 0) {
         esk_buffer_append_text(out, has_user ? " (user " : " (");
         esk_buffer_append_text(out, has_user ? row->user : "");
         esk_buffer_format(out, "%s%s)", has_user ? ", " : "", row->address);
@@ -142,7 +142,7 @@ static void append_number(struct esk_buffer *out, uint64_t number) {
 
 static void append_place(struct esk_buffer *out, const char *before, const char *kind,
                          const char *name) {
-    if (strcmp(name, ESK_ACCOUNT_OTHERS) == 0) {
+    if (strcmp(name, ESK_CLIENTS_OTHERS) == 0) {
         esk_buffer_format(out, " %s other %ss", before, kind);
     } else if (name[0] != '\0') {
         esk_buffer_format(out, " %s %s ", before, kind);
@@ -154,8 +154,8 @@ static void end_sentence(struct esk_buffer *out) {
     esk_buffer_append_text(out, out->data[out->size - 1] == '.' ? "" : ".");
 }
 
-void esk_account_explain_error(struct esk_buffer *out, const struct esk_account_row *row,
-                               const struct esk_account_error_row *error) {
+void esk_clients_explain_error(struct esk_buffer *out, const struct esk_clients_row *row,
+                               const struct esk_clients_error_row *error) {
     uint64_t count = error->records > 0 ? error->records : error->count;
     const char *noun = error->records > 0                   ? "record"
                        : is_among(login_kinds, error->kind) ? "login"
@@ -172,16 +172,16 @@ void esk_account_explain_error(struct esk_buffer *out, const struct esk_account_
     end_sentence(out);
 }
 
-void esk_account_describe_effect(struct esk_buffer *out,
-                                 const struct esk_account_error_row *error) {
+void esk_clients_describe_effect(struct esk_buffer *out,
+                                 const struct esk_clients_error_row *error) {
     esk_buffer_append_text(
         out, is_among(login_kinds, error->kind) ? "It can neither write nor read with that login."
              : error->records > 0               ? "The refused records were not stored."
                                   : "These requests have no effect, and return no data.");
 }
 
-void esk_account_advise_on_error(struct esk_buffer *out, const struct esk_account_row *row,
-                                 const struct esk_account_error_row *error) {
+void esk_clients_advise_on_error(struct esk_buffer *out, const struct esk_clients_row *row,
+                                 const struct esk_clients_error_row *error) {
     const char *names[] = {
         [NONE] = "", [TOPIC] = error->topic, [GROUP] = error->group, [USER] = row->user};
     if (error->is_transient) {
@@ -193,7 +193,7 @@ void esk_account_advise_on_error(struct esk_buffer *out, const struct esk_accoun
         if (is_among(remedies[i].kinds, error->kind) &&
             (remedies[i].argument != TOPIC || name[0] != '\0')) {
             /* A name that looks like an option makes the sentence keep its placeholder. */
-            bool is_known = name[0] != '\0' && strcmp(name, ESK_ACCOUNT_OTHERS) != 0;
+            bool is_known = name[0] != '\0' && strcmp(name, ESK_CLIENTS_OTHERS) != 0;
             esk_sentences_append(out, remedies[i].remedy,
                                  &(struct esk_problem_values){.subject = is_known ? name : "-"});
             return;
@@ -202,11 +202,11 @@ void esk_account_advise_on_error(struct esk_buffer *out, const struct esk_accoun
     esk_buffer_append_text(out, "Change the client or its settings as the message says.");
 }
 
-void esk_account_explain_throttling(struct esk_buffer *out, const struct esk_account_row *row) {
+void esk_clients_explain_throttling(struct esk_buffer *out, const struct esk_clients_row *row) {
     append_client(out, row);
     if (row->throttle_streak_ms > 0) {
         esk_buffer_format(out, " was throttled for %" PRIu64 " %% of the last %s",
-                          esk_account_throttled_percent(row),
+                          esk_clients_throttled_percent(row),
                           esk_time_in_words(ESK_MIN(row->throttle_streak_ms, 60000)).text);
     } else {
         esk_buffer_format(out, " was throttled for %s",

@@ -10,7 +10,7 @@
 #define NAMED_ERRORS_MAX 16
 #define LOG_INTERVAL_NS ESK_NS_PER_S
 
-void eski_client_errors_expire(struct esk_account *account, uint64_t oldest_ns) {
+void eski_client_errors_expire(struct esk_client_account *account, uint64_t oldest_ns) {
     for (struct eski_client_error **at = &account->errors; *at != NULL;) {
         struct eski_client_error *entry = *at;
         if (entry->last_ns < oldest_ns) {
@@ -50,8 +50,8 @@ static struct esk_slice without_contents(struct esk_slice text) {
 }
 
 /* Returns NULL if the account lacks the entry and has no room for it. */
-static struct eski_client_error *find(struct esk_account *account,
-                                      const struct esk_account_error *error, const char *topic,
+static struct eski_client_error *find(struct esk_client_account *account,
+                                      const struct esk_clients_error *error, const char *topic,
                                       const char *group, size_t count_max) {
     size_t count = 0;
     struct eski_client_error *entry = account->errors;
@@ -78,11 +78,12 @@ static struct eski_client_error *find(struct esk_account *account,
     return account->errors = entry;
 }
 
-static void log_if_lasting(const struct esk_account *account, struct eski_client_error *entry) {
-    struct esk_account_table *table = account->table;
+static void log_if_lasting(const struct esk_client_account *account,
+                           struct eski_client_error *entry) {
+    struct esk_clients_table *table = account->table;
     if (entry->is_transient || entry->is_logged ||
-        entry->streak_count < ESK_ACCOUNT_LASTING_COUNT ||
-        entry->last_ns < entry->streak_ns + ESK_ACCOUNT_LASTING_MS * ESK_NS_PER_MS ||
+        entry->streak_count < ESK_CLIENTS_LASTING_COUNT ||
+        entry->last_ns < entry->streak_ns + ESK_CLIENTS_LASTING_MS * ESK_NS_PER_MS ||
         entry->last_ns < table->logged_ns + LOG_INTERVAL_NS) {
         return;
     }
@@ -95,25 +96,25 @@ static void log_if_lasting(const struct esk_account *account, struct eski_client
             esk_field_u64("count", entry->streak_count));
 }
 
-void esk_account_count_error(struct esk_account *account, const char *client_id,
-                             const struct esk_account_error *error, uint64_t now_ns) {
+void esk_clients_count_error(struct esk_client_account *account, const char *client_id,
+                             const struct esk_clients_error *error, uint64_t now_ns) {
     char topic[ESKI_CLIENT_NAME_BYTES], group[ESKI_CLIENT_NAME_BYTES];
     account->active_ns = now_ns;
     eski_client_errors_expire(account,
-                              now_ns - ESK_MIN(now_ns, ESK_ACCOUNT_WINDOW_MS * ESK_NS_PER_MS));
+                              now_ns - ESK_MIN(now_ns, ESK_CLIENTS_WINDOW_MS * ESK_NS_PER_MS));
     eski_client_keep_text(topic, sizeof topic, error->topic);
     eski_client_keep_text(group, sizeof group, error->group);
     struct eski_client_error *entry = find(account, error, topic, group, NAMED_ERRORS_MAX);
     if (entry == NULL) {
-        entry = find(account, error, topic[0] != '\0' ? ESK_ACCOUNT_OTHERS : "",
-                     group[0] != '\0' ? ESK_ACCOUNT_OTHERS : "", (size_t)2 * NAMED_ERRORS_MAX);
+        entry = find(account, error, topic[0] != '\0' ? ESK_CLIENTS_OTHERS : "",
+                     group[0] != '\0' ? ESK_CLIENTS_OTHERS : "", (size_t)2 * NAMED_ERRORS_MAX);
     }
     if (entry == NULL) {
         return;
     }
     if (entry->streak_count == 0) {
         entry->first_ns = entry->streak_ns = now_ns;
-    } else if (now_ns > entry->last_ns + ESK_ACCOUNT_STREAK_GAP_MS * ESK_NS_PER_MS) {
+    } else if (now_ns > entry->last_ns + ESK_CLIENTS_STREAK_GAP_MS * ESK_NS_PER_MS) {
         entry->streak_ns = now_ns;
         entry->streak_count = 0;
         entry->is_logged = false;

@@ -16,26 +16,26 @@ uint64_t esk_broker_client_table_bytes(const struct esk_broker_shard *shard) {
 /* It is sent to a node, with the shard's number as the group id. */
 struct shard_rpc {
     struct esk_rpc rpc;
-    struct esk_account_query query;
+    struct esk_clients_query query;
     uint32_t shard_count; /* The responding node's number of shards. */
-    struct esk_account_rows clients;
+    struct esk_clients_rows clients;
 };
 
 static void serde_query(struct esk_serde *serde, struct esk_rpc *rpc) {
-    struct esk_account_query *query = &((struct shard_rpc *)rpc)->query;
-    for (unsigned f = 0; f < ESK_ACCOUNT_FILTER_COUNT; f++) {
+    struct esk_clients_query *query = &((struct shard_rpc *)rpc)->query;
+    for (unsigned f = 0; f < ESK_CLIENTS_FILTER_COUNT; f++) {
         esk_serde_bytes(serde, &query->filters[f]);
     }
     ESK_SERDE(serde, query->only_troubled);
     ESK_SERDE(serde, query->with_topics);
     ESK_SERDE(serde, query->limit);
-    esk_serde_require(serde, query->limit > 0 && query->limit <= ESK_ACCOUNT_ROWS_MAX);
+    esk_serde_require(serde, query->limit > 0 && query->limit <= ESK_CLIENTS_ROWS_MAX);
 }
 
 static void serde_answer(struct esk_serde *serde, struct esk_rpc *rpc) {
     struct shard_rpc *call = (struct shard_rpc *)rpc;
     ESK_SERDE(serde, call->shard_count);
-    esk_account_rows_serde(serde, &call->clients);
+    esk_clients_rows_serde(serde, &call->clients);
 }
 
 static void serve(struct esk_rpc *rpc, struct esk_partition *partition) {
@@ -44,7 +44,7 @@ static void serve(struct esk_rpc *rpc, struct esk_partition *partition) {
     (void)partition;
     call->shard_count = rpc->server->broker->shard_count;
     if (source != NULL) {
-        call->clients = esk_account_table_read(source->clients, &call->query,
+        call->clients = esk_clients_table_read(source->clients, &call->query,
                                                esk_loop_now_ns(rpc->server->loop), rpc->arena);
     }
     esk_rpc_respond(rpc, ESK_OK);
@@ -64,7 +64,7 @@ const struct esk_rpc_kind esk_clients_rpc = {
 
 struct job {
     struct esk_broker_shard *home;
-    struct esk_account_listing *listing;
+    struct esk_clients_listing *listing;
     uint32_t walk_count; /* The nodes that have not finished. */
     struct node_walk {
         struct shard_rpc call;
@@ -76,7 +76,7 @@ struct job {
 static void ask_shard(struct node_walk *walk, uint32_t node, uint64_t shard_index);
 
 static void end_job(struct job *job) {
-    struct esk_account_listing *listing = job->listing;
+    struct esk_clients_listing *listing = job->listing;
     if (listing->clients.count > listing->query.limit) {
         listing->clients.count = listing->query.limit;
         listing->clients.is_truncated = true;
@@ -87,13 +87,13 @@ static void end_job(struct job *job) {
 
 static void on_shard_listed(struct esk_rpc *rpc, enum esk_err err) {
     struct node_walk *walk = ESK_CONTAINER(rpc, struct node_walk, call.rpc);
-    struct esk_account_listing *listing = walk->job->listing;
+    struct esk_clients_listing *listing = walk->job->listing;
     if (err != ESK_OK) {
         esk_node_set_add(&listing->missed, rpc->node);
     } else if (walk->call.clients.count > 0) {
         struct esk_arena arena = {0};
-        listing->clients = esk_account_rows_merge(&listing->clients, &walk->call.clients,
-                                                  ESK_ACCOUNT_ROWS_MAX, &arena);
+        listing->clients = esk_clients_rows_merge(&listing->clients, &walk->call.clients,
+                                                  ESK_CLIENTS_ROWS_MAX, &arena);
         esk_arena_fini(&listing->arena);
         listing->arena = arena;
     }
@@ -114,11 +114,11 @@ static void ask_shard(struct node_walk *walk, uint32_t node, uint64_t shard_inde
                                             .done = on_shard_listed},
                                     .query = walk->job->listing->query};
     /* A client's part in one shard may be small although its sum is among the largest. */
-    walk->call.query.limit = ESK_ACCOUNT_ROWS_MAX;
+    walk->call.query.limit = ESK_CLIENTS_ROWS_MAX;
     esk_rpc_send(walk->job->home, &walk->call.rpc);
 }
 
-void esk_broker_list_clients(struct esk_broker_shard *shard, struct esk_account_listing *listing) {
+void esk_broker_list_clients(struct esk_broker_shard *shard, struct esk_clients_listing *listing) {
     bool may_ask_others = esk_broker_has_level(shard->broker, ESK_LEVEL_CLIENT_ACCOUNTS);
     struct esk_node_view nodes[ESK_NODES_MAX];
     struct esk_node_set asked = {0};

@@ -9,17 +9,17 @@
 /* Returns the memory that the table of one shard may use. */
 uint64_t esk_broker_client_table_bytes(const struct esk_broker_shard *shard);
 
-struct esk_account_listing {
-    struct esk_account_query query;
-    void (*done)(struct esk_account_listing *listing);
+struct esk_clients_listing {
+    struct esk_clients_query query;
+    void (*done)(struct esk_clients_listing *listing);
     /* Output; the caller zeroes it first, and frees the arena after `done`. */
     struct esk_arena arena;
-    struct esk_account_rows clients;
+    struct esk_clients_rows clients;
     /* The nodes whose clients are missing, because they did not respond or because the cluster has
      * not reached ESK_LEVEL_CLIENT_ACCOUNTS. */
     struct esk_node_set missed;
 };
-void esk_broker_list_clients(struct esk_broker_shard *shard, struct esk_account_listing *listing);
+void esk_broker_list_clients(struct esk_broker_shard *shard, struct esk_clients_listing *listing);
 
 extern const struct esk_rpc_kind esk_clients_rpc;
 

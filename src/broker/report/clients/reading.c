@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Turns the accounts of a table into rows; see esk_account_table_read. */
+/* Turns the accounts of a table into rows; see esk_clients_table_read. */
 #include "broker/report/clients/rows_private.h"
 #include "broker/report/clients/table_private.h"
 #include "model/client_id.h"
 
 struct reading {
-    const struct esk_account_query *query;
+    const struct esk_clients_query *query;
     uint64_t now_ns;
     struct esk_arena scratch;
 };
@@ -14,9 +14,9 @@ static uint64_t age_ms(const struct reading *reading, uint64_t time_ns) {
     return (reading->now_ns - ESK_MIN(time_ns, reading->now_ns)) / ESK_NS_PER_MS;
 }
 
-static struct esk_account_amount amount_of(const struct reading *reading,
+static struct esk_clients_amount amount_of(const struct reading *reading,
                                            const struct eski_series *series, uint64_t first_ns) {
-    return (struct esk_account_amount){
+    return (struct esk_clients_amount){
         eski_series_total(series, reading->now_ns),
         eski_series_recent(series, age_ms(reading, first_ns), reading->now_ns)};
 }
@@ -26,7 +26,7 @@ static bool matches(struct esk_slice filter, const char *text) {
 }
 
 /* Accepts one of the account's ids, and also the name under which the account is listed. */
-static bool matches_id(struct esk_slice id, const struct esk_account *account) {
+static bool matches_id(struct esk_slice id, const struct esk_client_account *account) {
     if (id.data == NULL || matches(id, account->stem) || matches(id, account->client_id) ||
         matches(esk_client_id_stem(id), account->stem)) {
         return true;
@@ -36,8 +36,8 @@ static bool matches_id(struct esk_slice id, const struct esk_account *account) {
            matches(esk_slice(id.data, size), account->stem);
 }
 
-static void read_errors(struct reading *reading, const struct esk_account *account,
-                        struct esk_account_row *row) {
+static void read_errors(struct reading *reading, const struct esk_client_account *account,
+                        struct esk_clients_row *row) {
     const struct esk_slice *filters = reading->query->filters;
     size_t count = 0;
     for (const struct eski_client_error *at = account->errors; at != NULL; at = at->next) {
@@ -46,13 +46,13 @@ static void read_errors(struct reading *reading, const struct esk_account *accou
     row->errors = esk_arena_alloc_array(&reading->scratch, count, sizeof *row->errors);
     for (const struct eski_client_error *at = account->errors; at != NULL; at = at->next) {
         uint64_t last_ms = age_ms(reading, at->last_ns);
-        bool is_current = last_ms <= ESK_ACCOUNT_STREAK_GAP_MS;
-        if (last_ms > ESK_ACCOUNT_WINDOW_MS ||
-            !matches(filters[ESK_ACCOUNT_ERROR_TOPIC], at->topic) ||
-            !matches(filters[ESK_ACCOUNT_ERROR_GROUP], at->group)) {
+        bool is_current = last_ms <= ESK_CLIENTS_STREAK_GAP_MS;
+        if (last_ms > ESK_CLIENTS_WINDOW_MS ||
+            !matches(filters[ESK_CLIENTS_ERROR_TOPIC], at->topic) ||
+            !matches(filters[ESK_CLIENTS_ERROR_GROUP], at->group)) {
             continue;
         }
-        row->errors[row->error_count++] = (struct esk_account_error_row){
+        row->errors[row->error_count++] = (struct esk_clients_error_row){
             .kind = at->kind,
             .topic = at->topic,
             .group = at->group,
@@ -62,7 +62,7 @@ static void read_errors(struct reading *reading, const struct esk_account *accou
             .is_transient = at->is_transient,
             .count = eski_series_total(&at->count, reading->now_ns),
             .records = eski_series_total(&at->records, reading->now_ns),
-            .first_ms = ESK_MIN(age_ms(reading, at->first_ns), ESK_ACCOUNT_WINDOW_MS),
+            .first_ms = ESK_MIN(age_ms(reading, at->first_ns), ESK_CLIENTS_WINDOW_MS),
             .last_ms = last_ms,
             .streak_ms = is_current ? age_ms(reading, at->streak_ns) : 0,
             .streak_count = is_current ? at->streak_count : 0,
@@ -70,17 +70,17 @@ static void read_errors(struct reading *reading, const struct esk_account *accou
     }
 }
 
-static void read_topics(struct reading *reading, const struct esk_account *account,
-                        struct esk_account_row *row) {
+static void read_topics(struct reading *reading, const struct esk_client_account *account,
+                        struct esk_clients_row *row) {
     void *value;
     row->topics =
         esk_arena_alloc_array(&reading->scratch, account->topics.count, sizeof *row->topics);
     for (size_t at = 0; esk_map_next(&account->topics, &at, NULL, &value);) {
         const struct eski_client_topic *topic = value;
-        if (age_ms(reading, topic->active_ns) <= ESK_ACCOUNT_WINDOW_MS) {
-            struct esk_account_topic_row *copy = &row->topics[row->topic_count++];
+        if (age_ms(reading, topic->active_ns) <= ESK_CLIENTS_WINDOW_MS) {
+            struct esk_clients_topic_row *copy = &row->topics[row->topic_count++];
             copy->name = topic->name;
-            for (unsigned f = 0; f < ESK_ACCOUNT_FLOW_COUNT; f++) {
+            for (unsigned f = 0; f < ESK_CLIENTS_FLOW_COUNT; f++) {
                 copy->flows[f] = amount_of(reading, &topic->flows[f], account->first_ns);
             }
         }
@@ -88,22 +88,22 @@ static void read_topics(struct reading *reading, const struct esk_account *accou
 }
 
 static void read_throttle(const struct reading *reading, struct eski_client_throttle *throttle,
-                          struct esk_account_row *row) {
+                          struct esk_clients_row *row) {
     eski_client_throttle_advance(throttle, reading->now_ns);
     row->throttle_reason = "";
     row->throttle_last_ms = age_ms(reading, throttle->until_ns);
-    if (throttle->until_ns == 0 || row->throttle_last_ms > ESK_ACCOUNT_WINDOW_MS) {
+    if (throttle->until_ns == 0 || row->throttle_last_ms > ESK_CLIENTS_WINDOW_MS) {
         row->throttle_last_ms = 0;
         return;
     }
     row->throttle_reason = throttle->reason;
     row->throttled_ms = amount_of(reading, &throttle->waited_ms, throttle->streak_ns);
-    if (row->throttle_last_ms <= ESK_ACCOUNT_STREAK_GAP_MS) {
+    if (row->throttle_last_ms <= ESK_CLIENTS_STREAK_GAP_MS) {
         row->throttle_streak_ms = age_ms(reading, throttle->streak_ns);
     }
 }
 
-static bool is_troubled(const struct esk_account_row *row) {
+static bool is_troubled(const struct esk_clients_row *row) {
     bool has_streak = row->throttle_streak_ms > 0;
     for (size_t i = 0; i < row->error_count; i++) {
         has_streak |= !row->errors[i].is_transient && row->errors[i].streak_count > 0;
@@ -112,16 +112,16 @@ static bool is_troubled(const struct esk_account_row *row) {
 }
 
 /* Returns false if the query does not select the account. The row borrows the account's texts. */
-static bool read_account(struct reading *reading, struct esk_account *account,
-                         struct esk_account_row *row) {
-    const struct esk_account_query *query = reading->query;
-    if (age_ms(reading, account->active_ns) > ESK_ACCOUNT_WINDOW_MS ||
-        !matches(query->filters[ESK_ACCOUNT_USER], account->user) ||
-        !matches(query->filters[ESK_ACCOUNT_ADDRESS], account->address) ||
-        !matches_id(query->filters[ESK_ACCOUNT_ID], account)) {
+static bool read_account(struct reading *reading, struct esk_client_account *account,
+                         struct esk_clients_row *row) {
+    const struct esk_clients_query *query = reading->query;
+    if (age_ms(reading, account->active_ns) > ESK_CLIENTS_WINDOW_MS ||
+        !matches(query->filters[ESK_CLIENTS_USER], account->user) ||
+        !matches(query->filters[ESK_CLIENTS_ADDRESS], account->address) ||
+        !matches_id(query->filters[ESK_CLIENTS_ID], account)) {
         return false;
     }
-    *row = (struct esk_account_row){.user = account->user,
+    *row = (struct esk_clients_row){.user = account->user,
                                     .address = account->address,
                                     .protocol = account->protocol,
                                     .stem = account->stem,
@@ -132,8 +132,8 @@ static bool read_account(struct reading *reading, struct esk_account *account,
                                     .idle_ms = age_ms(reading, account->active_ns)};
     read_errors(reading, account, row);
     read_throttle(reading, &account->throttle, row);
-    bool needs_errors = query->filters[ESK_ACCOUNT_ERROR_TOPIC].data != NULL ||
-                        query->filters[ESK_ACCOUNT_ERROR_GROUP].data != NULL;
+    bool needs_errors = query->filters[ESK_CLIENTS_ERROR_TOPIC].data != NULL ||
+                        query->filters[ESK_CLIENTS_ERROR_GROUP].data != NULL;
     if ((needs_errors && row->error_count == 0) || (query->only_troubled && !is_troubled(row))) {
         return false;
     }
@@ -146,11 +146,11 @@ static bool read_account(struct reading *reading, struct esk_account *account,
     return true;
 }
 
-struct esk_account_rows esk_account_table_read(struct esk_account_table *table,
-                                               const struct esk_account_query *query,
+struct esk_clients_rows esk_clients_table_read(struct esk_clients_table *table,
+                                               const struct esk_clients_query *query,
                                                uint64_t now_ns, struct esk_arena *arena) {
     struct reading reading = {.query = query, .now_ns = now_ns};
-    struct esk_account_rows all = {
+    struct esk_clients_rows all = {
         .rows = esk_arena_alloc_array(&reading.scratch, table->accounts.count, sizeof *all.rows)};
     void *account;
     for (size_t at = 0; esk_map_next(&table->accounts, &at, NULL, &account);) {

@@ -5,13 +5,13 @@
 
 #include <stdlib.h>
 
-uint64_t esk_account_rate(const struct esk_account_row *row, struct esk_account_amount amount) {
+uint64_t esk_clients_rate(const struct esk_clients_row *row, struct esk_clients_amount amount) {
     /* A new client's first request must not look like thousands per second. */
     uint64_t span_ms = ESK_MAX(ESK_MIN(row->first_ms, ESKI_MINUTE_MS), 1000);
     return (amount.recent * 1000 + span_ms - 1) / span_ms;
 }
 
-uint64_t esk_account_throttled_percent(const struct esk_account_row *row) {
+uint64_t esk_clients_throttled_percent(const struct esk_clients_row *row) {
     uint64_t span_ms = ESK_MIN(row->throttle_streak_ms, ESKI_MINUTE_MS);
     return span_ms == 0 ? 0 : ESK_MIN(row->throttled_ms.recent * 100 / span_ms, 100);
 }
@@ -23,12 +23,12 @@ static int compare_falling(uint64_t a, uint64_t b) {
 }
 
 static int compare_topics(const void *left, const void *right) {
-    const struct esk_account_topic_row *a = left, *b = right;
+    const struct esk_clients_topic_row *a = left, *b = right;
     return strcmp(a->name, b->name);
 }
 
 static int compare_error_keys(const void *left, const void *right) {
-    const struct esk_account_error_row *a = left, *b = right;
+    const struct esk_clients_error_row *a = left, *b = right;
     int order = (int)a->is_transient - (int)b->is_transient;
     order = order ? order : strcmp(a->kind, b->kind);
     order = order ? order : strcmp(a->topic, b->topic);
@@ -36,7 +36,7 @@ static int compare_error_keys(const void *left, const void *right) {
 }
 
 static int compare_errors(const void *left, const void *right) {
-    const struct esk_account_error_row *a = left, *b = right;
+    const struct esk_clients_error_row *a = left, *b = right;
     int order = (int)a->is_transient - (int)b->is_transient;
     order = order ? order : compare_falling(a->streak_count, b->streak_count);
     order = order ? order : compare_falling(a->count, b->count);
@@ -44,7 +44,7 @@ static int compare_errors(const void *left, const void *right) {
 }
 
 static int compare_keys(const void *left, const void *right) {
-    const struct esk_account_row *a = left, *b = right;
+    const struct esk_clients_row *a = left, *b = right;
     int order = strcmp(a->stem, b->stem);
     order = order ? order : strcmp(a->user, b->user);
     order = order ? order : strcmp(a->address, b->address);
@@ -52,17 +52,17 @@ static int compare_keys(const void *left, const void *right) {
 }
 
 /* The row's errors must be in order. */
-static uint64_t refusals_of(const struct esk_account_row *row) {
+static uint64_t refusals_of(const struct esk_clients_row *row) {
     return row->error_count > 0 && !row->errors[0].is_transient ? row->errors[0].streak_count : 0;
 }
 
-static uint64_t recent_bytes(const struct esk_account_row *row) {
+static uint64_t recent_bytes(const struct esk_clients_row *row) {
     return row->traffic[ESK_TRAFFIC_BYTES_RECEIVED].recent +
            row->traffic[ESK_TRAFFIC_BYTES_SENT].recent;
 }
 
 static int compare_rows(const void *left, const void *right) {
-    const struct esk_account_row *a = left, *b = right;
+    const struct esk_clients_row *a = left, *b = right;
     int order = compare_falling(refusals_of(a), refusals_of(b));
     order = order ? order : compare_falling(a->throttled_ms.recent, b->throttled_ms.recent);
     order = order ? order : compare_falling(recent_bytes(a), recent_bytes(b));
@@ -92,7 +92,7 @@ static void *join(struct esk_arena *arena, const void *one, size_t count, const 
 }
 
 /* Calls `visit` for each text of the row. */
-static void visit_texts(struct esk_account_row *row, void (*visit)(void *, const char **),
+static void visit_texts(struct esk_clients_row *row, void (*visit)(void *, const char **),
                         void *context) {
     const char **texts[] = {&row->user,      &row->address,  &row->protocol,       &row->stem,
                             &row->client_id, &row->software, &row->throttle_reason};
@@ -103,7 +103,7 @@ static void visit_texts(struct esk_account_row *row, void (*visit)(void *, const
         visit(context, &row->topics[i].name);
     }
     for (size_t i = 0; i < row->error_count; i++) {
-        struct esk_account_error_row *error = &row->errors[i];
+        struct esk_clients_error_row *error = &row->errors[i];
         const char **more[] = {&error->kind,      &error->topic,     &error->group,
                                &error->operation, &error->client_id, &error->text};
         for (size_t t = 0; t < sizeof more / sizeof *more; t++) {
@@ -116,7 +116,7 @@ static void copy_text(void *arena, const char **text) {
     *text = esk_arena_text(arena, esk_slice_text(*text));
 }
 
-struct esk_account_rows eski_client_rows_keep(struct esk_account_rows all, uint32_t limit,
+struct esk_clients_rows eski_client_rows_keep(struct esk_clients_rows all, uint32_t limit,
                                               struct esk_arena *arena) {
     for (size_t i = 0; i < all.count; i++) {
         sort(all.rows[i].errors, all.rows[i].error_count, sizeof *all.rows->errors, compare_errors);
@@ -126,7 +126,7 @@ struct esk_account_rows eski_client_rows_keep(struct esk_account_rows all, uint3
     all.count = ESK_MIN(all.count, limit);
     all.rows = join(arena, all.rows, all.count, NULL, 0, sizeof *all.rows);
     for (size_t i = 0; i < all.count; i++) {
-        struct esk_account_row *row = &all.rows[i];
+        struct esk_clients_row *row = &all.rows[i];
         row->topics = join(arena, row->topics, row->topic_count, NULL, 0, sizeof *row->topics);
         row->errors = join(arena, row->errors, row->error_count, NULL, 0, sizeof *row->errors);
         sort(row->topics, row->topic_count, sizeof *row->topics, compare_topics);
@@ -155,23 +155,23 @@ static size_t add_up(void *items, size_t count, size_t size,
     return kept;
 }
 
-static void add_amount(struct esk_account_amount *sum, struct esk_account_amount more) {
+static void add_amount(struct esk_clients_amount *sum, struct esk_clients_amount more) {
     sum->total += more.total;
     sum->recent += more.recent;
 }
 
 static void add_topic(void *item, const void *other, struct esk_arena *scratch) {
-    struct esk_account_topic_row *sum = item;
-    const struct esk_account_topic_row *more = other;
+    struct esk_clients_topic_row *sum = item;
+    const struct esk_clients_topic_row *more = other;
     (void)scratch;
-    for (unsigned f = 0; f < ESK_ACCOUNT_FLOW_COUNT; f++) {
+    for (unsigned f = 0; f < ESK_CLIENTS_FLOW_COUNT; f++) {
         add_amount(&sum->flows[f], more->flows[f]);
     }
 }
 
 static void add_error(void *item, const void *other, struct esk_arena *scratch) {
-    struct esk_account_error_row *sum = item;
-    const struct esk_account_error_row *more = other;
+    struct esk_clients_error_row *sum = item;
+    const struct esk_clients_error_row *more = other;
     (void)scratch;
     if (more->last_ms < sum->last_ms) {
         sum->last_ms = more->last_ms;
@@ -188,7 +188,7 @@ static void add_error(void *item, const void *other, struct esk_arena *scratch) 
 
 /* A Kafka client's connections wait at the same time. Other clients are refused, wait, and may then
  * reach another shard, so their waits follow each other. */
-static void add_throttle(struct esk_account_row *sum, const struct esk_account_row *more) {
+static void add_throttle(struct esk_clients_row *sum, const struct esk_clients_row *more) {
     if (more->throttle_reason[0] == '\0') {
         return;
     }
@@ -197,19 +197,19 @@ static void add_throttle(struct esk_account_row *sum, const struct esk_account_r
         sum->throttle_last_ms = more->throttle_last_ms;
     }
     sum->throttle_streak_ms = ESK_MAX(sum->throttle_streak_ms, more->throttle_streak_ms);
-    struct esk_account_amount *waited = &sum->throttled_ms;
+    struct esk_clients_amount *waited = &sum->throttled_ms;
     if (strcmp(sum->protocol, "kafka") == 0) {
         waited->total = ESK_MAX(waited->total, more->throttled_ms.total);
         waited->recent = ESK_MAX(waited->recent, more->throttled_ms.recent);
     } else {
         add_amount(waited, more->throttled_ms);
-        waited->total = ESK_MIN(waited->total, ESK_MIN(sum->first_ms, ESK_ACCOUNT_WINDOW_MS));
+        waited->total = ESK_MIN(waited->total, ESK_MIN(sum->first_ms, ESK_CLIENTS_WINDOW_MS));
     }
 }
 
 static void add_row(void *item, const void *other, struct esk_arena *scratch) {
-    struct esk_account_row *sum = item;
-    const struct esk_account_row *more = other;
+    struct esk_clients_row *sum = item;
+    const struct esk_clients_row *more = other;
     sum->has_several_ids |= more->has_several_ids || strcmp(sum->client_id, more->client_id) != 0;
     if (more->software[0] != '\0' && (more->idle_ms < sum->idle_ms || sum->software[0] == '\0')) {
         sum->software = more->software;
@@ -231,11 +231,11 @@ static void add_row(void *item, const void *other, struct esk_arena *scratch) {
                               sizeof *sum->errors, compare_error_keys, add_error, scratch);
 }
 
-struct esk_account_rows esk_account_rows_merge(const struct esk_account_rows *one,
-                                               const struct esk_account_rows *other, uint32_t limit,
+struct esk_clients_rows esk_clients_rows_merge(const struct esk_clients_rows *one,
+                                               const struct esk_clients_rows *other, uint32_t limit,
                                                struct esk_arena *arena) {
     struct esk_arena scratch = {0};
-    struct esk_account_rows all = {
+    struct esk_clients_rows all = {
         .rows = join(&scratch, one->rows, one->count, other->rows, other->count, sizeof *all.rows),
         .is_truncated = one->is_truncated || other->is_truncated};
     all.count = add_up(all.rows, one->count + other->count, sizeof *all.rows, compare_keys, add_row,
@@ -247,7 +247,7 @@ struct esk_account_rows esk_account_rows_merge(const struct esk_account_rows *on
 
 /* --- Serializing --- */
 
-static void serde_amount(struct esk_serde *serde, struct esk_account_amount *amount) {
+static void serde_amount(struct esk_serde *serde, struct esk_clients_amount *amount) {
     ESK_SERDE(serde, amount->total);
     ESK_SERDE(serde, amount->recent);
 }
@@ -256,7 +256,7 @@ static void serde_text(void *serde, const char **text) {
     esk_serde_text(serde, text);
 }
 
-static void serde_error(struct esk_serde *serde, struct esk_account_error_row *error) {
+static void serde_error(struct esk_serde *serde, struct esk_clients_error_row *error) {
     ESK_SERDE(serde, error->is_transient);
     ESK_SERDE(serde, error->count);
     ESK_SERDE(serde, error->records);
@@ -266,7 +266,7 @@ static void serde_error(struct esk_serde *serde, struct esk_account_error_row *e
     ESK_SERDE(serde, error->streak_count);
 }
 
-static void serde_row(struct esk_serde *serde, struct esk_account_row *row) {
+static void serde_row(struct esk_serde *serde, struct esk_clients_row *row) {
     ESK_SERDE(serde, row->has_several_ids);
     ESK_SERDE(serde, row->first_ms);
     ESK_SERDE(serde, row->idle_ms);
@@ -278,7 +278,7 @@ static void serde_row(struct esk_serde *serde, struct esk_account_row *row) {
     ESK_SERDE(serde, row->throttle_last_ms);
     ESK_SERDE_ARRAY(serde, row->topics, row->topic_count);
     for (size_t i = 0; i < row->topic_count; i++) {
-        for (unsigned f = 0; f < ESK_ACCOUNT_FLOW_COUNT; f++) {
+        for (unsigned f = 0; f < ESK_CLIENTS_FLOW_COUNT; f++) {
             serde_amount(serde, &row->topics[i].flows[f]);
         }
     }
@@ -289,7 +289,7 @@ static void serde_row(struct esk_serde *serde, struct esk_account_row *row) {
     visit_texts(row, serde_text, serde);
 }
 
-void esk_account_rows_serde(struct esk_serde *serde, struct esk_account_rows *rows) {
+void esk_clients_rows_serde(struct esk_serde *serde, struct esk_clients_rows *rows) {
     ESK_SERDE(serde, rows->is_truncated);
     ESK_SERDE_ARRAY(serde, rows->rows, rows->count);
     for (size_t i = 0; i < rows->count; i++) {

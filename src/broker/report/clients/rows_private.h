@@ -7,7 +7,7 @@
 
 /* Sorts the rows, keeps the first `limit`, and copies these with all that they point to into the
  * arena. Reorders the lists of the originals. */
-struct esk_account_rows eski_client_rows_keep(struct esk_account_rows all, uint32_t limit,
+struct esk_clients_rows eski_client_rows_keep(struct esk_clients_rows all, uint32_t limit,
                                               struct esk_arena *arena);
 
 #endif

@@ -9,7 +9,7 @@
 
 #define ESKI_MINUTE_MS UINT64_C(60000)
 #define ESKI_MINUTE_NS (ESKI_MINUTE_MS * ESK_NS_PER_MS)
-#define ESKI_SERIES_SLOTS (ESK_ACCOUNT_WINDOW_MS / ESKI_MINUTE_MS + 1) /* One is being filled. */
+#define ESKI_SERIES_SLOTS (ESK_CLIENTS_WINDOW_MS / ESKI_MINUTE_MS + 1) /* One is being filled. */
 
 struct eski_series {
     uint64_t minute; /* The newest minute that has a slot. */

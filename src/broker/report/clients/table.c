@@ -15,22 +15,22 @@
 #define TOPIC_EIGHTHS 6
 #define MAP_ENTRY_BYTES 128 /* An entry's share of a hash map that has just doubled. */
 #define SWEEP_INTERVAL_NS (10 * ESK_NS_PER_S)
-#define WINDOW_NS (ESK_ACCOUNT_WINDOW_MS * ESK_NS_PER_MS)
+#define WINDOW_NS (ESK_CLIENTS_WINDOW_MS * ESK_NS_PER_MS)
 #define FULL_IDLE_NS (2 * ESKI_MINUTE_NS)
 #define KEY_BYTES_MAX (3 * ESKI_CLIENT_NAME_BYTES)
 
-struct esk_account_table *esk_account_table_create(uint64_t bytes_max, const struct esk_log *log) {
-    struct esk_account_table *table = esk_alloc_zeroed(1, sizeof *table);
+struct esk_clients_table *esk_clients_table_create(uint64_t bytes_max, const struct esk_log *log) {
+    struct esk_clients_table *table = esk_alloc_zeroed(1, sizeof *table);
     table->bytes_max = bytes_max;
     table->log = log;
     return table;
 }
 
-uint64_t esk_account_table_bytes(const struct esk_account_table *table) {
+uint64_t esk_clients_table_bytes(const struct esk_clients_table *table) {
     return table->bytes;
 }
 
-bool eski_client_table_charge(struct esk_account_table *table, size_t bytes, unsigned eighths) {
+bool eski_client_table_charge(struct esk_clients_table *table, size_t bytes, unsigned eighths) {
     bool fits = table->bytes + bytes <= table->bytes_max / 8 * eighths;
     table->bytes += fits ? bytes : 0;
     return fits;
@@ -56,7 +56,7 @@ static size_t topic_bytes(size_t name_size) {
     return sizeof(struct eski_client_topic) + 2 * name_size + MAP_ENTRY_BYTES;
 }
 
-static void expire_topics(struct esk_account *account, uint64_t oldest_ns) {
+static void expire_topics(struct esk_client_account *account, uint64_t oldest_ns) {
     void *value;
     for (size_t at = 0; esk_map_next(&account->topics, &at, NULL, &value);) {
         struct eski_client_topic *topic = value;
@@ -73,11 +73,11 @@ static void expire_topics(struct esk_account *account, uint64_t oldest_ns) {
     }
 }
 
-static uintptr_t source_accounts(const struct esk_account_table *table, uint64_t source) {
+static uintptr_t source_accounts(const struct esk_clients_table *table, uint64_t source) {
     return (uintptr_t)esk_u64_map_get(&table->sources, source);
 }
 
-static void set_source_accounts(struct esk_account_table *table, uint64_t source, uintptr_t count) {
+static void set_source_accounts(struct esk_clients_table *table, uint64_t source, uintptr_t count) {
     if (count > 0) {
         (void)esk_u64_map_put(&table->sources, source, (void *)count);
     } else {
@@ -87,11 +87,11 @@ static void set_source_accounts(struct esk_account_table *table, uint64_t source
 
 /* Removes the accounts that have been idle since before `idle_ns`, and from the others whatever
  * happened before `oldest_ns`. */
-static void sweep(struct esk_account_table *table, uint64_t idle_ns, uint64_t oldest_ns) {
+static void sweep(struct esk_clients_table *table, uint64_t idle_ns, uint64_t oldest_ns) {
     struct esk_slice key;
     void *value;
     for (size_t at = 0; esk_map_next(&table->accounts, &at, &key, &value);) {
-        struct esk_account *account = value;
+        struct esk_client_account *account = value;
         bool is_idle = account->active_ns < idle_ns;
         expire_topics(account, is_idle ? UINT64_MAX : oldest_ns);
         eski_client_errors_expire(account, is_idle ? UINT64_MAX : oldest_ns);
@@ -110,7 +110,7 @@ static uint64_t before(uint64_t now_ns, uint64_t span_ns) {
     return now_ns - ESK_MIN(now_ns, span_ns);
 }
 
-static void sweep_if_due(struct esk_account_table *table, uint64_t now_ns) {
+static void sweep_if_due(struct esk_clients_table *table, uint64_t now_ns) {
     if (now_ns >= table->swept_ns + SWEEP_INTERVAL_NS) {
         bool is_full = table->bytes > table->bytes_max / 8 * (ACCOUNT_EIGHTHS - 1);
         table->swept_ns = now_ns;
@@ -118,7 +118,7 @@ static void sweep_if_due(struct esk_account_table *table, uint64_t now_ns) {
     }
 }
 
-void esk_account_table_destroy(struct esk_account_table *table) {
+void esk_clients_table_destroy(struct esk_clients_table *table) {
     if (table != NULL) {
         sweep(table, UINT64_MAX, UINT64_MAX);
         esk_map_fini(&table->accounts);
@@ -142,10 +142,10 @@ static void append_to_key(struct key *key, struct esk_slice text, size_t bytes_m
 
 /* Returns NULL if there is no such account, and none may be created. One that stands for others
  * is exempt from the limit of its source, and the one for a full table from all limits. */
-static struct esk_account *find(struct esk_account_table *table,
-                                const struct esk_account_identity *identity, unsigned fallbacks,
-                                uint64_t now_ns) {
-    const struct esk_slice others = esk_slice_text(ESK_ACCOUNT_OTHERS);
+static struct esk_client_account *find(struct esk_clients_table *table,
+                                       const struct esk_clients_identity *identity,
+                                       unsigned fallbacks, uint64_t now_ns) {
+    const struct esk_slice others = esk_slice_text(ESK_CLIENTS_OTHERS);
     const struct esk_slice stem = esk_client_id_stem(esk_slice_text(identity->client_id));
     struct key key;
     key.size = 0;
@@ -155,7 +155,8 @@ static struct esk_account *find(struct esk_account_table *table,
     key.source_size = key.size;
     append_to_key(&key, fallbacks > 0 ? others : stem, ESKI_CLIENT_ID_BYTES);
     append_to_key(&key, esk_slice_text(identity->protocol), 16);
-    struct esk_account *account = esk_map_get(&table->accounts, esk_slice(key.bytes, key.size));
+    struct esk_client_account *account =
+        esk_map_get(&table->accounts, esk_slice(key.bytes, key.size));
     if (account != NULL) {
         return account;
     }
@@ -182,10 +183,10 @@ static struct esk_account *find(struct esk_account_table *table,
     return account;
 }
 
-struct esk_account_handle esk_account_table_open(struct esk_account_table *table,
-                                                 const struct esk_account_identity *identity,
+struct esk_clients_handle esk_clients_table_open(struct esk_clients_table *table,
+                                                 const struct esk_clients_identity *identity,
                                                  uint64_t now_ns) {
-    struct esk_account *account = NULL;
+    struct esk_client_account *account = NULL;
     char id[ESKI_CLIENT_ID_BYTES];
     sweep_if_due(table, now_ns);
     for (unsigned fallbacks = 0; account == NULL; fallbacks++) {
@@ -199,12 +200,12 @@ struct esk_account_handle esk_account_table_open(struct esk_account_table *table
                               esk_slice_text(identity->software));
     }
     account->active_ns = now_ns;
-    return (struct esk_account_handle){account, &table->generation, table->generation};
+    return (struct esk_clients_handle){account, &table->generation, table->generation};
 }
 
 /* --- Counting --- */
 
-void esk_account_count_traffic(struct esk_account *account,
+void esk_clients_count_traffic(struct esk_client_account *account,
                                const uint64_t amounts[ESK_TRAFFIC_COUNT], uint64_t now_ns) {
     account->active_ns = now_ns;
     for (unsigned t = 0; t < ESK_TRAFFIC_COUNT; t++) {
@@ -213,8 +214,8 @@ void esk_account_count_traffic(struct esk_account *account,
 }
 
 /* Returns NULL if the account lacks the topic and has no room for it. */
-static struct eski_client_topic *find_topic(struct esk_account *account, struct esk_slice name,
-                                            size_t count_max) {
+static struct eski_client_topic *find_topic(struct esk_client_account *account,
+                                            struct esk_slice name, size_t count_max) {
     struct eski_client_topic *topic = esk_map_get(&account->topics, name);
     if (topic == NULL && account->topics.count < count_max &&
         eski_client_table_charge(account->table, topic_bytes(name.size), TOPIC_EIGHTHS)) {
@@ -226,8 +227,8 @@ static struct eski_client_topic *find_topic(struct esk_account *account, struct 
     return topic;
 }
 
-void esk_account_count_topic(struct esk_account *account, struct esk_slice name,
-                             enum esk_account_flow flow, uint64_t bytes, uint64_t now_ns) {
+void esk_clients_count_topic(struct esk_client_account *account, struct esk_slice name,
+                             enum esk_clients_flow flow, uint64_t bytes, uint64_t now_ns) {
     struct eski_client_topic *topic = account->last_topic;
     account->active_ns = now_ns;
     if (topic == NULL || topic->name_size != name.size ||
@@ -235,7 +236,7 @@ void esk_account_count_topic(struct esk_account *account, struct esk_slice name,
         sweep_if_due(account->table, now_ns); /* It leaves this account, which is active. */
         topic = find_topic(account, name, TOPICS_MAX);
         topic = topic != NULL ? topic
-                              : find_topic(account, esk_slice_text(ESK_ACCOUNT_OTHERS), SIZE_MAX);
+                              : find_topic(account, esk_slice_text(ESK_CLIENTS_OTHERS), SIZE_MAX);
         account->last_topic = topic;
     }
     if (topic != NULL) {
@@ -255,12 +256,12 @@ void eski_client_throttle_advance(struct eski_client_throttle *throttle, uint64_
     }
 }
 
-void esk_account_count_throttle(struct esk_account *account, uint64_t delay_ms, const char *reason,
-                                uint64_t now_ns) {
+void esk_clients_count_throttle(struct esk_client_account *account, uint64_t delay_ms,
+                                const char *reason, uint64_t now_ns) {
     struct eski_client_throttle *throttle = &account->throttle;
     eski_client_throttle_advance(throttle, now_ns);
     if (throttle->until_ns == 0 ||
-        now_ns > throttle->until_ns + ESK_ACCOUNT_STREAK_GAP_MS * ESK_NS_PER_MS) {
+        now_ns > throttle->until_ns + ESK_CLIENTS_STREAK_GAP_MS * ESK_NS_PER_MS) {
         throttle->streak_ns = now_ns;
     }
     throttle->counted_ns = account->active_ns = now_ns;

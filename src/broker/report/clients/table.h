@@ -12,55 +12,55 @@
 
 #include "broker/report/connections.h"
 
-#define ESK_ACCOUNT_WINDOW_MS UINT64_C(900000)
+#define ESK_CLIENTS_WINDOW_MS UINT64_C(900000)
 /* Errors, or times of throttling, form one streak unless this much time lies between them. */
-#define ESK_ACCOUNT_STREAK_GAP_MS UINT64_C(60000)
+#define ESK_CLIENTS_STREAK_GAP_MS UINT64_C(60000)
 /* A problem lasts if its streak is this long, and if a streak of errors has this many. */
-#define ESK_ACCOUNT_LASTING_MS UINT64_C(20000)
-#define ESK_ACCOUNT_LASTING_COUNT 5
-#define ESK_ACCOUNT_OTHERS "*" /* The name for all that did not fit. */
+#define ESK_CLIENTS_LASTING_MS UINT64_C(20000)
+#define ESK_CLIENTS_LASTING_COUNT 5
+#define ESK_CLIENTS_OTHERS "*" /* The name for all that did not fit. */
 
-struct esk_account_table;
-struct esk_account;
+struct esk_clients_table;
+struct esk_client_account;
 struct esk_log;
 
-struct esk_account_table *esk_account_table_create(uint64_t bytes_max, const struct esk_log *log);
-void esk_account_table_destroy(struct esk_account_table *table); /* Accepts NULL. */
-uint64_t esk_account_table_bytes(const struct esk_account_table *table);
+struct esk_clients_table *esk_clients_table_create(uint64_t bytes_max, const struct esk_log *log);
+void esk_clients_table_destroy(struct esk_clients_table *table); /* Accepts NULL. */
+uint64_t esk_clients_table_bytes(const struct esk_clients_table *table);
 
 /* The texts are copied, and long ones are shortened. Each is empty if it is unknown. */
-struct esk_account_identity {
+struct esk_clients_identity {
     const char *user, *client_id, *software, *address;
     const char *protocol; /* A static string. */
 };
 
 /* A connection's cached account. It is valid while `*current` equals `generation`, which changes
  * when the table removes accounts. Zero it to make it invalid. */
-struct esk_account_handle {
-    struct esk_account *account;
+struct esk_clients_handle {
+    struct esk_client_account *account;
     const uint64_t *current;
     uint64_t generation;
 };
-static inline bool esk_account_handle_is_valid(const struct esk_account_handle *handle) {
+static inline bool esk_clients_handle_is_valid(const struct esk_clients_handle *handle) {
     return handle->current != NULL && *handle->current == handle->generation;
 }
 /* Finds or creates the client's account. */
-struct esk_account_handle esk_account_table_open(struct esk_account_table *table,
-                                                 const struct esk_account_identity *identity,
+struct esk_clients_handle esk_clients_table_open(struct esk_clients_table *table,
+                                                 const struct esk_clients_identity *identity,
                                                  uint64_t now_ns);
 
-void esk_account_count_traffic(struct esk_account *account,
+void esk_clients_count_traffic(struct esk_client_account *account,
                                const uint64_t amounts[ESK_TRAFFIC_COUNT], uint64_t now_ns);
 
-enum esk_account_flow { ESK_ACCOUNT_PRODUCED, ESK_ACCOUNT_CONSUMED, ESK_ACCOUNT_FLOW_COUNT };
-void esk_account_count_topic(struct esk_account *account, struct esk_slice topic,
-                             enum esk_account_flow flow, uint64_t bytes, uint64_t now_ns);
+enum esk_clients_flow { ESK_CLIENTS_PRODUCED, ESK_CLIENTS_CONSUMED, ESK_CLIENTS_FLOW_COUNT };
+void esk_clients_count_topic(struct esk_client_account *account, struct esk_slice topic,
+                             enum esk_clients_flow flow, uint64_t bytes, uint64_t now_ns);
 
 /* Counts that the client has to wait for `delay_ms` from now. Overlapping waits count once. */
-void esk_account_count_throttle(struct esk_account *account, uint64_t delay_ms, const char *reason,
-                                uint64_t now_ns);
+void esk_clients_count_throttle(struct esk_client_account *account, uint64_t delay_ms,
+                                const char *reason, uint64_t now_ns);
 
-struct esk_account_error {
+struct esk_clients_error {
     const char *kind;      /* The name of Kafka's error or of an enum esk_err; a static string. */
     const char *operation; /* A static string. */
     struct esk_slice topic, group; /* Each is empty if the error concerns none. */
@@ -70,7 +70,7 @@ struct esk_account_error {
     bool is_transient;             /* Healthy clients meet this error too; see advice.h. */
 };
 /* `client_id` is the whole id. Logs the error once it has lasted. */
-void esk_account_count_error(struct esk_account *account, const char *client_id,
-                             const struct esk_account_error *error, uint64_t now_ns);
+void esk_clients_count_error(struct esk_client_account *account, const char *client_id,
+                             const struct esk_clients_error *error, uint64_t now_ns);
 
 #endif

@@ -10,7 +10,7 @@
 #define ESKI_CLIENT_NAME_BYTES 256
 
 struct eski_client_topic {
-    struct eski_series flows[ESK_ACCOUNT_FLOW_COUNT];
+    struct eski_series flows[ESK_CLIENTS_FLOW_COUNT];
     uint64_t active_ns;
     size_t name_size;
     char name[];
@@ -32,8 +32,8 @@ struct eski_client_throttle {
     char reason[ESKI_CLIENT_NAME_BYTES];
 };
 
-struct esk_account {
-    struct esk_account_table *table;
+struct esk_client_account {
+    struct esk_clients_table *table;
     uint64_t first_ns, active_ns;
     struct eski_client_topic *last_topic; /* Most requests repeat the topic. May be NULL. */
     struct eski_series traffic[ESK_TRAFFIC_COUNT];
@@ -50,7 +50,7 @@ struct esk_account {
     char key[];
 };
 
-struct esk_account_table {
+struct esk_clients_table {
     struct esk_map accounts;
     struct esk_u64_map sources; /* The number of accounts of each source, in place of a pointer. */
     uint64_t bytes, bytes_max;
@@ -60,11 +60,11 @@ struct esk_account_table {
 };
 
 /* Charges the budget, unless the table would then use more than `eighths` of it. */
-bool eski_client_table_charge(struct esk_account_table *table, size_t bytes, unsigned eighths);
+bool eski_client_table_charge(struct esk_clients_table *table, size_t bytes, unsigned eighths);
 /* Copies as much of the text as fits, without control characters and invalid UTF-8. */
 void eski_client_keep_text(char *kept, size_t kept_bytes, struct esk_slice text);
 /* Frees the errors that last occurred before `oldest_ns`. */
-void eski_client_errors_expire(struct esk_account *account, uint64_t oldest_ns);
+void eski_client_errors_expire(struct esk_client_account *account, uint64_t oldest_ns);
 /* Moves the part of the current wait that has passed into throttle->waited_ms. */
 void eski_client_throttle_advance(struct eski_client_throttle *throttle, uint64_t now_ns);
 

@@ -14,7 +14,7 @@
 
 #define TABLE_BYTES (1u << 20)
 
-static struct esk_account_table *table;
+static struct esk_clients_table *table;
 static struct esk_arena arena;
 static struct esk_buffer words;
 static uint64_t now_s;
@@ -25,14 +25,14 @@ static uint64_t now_ns(void) {
 
 static int set_up(void **state) {
     (void)state;
-    table = esk_account_table_create(TABLE_BYTES, NULL);
+    table = esk_clients_table_create(TABLE_BYTES, NULL);
     now_s = 1000;
     return 0;
 }
 
 static int tear_down(void **state) {
     (void)state;
-    esk_account_table_destroy(table);
+    esk_clients_table_destroy(table);
     esk_arena_fini(&arena);
     esk_buffer_fini(&words);
     arena = (struct esk_arena){0};
@@ -40,37 +40,37 @@ static int tear_down(void **state) {
     return 0;
 }
 
-static struct esk_account *account(const char *id, const char *address) {
-    const struct esk_account_identity identity = {"shop", id, "java/4.1", address, "kafka"};
-    return esk_account_table_open(table, &identity, now_ns()).account;
+static struct esk_client_account *account(const char *id, const char *address) {
+    const struct esk_clients_identity identity = {"shop", id, "java/4.1", address, "kafka"};
+    return esk_clients_table_open(table, &identity, now_ns()).account;
 }
 
 static void produce(const char *id, const char *address, uint64_t bytes) {
-    struct esk_account *found = account(id, address);
-    esk_account_count_traffic(found, (uint64_t[]){1, bytes, 0}, now_ns());
-    esk_account_count_topic(found, esk_slice_text("orders"), ESK_ACCOUNT_PRODUCED, bytes, now_ns());
+    struct esk_client_account *found = account(id, address);
+    esk_clients_count_traffic(found, (uint64_t[]){1, bytes, 0}, now_ns());
+    esk_clients_count_topic(found, esk_slice_text("orders"), ESK_CLIENTS_PRODUCED, bytes, now_ns());
 }
 
 static void refuse(const char *topic, const char *text, bool is_transient) {
-    const struct esk_account_error error = {.kind = "MESSAGE_TOO_LARGE",
+    const struct esk_clients_error error = {.kind = "MESSAGE_TOO_LARGE",
                                             .operation = "Produce",
                                             .topic = esk_slice_text(topic),
                                             .text = esk_slice_text(text),
                                             .records = 421,
                                             .is_of_write = true,
                                             .is_transient = is_transient};
-    esk_account_count_error(account("api", "10.0.3.7"), "api", &error, now_ns());
+    esk_clients_count_error(account("api", "10.0.3.7"), "api", &error, now_ns());
 }
 
 /* A NULL id selects all clients. */
-static struct esk_account_rows listed(const char *id) {
-    struct esk_account_query query = {.with_topics = true, .limit = ESK_ACCOUNT_ROWS_MAX};
-    query.filters[ESK_ACCOUNT_ID] = id != NULL ? esk_slice_text(id) : esk_slice(NULL, 0);
-    return esk_account_table_read(table, &query, now_ns(), &arena);
+static struct esk_clients_rows listed(const char *id) {
+    struct esk_clients_query query = {.with_topics = true, .limit = ESK_CLIENTS_ROWS_MAX};
+    query.filters[ESK_CLIENTS_ID] = id != NULL ? esk_slice_text(id) : esk_slice(NULL, 0);
+    return esk_clients_table_read(table, &query, now_ns(), &arena);
 }
 
 static bool is_refused(void) {
-    return esk_account_error_lasts(listed("api").rows->errors, ESK_ACCOUNT_LASTING_MS);
+    return esk_clients_error_lasts(listed("api").rows->errors, ESK_CLIENTS_LASTING_MS);
 }
 
 static void totals_cover_the_window_and_rates_the_last_minute(void **state) {
@@ -78,17 +78,17 @@ static void totals_cover_the_window_and_rates_the_last_minute(void **state) {
     for (unsigned second = 1; second <= 1800; second++) {
         produce("api", "10.0.3.7", 1000);
         now_s++;
-        const struct esk_account_row *row = listed(NULL).rows;
-        assert_in_range(esk_account_rate(row, row->topics->flows[ESK_ACCOUNT_PRODUCED]), 999, 1001);
+        const struct esk_clients_row *row = listed(NULL).rows;
+        assert_in_range(esk_clients_rate(row, row->topics->flows[ESK_CLIENTS_PRODUCED]), 999, 1001);
         assert_in_range(row->traffic[ESK_TRAFFIC_REQUESTS].total, second < 900 ? second : 900, 960);
     }
     now_s += 120;
     assert_int_equal(listed(NULL).rows->traffic[ESK_TRAFFIC_BYTES_RECEIVED].recent, 0);
     now_s += 780;
     assert_int_equal(listed(NULL).count, 0);
-    uint64_t bytes = esk_account_table_bytes(table);
+    uint64_t bytes = esk_clients_table_bytes(table);
     produce("new", "10.0.3.7", 1);
-    assert_int_equal(esk_account_table_bytes(table), bytes);
+    assert_int_equal(esk_clients_table_bytes(table), bytes);
 }
 
 static void numbered_ids_are_one_source(void **state) {
@@ -98,10 +98,10 @@ static void numbered_ids_are_one_source(void **state) {
         (void)snprintf(id, sizeof id, "producer-%u", i);
         produce(id, "10.0.3.7", 1);
     }
-    const struct esk_account_rows all = listed("producer-*");
+    const struct esk_clients_rows all = listed("producer-*");
     assert_int_equal(all.count, 1);
     assert_int_equal(all.rows->traffic[ESK_TRAFFIC_REQUESTS].total, 10000);
-    esk_account_append_id(&words, all.rows);
+    esk_clients_append_id(&words, all.rows);
     assert_string_equal(esk_problem_text(&words), "producer-*");
 }
 
@@ -118,11 +118,11 @@ static void floods_stay_within_the_budget_and_displace_nobody(void **state) {
     for (unsigned i = 0; i < 10000; i++) {
         (void)snprintf(name, sizeof name, "2001:db8::%x", i);
         produce("scanner", name, 1);
-        esk_account_count_topic(account("api", "10.0.3.7"), esk_slice_text(name),
-                                ESK_ACCOUNT_CONSUMED, 1, now_ns());
+        esk_clients_count_topic(account("api", "10.0.3.7"), esk_slice_text(name),
+                                ESK_CLIENTS_CONSUMED, 1, now_ns());
         refuse(name, "a leader has changed", true);
     }
-    assert_in_range(esk_account_table_bytes(table), TABLE_BYTES / 2, TABLE_BYTES);
+    assert_in_range(esk_clients_table_bytes(table), TABLE_BYTES / 2, TABLE_BYTES);
     refuse("orders", "too large", false);
     assert_string_equal(listed("api").rows->errors->topic, "orders");
     produce("late", "10.9.9.9", 1);
@@ -146,8 +146,8 @@ static void a_refusal_lasts_after_20_seconds_and_ends_by_itself(void **state) {
         refuse("orders", "a batch is too large", false);
         assert_int_equal(is_refused(), i == 20);
     }
-    const struct esk_account_row *row = listed("api").rows;
-    esk_account_explain_error(&words, row, row->errors);
+    const struct esk_clients_row *row = listed("api").rows;
+    esk_clients_explain_error(&words, row, row->errors);
     assert_string_equal(esk_problem_text(&words),
                         "api (user shop, 10.0.3.7) had 50,941 records refused for topic orders in "
                         "the last 2 minutes: a batch is too large.");
@@ -163,29 +163,29 @@ static void transient_errors_never_last(void **state) {
         refuse("orders", "a leader has changed", true);
         assert_false(is_refused());
     }
-    assert_true(esk_account_error_is_transient("REBALANCE_IN_PROGRESS", false));
-    assert_false(esk_account_error_is_transient("IN_PROGRESS", false));
+    assert_true(esk_clients_error_is_transient("REBALANCE_IN_PROGRESS", false));
+    assert_false(esk_clients_error_is_transient("IN_PROGRESS", false));
 }
 
 static void a_streak_is_judged_over_all_shards(void **state) {
     (void)state;
-    struct esk_account_table *shards[6];
-    struct esk_account_rows sum = {0};
-    esk_account_table_destroy(table);
+    struct esk_clients_table *shards[6];
+    struct esk_clients_rows sum = {0};
+    esk_clients_table_destroy(table);
     for (unsigned i = 0; i < 6; i++, now_s += 10) {
-        table = shards[i] = esk_account_table_create(TABLE_BYTES, NULL);
+        table = shards[i] = esk_clients_table_create(TABLE_BYTES, NULL);
         refuse("orders", i == 5 ? "the last" : "an earlier one", false);
     }
     for (unsigned i = 0; i < 6; i++) {
         table = shards[5 - i];
         assert_false(is_refused());
-        const struct esk_account_rows more = listed(NULL);
-        sum = esk_account_rows_merge(&sum, &more, 10, &arena);
-        esk_account_table_destroy(table);
+        const struct esk_clients_rows more = listed(NULL);
+        sum = esk_clients_rows_merge(&sum, &more, 10, &arena);
+        esk_clients_table_destroy(table);
     }
     table = NULL;
     assert_true(sum.count == 1 && sum.rows->error_count == 1 && sum.rows->errors->count == 6);
-    assert_true(esk_account_error_lasts(sum.rows->errors, ESK_ACCOUNT_LASTING_MS));
+    assert_true(esk_clients_error_lasts(sum.rows->errors, ESK_CLIENTS_LASTING_MS));
     assert_string_equal(sum.rows->errors->text, "the last");
 }
 
@@ -193,15 +193,15 @@ static void only_throttling_most_of_the_time_lasts(void **state) {
     (void)state;
     for (unsigned i = 0; i < 240; i++, now_s++) {
         for (unsigned connection = 0; connection < 3; connection++) {
-            esk_account_count_throttle(account("api", "::1"), i < 120 ? 400 : 900, "why", now_ns());
+            esk_clients_count_throttle(account("api", "::1"), i < 120 ? 400 : 900, "why", now_ns());
         }
         if (i < 120 || i > 180) {
-            assert_int_equal(esk_account_throttling_lasts(listed("api").rows, 20000), i > 180);
+            assert_int_equal(esk_clients_throttling_lasts(listed("api").rows, 20000), i > 180);
         }
     }
     assert_int_equal(listed("api").rows->throttled_ms.total, 120 * 400 + 120 * 900);
     now_s += 21;
-    assert_false(esk_account_throttling_lasts(listed("api").rows, 20000));
+    assert_false(esk_clients_throttling_lasts(listed("api").rows, 20000));
 }
 
 static void texts_lose_record_contents_and_control_characters(void **state) {

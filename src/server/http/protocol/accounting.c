@@ -41,9 +41,9 @@ void eski_account_records(struct esk_request *request, size_t piece_bytes) {
     }
     if (writes_records(route) && !request->is_head_sent) {
         esk_connection_count_topic(request->connection, request->parameters[0],
-                                   ESK_ACCOUNT_PRODUCED, request->body_bytes);
+                                   ESK_CLIENTS_PRODUCED, request->body_bytes);
     } else if (consumes_records(route) || browses_records(route)) {
-        esk_connection_count_topic(request->connection, topic_of(request), ESK_ACCOUNT_CONSUMED,
+        esk_connection_count_topic(request->connection, topic_of(request), ESK_CLIENTS_CONSUMED,
                                    piece_bytes);
     }
 }
@@ -71,7 +71,7 @@ void esk_request_count_error(struct esk_request *request, enum esk_err err, cons
                                       (uint64_t)request->response.retry_after_s * 1000, text);
         return;
     }
-    struct esk_account_error error = esk_account_error_of(
+    struct esk_clients_error error = esk_clients_error_of(
         err, esk_operation_names[route != NULL ? route->operation : ESK_OPERATION_NONE], text);
     error.topic = err == ESK_ERR_UNAUTHENTICATED ? error.topic : topic_of(request);
     error.group = err == ESK_ERR_UNAUTHENTICATED ? error.group : request->group;

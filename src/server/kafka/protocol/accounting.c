@@ -132,7 +132,7 @@ static bool is_transient(const struct eski_kafka_request *request,
     }
     return (kind->code == ESK_KAFKA_ERR_UNSUPPORTED_VERSION &&
             request->key == ESKI_KAFKA_API_VERSIONS_KEY) ||
-           esk_account_error_is_transient(
+           esk_clients_error_is_transient(
                kind->name, kind->retriable && kind->code != ESK_KAFKA_ERR_CORRUPT_MESSAGE);
 }
 
@@ -160,7 +160,7 @@ void eski_kafka_errors_count(struct eski_kafka_request *request,
             (void)esk_kafka_find_topic_uuid(call, error->topic_id->bytes, &view);
         }
         kind = kind != NULL ? kind : esk_kafka_error_of(ESK_KAFKA_ERR_UNKNOWN_SERVER_ERROR);
-        const struct esk_account_error counted = {
+        const struct esk_clients_error counted = {
             .kind = kind->name,
             .operation = request->client->shard->kafka->by_key[request->key]->name,
             .topic = view.name,
@@ -200,7 +200,7 @@ void esk_kafka_count_refused_batches(struct esk_kafka_call *call,
 
 void eski_kafka_count_disconnect(struct eski_kafka_client *client, enum esk_err err,
                                  const char *operation, const char *reason) {
-    const struct esk_account_error error = esk_account_error_of(err, operation, reason);
+    const struct esk_clients_error error = esk_clients_error_of(err, operation, reason);
     esk_connection_count_error(client->session.connection, &error);
 }
 
@@ -211,7 +211,7 @@ void esk_kafka_count_consumed(struct esk_kafka_call *call, struct esk_slice topi
     struct esk_topic_view view;
     view.name = topic;
     if (bytes > 0 && (topic.size > 0 || esk_kafka_find_topic_uuid(call, id->bytes, &view))) {
-        esk_connection_count_topic(call->session->connection, view.name, ESK_ACCOUNT_CONSUMED,
+        esk_connection_count_topic(call->session->connection, view.name, ESK_CLIENTS_CONSUMED,
                                    bytes);
     }
 }

@@ -150,7 +150,7 @@ static void on_appended(struct esk_append *append, enum esk_err err) {
         validation->result->base_offset = (int64_t)append->base_offset;
         eski_batch_order_written(validation->call, part->order);
         esk_connection_count_topic(validation->call->session->connection, part->topic,
-                                   ESK_ACCOUNT_PRODUCED, validation->records.size);
+                                   ESK_CLIENTS_PRODUCED, validation->records.size);
     } else {
         validation->result->error_code = eski_kafka_partition_code(validation->call, err);
         validation->result->error_message = esk_slice_text(esk_err_meaning(err));

@@ -7,11 +7,11 @@
 
 #define LIMIT_DEFAULT 100
 
-enum { DETAILS = ESK_ACCOUNT_FILTER_COUNT, LIMIT, PARAMETER_COUNT };
+enum { DETAILS = ESK_CLIENTS_FILTER_COUNT, LIMIT, PARAMETER_COUNT };
 
 struct clients_call {
     struct esk_request *request;
-    struct esk_account_listing listing;
+    struct esk_clients_listing listing;
     struct esk_buffer words; /* Scratch space for one text. */
 };
 
@@ -32,8 +32,8 @@ static void write_words(struct clients_call *call, struct esk_json_writer *write
 }
 
 static void write_error(struct clients_call *call, struct esk_json_writer *writer,
-                        const struct esk_account_row *row,
-                        const struct esk_account_error_row *error) {
+                        const struct esk_clients_row *row,
+                        const struct esk_clients_error_row *error) {
     esk_json_open_object(writer);
     eski_write_text(writer, "kind", error->kind);
     write_known(writer, "topic", error->topic);
@@ -45,30 +45,30 @@ static void write_error(struct clients_call *call, struct esk_json_writer *write
     eski_write_number(writer, "count", error->count);
     eski_write_number(writer, "records", error->records);
     eski_write_number(writer, "last_ms", error->last_ms);
-    esk_account_explain_error(&call->words, row, error);
+    esk_clients_explain_error(&call->words, row, error);
     write_words(call, writer, "explanation");
-    esk_account_advise_on_error(&call->words, row, error);
+    esk_clients_advise_on_error(&call->words, row, error);
     write_words(call, writer, "remedy");
     esk_json_close_object(writer);
 }
 
-static void write_amount(struct esk_json_writer *writer, const struct esk_account_row *row,
-                         const char *const names[2], struct esk_account_amount amount) {
+static void write_amount(struct esk_json_writer *writer, const struct esk_clients_row *row,
+                         const char *const names[2], struct esk_clients_amount amount) {
     eski_write_number(writer, names[0], amount.total);
-    eski_write_number(writer, names[1], esk_account_rate(row, amount));
+    eski_write_number(writer, names[1], esk_clients_rate(row, amount));
 }
 
-static void write_topics(struct esk_json_writer *writer, const struct esk_account_row *row) {
-    static const char *const names[ESK_ACCOUNT_FLOW_COUNT][2] = {
-        [ESK_ACCOUNT_PRODUCED] = {"bytes_produced", "bytes_produced_per_sec"},
-        [ESK_ACCOUNT_CONSUMED] = {"bytes_consumed", "bytes_consumed_per_sec"},
+static void write_topics(struct esk_json_writer *writer, const struct esk_clients_row *row) {
+    static const char *const names[ESK_CLIENTS_FLOW_COUNT][2] = {
+        [ESK_CLIENTS_PRODUCED] = {"bytes_produced", "bytes_produced_per_sec"},
+        [ESK_CLIENTS_CONSUMED] = {"bytes_consumed", "bytes_consumed_per_sec"},
     };
     esk_json_write_key(writer, "topics");
     esk_json_open_array(writer);
     for (size_t i = 0; i < row->topic_count; i++) {
         esk_json_open_object(writer);
         eski_write_text(writer, "topic", row->topics[i].name);
-        for (unsigned f = 0; f < ESK_ACCOUNT_FLOW_COUNT; f++) {
+        for (unsigned f = 0; f < ESK_CLIENTS_FLOW_COUNT; f++) {
             write_amount(writer, row, names[f], row->topics[i].flows[f]);
         }
         esk_json_close_object(writer);
@@ -77,7 +77,7 @@ static void write_topics(struct esk_json_writer *writer, const struct esk_accoun
 }
 
 static void write_row(struct clients_call *call, struct esk_json_writer *writer,
-                      const struct esk_account_row *row) {
+                      const struct esk_clients_row *row) {
     static const char *const names[ESK_TRAFFIC_COUNT][2] = {
         [ESK_TRAFFIC_REQUESTS] = {"requests", "requests_per_sec"},
         [ESK_TRAFFIC_BYTES_RECEIVED] = {"bytes_received", "bytes_received_per_sec"},
@@ -86,7 +86,7 @@ static void write_row(struct clients_call *call, struct esk_json_writer *writer,
     bool has_details = call->listing.query.with_topics;
     uint64_t refusals = 0;
     esk_json_open_object(writer);
-    esk_account_append_id(&call->words, row);
+    esk_clients_append_id(&call->words, row);
     write_words(call, writer, "client_id");
     write_known(writer, "user", row->user);
     eski_write_text(writer, "address", row->address);
@@ -98,7 +98,7 @@ static void write_row(struct clients_call *call, struct esk_json_writer *writer,
     }
     eski_write_number(writer, "throttled_ms", row->throttled_ms.total);
     if (row->throttle_reason[0] != '\0') {
-        esk_account_explain_throttling(&call->words, row);
+        esk_clients_explain_throttling(&call->words, row);
     }
     write_words(call, writer, "throttling");
     esk_json_write_key(writer, "errors");
@@ -119,7 +119,7 @@ static void write_row(struct clients_call *call, struct esk_json_writer *writer,
 
 static bool fill_list(struct esk_request *request, struct esk_buffer *out) {
     struct clients_call *call = esk_request_call(request, sizeof *call);
-    const struct esk_account_rows *clients = &call->listing.clients;
+    const struct esk_clients_rows *clients = &call->listing.clients;
     struct esk_json_writer writer = esk_json_writer(out);
     if (request->position == 0) {
         esk_json_open_object(&writer);
@@ -141,7 +141,7 @@ static bool fill_list(struct esk_request *request, struct esk_buffer *out) {
     return true;
 }
 
-static void on_listed(struct esk_account_listing *listing) {
+static void on_listed(struct esk_clients_listing *listing) {
     esk_respond_fill(ESK_CONTAINER(listing, struct clients_call, listing)->request, fill_list);
 }
 
@@ -154,22 +154,22 @@ static void free_rows(struct esk_request *request) {
 enum esk_err eski_client_list_read(struct esk_request *request, const struct esk_json_value *body,
                                    struct esk_error *error) {
     struct clients_call *call = esk_request_call(request, sizeof *call);
-    struct esk_account_query *query = &call->listing.query;
+    struct esk_clients_query *query = &call->listing.query;
     struct esk_query_parameter given[PARAMETER_COUNT] = {
-        [ESK_ACCOUNT_USER] = {.name = "user", .is_text = true},
-        [ESK_ACCOUNT_ID] = {.name = "client_id", .is_text = true},
-        [ESK_ACCOUNT_ADDRESS] = {.name = "address", .is_text = true},
-        [ESK_ACCOUNT_ERROR_TOPIC] = {.name = "topic", .is_text = true},
-        [ESK_ACCOUNT_ERROR_GROUP] = {.name = "group", .is_text = true},
+        [ESK_CLIENTS_USER] = {.name = "user", .is_text = true},
+        [ESK_CLIENTS_ID] = {.name = "client_id", .is_text = true},
+        [ESK_CLIENTS_ADDRESS] = {.name = "address", .is_text = true},
+        [ESK_CLIENTS_ERROR_TOPIC] = {.name = "topic", .is_text = true},
+        [ESK_CLIENTS_ERROR_GROUP] = {.name = "group", .is_text = true},
         [DETAILS] = {.name = "details", .high = 1},
         [LIMIT] = {.name = "limit",
                    .low = 1,
-                   .high = ESK_ACCOUNT_ROWS_MAX,
+                   .high = ESK_CLIENTS_ROWS_MAX,
                    .number = LIMIT_DEFAULT},
     };
     (void)body;
     enum esk_err err = esk_query_read(request, given, PARAMETER_COUNT, error);
-    for (unsigned f = 0; f < ESK_ACCOUNT_FILTER_COUNT; f++) {
+    for (unsigned f = 0; f < ESK_CLIENTS_FILTER_COUNT; f++) {
         query->filters[f] = given[f].text;
     }
     query->with_topics = given[DETAILS].number == 1;
