@@ -32,7 +32,7 @@ const omissions = ({ truncated, nodes_missed }) => [
 /** Notices about the clients that a `topic` or a `group` has refused. Only admins see them. */
 export function refusedClients(page, query) {
   if (!isAdmin()) return null;
-  const notices = h('div');
+  const notices = h('div.stack');
   const show = ({ clients }) =>
     update(notices, clients.map(client => refusalsOf(client, linkTo(client, 'Show the client'))));
   panel(page, { request: { path: PATH, query: { ...query, limit: 5 } }, show, polls: true });
@@ -91,7 +91,7 @@ const ERROR_COLUMNS = [
 export function clientPage(page) {
   const { client_id, user, address } = page.query;
   const request = { path: PATH, query: { client_id, user, address, details: 1 } };
-  const summary = h('div');
+  const summary = h('div.stack');
   const topics = new Table(page,
     { label: 'Topics', columns: TOPIC_COLUMNS, keyOf: row => row.topic });
   const errors = new Table(page, { label: 'Errors', columns: ERROR_COLUMNS,
@@ -104,11 +104,11 @@ export function clientPage(page) {
     update(summary, omissions(answer),
       !found.length && h('p.empty', 'This client was not active in the last 15 minutes.'),
       found.map(client => [
+        client.throttling && h('p.notice.warn', client.throttling), refusalsOf(client),
         h('div.card', facts({ User: client.user, Address: client.address, Protocol: client.protocol,
           Software: client.software, Requests: rate(client.requests_per_sec),
           In: `${size(client.bytes_received_per_sec)}/s`,
-          Out: `${size(client.bytes_sent_per_sec)}/s`, Idle: duration(client.idle_ms) })),
-        client.throttling && h('p.notice.warn', client.throttling), refusalsOf(client)]));
+          Out: `${size(client.bytes_sent_per_sec)}/s`, Idle: duration(client.idle_ms) }))]));
     topics.show(found.flatMap(client => client.topics), { empty: 'The client moved no records.' });
     errors.show(found.flatMap(client => client.errors), { empty: 'The client had no errors.' });
   }
