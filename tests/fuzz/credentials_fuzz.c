@@ -8,7 +8,7 @@
 
 #include <stdlib.h>
 
-static void check_keys(enum esk_err err, const struct eski_s3_keys *keys) {
+static void check_keys(enum esk_err err, const struct eski_keys *keys) {
     if (err == ESK_OK) {
         ESK_ASSERT(keys->id[0] != '\0');
         ESK_ASSERT(strpbrk(keys->id, " \r\n") == NULL);
@@ -17,7 +17,7 @@ static void check_keys(enum esk_err err, const struct eski_s3_keys *keys) {
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-    struct eski_s3_keys keys;
+    struct eski_keys keys;
     struct eski_profile profile = {0};
     char *text = esk_text_format("%.*s", (int)size, size > 0 ? (const char *)data : "");
     check_keys(eski_keys_from_json(esk_slice(data, size), false, &keys, NULL), &keys);
