@@ -53,7 +53,7 @@ def belongs_to(kind: str, name: str, labels: set[str]) -> bool:
         return name.startswith(THREADED) and not name.startswith(UNTHREADED)
     if not labels & {"slow", "further"}:
         return kind == "test"
-    return kind == ("promises" if "promise" in labels else "slow")
+    return kind == ("promises" if labels & {"promise", "always"} else "slow")
 
 
 def select(part: str, tests: Tests) -> list[str]:

@@ -27,7 +27,7 @@ TOOLS = ROOT / "build" / "python" / "bin"
 PINNED = ["ruff==0.17.8", "mypy==2.5.0", "clang-format==14.0.6", "clang-tidy==15.0.2.1"]
 MYPY = ["--strict", "--explicit-package-bases", "--ignore-missing-imports", "--implicit-reexport",
         "--follow-imports=silent", "--untyped-calls-exclude=lib", "--untyped-calls-exclude=peers",
-        "--untyped-calls-exclude=harness"]
+        "--untyped-calls-exclude=harness", "--untyped-calls-exclude=overload"]
 
 
 def passes(*command: str | pathlib.Path) -> bool:

@@ -16,7 +16,7 @@ import sys
 import pytest
 
 FEW_ROUNDS = "ESKER_CRASH_ROUNDS=8;ESKER_JOURNAL_FILE_BYTES=4MiB"
-LABELS = {"emulated", "promise"}
+LABELS = {"always", "emulated", "promise"}
 
 
 class Collector:

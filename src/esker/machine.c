@@ -4,6 +4,7 @@
  * levels are skipped. */
 #include "esker/machine.h"
 
+#include "base/large_work.h"
 #include "base/memory.h"
 #include "base/min_max.h"
 #include "platform/file.h"
@@ -37,6 +38,15 @@
 #define ARENAS_MIN 2
 /* A quarter of this is the shard's request memory, which then holds four batches of 1 MiB. */
 #define BUDGET_BYTES_PER_SHARD (16u << 20)
+/* A turn of large work can take 200 MiB: an inflated batch, its copy, and that copy compressed. */
+#define BUDGET_BYTES_PER_TURN (UINT64_C(512) << 20)
+/* Batches of clients with default settings need no turn. */
+#define SMALL_WORK_BYTES_MIN (UINT64_C(2) << 20)
+#define IDLE_BYTES (UINT64_C(32) << 20) /* What the broker needs besides one large job. */
+/* The unsent bytes in the sockets of 1,000 slow clients take about half of the budget. */
+#define BUDGET_PER_UNSENT_BYTE 2048
+#define UNSENT_BYTES_MIN (UINT64_C(32) << 10)
+#define UNSENT_BYTES_MAX (UINT64_C(4) << 20) /* Linux's default limit for a whole send buffer. */
 
 /* Reads the first line of a small file. Returns false if the file cannot be read. */
 static bool read_line(const char *root, const char *path, char *line, size_t size) {
@@ -214,6 +224,23 @@ void esk_machine_fit_allocator(uint64_t budget_bytes) {
     lower(&threshold, budget_bytes / BUDGET_PER_THRESHOLD);
     mallopt(M_MMAP_THRESHOLD,
             threshold > MMAP_THRESHOLD_BYTES ? (int)threshold : MMAP_THRESHOLD_BYTES);
+}
+
+void esk_machine_fit_large_work(const struct esk_hardware *machine, uint64_t budget_bytes,
+                                unsigned shard_count) {
+    /* Each shard adds threads that decompress, and the other workers are as many as eight more. */
+    uint64_t small_bytes = budget_bytes / 8 / (shard_count + 8);
+    uint64_t usable_bytes = machine->memory_bytes / 4 * 3;
+    esk_large_work_configure(&(struct esk_large_work_options){
+        .turns = (unsigned)ESK_MAX(budget_bytes / BUDGET_BYTES_PER_TURN, (uint64_t)1),
+        .small_bytes = ESK_MAX(small_bytes, SMALL_WORK_BYTES_MIN),
+        .batch_bytes_max = (ESK_MAX(usable_bytes, 2 * IDLE_BYTES) - IDLE_BYTES) / 2,
+    });
+}
+
+uint32_t esk_machine_unsent_bytes(uint64_t budget_bytes) {
+    uint64_t bytes = ESK_MAX(budget_bytes / BUDGET_PER_UNSENT_BYTE, UNSENT_BYTES_MIN);
+    return (uint32_t)ESK_MIN(bytes, UNSENT_BYTES_MAX);
 }
 
 unsigned esk_machine_shard_count(const struct esk_hardware *machine, uint64_t budget_bytes,

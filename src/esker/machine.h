@@ -39,4 +39,10 @@ bool esk_machine_has_journals_on_btrfs(const char *data_folder);
  * far faster in a short measurement than its limits allow. `root` is prefixed to /sys. */
 bool esk_machine_has_journals_on_cloud_volume(const char *root, const char *data_folder);
 
+/* Configures base/large_work.h. */
+void esk_machine_fit_large_work(const struct esk_hardware *machine, uint64_t budget_bytes,
+                                unsigned shard_count);
+/* Returns how many unsent bytes a client's socket may queue. They count against a container. */
+uint32_t esk_machine_unsent_bytes(uint64_t budget_bytes);
+
 #endif

@@ -142,6 +142,7 @@ static void resolve_resources(struct startup *startup) {
         startup->shard_count = ESK_MIN(count, SHARDS_MAX);
     }
     esk_machine_fit_allocator(startup->memory_bytes);
+    esk_machine_fit_large_work(&machine, startup->memory_bytes, startup->shard_count);
 }
 
 static enum esk_err make_platform(struct startup *startup, struct esk_error *error) {
@@ -538,6 +539,8 @@ static enum esk_err open_listeners(struct startup *startup, struct esk_error *er
     options.broker = startup->broker;
     options.log = startup->log;
     options.compute = esk_broker_compute_pool(esk_broker_shard(startup->broker, 0));
+    options.readers = esk_broker_file_readers(esk_broker_shard(startup->broker, 0));
+    options.unsent_bytes_max = esk_machine_unsent_bytes(startup->memory_bytes);
     options.is_in_cluster = startup->network != NULL;
     startup->server = esk_server_create(&options);
     startup->other_metrics =

@@ -4,6 +4,7 @@
 #include "model/codec.h"
 
 #include "base/assert.h"
+#include "base/large_work.h"
 #include "base/min_max.h"
 #include "model/codec_private.h"
 
@@ -225,9 +226,8 @@ static enum esk_err inflate_zstd(struct esk_slice input, size_t limit_bytes,
     return ESK_OK;
 }
 
-enum esk_err esk_inflate(enum esk_codec codec, struct esk_slice input, size_t limit_bytes,
-                         struct esk_buffer *output, struct esk_error *error) {
-    ESK_ASSERT(limit_bytes < SIZE_MAX / 4);
+static enum esk_err inflate_any(enum esk_codec codec, struct esk_slice input, size_t limit_bytes,
+                                struct esk_buffer *output, struct esk_error *error) {
     if (input.size == 0 && codec != ESK_CODEC_NONE) {
         return damaged(codec, "empty", error);
     }
@@ -259,6 +259,18 @@ enum esk_err esk_inflate(enum esk_codec codec, struct esk_slice input, size_t li
         output->size = start;
     }
     return err;
+}
+
+enum esk_err esk_inflate(enum esk_codec codec, struct esk_slice input, size_t limit_bytes,
+                         struct esk_buffer *output, struct esk_error *error) {
+    ESK_ASSERT(limit_bytes < SIZE_MAX / 4);
+    size_t allowance = esk_large_work_allowance();
+    if (allowance < limit_bytes && input.size < allowance &&
+        inflate_any(codec, input, allowance, output, NULL) == ESK_OK) {
+        return ESK_OK;
+    }
+    esk_large_work_begin(limit_bytes);
+    return inflate_any(codec, input, limit_bytes, output, error);
 }
 
 const char *esk_codec_name(enum esk_codec codec) {

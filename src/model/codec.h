@@ -17,8 +17,8 @@ enum esk_codec {
 
 /* Decompresses `input` and appends the result to `output`. The output and working memory together
  * are bounded by limit_bytes, plus the codec's own state (at most 9 MiB, for LZ4 with 4 MiB
- * blocks). Blocks the thread while it computes. After an error the buffer's size is unchanged. The
- * errors are:
+ * blocks). Blocks the thread while it computes, and until a large result has its turn
+ * (base/large_work.h). After an error the buffer's size is unchanged. The errors are:
  * - ESK_ERR_CORRUPT if the input is damaged, truncated or in another format.
  * - ESK_ERR_TOO_LARGE if the result exceeds limit_bytes.
  * - ESK_ERR_UNSUPPORTED if the codec is unknown. */

@@ -7,11 +7,12 @@
 #include "base/list.h"
 #include "model/aborted.h"
 #include "model/entry.h"
-#include "platform/executor.h"
+#include "platform/read_memory.h"
 
 struct esk_block;
 struct esk_partition;
 struct esk_log_shard;
+struct esk_segment;
 
 /* Limits how much one event loop copies from files in an iteration. A log shard has a queue, and a
  * loop without a log needs its own to read for its connections. */
@@ -30,6 +31,13 @@ struct esk_read_part {
     struct esk_block *block; /* A reference that the reader must release. */
     uint32_t position;
     uint32_t size;
+};
+
+/* Where the bytes of a block are in a segment file. */
+struct esk_read_origin {
+    const struct esk_block *block;
+    struct esk_segment *segment; /* A reference. */
+    uint64_t position;           /* Of the block's first byte, among the segment's batch bytes. */
 };
 
 /* A read ends early at this many parts, and the caller must read again. */
@@ -59,6 +67,18 @@ struct esk_read {
     /* The queue of the loop that does large copies from the page cache, so that the data is in the
      * cache of the CPU that sends it. NULL means the partition's shard. */
     struct esk_read_queue *reader;
+    /* The memory of the blocks that are read from files. A read that is refused memory ends with
+     * the batches that it has, and waits for memory if it has none. Batches that are in memory
+     * already are only referenced, and a caller that keeps them must reserve their size. */
+    struct esk_reservation memory;
+    /* The read uses the consumers' pools, and esk_read_release leaves `memory` to the caller. */
+    bool is_for_consumer;
+    /* ESK_OPTIONAL if the caller has batches of earlier reads, and needs none of this read. */
+    enum esk_urgency first_need;
+    /* The read ends without batches instead of waiting for memory; memory.wanted_bytes shows it. */
+    bool never_waits;
+    bool lists_origins;
+    bool is_repeated; /* The batches were read before, and do not count as consumed again. */
     /* Called once in the reader's loop. If that is the partition's loop, the call may happen inside
      * esk_partition_read. */
     void (*done)(struct esk_read *read, enum esk_err err);
@@ -72,6 +92,9 @@ struct esk_read {
     uint64_t next_offset;
     uint64_t start_offset;
     uint64_t high_watermark;
+    bool is_backlog; /* The read needed tiered storage, or a file far from its end. */
+    struct esk_buffer
+        origins; /* With lists_origins, a struct esk_read_origin for each file read. */
     struct esk_error error;
     /* The remaining members are internal. */
     bool away; /* The read is running in the reader's loop, on another shard. */
@@ -95,7 +118,7 @@ void esk_partition_read(struct esk_partition *partition, struct esk_read *read);
 /* Ends the read's wait for records, in the partition's loop. A read that is still running will not
  * begin to wait. */
 void esk_partition_read_cancel(struct esk_read *read);
-/* Releases the read's parts and their array. Any thread may call it. */
+/* Releases the read's parts, their array and their memory. Any thread may call it. */
 void esk_read_release(struct esk_read *read);
 
 #endif

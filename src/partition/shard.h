@@ -21,7 +21,9 @@ struct esk_log_shard_options {
     struct esk_loop *loop;
     /* Threads for reads that miss the page cache, shared by all shards. */
     struct esk_executor *helpers;
-    const struct esk_storage *storage;  /* Shared by all shards. */
+    const struct esk_storage *storage; /* Shared by all shards. */
+    /* Shared by all shards; NULL for no limit. */
+    struct esk_read_memory *read_memory;
     uint32_t node;                      /* This broker's node id in Raft configurations. */
     struct esk_journal_options journal; /* The shard fills in loop, failed, room and context. */
     /* The most bytes in all memory tails of this shard. Beyond it, submits wait for tail
@@ -210,6 +212,9 @@ struct esk_log_shard_metrics {
     struct esk_counter compaction_records;
     struct esk_counter compaction_io_bytes;
     struct esk_counter compaction_backlog_bytes;
+    /* The Raft group that compaction last skipped because the machine has too little memory, or 0.
+     */
+    struct esk_counter uncompactable_group;
     struct esk_counter throttled_batches;
     struct esk_counter scrub_passes;
     struct esk_counter scrub_bytes;

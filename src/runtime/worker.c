@@ -8,6 +8,7 @@
  * queue. The fallback runs one of the worker's mails at a time, so that several such workers share
  * it fairly. This cannot deadlock, because no mail on a worker waits for another worker. */
 #include "base/assert.h"
+#include "base/large_work.h"
 #include "base/list.h"
 #include "base/memory.h"
 #include "runtime/runtime_private.h"
@@ -133,8 +134,10 @@ static void run_on_fallback(struct esk_mail *fallback_mail) {
 static void *serve(void *context) {
     struct worker *worker = context;
     eski_current_executor = &worker->executor;
+    esk_large_work_enlist();
     for (struct esk_mail *mail; (mail = take_mail(worker));) {
         mail->run(mail);
+        esk_large_work_end();
     }
     return NULL;
 }

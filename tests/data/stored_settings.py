@@ -3,9 +3,9 @@
 
 settings.tar.xz holds `single`, the data directory of a killed broker with schema aliases, quotas
 that are not enforced, `seal_expired`, offsets from transactions, mirrors with exclusions and a file
-of segment summaries. From v6 on, it also has batches above 16 MiB, a history of compaction, defaults
-from --topic-default and commits for __consumer_offsets. settings.json holds its `answers` before
-the kill.
+of segment summaries. From v6 on, it also has batches above 16 MiB, a history of compaction,
+defaults from --topic-default and commits for __consumer_offsets. settings.json holds its `answers`
+before the kill.
 """
 import pathlib
 

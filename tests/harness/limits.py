@@ -9,11 +9,19 @@ from typing import Any
 CONNECTIONS = 16
 
 
-def refusals(client: Any, limit: str) -> int:
-    found = re.search(rf'^esker_limit_refusals_total{{limit="{limit}"}} (\d+)$',
+def series(client: Any, name: str, limit: str) -> int:
+    found = re.search(rf'^esker_limit_{name}{{limit="{limit}"}} (\d+)$',
                       client.get("/metrics").body.decode(), re.MULTILINE)
     assert found, limit
     return int(found[1])
+
+
+def refusals(client: Any, limit: str) -> int:
+    return series(client, "refusals_total", limit)
+
+
+def used(client: Any, limit: str) -> int:
+    return series(client, "used", limit)
 
 
 def assert_reported(broker: Any, limit: str, client: Any = None) -> None:

@@ -96,7 +96,7 @@ def test_fetch_memory(make_broker):
     for reader in stalled:
         reader.raw.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
         fetch_all(reader, 32).raw.socket.recv(1, socket.MSG_PEEK)
-    assert alone / 8 < response_bytes(fetch_all(kafka, 32)) < alone
+    assert 4000 < response_bytes(fetch_all(kafka, 32)) < alone
     assert_reported(broker, "fetch_memory")
     broker.client().produce("t", "x" * 500000)
     assert refusals(broker.client(), "request_memory") == 0

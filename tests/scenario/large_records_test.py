@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Records of up to 64 MiB. The log model (log_model/large.py) reads them on every path."""
 import json
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -10,6 +11,7 @@ from harness.es01 import Es01Client
 from harness.kafka_errors import Errors
 from harness.large_records import LARGE, MIB, TOPIC, send, serves, text, total, write
 from harness.limits import refusals
+from harness.raw import RawConnection
 from harness.recovery import restored
 from harness.waiting import until
 
@@ -57,21 +59,16 @@ def test_readers_of_a_large_batch_take_turns(make_broker):
     broker = with_topic(make_broker(*LARGE))
     write(broker, text(17))
     client = broker.restart(*SMALL).client()
-    stalled = [broker.kafka(), broker.kafka()]
-    for kafka in stalled:
-        kafka.send("Fetch", 12, Topics=[{"Topic": "jobs", "Partitions": [
-            {"Partition": 0, "PartitionMaxBytes": MIB}]}])
-        kafka.raw.socket.recv(1)
-
-    def waits():
-        before = refusals(client, "fetch_memory")
-        until(lambda: serves(broker, text(17)))
-        return refusals(client, "fetch_memory") > before
-
-    assert waits()
-    for kafka in stalled:
-        kafka.close()
-    until(lambda: not waits())
+    stalled = RawConnection(client.address)
+    stalled.send(b"GET /topics/jobs/records/0/0/value HTTP/1.1\r\nHost: esker\r\n\r\n")
+    stalled.socket.recv(1)
+    assert refusals(client, "fetch_memory") == 0
+    with ThreadPoolExecutor() as pool:
+        waiting = pool.submit(serves, broker, text(17))
+        until(lambda: refusals(client, "fetch_memory") > 0)
+        assert not waiting.done()
+        stalled.close()
+        assert waiting.result()
 
 
 def test_only_a_produce_may_have_a_body_above_15_mib(make_broker):

@@ -137,6 +137,7 @@ static enum esk_err fetch_page(struct audit *audit) {
     audit->end = item.stable_offset;
     audit->is_stable = item.stable_offset == item.high_watermark;
     esk_fetch_item_release(&item);
+    esk_reservation_release(&own.fetch.memory);
     return err == ESK_ERR_OUT_OF_RANGE ? ESK_OK : err;
 }
 

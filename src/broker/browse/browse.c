@@ -2,11 +2,10 @@
 /* Merges a topic's partitions for a browse. The partition cursors form a heap. The top cursor
  * supplies its next match, or its partition is read if it has no match. Only one read is in flight
  * at a time, and the job is used by one thread at a time: the loop that started it, or the helper
- * thread that filters the read. Unless memory is short, a call ends only after a read that made
- * progress. */
+ * thread that filters the read. A call ends only after a read that made progress, or with records
+ * when memory is short. */
 #include "broker/access/quotas.h"
 #include "broker/browse/partition_cursor_private.h"
-#include "broker/consume/inflate.h"
 #include "broker/core/broker_private.h"
 #include "broker/metadata/replica_set.h"
 #include "broker/offsets/queries.h"
@@ -40,6 +39,7 @@ struct job {
     uint64_t held_bytes;  /* The total size of all cached matches. */
     uint64_t work_bytes;
     uint64_t given_bytes;
+    bool is_short;      /* Of read memory. The call then ends with its first records. */
     bool made_progress; /* The last read reduced the number of unread offsets. */
     enum esk_err err;   /* The result of filtering the last read. */
 };
@@ -79,6 +79,9 @@ static void finish_browse(struct job *job, enum esk_err err) {
     } else {
         browse->records.size = job->size_at_first;
     }
+    esk_reservation_correct(&browse->memory, esk_response_pool(job->consume.is_backlog),
+                            browse->record_count > 0 ? browse->records.size : 0);
+    esk_reservation_trim(&browse->memory);
     eski_operation_end(job->home);
     free(job->ends.items);
     free(job->times.items);
@@ -149,11 +152,21 @@ static void emit_matches(struct job *job) {
 static void read_or_finish(struct esk_mail *mail) {
     struct job *job = ESK_CONTAINER(mail, struct job, mail);
     bool is_work_spent = job->made_progress && job->work_bytes >= WORK_BYTES_MAX;
-    if (job->err || !wants_more(job) || is_work_spent) {
+    if (job->err || !wants_more(job) || is_work_spent ||
+        (job->is_short && job->browse->record_count > 0)) {
         finish_browse(job, job->err);
         return;
     }
+    if (job->is_short) { /* Drop the cached matches, so that the next read may wait for memory. */
+        for (uint32_t i = 0; i < job->cursor_count; i++) {
+            eski_partition_cursor_clear(&job->cursors[i]);
+        }
+        job->held_bytes = 0;
+        job->is_short = job->browse->memory.is_shrunk = false;
+        esk_reservation_release(&job->browse->memory);
+    }
     eski_partition_cursor_plan_read(job->heap[0], &job->consume);
+    job->consume.never_waits = esk_reservation_is_held(&job->browse->memory);
     esk_broker_consume(job->home, &job->consume);
 }
 
@@ -167,7 +180,9 @@ static void filter_and_emit(struct esk_mail *mail) {
     job->err = eski_partition_cursor_filter(cursor, browse, &job->consume,
                                             browse->records_max - browse->record_count,
                                             &job->work_bytes, &browse->error);
-    esk_consume_fini(&job->consume);
+    job->is_short =
+        !esk_consume_end_into(&job->consume, &browse->memory,
+                              browse->records.size + job->held_bytes + cursor->match_bytes);
     job->made_progress = eski_partition_cursor_unread(cursor) < unread;
     job->held_bytes += cursor->match_bytes;
     emit_matches(job);
@@ -186,33 +201,25 @@ static void consumed(struct esk_consume *consume, enum esk_err err) {
         eski_post(job->home, &job->mail, read_or_finish);
         return;
     }
+    if (err == ESK_ERR_AGAIN) {
+        job->is_short = true;
+        read_or_finish(&job->mail);
+        return;
+    }
     if (err) {
         job->browse->error = consume->error;
         finish_browse(job, err);
         return;
     }
-    if (job->browse->prepare != NULL && esk_consume_is_compressed(consume)) {
-        esk_broker_inflate(job->home, consume);
-        return;
-    }
-    uint64_t bytes = esk_consume_bytes(consume);
-    if (job->browse->reserve && !job->browse->reserve(job->browse, bytes)) {
-        esk_consume_fini(consume);
-        finish_browse(job, ESK_OK);
-        return;
-    }
     if (job->browse->prepare != NULL) {
         job->browse->prepare(job->browse, consume);
     }
-    job->work_bytes += READ_WORK_BYTES + bytes;
-    job->browse->scanned_bytes += bytes;
+    job->work_bytes += READ_WORK_BYTES + consume->stored_bytes + consume->inflated_bytes;
+    job->browse->scanned_bytes += consume->stored_bytes;
     job->mail.run = filter_and_emit;
-    const uint64_t client_id = esk_caller_client_id(job->browse->caller);
-    if (job->browse->prepare != NULL) {
-        esk_compute_pool_post(job->home->broker->compute, ESK_WORK_SCHEMAS, client_id, &job->mail);
-    } else {
-        esk_broker_post_inflation(job->home, client_id, &job->mail);
-    }
+    esk_compute_pool_post(job->home->broker->compute,
+                          job->browse->prepare != NULL ? ESK_WORK_SCHEMAS : ESK_WORK_RECORDS,
+                          esk_caller_client_id(job->browse->caller), &job->mail);
 }
 
 static void merge(struct job *job) {
@@ -425,8 +432,12 @@ void esk_broker_browse(struct esk_broker_shard *shard, struct esk_browse *browse
     job->browse = browse;
     job->topic_stats =
         (struct esk_topic_stats){.topic = browse->topic, .spans_cluster = true, .done = counted};
-    job->consume = (struct esk_consume){
-        .topic = browse->topic, .shows_uncommitted = browse->shows_uncommitted, .done = consumed};
+    job->consume = (struct esk_consume){.topic = browse->topic,
+                                        .shows_uncommitted = browse->shows_uncommitted,
+                                        .is_response = true,
+                                        .response_copies = 1,
+                                        .done = consumed};
+    browse->memory = (struct esk_reservation){0};
     job->size_at_first = browse->records.size;
     browse->record_count = 0;
     browse->scanned_bytes = 0;

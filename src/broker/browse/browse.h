@@ -15,7 +15,6 @@
  * kept from that read, and the matches kept from earlier reads. Each may be exceeded by one record
  * or batch. */
 #define ESK_BROWSE_PART_BYTES (1u << 20)
-#define ESK_BROWSE_BYTES (UINT64_C(4) * ESK_BROWSE_PART_BYTES)
 
 struct esk_browse {
     struct esk_slice topic;
@@ -46,10 +45,6 @@ struct esk_browse {
                     uint64_t *work_bytes);
     bool is_selective;    /* `accepts` may refuse records. */
     uint32_t records_max; /* The most records to return; at least 1. */
-    /* Reserves memory for rendering a read of `read_bytes`; called in the loop. If it returns
-     * false, the browse succeeds with the records found so far, possibly without progress. NULL if
-     * the protocol server reserved memory in advance. */
-    bool (*reserve)(struct esk_browse *browse, uint64_t read_bytes);
     /* Appends the protocol's encoding of the walk's current record to `out`. Runs on a helper
      * thread, also for records that end up not being returned. */
     void (*render)(const struct esk_browse *browse, const struct esk_consume_walk *walk,
@@ -59,7 +54,8 @@ struct esk_browse {
     void (*done)(struct esk_browse *browse, enum esk_err err);
 
     /* Output. The caller owns the buffers, and an error leaves them unchanged. */
-    struct esk_buffer records; /* The rendered records are appended here. */
+    struct esk_buffer records;     /* The rendered records are appended here. */
+    struct esk_reservation memory; /* That of `records`. The caller releases it, also on errors. */
     /* Overwritten with the URL-safe next cursor; `cursor` may point into it. */
     struct esk_buffer next;
     struct esk_buffer unavailable; /* Overwritten with the skipped partitions, as uint32_t. */

@@ -195,7 +195,7 @@ enum esk_err eski_partition_cursor_filter(struct eski_partition_cursor *cursor,
                             .from = cursor->is_backward ? cursor->high - span : cursor->low};
     esk_consume_walk_begin(&filter.walk, consume);
     enum esk_err err = walk_through(cursor, &filter, error);
-    *work_bytes += filter.work_bytes + filter.walk.inflated.size;
+    *work_bytes += filter.work_bytes;
     esk_consume_walk_end(&filter.walk);
     esk_buffer_fini(&filter.scratch);
     if (err) {

@@ -5,20 +5,31 @@
  * A reader whose offset is beyond the log end is moved back to the end. On a stale replica that
  * would deliver records twice, so only a leader confirmed by a read barrier (Raft thesis, 6.4) may
  * do it. The requesting shard receives the new offset before any waiting starts, so that a retry at
- * the next leader skips no records. */
+ * the next leader skips no records.
+ *
+ * A consume that is refused memory (platform/read_memory.h) drops its batches, waits, and reads
+ * again. A leader on another node is told the *allowance*, which is the memory reserved for its
+ * response. It sends no more, and says what it would have needed. An attempt with a reservation
+ * never waits for records. If it finds none, the next attempt waits without a reservation. */
 #include "broker/consume/consume.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "broker/access/quotas.h"
+#include "broker/consume/response_private.h"
 #include "broker/consume/slice_cache.h"
 #include "broker/core/broker_private.h"
 #include "broker/rpc/rpc.h"
 #include "model/offset_range.h"
+#include "observe/limits.h"
 #include "partition/log_version.h"
 #include "partition/replicas.h"
 #include "partition/span.h"
 
 #include <stdlib.h>
+
+/* Clients limit a batch to about this size by default. A read may exceed its limit by one batch. */
+#define USUAL_BATCH_BYTES (UINT64_C(1) << 20)
 
 struct job {
     struct esk_rpc rpc;
@@ -31,7 +42,18 @@ struct job {
     uint64_t until_ns;
     bool is_cancelled;
     bool is_moved; /* Output: the offset was beyond the log end, so the read did not wait. */
+    enum { READING, PREPARING, AWAITING_MEMORY } phase;
+    /* For a read on another node: */
+    bool is_forwarded;
+    bool polls;         /* The next attempt reserves nothing, and may wait for records. */
+    bool skips_wait;    /* This attempt does not wait for records, although time is left. */
+    uint64_t allowance; /* 0 if the requesting node sets none. */
+    bool accepts_less;  /* The leader may leave out the last batches to keep the allowance. */
+    /* Output, if the leader sent nothing because of the allowance: the size of all batches, and of
+     * the first. */
+    uint64_t unsent_bytes, first_batch_bytes;
     struct esk_read read;
+    struct eski_response response;
     struct esk_read_barrier read_barrier;
     struct esk_slicing slicing;
     struct esk_mail slicing_mail;
@@ -49,7 +71,54 @@ static void begin_try(struct job *job, struct esk_loop *loop) {
     job->read.done = NULL;
     job->read.error.code = ESK_OK;
     job->read.wait_ms = (uint32_t)((left_ns + ESK_NS_PER_MS - 1) / ESK_NS_PER_MS);
-    job->is_moved = false;
+    job->is_moved = job->is_forwarded = job->skips_wait = false;
+    job->unsent_bytes = 0;
+}
+
+/* Reserves memory for the response of another node, if that needs no wait. */
+static void reserve_allowance(struct job *job) {
+    struct esk_reservation *memory = &job->read.memory;
+    const enum esk_read_pool pool = ESK_POOL_FORWARDED_READS;
+    if (memory->used[pool] == 0 && memory->credit_bytes > 0) {
+        (void)esk_reserve(memory, pool, ESK_MIN(memory->credit_bytes, ESK_BATCH_ENTRY_BYTES_MAX),
+                          ESK_ESSENTIAL);
+    } else if (memory->used[pool] == 0 && !job->polls) {
+        (void)esk_reserve(memory, pool, job->read.bytes_max + USUAL_BATCH_BYTES, ESK_OPTIONAL);
+        memory->is_shrunk = memory->is_contended = false;
+    }
+    job->allowance = ESK_MAX(memory->used[pool], ESK_UNRESERVED_BYTES);
+    job->skips_wait = memory->used[pool] > 0 && job->read.wait_ms > 0;
+    job->read.wait_ms = job->skips_wait ? 0 : job->read.wait_ms;
+    if (job->accepts_less) {
+        job->read.bytes_max = ESK_MIN(job->read.bytes_max, job->allowance);
+    }
+}
+
+/* Drops the batches beyond the allowance, on the leader. */
+static void keep_allowance(struct job *job) {
+    struct esk_read *read = &job->read;
+    uint64_t total = 0, kept = 0;
+    for (uint32_t i = 0; i < read->part_count; i++) {
+        total += read->parts[i].size;
+    }
+    if (job->allowance == 0 || total <= job->allowance) {
+        return;
+    }
+    bool has_room = job->accepts_less;
+    for (struct esk_read_part *part = read->parts; part < read->parts + read->part_count; part++) {
+        struct esk_batch_header header;
+        uint32_t size = 0;
+        for (; size < part->size && (has_room || job->first_batch_bytes == 0);
+             size += has_room ? header.size_bytes : 0) {
+            ESK_ASSERT(esk_batch_parse_stored(part->block->data + part->position + size,
+                                              part->size - size, &header) == NULL);
+            job->first_batch_bytes += job->first_batch_bytes == 0 ? header.size_bytes : 0;
+            has_room &= kept + size + header.size_bytes <= job->allowance;
+        }
+        part->size = size;
+        kept += size;
+    }
+    job->unsent_bytes = kept == 0 ? total : 0;
 }
 
 /* --- RPC encoding --- */
@@ -58,17 +127,29 @@ static void serde_read(struct esk_serde *serde, struct esk_rpc *rpc) {
     struct job *job = job_of(rpc);
     if (job->home != NULL) {
         begin_try(job, job->home->loop);
+        job->is_forwarded = true;
+        if (esk_broker_has_level(job->home->broker, ESK_LEVEL_READ_ALLOWANCES)) {
+            reserve_allowance(job);
+        }
     }
     ESK_SERDE(serde, job->read.offset);
     ESK_SERDE(serde, job->read.bytes_max);
     ESK_SERDE(serde, job->read.records_max);
     ESK_SERDE(serde, job->read.wait_ms);
     ESK_SERDE(serde, job->read.committed_only);
+    if (esk_serde_is_decoding(serde) ? esk_reader_left(&serde->in) > 0 : job->allowance > 0) {
+        ESK_SERDE(serde, job->allowance);
+        ESK_SERDE(serde, job->accepts_less);
+    }
 }
 
 static void serde_batches(struct esk_serde *serde, struct esk_rpc *rpc) {
-    struct esk_read *read = &job_of(rpc)->read;
-    ESK_SERDE(serde, job_of(rpc)->is_moved);
+    struct job *job = job_of(rpc);
+    struct esk_read *read = &job->read;
+    if (!esk_serde_is_decoding(serde)) {
+        keep_allowance(job);
+    }
+    ESK_SERDE(serde, job->is_moved);
     ESK_SERDE(serde, read->offset);
     ESK_SERDE(serde, read->next_offset);
     ESK_SERDE(serde, read->start_offset);
@@ -90,10 +171,15 @@ static void serde_batches(struct esk_serde *serde, struct esk_rpc *rpc) {
         const struct esk_read_part *part = &read->parts[i];
         esk_serde_fixed(serde, part->block->data + part->position, part->size);
     }
+    if (job->allowance > 0) {
+        ESK_SERDE(serde, job->unsent_bytes);
+        ESK_SERDE(serde, job->first_batch_bytes);
+    }
 }
 
 static void release_batches(struct esk_rpc *rpc) {
     esk_read_release(&job_of(rpc)->read);
+    esk_reservation_release(&job_of(rpc)->read.memory);
 }
 
 /* --- On the partition's leader: serving a read --- */
@@ -156,6 +242,9 @@ static void on_read_barrier(struct esk_read_barrier *read_barrier, enum esk_err 
 
 static void serve_read(struct esk_rpc *rpc, struct esk_partition *partition) {
     struct job *job = job_of(rpc);
+    job->read.is_for_consumer = true;
+    job->read.memory.memory = rpc->server->broker->read_memory;
+    memset(job->read.memory.used, 0, sizeof job->read.memory.used);
     if (job->home != NULL) {
         begin_try(job, rpc->server->loop);
     }
@@ -193,14 +282,100 @@ const struct esk_rpc_kind esk_consume_rpc = {
 
 /* --- In the requesting shard: sending the read and receiving its result --- */
 
+static void finish(struct job *job, enum esk_err err) {
+    struct esk_consume *consume = job->consume;
+    if (job->read.memory.is_contended) {
+        esk_limit_refuse(ESK_LIMIT_FETCH_MEMORY);
+    }
+    esk_reservation_merge(&consume->memory, &job->read.memory);
+    esk_reservation_trim(&consume->memory);
+    if (consume->part_count == 0) {
+        esk_consume_fini(consume);
+    }
+    consume->internal = NULL;
+    eski_operation_end(job->home);
+    free(job);
+    consume->done(consume, err);
+}
+
+static void send_again(struct job *job) {
+    uint64_t least_ns = esk_loop_now_ns(job->home->loop) + ESK_RPC_TIMEOUT_MS * ESK_NS_PER_MS;
+    job->rpc.deadline_ns = ESK_MAX(job->rpc.deadline_ns, least_ns);
+    job->phase = READING;
+    esk_rpc_send(job->home, &job->rpc);
+}
+
+static void on_memory(struct esk_mail *mail) {
+    struct job *job = ESK_CONTAINER(mail, struct job, read.memory.mail);
+    if (job->is_cancelled) {
+        finish(job, ESK_OK);
+    } else {
+        send_again(job);
+    }
+}
+
+/* Continues a consume that has no batches, because its essential memory was refused. */
+static void await_memory(struct job *job) {
+    struct esk_consume *consume = job->consume;
+    esk_consume_fini(consume);
+    consume->offset = ESK_MAX(job->offset, consume->start_offset);
+    if (job->is_cancelled) {
+        finish(job, ESK_OK);
+    } else if (consume->never_waits) {
+        finish(job, ESK_ERR_AGAIN);
+    } else {
+        esk_limit_refuse(ESK_LIMIT_FETCH_MEMORY);
+        job->phase = AWAITING_MEMORY;
+        job->accepts_less = true;
+        esk_reservation_wait(&job->read.memory, &job->home->loop->executor, on_memory);
+    }
+}
+
+static void on_prepared(struct eski_response *response, enum esk_err err) {
+    struct job *job = ESK_CONTAINER(response, struct job, response);
+    if (err == ESK_ERR_AGAIN) {
+        await_memory(job);
+    } else {
+        finish(job, err);
+    }
+}
+
+/* Reserves what the leader would have sent, or else as little as makes progress. */
+static void raise_allowance(struct job *job) {
+    struct esk_reservation *memory = &job->read.memory;
+    const enum esk_read_pool pool = ESK_POOL_FORWARDED_READS;
+    uint64_t least = ESK_MAX(job->first_batch_bytes, ESK_MIN(job->unsent_bytes, USUAL_BATCH_BYTES));
+    bool is_probe = job->consume->never_waits && job->consume->bytes_max == 1;
+    memory->used[pool] = 0;
+    job->accepts_less = true;
+    if (!job->is_cancelled && !is_probe &&
+        (esk_reserve(memory, pool, job->unsent_bytes, ESK_OPTIONAL) ||
+         esk_reserve(memory, pool, least, ESK_ESSENTIAL))) {
+        send_again(job);
+    } else {
+        await_memory(job);
+    }
+}
+
+/* Returns true if an attempt without batches is followed by one that waits for records. */
+static bool begins_poll(struct job *job) {
+    if (job->is_cancelled || !(job->is_moved || (job->skips_wait && job->read.part_count == 0 &&
+                                                 job->unsent_bytes == 0))) {
+        return false;
+    }
+    job->offset = job->is_moved ? job->read.high_watermark : job->offset;
+    job->polls = true;
+    esk_read_release(&job->read);
+    esk_reservation_release(&job->read.memory);
+    send_again(job);
+    return true;
+}
+
 static void read_back(struct esk_rpc *rpc, enum esk_err err) {
     struct job *job = job_of(rpc);
     struct esk_consume *consume = job->consume;
     struct esk_read *read = &job->read;
-    if (err == ESK_OK && job->is_moved && !job->is_cancelled) {
-        job->offset = read->high_watermark;
-        esk_read_release(read);
-        esk_rpc_send(job->home, rpc);
+    if (err == ESK_OK && begins_poll(job)) {
         return;
     }
     if (err != ESK_OK) {
@@ -209,7 +384,8 @@ static void read_back(struct esk_rpc *rpc, enum esk_err err) {
     }
     /* Report a cancelled read that no leader served as an empty, successful read. */
     if (err == ESK_ERR_UNAVAILABLE && job->is_cancelled) {
-        *read = (struct esk_read){.offset = job->offset, .high_watermark = job->offset};
+        read->offset = read->next_offset = read->high_watermark = job->offset;
+        read->start_offset = 0;
         err = ESK_OK;
     }
     /* A log may end in a gap, a transaction marker or aborted records; move the reader past
@@ -218,11 +394,28 @@ static void read_back(struct esk_rpc *rpc, enum esk_err err) {
     consume->offset = is_past_gap ? read->next_offset : read->offset;
     consume->start_offset = read->start_offset;
     consume->high_watermark = read->high_watermark;
+    consume->is_backlog =
+        job->is_forwarded ? read->next_offset < read->high_watermark : read->is_backlog;
     consume->parts = read->parts;
     consume->part_count = read->part_count;
-    consume->internal = NULL;
-    free(job);
-    consume->done(consume, err);
+    consume->stored_bytes = esk_consume_bytes(consume);
+    read->parts = NULL;
+    read->part_count = 0;
+    job->offset = job->is_forwarded ? job->offset : read->offset;
+    job->phase = PREPARING;
+    if (err != ESK_OK) {
+        finish(job, err);
+    } else if (job->unsent_bytes > 0) {
+        raise_allowance(job);
+    } else if (read->memory.wanted_bytes > 0 && consume->part_count == 0) {
+        await_memory(job);
+    } else {
+        job->response = (struct eski_response){
+            job->home, consume, &read->memory,
+            job->is_forwarded ? ESK_POOL_FORWARDED_READS : esk_read_pool(consume->is_backlog),
+            .done = on_prepared};
+        eski_response_prepare(&job->response);
+    }
 }
 
 static void send_read(struct job *job, uint64_t group_id) {
@@ -232,6 +425,12 @@ static void send_read(struct job *job, uint64_t group_id) {
     job->read.bytes_max = consume->bytes_max;
     job->read.records_max = consume->records_max;
     job->read.committed_only = !consume->shows_uncommitted;
+    job->read.never_waits = consume->never_waits;
+    job->read.is_for_consumer = true;
+    job->read.memory = (struct esk_reservation){.memory = job->home->broker->read_memory,
+                                                .reserves_all = consume->reserves_all,
+                                                .credit_bytes = consume->credit_bytes};
+    job->polls = consume->bytes_max == 1;
     job->read.reader = job->home->owned != NULL ? esk_log_shard_read_queue(job->home->owned->log)
                                                 : &job->home->reads;
     if (consume->wait_ms > 0) {
@@ -247,10 +446,7 @@ static void send_read(struct job *job, uint64_t group_id) {
 
 static void refuse(struct esk_mail *mail) {
     struct job *job = ESK_CONTAINER(mail, struct job, refusal);
-    struct esk_consume *consume = job->consume;
-    eski_operation_end(job->home);
-    free(job);
-    consume->done(consume, consume->error.code);
+    finish(job, job->consume->error.code);
 }
 
 void esk_broker_consume(struct esk_broker_shard *shard, struct esk_consume *consume) {
@@ -260,6 +456,9 @@ void esk_broker_consume(struct esk_broker_shard *shard, struct esk_consume *cons
     consume->internal = NULL;
     consume->parts = NULL;
     consume->part_count = 0;
+    consume->memory = (struct esk_reservation){0};
+    consume->inflated_bytes = 0;
+    eski_operation_begin(shard);
     const struct esk_topic *topic = eski_serving_topic(shard, consume->topic);
     if (topic == NULL) {
         eski_unknown_topic(consume->topic, &consume->error);
@@ -271,7 +470,6 @@ void esk_broker_consume(struct esk_broker_shard *shard, struct esk_consume *cons
         send_read(job, esk_partition_group(&topic->groups, consume->partition));
         return;
     }
-    eski_operation_begin(shard);
     eski_post(shard, &job->refusal, refuse);
 }
 
@@ -280,7 +478,11 @@ void esk_broker_consume_cancel(struct esk_broker_shard *shard, struct esk_consum
     if (job != NULL) {
         ESK_ASSERT(job->home == shard);
         job->is_cancelled = true;
-        esk_rpc_expedite(&job->rpc);
+        if (job->phase == READING) {
+            esk_rpc_expedite(&job->rpc);
+        } else if (job->phase == AWAITING_MEMORY) {
+            esk_reservation_expedite(&job->read.memory);
+        }
     }
 }
 
@@ -291,4 +493,18 @@ void esk_consume_fini(struct esk_consume *consume) {
     free(consume->parts);
     consume->parts = NULL;
     consume->part_count = 0;
+    esk_reservation_release(&consume->memory);
+}
+
+bool esk_consume_end_into(struct esk_consume *consume, struct esk_reservation *output,
+                          uint64_t total_bytes) {
+    const enum esk_read_pool pool = esk_response_pool(consume->is_backlog);
+    esk_reservation_merge(output, &consume->memory);
+    esk_consume_fini(consume);
+    output->used[ESK_POOL_BACKLOG_RESPONSES] = output->used[ESK_POOL_LOG_END_RESPONSES] = 0;
+    if (!esk_reserve(output, pool, total_bytes, ESK_OPTIONAL)) {
+        esk_reservation_correct(output, pool, total_bytes);
+    }
+    esk_reservation_release_transient(output);
+    return !output->is_shrunk;
 }

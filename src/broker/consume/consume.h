@@ -27,13 +27,28 @@ struct esk_consume {
     /* The caller whose quota is checked; NULL for no check. The protocol server charges the records
      * that it sends (quotas.h). */
     const struct esk_caller *caller;
+    /* Set this if the parts will be held during a wait, for example for the client. They are then
+     * uncompressed, and may be a copy without checksums and producer ids that is fit only for a
+     * walk. Otherwise they are as stored, and their memory is transient (read_memory.h). */
+    bool is_response;
+    uint8_t response_copies; /* Memory is reserved for this many copies of the records too. */
+    bool reserves_all;       /* See struct esk_reservation. */
+    /* A caller that holds read memory must not wait for more. It sets never_waits, and then gets
+     * ESK_ERR_AGAIN with memory.wanted_bytes instead. credit_bytes is that of its own reservation.
+     */
+    bool never_waits;
+    uint64_t credit_bytes;
     void (*done)(struct esk_consume *consume, enum esk_err err);
     /* Output on ESK_OK: verified batches in offset order, possibly compressed. A batch that is far
      * larger than the limits may be reduced to a slice (slice_cache.h). The first batch contains
      * the first record at or after the effective offset. The batches suffice for records_max and
-     * bytes_max unless the log ends first. Released by esk_consume_fini. */
+     * bytes_max unless the log ends first or memory is short. Released by esk_consume_fini. */
     struct esk_read_part *parts;
     uint32_t part_count;
+    struct esk_reservation memory; /* Of the parts. Released by esk_consume_fini. */
+    bool is_backlog;               /* Selects the pools of `memory`. */
+    uint64_t stored_bytes;         /* The size of the batches as they were read. */
+    uint64_t inflated_bytes;       /* How much was decompressed for a response. */
     uint64_t start_offset; /* The log start offset; a read from a lower offset starts here. */
     uint64_t high_watermark;
     uint64_t topic_id; /* Differs once the topic has been deleted and created again. */
@@ -46,6 +61,11 @@ void esk_broker_consume(struct esk_broker_shard *shard, struct esk_consume *cons
  * Call this in the loop that started the consume. */
 void esk_broker_consume_cancel(struct esk_broker_shard *shard, struct esk_consume *consume);
 void esk_consume_fini(struct esk_consume *consume);
+/* Like esk_consume_fini, for a caller that has built its own output from the records. The consume's
+ * memory passes to `output`, which then covers total_bytes. Returns false if memory is short, so
+ * that the output should grow no further. */
+bool esk_consume_end_into(struct esk_consume *consume, struct esk_reservation *output,
+                          uint64_t total_bytes);
 
 extern const struct esk_rpc_kind esk_consume_rpc;
 

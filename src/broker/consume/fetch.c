@@ -6,8 +6,8 @@
 
 #include "base/min_max.h"
 #include "base/time_units.h"
-#include "broker/core/fetch_memory.h"
 #include "model/limits.h"
+#include "observe/limits.h"
 #include "storage/segment/loan.h"
 
 #include <stdlib.h>
@@ -15,8 +15,8 @@
 /* A shard fetch may read at least this many bytes, unless the whole fetch's limit is lower. This is
  * clients' usual limit for one partition. */
 #define SHARD_FETCH_BYTES_MIN ESK_MIB
-/* The longest that a fetch waits for records while request memory is short, because waiting fetches
- * hold memory. */
+/* The longest that a fetch waits for records while request memory is short, because the state of
+ * a waiting fetch is request memory. */
 #define SCARCE_WAIT_MS_MAX 500
 
 void esk_fetch_item_release(struct esk_fetch_item *item) {
@@ -27,6 +27,7 @@ void esk_fetch_item_release(struct esk_fetch_item *item) {
     const struct esk_fetch_part *parts = esk_fetch_parts(item, &count);
     for (size_t i = 0; i < count; i++) {
         esk_block_release(parts[i].memory.block);
+        esk_segment_release(parts[i].origin);
         if (parts[i].span.segment != NULL) {
             esk_segment_return(parts[i].span.segment);
         }
@@ -54,7 +55,27 @@ static void apply_limits(struct esk_fetch *fetch) {
             item->offset < (fetch->ends_at_stable ? item->stable_offset : item->high_watermark);
     }
     fetch->is_caught_up &= !has_more;
-    if (fetch->is_shrunk && has_more && bytes > fetch->bytes_max / 2) {
+}
+
+/* Takes the shards' memory. Clients and sessions put the partitions first that have waited longest,
+ * so only the first item with records can make the fetch wait for memory. */
+static void collect_memory(struct esk_fetch *fetch) {
+    const struct esk_fetch_item *first = fetch->examined;
+    while (first != NULL && (first->err != ESK_OK || (first->bytes == 0 && !first->lacks_memory))) {
+        first = first->next;
+    }
+    const struct eski_shard_fetch *starved = first && first->bytes == 0 ? first->shard_fetch : NULL;
+    fetch->starved_group_id = starved != NULL ? first->group_id : 0;
+    for (uint32_t i = 0; i < fetch->home->broker->shard_count; i++) {
+        struct eski_shard_fetch *shard_fetch = &fetch->shard_fetches[i];
+        struct esk_reservation *memory = &shard_fetch->read.memory;
+        if (shard_fetch->owner != NULL) {
+            memory->wanted_pool = shard_fetch->wanted_pool;
+            memory->wanted_bytes = shard_fetch == starved ? shard_fetch->wanted_bytes : 0;
+            esk_reservation_merge(&fetch->memory, memory);
+        }
+    }
+    if (fetch->memory.is_contended) {
         esk_limit_refuse(ESK_LIMIT_FETCH_MEMORY);
     }
 }
@@ -81,6 +102,7 @@ static void collect_items(struct esk_fetch *fetch) {
 static void count_mail_back(struct esk_fetch *fetch) {
     if (--fetch->mails_out == 0) {
         collect_items(fetch);
+        collect_memory(fetch);
         if (!fetch->keeps_watches) {
             free(fetch->shard_fetches);
         }
@@ -133,6 +155,7 @@ static struct eski_shard_fetch *open_shard_fetch(struct esk_fetch *fetch,
         shard_fetch->fetch = fetch;
         shard_fetch->owner = owner;
         shard_fetch->back = on_shard_fetch_done;
+        shard_fetch->read.memory.memory = owner->broker->read_memory;
         esk_list_init(&shard_fetch->due);
         fetch->owner_count++;
     }
@@ -155,7 +178,8 @@ static void send_out(struct esk_fetch *fetch, void (*run)(struct esk_mail *mail)
             shard_fetch->is_out = true;
             shard_fetch->items = NULL;
             shard_fetch->bytes = 0;
-            shard_fetch->unfit_bytes = 0;
+            shard_fetch->unfit_bytes = shard_fetch->wanted_bytes = 0;
+            shard_fetch->read.is_repeated = false;
             shard_fetch->bytes_max =
                 ESK_MAX(share, at_most(SHARD_FETCH_BYTES_MIN, fetch->bytes_max));
             shard_fetch->may_wait = !fetch->is_ending;
@@ -168,12 +192,8 @@ static void start(struct esk_fetch *fetch, bool may_wait) {
     struct esk_broker_shard *shard = fetch->home;
     const struct esk_broker *broker = shard->broker;
     fetch->bytes_max = at_most(broker->options.fetch_bytes_max, fetch->bytes_max);
-    uint64_t allowance = esk_fetch_memory_allowance(shard);
-    fetch->is_shrunk = allowance < fetch->bytes_max;
-    fetch->bytes_max = at_most(allowance, fetch->bytes_max);
-    /* A response cannot grow to a minimum above its limit. */
-    fetch->bytes_min =
-        fetch->is_shrunk ? at_most(allowance / 2, fetch->bytes_min) : fetch->bytes_min;
+    fetch->memory.is_contended = false;
+    fetch->memory.wanted_bytes = 0;
     if (atomic_load(&shard->memory_used) > broker->budgets.request_bytes / 2) {
         fetch->wait_ms = at_most(SCARCE_WAIT_MS_MAX, fetch->wait_ms);
     }
@@ -199,7 +219,11 @@ void esk_broker_fetch(struct esk_broker_shard *shard, struct esk_fetch *fetch) {
         }
         item->shard_fetch = open_shard_fetch(fetch, eski_owner(shard->broker, item->group_id));
         esk_list_append(&item->shard_fetch->due, &item->watch.link);
+        if (item->group_id == fetch->starved_group_id) {
+            esk_reservation_merge(&item->shard_fetch->read.memory, &fetch->memory);
+        }
     }
+    esk_reservation_release(&fetch->memory); /* The starved item may have an error by now. */
     if (fetch->owner_count == 0) {
         /* No shard has work. Use an empty shard fetch, so that `done` does not run inside this
          * call. */

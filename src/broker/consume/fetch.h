@@ -14,6 +14,10 @@ struct esk_node_set;
 struct esk_fetch_part {
     struct esk_read_part memory; /* If memory.block is NULL, the batches are in `span`. */
     struct esk_span span;
+    /* A reference to the segment from which the memory was read, or NULL, and the part's position
+     * among that segment's batch bytes. */
+    struct esk_segment *origin;
+    uint64_t origin_position;
 };
 
 struct esk_fetch_item {
@@ -40,8 +44,10 @@ struct esk_fetch_item {
     /* Internal state: */
     struct eski_shard_fetch *shard_fetch;
     struct esk_watch watch;
-    bool is_examined;  /* The item is in its shard fetch's list. */
-    bool is_confirmed; /* A read barrier has confirmed the log's bounds. */
+    uint64_t first_offset; /* The offset at which `parts` begin. */
+    bool lacks_memory;     /* The item's first batch was refused its memory. */
+    bool is_examined;      /* The item is in its shard fetch's list. */
+    bool is_confirmed;     /* A read barrier has confirmed the log's bounds. */
 };
 
 struct esk_fetch {
@@ -61,6 +67,12 @@ struct esk_fetch {
      * must then end with esk_fetch_unwatch. */
     bool keeps_watches;
     void (*done)(struct esk_fetch *fetch);
+    /* Output: the memory of the batches, which the caller must release. Parts with an origin are in
+     * the transient pools. If wanted_bytes is set, an item that precedes all batches was refused
+     * memory. The caller should then release the items, wait for the memory, and fetch again with
+     * this member and starved_group_id unchanged. */
+    struct esk_reservation memory;
+    uint64_t starved_group_id;
     /* Output: the items that may have changed, in the order in which the limits were applied. */
     struct esk_fetch_item *examined;
     bool is_continued; /* Output: esk_fetch_continue started this fetch. */
@@ -71,7 +83,6 @@ struct esk_fetch {
     uint32_t owner_count;                   /* The shard fetches in use. */
     uint32_t mails_out;
     bool is_ending;
-    bool is_shrunk; /* bytes_max was lowered for lack of memory. */
     struct esk_timer timer;
     atomic_uint_fast64_t found_bytes;
 };

@@ -49,10 +49,44 @@ static bool find_piece(const struct esk_fetch_part *part, uint32_t at, struct pi
     return true;
 }
 
-/* Returns a reference to the first `size` bytes. A small slice is copied, so that it does not pin a
- * large read buffer in memory. */
-static struct esk_read_part keep_memory(struct esk_read_part memory, uint32_t size) {
-    if (size < memory.block->size / 4) {
+void eski_fetch_note_refusal(struct esk_fetch_item *item) {
+    struct eski_shard_fetch *shard_fetch = item->shard_fetch;
+    struct esk_reservation *memory = &shard_fetch->read.memory;
+    if (memory->wanted_bytes > 0 && shard_fetch->wanted_bytes == 0) {
+        item->lacks_memory = true;
+        shard_fetch->wanted_pool = memory->wanted_pool;
+        shard_fetch->wanted_bytes = memory->wanted_bytes;
+    }
+    memory->wanted_bytes = 0;
+}
+
+/* Sets the part's origin, if the shard fetch's read has copied its block from a file. */
+static void find_origin(const struct eski_shard_fetch *shard_fetch, struct esk_fetch_part *part) {
+    const struct esk_read_origin *origins = (const void *)shard_fetch->read.origins.data;
+    for (size_t i = 0; i < shard_fetch->read.origins.size / sizeof *origins; i++) {
+        if (origins[i].block == part->memory.block) {
+            part->origin = origins[i].segment;
+            part->origin_position = origins[i].position + part->memory.position;
+        }
+    }
+}
+
+/* Reserves `bytes` of a part for as long as the client takes to read them. A span needs no memory,
+ * and the read has reserved a part with an origin. */
+static bool reserve(struct eski_shard_fetch *shard_fetch, const struct esk_fetch_part *part,
+                    uint64_t bytes) {
+    struct esk_read *read = &shard_fetch->read;
+    return part->memory.block == NULL || part->origin != NULL ||
+           esk_reserve(&read->memory, esk_response_pool(read->is_backlog), bytes,
+                       shard_fetch->bytes == 0 ? ESK_ESSENTIAL : ESK_OPTIONAL);
+}
+
+/* Returns a reference to the part's first `size` bytes. They are copied if they would otherwise pin
+ * a much larger block, or one whose remainder cannot be reserved. */
+static struct esk_read_part keep_memory(struct eski_shard_fetch *shard_fetch,
+                                        const struct esk_fetch_part *part, uint32_t size) {
+    const struct esk_read_part memory = part->memory;
+    if (size < memory.block->size / 4 || !reserve(shard_fetch, part, memory.block->size - size)) {
         struct esk_slice bytes = esk_slice(memory.block->data + memory.position, size);
         return (struct esk_read_part){esk_block_copy(bytes), 0, size};
     }
@@ -66,14 +100,17 @@ bool eski_fetch_take(struct esk_fetch_item *item, struct esk_fetch_part part,
     uint64_t from = item->offset;
     bool is_first = item->bytes == 0;
     struct piece piece;
+    find_origin(shard_fetch, &part);
     while (find_piece(&part, taken, &piece) && piece.end_offset <= eski_fetch_end(item) &&
-           (piece.size <= eski_fetch_room(item) || shard_fetch->bytes == 0)) {
+           (piece.size <= eski_fetch_room(item) || shard_fetch->bytes == 0) &&
+           reserve(shard_fetch, &part, piece.size)) {
         taken += piece.size;
         item->bytes += piece.size;
         shard_fetch->bytes += piece.size;
         item->offset = piece.end_offset;
     }
     if (taken == 0) {
+        eski_fetch_note_refusal(item);
         if (part.span.segment != NULL) {
             esk_segment_return(part.span.segment);
         }
@@ -83,7 +120,10 @@ bool eski_fetch_take(struct esk_fetch_item *item, struct esk_fetch_part part,
         esk_aborted_collect(aborted, from, item->offset, is_first, &item->aborted);
     }
     if (part.memory.block != NULL) {
-        part.memory = keep_memory(part.memory, taken);
+        part.memory = keep_memory(shard_fetch, &part, taken);
+    }
+    if (part.origin != NULL) {
+        (void)esk_segment_retain(part.origin);
     }
     esk_buffer_append(&item->parts, &part, sizeof part);
     atomic_fetch_add(&shard_fetch->fetch->found_bytes, taken);

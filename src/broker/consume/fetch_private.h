@@ -27,7 +27,13 @@ struct eski_shard_fetch {
     /* esk_partition_read has not returned yet, so its caller continues the fetch, not on_read. */
     bool is_read_early;
     struct esk_fetch_item *current;
+    /* Its `memory` covers all batches of the items. A wait for more bytes holds no memory: it drops
+     * the batches, which are read again when the wait ends. */
     struct esk_read read;
+    bool has_dropped_batches;
+    /* What the first item with lacks_memory was refused, or 0 bytes. */
+    enum esk_read_pool wanted_pool;
+    uint64_t wanted_bytes;
     /* A snapshot of the aborted transactions from the start of the read, because compaction may
      * drop ranges meanwhile. It is complete only up to the last stable offset at that moment, so no
      * later batches are taken. */
@@ -59,6 +65,8 @@ uint64_t eski_fetch_end(const struct esk_fetch_item *item);
  * `aborted`. Returns whether it added all. Borrows memory, and takes a span. */
 bool eski_fetch_take(struct esk_fetch_item *item, struct esk_fetch_part part,
                      const struct esk_aborted *aborted);
+/* Records that the item gets no batch for lack of memory, if the last reservation showed that. */
+void eski_fetch_note_refusal(struct esk_fetch_item *item);
 /* Works like eski_fetch_take for batches that are not stored in a log. Takes the block. */
 bool eski_fetch_take_built(struct esk_fetch_item *item, struct esk_block *block);
 /* Works like eski_fetch_take for the batches below the item's end, but leaves out empty ones. */

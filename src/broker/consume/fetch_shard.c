@@ -86,6 +86,7 @@ static void on_read(struct esk_read *read, enum esk_err err) {
     }
     uint32_t bytes_before = shard_fetch->bytes;
     uint32_t taken = 0;
+    eski_fetch_note_refusal(item);
     while (taken < read->part_count && eski_fetch_take_records(item, &read->parts[taken])) {
         taken++;
     }
@@ -99,6 +100,9 @@ static void on_read(struct esk_read *read, enum esk_err err) {
         shard_fetch->bytes_max = shard_fetch->bytes;
     }
     esk_read_release(read);
+    if (shard_fetch->bytes == 0) {
+        memset(read->memory.used, 0, sizeof read->memory.used); /* No batch was kept. */
+    }
     if (reads_again) {
         /* The item keeps its turn, because only the fetch's first batch may be oversized. */
         esk_list_prepend(&shard_fetch->due, &item->watch.link);
@@ -117,7 +121,9 @@ static void start_read(struct esk_fetch_item *item, struct esk_partition *partit
     shard_fetch->read.offset = item->offset;
     shard_fetch->read.bytes_max = eski_fetch_room(item);
     shard_fetch->read.records_max = UINT32_MAX;
-    shard_fetch->read.as_stored = true;
+    shard_fetch->read.as_stored = shard_fetch->read.is_for_consumer = true;
+    shard_fetch->read.never_waits = shard_fetch->read.lists_origins = true;
+    shard_fetch->read.first_need = shard_fetch->bytes == 0 ? ESK_ESSENTIAL : ESK_OPTIONAL;
     shard_fetch->read.done = on_read;
     shard_fetch->aborted = esk_aborted_view(esk_partition_aborted(partition), item->offset);
     shard_fetch->is_reading = shard_fetch->is_read_early = true;
@@ -202,7 +208,8 @@ static void read_item(struct esk_fetch_item *item) {
     struct eski_shard_fetch *shard_fetch = item->shard_fetch;
     if (!item->is_examined) {
         item->is_examined = true;
-        item->is_confirmed = false;
+        item->is_confirmed = item->lacks_memory = false;
+        item->first_offset = item->offset;
         item->next = shard_fetch->items;
         shard_fetch->items = item;
     }
@@ -241,6 +248,34 @@ static void prefetch_due(const struct eski_shard_fetch *shard_fetch) {
     }
 }
 
+/* Releases the memory of a shard fetch that begins to wait. The items keep their counts. */
+static void drop_batches(struct eski_shard_fetch *shard_fetch) {
+    for (struct esk_fetch_item *item = shard_fetch->items; item != NULL; item = item->next) {
+        uint32_t bytes = item->bytes;
+        esk_fetch_item_release(item);
+        item->bytes = bytes;
+    }
+    shard_fetch->has_dropped_batches = true;
+    esk_reservation_release(&shard_fetch->read.memory);
+}
+
+static void read_dropped_batches(struct eski_shard_fetch *shard_fetch) {
+    shard_fetch->has_dropped_batches = shard_fetch->may_wait = false;
+    shard_fetch->read.is_repeated = true;
+    shard_fetch->bytes = 0;
+    for (struct esk_fetch_item *item = shard_fetch->items; item != NULL; item = item->next) {
+        if (item->bytes > 0) {
+            esk_fetch_item_release(item);
+            item->bytes = 0;
+            item->offset = item->first_offset;
+            esk_list_remove(&item->watch.link);
+            esk_list_prepend(&shard_fetch->due, &item->watch.link);
+        }
+    }
+    memset(shard_fetch->read.memory.used, 0, sizeof shard_fetch->read.memory.used);
+    eski_post(shard_fetch->owner, &shard_fetch->mail, eski_shard_fetch_run);
+}
+
 void eski_shard_fetch_run(struct esk_mail *mail) {
     struct eski_shard_fetch *shard_fetch = ESK_CONTAINER(mail, struct eski_shard_fetch, mail);
     struct esk_fetch *fetch = shard_fetch->fetch;
@@ -261,7 +296,13 @@ void eski_shard_fetch_run(struct esk_mail *mail) {
     }
     shard_fetch->is_waiting =
         shard_fetch->may_wait && atomic_load(&fetch->found_bytes) < fetch->bytes_min;
-    if (!shard_fetch->is_waiting) {
+    if (shard_fetch->is_waiting) {
+        if (esk_reservation_is_held(&shard_fetch->read.memory)) {
+            drop_batches(shard_fetch);
+        }
+    } else if (shard_fetch->has_dropped_batches) {
+        read_dropped_batches(shard_fetch);
+    } else {
         for (struct esk_fetch_item *item = shard_fetch->items; item != NULL; item = item->next) {
             item->is_examined = false;
             if (!fetch->keeps_watches) {

@@ -199,10 +199,16 @@ static struct entry *add_entry(struct eski_slice_cache *cache, uint64_t log_vers
     return entry;
 }
 
-static struct esk_batch_slice slice_entry(struct entry *entry, uint64_t offset,
-                                          uint32_t records_max, uint64_t bytes_max) {
+/* A slice that cannot be reserved has at most assured_bytes, or one record. */
+static struct esk_batch_slice slice_entry(struct entry *entry, struct esk_read *read,
+                                          uint32_t records_max, uint64_t assured_bytes) {
+    const uint64_t count = (uint64_t)entry->header.record_count;
+    uint64_t bytes = ESK_MIN(read->bytes_max, entry->bytes * ESK_MIN(records_max, count) / count);
+    bool is_reserved = bytes <= assured_bytes ||
+                       esk_reserve(&read->memory, ESK_POOL_BACKLOG_READS, bytes, ESK_OPTIONAL);
     struct esk_batch_slice slice =
-        esk_indexed_batch_slice(entry->batch, offset, records_max, bytes_max);
+        esk_indexed_batch_slice(entry->batch, ESK_MAX(read->offset, read->start_offset),
+                                records_max, is_reserved ? read->bytes_max : assured_bytes);
     if (!slice.has_more && entry->state == ACTIVE) {
         entry->state = FINISHED;
         entry->cache->finished_count++;
@@ -219,13 +225,17 @@ bool esk_slice_cache_read(struct esk_broker_shard *shard, struct esk_partition *
         !is_worth_slicing(read, &entry->header)) {
         return false;
     }
+    read->start_offset = 0;
     struct esk_batch_slice slice =
-        slice_entry(entry, read->offset, read->records_max, read->bytes_max);
+        slice_entry(entry, read, read->records_max, ESK_UNRESERVED_BYTES / 2);
     bool ends_log = slice.record_count > 0 &&
                     esk_batch_end_offset(&entry->header) == esk_partition_end_offset(partition);
     bool is_served = (slice.has_more || slice.record_count == read->records_max || ends_log) &&
                      esk_partition_read_cached(partition, read, slice.block);
     esk_block_release(slice.block);
+    if (!is_served) {
+        read->memory.used[ESK_POOL_BACKLOG_READS] = 0;
+    }
     return is_served;
 }
 
@@ -240,12 +250,14 @@ static void add_part(struct esk_slicing *slicing, struct esk_read_part part) {
  * `entry` may be NULL. */
 static void pass_batch(struct esk_slicing *slicing, const struct esk_batch_header *header,
                        struct entry *entry) {
-    const struct esk_read *read = slicing->read;
+    struct esk_read *read = slicing->read;
     const struct esk_read_part *part = &read->parts[slicing->part];
     const uint64_t offset = ESK_MAX(read->offset, read->start_offset);
     if (entry != NULL && entry->batch != NULL) {
+        /* The slice takes the place of the stored batch. */
         struct esk_batch_slice slice =
-            slice_entry(entry, offset, slicing->records_left, read->bytes_max);
+            slice_entry(entry, read, slicing->records_left,
+                        ESK_MAX(header->size_bytes, ESK_UNRESERVED_BYTES / 2));
         add_part(slicing, (struct esk_read_part){slice.block, 0, slice.block->size});
         slicing->records_left = slice.has_more ? 0 : slicing->records_left - slice.record_count;
     } else {
@@ -343,21 +355,12 @@ static void continue_slicing(struct eski_slice_cache *cache, struct esk_slicing 
     esk_read_release(read);
     read->parts = (void *)slicing->parts.data;
     read->part_count = read->part_capacity = (uint32_t)(slicing->parts.size / sizeof *read->parts);
-    esk_broker_memory_release(cache->shard, slicing->counted_bytes);
     slicing->done(slicing);
 }
 
 void esk_slicing_start(struct esk_broker_shard *shard, struct esk_slicing *slicing) {
     ESK_ASSERT(slicing->log_version != 0);
-    if (atomic_load(&shard->memory_used) > shard->broker->budgets.request_bytes / 2) {
-        slicing->done(slicing);
-        return;
-    }
     slicing->records_left = slicing->read->records_max;
-    for (uint32_t i = 0; i < slicing->read->part_count; i++) {
-        slicing->counted_bytes += slicing->read->parts[i].size;
-    }
-    esk_broker_memory_count(shard, slicing->counted_bytes);
     continue_slicing(shard->owned->slice_cache, slicing);
 }
 

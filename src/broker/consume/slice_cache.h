@@ -36,7 +36,6 @@ struct esk_slicing {
     struct esk_link link;    /* In the waiters of an entry. */
     uint32_t part, position; /* The read's next batch. */
     uint32_t records_left;
-    uint64_t counted_bytes;  /* The read's size, which counts as request memory. */
     struct esk_buffer parts; /* The read's new parts. */
 };
 /* Caches such batches, and replaces them by slices in the read's parts. A batch stays whole if it

@@ -43,8 +43,7 @@ enum esk_err esk_consume_walk_next(struct esk_consume_walk *walk, bool *found,
 
 /* Returns the total size of the consume's parts. */
 uint64_t esk_consume_bytes(const struct esk_consume *consume);
-/* Returns whether any batch is compressed. An event loop must not walk such a consume; see
- * inflate.h. */
+/* Returns whether any batch is compressed. An event loop must not walk such a consume. */
 bool esk_consume_is_compressed(const struct esk_consume *consume);
 
 #endif

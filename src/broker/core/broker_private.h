@@ -137,7 +137,7 @@ struct esk_broker {
     atomic_uint_fast64_t active_ns; /* When any shard last persisted an entry. */
     struct esk_node_links *links;
     atomic_uint_fast64_t spare_key_map_bytes; /* See struct esk_log_shard_options. */
-    atomic_uint_fast64_t fetch_bytes;         /* The memory of unread fetch responses. */
+    struct esk_read_memory *read_memory;
     atomic_uint feature_level; /* The highest feature level that may be used. It never decreases. */
     /* The catalogue's clock minus the monotonic clock. Shard 0 writes it. */
     atomic_int_fast64_t catalogue_clock_ms;

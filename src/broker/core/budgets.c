@@ -24,7 +24,12 @@ struct eski_budgets eski_budgets_divide(const struct esk_broker_options *options
     const uint64_t held_bytes =
         ESK_MIN(options->journal_held_bytes_max / ESK_JOURNALS_USUAL, tail_bytes);
     return (struct eski_budgets){
-        .fetch_bytes = memory / 8,
+        .read_bytes = {[ESK_POOL_BACKLOG_READS] = memory / 8,
+                       [ESK_POOL_LOG_END_READS] = memory / 32,
+                       [ESK_POOL_FORWARDED_READS] = memory / 16,
+                       [ESK_POOL_INTERNAL_READS] = memory / 32,
+                       [ESK_POOL_BACKLOG_RESPONSES] = memory / 8,
+                       [ESK_POOL_LOG_END_RESPONSES] = memory / 8},
         .spare_key_map_bytes = has_fixed_key_maps ? 0 : memory / 8,
         .transactional_id_bytes = ESK_MIN(memory / 4, TRANSACTIONAL_ID_BYTES_MAX),
         .mirror_round_bytes = memory / 8,

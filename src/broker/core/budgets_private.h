@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The division of --memory. The budgets are limits and not reservations, and their sum is more than
- * --memory, because no workload fills them all. */
+/* The division of --memory. The budgets are limits and not reservations, and no workload fills them
+ * all. Their sum is part of the formula for the peak in docs/guides/production.md. */
 #ifndef ESK_BROKER_CORE_BUDGETS_PRIVATE_H
 #define ESK_BROKER_CORE_BUDGETS_PRIVATE_H
 
 #include "broker/core/options.h"
+#include "platform/read_memory.h"
 
 struct eski_budgets {
     /* For the whole node: */
-    uint64_t fetch_bytes;            /* Fetch responses that clients have not read. */
+    uint64_t read_bytes[ESK_READ_POOLS];
     uint64_t spare_key_map_bytes;    /* Lent to a compaction that needs a larger key map. */
     uint64_t transactional_id_bytes; /* Divided among the offset partitions. */
     uint64_t mirror_round_bytes;     /* The commits that one round of a mirror holds. */

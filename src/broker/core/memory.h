@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Request memory: one budget for all protocol servers. esk_broker_memory_acquire is for small
+/* Request memory: one budget for the requests of all protocol servers. The records that consumers
+ * read have their own (platform/read_memory.h). esk_broker_memory_acquire is for small
  * amounts and refuses at once. A large amount is reserved as a whole before any of it is used, and
  * reservations are granted in arrival order.
  *

@@ -65,6 +65,10 @@ struct esk_compute_pool *esk_broker_compute_pool(const struct esk_broker_shard *
     return shard->broker->compute;
 }
 
+struct esk_executor *esk_broker_file_readers(const struct esk_broker_shard *shard) {
+    return shard->broker->readers;
+}
+
 bool esk_broker_ready(const struct esk_broker *broker) {
     return atomic_load(&broker->serving) && !atomic_load(&broker->failed);
 }

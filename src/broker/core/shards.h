@@ -15,6 +15,7 @@ struct esk_broker_shard *esk_broker_shard(struct esk_broker *broker, uint32_t sh
 struct esk_loop *esk_broker_shard_loop(const struct esk_broker_shard *shard);
 const struct esk_broker_options *esk_broker_shard_options(const struct esk_broker_shard *shard);
 struct esk_compute_pool *esk_broker_compute_pool(const struct esk_broker_shard *shard);
+struct esk_executor *esk_broker_file_readers(const struct esk_broker_shard *shard);
 
 /* Returns whether the broker serves: false once it has failed or is stopping. Any thread may call
  * it. */

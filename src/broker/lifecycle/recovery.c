@@ -123,6 +123,7 @@ void eski_shard_options(struct esk_broker *broker, uint32_t index, const char *j
                 .release_room = release_room,
                 .room_context = broker,
             },
+        .read_memory = broker->read_memory,
         .tail_bytes_max = budgets->tail_bytes,
         .producer_bytes_max = budgets->producer_bytes,
         .tail_flush_bytes = ESK_MIN(MOVE_BYTES, budgets->tail_bytes / 8),

@@ -77,6 +77,7 @@ void eski_shards_create(struct esk_broker *broker, uint32_t journal_count) {
     broker->spare_key_map_bytes = broker->budgets.spare_key_map_bytes;
     broker->links = esk_node_links_create();
     broker->referrals = esk_referrals_create();
+    broker->read_memory = esk_read_memory_create(broker->budgets.read_bytes);
     broker->shards = esk_alloc_zeroed(count, sizeof(struct esk_broker_shard));
     for (uint32_t i = 0; i < count; i++) {
         struct esk_broker_shard *shard = &broker->shards[i];
@@ -130,6 +131,8 @@ void eski_shards_destroy(struct esk_broker *broker) {
     free(broker->advertised_kafka);
     free(broker->advertised_listeners);
     broker->advertised_kafka = broker->advertised_listeners = NULL;
+    esk_read_memory_destroy(broker->read_memory);
+    broker->read_memory = NULL;
     free(broker->shards);
     broker->shards = NULL;
     broker->shard_count = broker->journal_count = 0;

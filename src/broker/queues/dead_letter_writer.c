@@ -8,7 +8,7 @@
  * (broker/access/stored_caller.h). Without that setting, dead letters are off. */
 #include "broker/queues/dead_letters_private.h"
 
-#include "broker/consume/inflate.h"
+#include "broker/consume/walk.h"
 #include "broker/groups/settings.h"
 #include "broker/queues/queue_private.h"
 
@@ -138,8 +138,6 @@ static void on_read(struct esk_consume *consume, enum esk_err err) {
         } else {
             write_letters(writer, NULL);
         }
-    } else if (esk_consume_is_compressed(consume)) {
-        esk_broker_inflate(writer->shard, consume);
     } else {
         write_letters(writer, consume);
     }
@@ -165,6 +163,8 @@ static void on_listed(struct esk_group_request *request, enum esk_err err) {
         .records_max = (uint32_t)(item->ranges[item->range_count - 1].end - item->ranges[0].first),
         .bytes_max = READ_BYTES_MAX,
         .shows_uncommitted = true,
+        .is_response = true,
+        .response_copies = 1,
         .done = on_read,
     };
     esk_broker_consume(writer->shard, &writer->consume);

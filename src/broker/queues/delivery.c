@@ -4,10 +4,8 @@
 #include "broker/queues/delivery_private.h"
 
 #include "base/min_max.h"
-#include "broker/consume/inflate.h"
 #include "broker/core/broker_private.h"
 #include "model/limits.h"
-#include "observe/limits.h"
 #include "platform/compute_pool.h"
 
 #define READS_MAX 128
@@ -119,6 +117,22 @@ static uint64_t room_for(const struct esk_queue_take *take, const struct esk_bat
                                   : ESK_MAX(take->bytes_max, sole_bytes);
 }
 
+/* Reserves memory for more bytes of the response, and ends the response if that is refused. */
+static bool reserve(struct eski_delivery *delivery, uint64_t bytes, bool is_first) {
+    delivery->lacks_room |=
+        !esk_reserve(&delivery->take->memory, esk_response_pool(delivery->consume.is_backlog),
+                     bytes, is_first ? ESK_ESSENTIAL : ESK_OPTIONAL);
+    return !delivery->lacks_room;
+}
+
+/* Returns whether memory is plentiful enough to send a whole batch instead of a slice. */
+static bool can_spare(const struct eski_delivery *delivery, uint64_t bytes) {
+    const enum esk_read_pool pool = esk_response_pool(delivery->consume.is_backlog);
+    bool can = esk_reserve(&delivery->take->memory, pool, bytes, ESK_OPTIONAL);
+    delivery->take->memory.used[pool] -= can ? bytes : 0;
+    return can;
+}
+
 /* Returns whether a slice would be smaller than the stored batch, which may be compressed. Returns
  * false for malformed records. */
 static bool is_worth_slicing(const struct eski_delivery *delivery,
@@ -182,7 +196,8 @@ static void deliver_slice(struct eski_delivery *delivery, const uint8_t *batch,
         uint64_t offset = (uint64_t)head->base_offset + (uint32_t)record.offset_delta;
         size_t size = (size_t)(iterator.at - start);
         if (count_acquired(delivery, &range, offset, offset + 1) > 0) {
-            if (out->size + size > limit && (position > 0 || count > 0)) {
+            bool is_first = position == 0 && count == 0;
+            if ((out->size + size > limit && !is_first) || !reserve(delivery, size, is_first)) {
                 delivery->lacks_room = true;
                 break;
             }
@@ -214,7 +229,7 @@ static void deliver_whole(struct eski_delivery *delivery, const uint8_t *batch,
     struct esk_queue_take *take = delivery->take;
     if (take->records.size > 0 && head->size_bytes > room_for(take, head)) {
         delivery->lacks_room = true;
-    } else {
+    } else if (reserve(delivery, head->size_bytes, take->records.size == 0)) {
         (void)pass_records(delivery, (uint64_t)head->base_offset, esk_batch_end_offset(head));
         delivery->batch_position = take->records.size;
         esk_buffer_append(&take->records, batch, head->size_bytes);
@@ -234,7 +249,8 @@ static bool deliver_batch(struct eski_delivery *delivery, const uint8_t *batch,
     } else if (earlier != NULL && !can_extend(earlier, head)) {
         delivery->lacks_room = true; /* The records follow in the next response. */
     } else if (acquired == end - first &&
-               (take->records.size > 0 || head->size_bytes <= room_for(take, head))) {
+               (take->records.size > 0 || head->size_bytes <= room_for(take, head)) &&
+               can_spare(delivery, head->size_bytes)) {
         deliver_whole(delivery, batch, head);
     } else if (is_in_loop && (esk_batch_codec(head) != ESK_CODEC_NONE ||
                               head->size_bytes > ORDINARY_BATCH_BYTES_MAX)) {
@@ -245,7 +261,8 @@ static bool deliver_batch(struct eski_delivery *delivery, const uint8_t *batch,
         struct esk_error ignored; /* The CRC is valid, so the client may judge such a batch. */
         if (esk_batch_records(esk_slice(batch, head->size_bytes), head, ESK_INFLATED_BYTES_MAX,
                               &inflated, &records, &ignored) == ESK_OK &&
-            (earlier != NULL || is_worth_slicing(delivery, head, records))) {
+            (earlier != NULL || is_worth_slicing(delivery, head, records) ||
+             !can_spare(delivery, head->size_bytes))) {
             deliver_slice(delivery, batch, head, records);
         } else {
             deliver_whole(delivery, batch, head);
@@ -287,6 +304,16 @@ static void end_read(struct eski_delivery *delivery, enum esk_err err) {
     struct esk_consume *consume = &delivery->consume;
     struct esk_queue_take *take = delivery->take;
     struct esk_queue_take_item *item = &take->items[delivery->item];
+    if (err == ESK_ERR_AGAIN) {
+        take->memory.wanted_bytes = consume->memory.wanted_bytes;
+        take->memory.wanted_pool = esk_response_pool(consume->is_backlog);
+        delivery->lacks_room = true;
+        err = ESK_OK;
+    } else if (take->memory.wanted_bytes > 0) {
+        /* The credit of the wait must cover this read. */
+        take->memory.wanted_bytes =
+            ESK_MAX(take->memory.wanted_bytes, esk_reservation_transient_bytes(&consume->memory));
+    }
     if (err == ESK_OK && delivery->cursor == delivery->read_offset && !delivery->lacks_room) {
         /* The read made no progress, because the replica is lagging. */
         err = eski_explain(ESK_ERR_UNAVAILABLE, &consume->error);
@@ -296,13 +323,15 @@ static void end_read(struct eski_delivery *delivery, enum esk_err err) {
     }
     item->err = err;
     item->size = take->records.size - item->position;
+    if (take->render != NULL && consume->part_count > 0) {
+        delivery->lacks_room |= !esk_consume_end_into(consume, &take->memory, take->records.size);
+    }
     esk_consume_fini(consume);
     eski_delivery_run(delivery);
 }
 
 static void on_helper_done(struct esk_mail *mail) {
     struct eski_delivery *delivery = ESK_CONTAINER(mail, struct eski_delivery, mail);
-    esk_broker_memory_release(delivery->shard, esk_consume_bytes(&delivery->consume));
     end_read(delivery, delivery->helper_err);
 }
 
@@ -312,30 +341,11 @@ static void run_on_helper(struct esk_mail *mail) {
     eski_post(delivery->shard, mail, on_helper_done);
 }
 
-/* The stored batches count as request memory while they wait for a helper. If that memory is used
- * up, their records stay unsent. */
-static void continue_on_helper(struct eski_delivery *delivery) {
-    struct esk_broker_shard *shard = delivery->shard;
-    if (atomic_load(&shard->memory_used) > shard->broker->budgets.request_bytes) {
-        esk_limit_refuse(ESK_LIMIT_REQUEST_MEMORY);
-        delivery->lacks_room = true;
-        end_read(delivery, ESK_OK);
-        return;
-    }
-    esk_broker_memory_count(shard, esk_consume_bytes(&delivery->consume));
-    delivery->mail.run = run_on_helper;
-    esk_broker_post_inflation(shard, ESK_NO_CLIENT, &delivery->mail);
-}
-
 static void on_read(struct esk_consume *consume, enum esk_err err) {
     struct eski_delivery *delivery = ESK_CONTAINER(consume, struct eski_delivery, consume);
     struct esk_queue_take *take = delivery->take;
     struct esk_queue_take_item *item = &take->items[delivery->item];
     const struct esk_topic *topic = eski_serving_topic(delivery->shard, item->topic);
-    if (err == ESK_OK && take->render != NULL && esk_consume_is_compressed(consume)) {
-        esk_broker_inflate(delivery->shard, consume);
-        return;
-    }
     item->position = take->records.size - item->size;
     if (topic == NULL || topic->topic_id != item->topic_id) {
         err = eski_unknown_topic(item->topic, &consume->error);
@@ -343,7 +353,9 @@ static void on_read(struct esk_consume *consume, enum esk_err err) {
         delivery->items[delivery->item].log_start = consume->start_offset;
         err = take->render != NULL ? deliver_records(delivery) : deliver_batches(delivery, true);
         if (err == ESK_ERR_AGAIN) {
-            continue_on_helper(delivery);
+            delivery->mail.run = run_on_helper;
+            esk_compute_pool_post(delivery->shard->broker->compute, ESK_WORK_RECORDS, ESK_NO_CLIENT,
+                                  &delivery->mail);
             return;
         }
     }
@@ -368,6 +380,10 @@ static void read_on(struct eski_delivery *delivery) {
         .records_max = (uint32_t)(item->ranges[last].end - delivery->cursor),
         .bytes_max = take->bytes_max - take->records.size,
         .shows_uncommitted = take->shows_uncommitted,
+        .is_response = take->render != NULL,
+        .response_copies = 1,
+        .never_waits = take->records.size > 0 || esk_reservation_is_held(&take->memory),
+        .credit_bytes = take->records.size == 0 ? take->memory.credit_bytes : 0,
         .done = on_read,
     };
     esk_broker_consume(delivery->shard, &delivery->consume);

@@ -247,10 +247,6 @@ static void on_read(struct esk_consume *consume, enum esk_err err) {
     struct eski_redrive *redrive = ESK_CONTAINER(consume, struct eski_redrive, originals);
     struct eski_page_item *first = first_in_state(redrive, ESKI_LETTER_UNREAD);
     ESK_ASSERT(first != NULL);
-    if (err == ESK_OK && esk_consume_is_compressed(consume)) {
-        esk_broker_inflate(redrive->shard, consume);
-        return;
-    }
     if (err == ESK_OK && !eski_redrive_lacks_topic(redrive, consume->topic, first->topic)) {
         err = take_originals(redrive, first, &consume->error);
     }
@@ -277,8 +273,11 @@ static void read_originals(struct eski_redrive *redrive, struct eski_page_item *
         .records_max = (uint32_t)(last - first->letter.offset + 1),
         .bytes_max = ESKI_REDRIVE_BYTES,
         .shows_uncommitted = true,
+        .is_response = true,
         .done = on_read,
     };
+    /* The redrive keeps the page of letters, but must not hold read memory while it waits. */
+    esk_reservation_release(&redrive->letters.memory);
     esk_broker_consume(redrive->shard, &redrive->originals);
 }
 

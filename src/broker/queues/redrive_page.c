@@ -78,10 +78,6 @@ static enum esk_err list_letters(struct eski_redrive *redrive, struct esk_error 
 
 static void on_read(struct esk_consume *consume, enum esk_err err) {
     struct eski_redrive *redrive = ESK_CONTAINER(consume, struct eski_redrive, letters);
-    if (err == ESK_OK && esk_consume_is_compressed(consume)) {
-        esk_broker_inflate(redrive->shard, consume);
-        return;
-    }
     if (!eski_redrive_fails(redrive, err, &consume->error) &&
         !eski_redrive_lacks_topic(redrive, consume->topic, redrive->letter_topic)) {
         (void)eski_redrive_fails(redrive, list_letters(redrive, &consume->error), &consume->error);
@@ -99,6 +95,7 @@ void eski_redrive_read_page(struct eski_redrive *redrive) {
         .offset = request->cursor.offset,
         .records_max = ESK_MIN(redrive->letters_left, ESKI_REDRIVE_PAGE_LETTERS),
         .bytes_max = ESKI_REDRIVE_BYTES,
+        .is_response = true,
         .done = on_read,
     };
     esk_broker_consume(redrive->shard, &redrive->letters);

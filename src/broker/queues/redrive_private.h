@@ -14,7 +14,7 @@
 #define ESK_BROKER_QUEUES_REDRIVE_PRIVATE_H
 
 #include "broker/access/authorizer.h"
-#include "broker/consume/inflate.h"
+#include "broker/consume/walk.h"
 #include "broker/core/broker_private.h"
 #include "broker/groups/commit_batch.h"
 #include "broker/groups/commits.h"

@@ -12,10 +12,10 @@
 #include "base/time_units.h"
 #include "broker/consume/fetch.h"
 #include "broker/core/broker_private.h"
-#include "broker/core/fetch_memory.h"
 #include "broker/metadata/replica_set.h"
 #include "broker/offsets/queries.h"
 #include "model/limits.h"
+#include "observe/limits.h"
 
 #include <stdlib.h>
 
@@ -28,8 +28,6 @@
 /* The most bytes that one take returns. It is limited because records are copied or rendered in the
  * event loop. */
 #define TAKE_BYTES_MAX (4u << 20)
-/* The most bytes that one take returns while request memory is scarce. */
-#define SCARCE_BYTES_MAX (32u << 10)
 #define ITEM_BYTES                                                                                 \
     (sizeof(struct esk_offset_query) + sizeof(struct esk_queue_item) +                             \
      sizeof(struct esk_fetch_item))
@@ -38,13 +36,10 @@ struct take_job {
     struct esk_broker_shard *shard;
     struct esk_queue_take *take;
     uint64_t deadline_ns;
-    uint64_t record_bytes; /* The charge to the memory for fetch responses. */
-    bool is_shrunk;        /* The limit shrunk_by has lowered the take's bytes_max. */
-    enum esk_limit shrunk_by;
-    uint64_t counted_bytes;
     bool is_expedited;
     bool is_watching;
     bool is_pausing;
+    bool awaits_memory;
     bool searches_start;    /* This round looks up the start of new windows by timestamp. */
     struct esk_arena arena; /* Reset for each round. */
     struct esk_offset_queries ends;
@@ -61,15 +56,7 @@ static void *allocate_items(struct take_job *job, size_t size) {
                   job->take->count * size);
 }
 
-static void count_memory(struct take_job *job, uint64_t record_bytes) {
-    esk_broker_memory_release(job->shard, job->counted_bytes);
-    esk_fetch_memory_release(job->shard, job->record_bytes);
-    job->record_bytes = record_bytes;
-    job->counted_bytes = job->take->count * ITEM_BYTES +
-                         (esk_fetch_memory_count(job->shard, record_bytes) ? 0 : record_bytes);
-    esk_broker_memory_count(job->shard, job->counted_bytes);
-}
-
+/* The state of a waiting take is request memory. */
 static bool is_memory_short(const struct esk_broker_shard *shard) {
     return atomic_load(&shard->memory_used) > shard->broker->budgets.request_bytes / 2;
 }
@@ -79,8 +66,8 @@ static void end_take(struct take_job *job, enum esk_err err) {
     if (err != ESK_OK) {
         take->request.error = job->call.rpc.error;
     }
-    esk_broker_memory_release(job->shard, job->counted_bytes);
-    esk_fetch_memory_release(job->shard, job->record_bytes);
+    esk_broker_memory_release(job->shard, take->count * ITEM_BYTES);
+    esk_reservation_trim(&take->memory);
     eski_operation_end(job->shard);
     esk_arena_fini(&job->arena);
     free(job);
@@ -111,6 +98,7 @@ static void on_watched(struct esk_fetch *watch) {
     struct take_job *job = ESK_CONTAINER(watch, struct take_job, watch);
     bool has_failed = false;
     job->is_watching = false;
+    esk_reservation_release(&watch->memory);
     for (size_t i = 0; i < watch->count; i++) {
         has_failed |= watch->items[i].err != ESK_OK;
         esk_fetch_item_release(&watch->items[i]);
@@ -148,8 +136,14 @@ static void await_records(struct take_job *job, uint64_t left_ms) {
     }
 }
 
+static void on_memory(struct esk_mail *mail) {
+    struct take_job *job = ESK_CONTAINER(mail, struct esk_queue_take, memory.mail)->internal;
+    job->awaits_memory = false;
+    on_pause_over(&job->pause);
+}
+
 static void end_round(struct take_job *job) {
-    const struct esk_queue_take *take = job->take;
+    struct esk_queue_take *take = job->take;
     uint64_t now_ns = esk_loop_now_ns(job->shard->loop);
     bool is_over = take->records.size > 0 || job->is_expedited || job->shard->stopping;
     bool has_failed = false;
@@ -160,7 +154,14 @@ static void end_round(struct take_job *job) {
             take->items[i].err == ESK_OK && job->call.items[i].start_offset == ESK_QUEUE_NO_OFFSET;
     }
     job->searches_start = lacks_start;
-    if (!is_over && (lacks_start || job->delivery.has_passed_gap)) {
+    if (take->records.size == 0) {
+        esk_reservation_release(&take->memory);
+    }
+    if (!is_over && !has_failed && take->memory.wanted_bytes > 0) {
+        esk_limit_refuse(ESK_LIMIT_FETCH_MEMORY);
+        job->awaits_memory = true; /* The records were released to the group meanwhile. */
+        esk_reservation_wait(&take->memory, &job->shard->loop->executor, on_memory);
+    } else if (!is_over && (lacks_start || job->delivery.has_passed_gap)) {
         begin_round(job);
     } else if (is_over || has_failed || now_ns + ESK_NS_PER_MS > job->deadline_ns ||
                is_memory_short(job->shard)) {
@@ -186,9 +187,8 @@ static void on_corrected(struct esk_rpc *rpc, enum esk_err err) {
 
 static void on_delivered(struct eski_delivery *delivery) {
     struct take_job *job = ESK_CONTAINER(delivery, struct take_job, delivery);
-    count_memory(job, job->take->records.size);
-    if (job->is_shrunk && job->take->records.size > job->take->bytes_max / 2) {
-        esk_limit_refuse(job->shrunk_by);
+    if (job->take->memory.is_contended) {
+        esk_limit_refuse(ESK_LIMIT_FETCH_MEMORY);
     }
     if (delivery->has_corrections) {
         job->call.action = ESK_QUEUE_CORRECT;
@@ -211,14 +211,6 @@ static void on_acquired(struct esk_rpc *rpc, enum esk_err err) {
             take->items[i].err = eski_explain(job->call.items[i].err, &take->request.error);
         }
     }
-    bool is_short = is_memory_short(job->shard);
-    uint64_t allowance = is_short ? SCARCE_BYTES_MAX : esk_fetch_memory_allowance(job->shard);
-    if (allowance < take->bytes_max) {
-        take->bytes_max = allowance;
-        job->is_shrunk = true;
-        job->shrunk_by = is_short ? ESK_LIMIT_REQUEST_MEMORY : ESK_LIMIT_FETCH_MEMORY;
-    }
-    count_memory(job, take->bytes_max);
     job->delivery = (struct eski_delivery){job->shard,           take,
                                            job->call.items,      &job->arena,
                                            .done = on_delivered, .item = job->call.first_item};
@@ -267,6 +259,8 @@ static void on_ends_known(struct esk_offset_queries *ends) {
 static void begin_round(struct take_job *job) {
     const struct esk_queue_take *take = job->take;
     int64_t since_ms = esk_wall_ms(job->shard->broker->options.platform) - take->start;
+    job->take->memory.is_contended = false;
+    job->take->memory.wanted_bytes = 0;
     esk_arena_reset(&job->arena);
     job->ends = (struct esk_offset_queries){.items = allocate_items(job, sizeof *job->ends.items),
                                             .count = take->count,
@@ -295,7 +289,8 @@ void esk_broker_queue_take(struct esk_broker_shard *shard, struct esk_queue_take
     job->deadline_ns = esk_loop_now_ns(shard->loop) + take->wait_ms * ESK_NS_PER_MS;
     esk_arena_init(&job->arena, 0);
     eski_operation_begin(shard);
-    count_memory(job, 0);
+    take->memory.memory = shard->broker->read_memory;
+    esk_broker_memory_count(shard, take->count * ITEM_BYTES);
     begin_round(job);
 }
 
@@ -304,6 +299,8 @@ void esk_queue_take_expedite(struct esk_queue_take *take) {
     job->is_expedited = true;
     if (job->is_watching) {
         esk_fetch_expedite(&job->watch);
+    } else if (job->awaits_memory) {
+        esk_reservation_expedite(&take->memory);
     } else if (job->is_pausing) {
         pause_take(job, 0);
     }

@@ -39,6 +39,7 @@ struct esk_queue_take {
     /* Output, freed by esk_queue_take_fini. After an error, neither the records nor the holder may
      * be passed to the client. */
     struct esk_buffer records;
+    struct esk_reservation memory; /* Output: that of `records`. It must be zero initially. */
     void *internal;
 };
 /* Starts a take, which completes when it has records, an item fails, or wait_ms has passed. The
@@ -52,6 +53,7 @@ static inline void esk_queue_take_fini(struct esk_queue_take *take) {
         esk_buffer_fini(&take->items[i].ranges);
     }
     esk_buffer_fini(&take->records);
+    esk_reservation_release(&take->memory);
 }
 
 #endif

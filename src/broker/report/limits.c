@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The usage of those limits that a scrape can read from the broker's state. The others are
  * published by the code that enforces them (observe/limits.h). */
-#include "broker/core/fetch_memory.h"
 #include "broker/groups/coordinator_private.h"
 #include "broker/report/scrape_private.h"
 #include "broker/topics/topics.h"
@@ -67,7 +66,11 @@ void eski_limits_measure(const struct esk_broker_shard *shard, struct esk_limit_
     const struct esk_classic_host *members = &shard->owned->coordinator->classic_host;
     if (shard->index == 0) {
         eski_limits_measure_catalogue(shard, usage);
-        usage[ESK_LIMIT_FETCH_MEMORY] = esk_fetch_memory(shard->broker);
+        for (enum esk_read_pool pool = 0; pool < ESK_READ_POOLS; pool++) {
+            usage[ESK_LIMIT_FETCH_MEMORY].used +=
+                esk_read_memory_used(shard->broker->read_memory, pool);
+            usage[ESK_LIMIT_FETCH_MEMORY].max += shard->broker->budgets.read_bytes[pool];
+        }
         for (uint32_t i = 0; i < shard->broker->shard_count; i++) {
             esk_limit_keep_fullest(&usage[ESK_LIMIT_REQUEST_MEMORY],
                                    atomic_load(&shard->broker->shards[i].memory_used),

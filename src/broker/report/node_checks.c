@@ -180,6 +180,20 @@ static void check_aborts(const struct job *job) {
     }
 }
 
+static void check_compaction(const struct job *job) {
+    const struct esk_broker *broker = job->shard->broker;
+    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(broker, owned)) != NULL;) {
+        uint64_t group_id =
+            esk_counter_get(&esk_log_shard_metrics(owned->log)->uncompactable_group);
+        const struct esk_topic *topic = esk_catalogue_topic_of(&job->shard->catalogue, group_id);
+        if (topic != NULL && (topic->config.cleanup_policy & ESK_CLEANUP_COMPACT)) {
+            warn(job, ESK_REASON_COMPACTION_LACKS_MEMORY, 1,
+                 (struct esk_problem_values){.detail = topic->name});
+            return;
+        }
+    }
+}
+
 static void check_mirror(void *context, const struct esk_mirror_stats *mirror) {
     char *name = esk_text_format("%.*s", (int)mirror->name.size, (const char *)mirror->name.data);
     if (mirror->diverged_count > 0) {
@@ -211,6 +225,7 @@ static void on_limits(struct eski_visits *visits) {
     check_flushes(job);
     check_certificate(job);
     check_aborts(job);
+    check_compaction(job);
     esk_mirror_control_each(job->shard, check_mirror, job);
     esk_leftover_defaults_each(job->shard, warn_of_default, job);
     checks->uptime_ms = job->node_stats.uptime_ms;

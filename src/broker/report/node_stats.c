@@ -11,7 +11,10 @@
 #include <stdlib.h>
 
 static uint64_t memory_used(const struct esk_broker *broker) {
-    uint64_t used = atomic_load_explicit(&broker->fetch_bytes, memory_order_relaxed);
+    uint64_t used = 0;
+    for (enum esk_read_pool pool = 0; pool < ESK_READ_POOLS; pool++) {
+        used += esk_read_memory_used(broker->read_memory, pool);
+    }
     for (uint32_t i = 0; i < broker->shard_count; i++) {
         used += atomic_load_explicit(&broker->shards[i].memory_used, memory_order_relaxed);
     }

@@ -73,6 +73,10 @@ static void begin_work(struct eski_compaction *compaction) {
         eski_compact_partition_done(compaction);
         return;
     }
+    struct esk_counter *skipped = &compaction->pass.shard->metrics.uncompactable_group;
+    if (esk_counter_get(skipped) == compaction->partition->group_id) {
+        esk_counter_set(skipped, 0);
+    }
     compaction->partition->cleaned.has_failed = false;
     if (compaction->partition->cleaned.history == NULL) {
         compaction->partition->cleaned.history =

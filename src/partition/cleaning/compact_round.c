@@ -425,6 +425,9 @@ void eski_compact_done(struct eski_compaction *compaction) {
         are_dropped(compaction) || (compaction->again && compaction->step == ESKI_COMPACT_FINISH);
     bool is_notified = compaction->err == ESK_ERR_NO_SPACE && compaction->is_short_of_space;
     partition->cleaned.has_failed |= compaction->err != ESK_OK && !are_dropped(compaction);
+    if (compaction->err == ESK_ERR_UNSUPPORTED) {
+        esk_counter_set(&shard->metrics.uncompactable_group, partition->group_id);
+    }
     if (!is_notified && !are_dropped(compaction)) {
         notify(compaction, compaction->err, &compaction->error);
     }

@@ -55,8 +55,7 @@ static void step_stop(struct esk_log_shard *shard) {
     if (!checkpointed || shard->cleaner->runs(shard) || shard->segment_writer.flushing ||
         shard->segment_writer.syncs_out > 0 || shard->direct_writer.out > 0 ||
         shard->direct_writer.posted || shard->admission.job.is_running || shard->removing > 0 ||
-        shard->reads.away > 0 || shard->reads.large_count > 0 || eski_replication_is_busy(shard) ||
-        eski_repairs_are_busy(shard)) {
+        shard->reads.away > 0 || eski_replication_is_busy(shard) || eski_repairs_are_busy(shard)) {
         eski_segment_writer_kick(shard);
         return;
     }

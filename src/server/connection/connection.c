@@ -128,6 +128,12 @@ static void flush(struct esk_connection *connection) {
         }
         return;
     }
+    if (connection->reload != NULL) {
+        return; /* The reload continues the connection. */
+    }
+    if (!connection->writable && connection->protocol->blocked != NULL) {
+        connection->protocol->blocked(connection);
+    }
     if (connection->writable) { /* The limit for one loop iteration was reached. */
         eski_shard_ready(connection->shard, connection);
     } else if (connection->output_bytes_max &&

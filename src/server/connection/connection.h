@@ -46,8 +46,10 @@ struct esk_protocol_server {
     void *context; /* For the protocol server's use. */
     /* Called when there is no memory to keep the input that `serve` left unconsumed, so that input
      * is lost. The callback should answer what it can and finish the connection. If it is NULL, the
-     * connection is aborted. */
+     * input is kept beyond the budget, and the protocol server must stop reading. */
     void (*overloaded)(struct esk_connection *connection);
+    /* Called whenever the socket is full and output is left. May be NULL. */
+    void (*blocked)(struct esk_connection *connection);
     /* The next three members apply to TLS. Each may be NULL. */
     void (*handshake_ended)(struct esk_connection *connection, bool succeeded);
     const char *alpn;               /* The ALPN protocol name (RFC 7301). */
@@ -121,7 +123,19 @@ struct esk_file_bytes {
     uint64_t position;
     void (*done)(void *context);
     void *context;
+    /* Used instead of the descriptor for evictable bytes. Runs on a worker, and returns whether all
+     * bytes were read. */
+    bool (*read)(void *context, uint64_t position, uint8_t *bytes, size_t size);
 };
+/* Works like esk_connection_write_block for bytes that can be read again from `origin`. */
+void esk_connection_write_evictable(struct esk_connection *connection, struct esk_block **block,
+                                    uint32_t position, uint32_t size,
+                                    const struct esk_file_bytes *origin);
+/* Releases the blocks of all evictable output. Their bytes are read again in small pieces, as the
+ * client takes them. If they cannot be read or have changed, the connection is aborted. Output
+ * below ESK_CONNECTION_OUTPUT_BYTES_MAX is copied instead, so that it pins no large block at all.
+ */
+void esk_connection_evict_output(struct esk_connection *connection);
 /* Returns whether esk_connection_write_file may be used, which is not the case with TLS. */
 bool esk_connection_sends_files(const struct esk_connection *connection);
 void esk_connection_write_file(struct esk_connection *connection,

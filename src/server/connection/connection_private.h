@@ -69,10 +69,19 @@ void eski_output_init(struct esk_connection *connection);
 void eski_output_drop(struct esk_connection *connection);
 /* Sends as much as the socket accepts now. Returns false if the connection is broken. */
 bool eski_output_flush(struct esk_connection *connection);
+/* Removes `size` bytes that the socket has taken from the front of the queue. */
+void eski_output_sent(struct esk_connection *connection, size_t size);
 void eski_pools_init(struct eski_shard *shard);
 /* Frees the pooled blocks that were not needed since the last trim. */
 void eski_pools_trim(struct eski_shard *shard);
 void eski_pools_fini(struct eski_shard *shard);
+
+/* reload.c */
+void eski_reloads_init(struct eski_shard *shard);
+/* Reads a piece of the first slice, which is evicted, and then offers it to the socket. */
+void eski_reload_start(struct esk_connection *connection);
+/* Takes the file range of the reload in progress, because the connection closes. */
+void eski_reload_abandon(struct esk_connection *connection);
 
 /* server.c: records that a connection struct was freed. Any loop may call it. */
 void eski_server_connection_freed(struct esk_server *server);

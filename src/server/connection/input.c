@@ -81,10 +81,6 @@ size_t esk_connection_read_count(struct esk_connection *connection) {
 
 /* Handles the loss of input that was read but cannot be kept for lack of memory. */
 static void discard_input(struct esk_connection *connection) {
-    if (!connection->protocol->overloaded) {
-        connection->is_aborted = true;
-        return;
-    }
     connection->wants_input = false;
     connection->protocol->overloaded(connection);
     eski_shard_ready(connection->shard, connection);
@@ -105,7 +101,10 @@ void eski_input_keep(struct esk_connection *connection) {
     }
     size_t bytes = left.size + ESK_CONNECTION_PADDING_BYTES;
     eski_input_release(connection);
-    if (connection->shard->broker && !esk_broker_memory_acquire(connection->shard->broker, bytes)) {
+    struct esk_broker_shard *broker = connection->shard->broker;
+    if (broker != NULL && connection->protocol->overloaded == NULL) {
+        esk_broker_memory_count(broker, bytes);
+    } else if (broker != NULL && !esk_broker_memory_acquire(broker, bytes)) {
         connection->input = esk_slice(NULL, 0);
         discard_input(connection);
         return;

@@ -6,6 +6,7 @@
 #include "server/connection/connection_private.h"
 
 #include "base/assert.h"
+#include "base/hash.h"
 #include "base/min_max.h"
 
 #include <errno.h>
@@ -18,6 +19,8 @@
  * which take about 0.2 ms to send on loopback or to encrypt. */
 #define BYTES_PER_FLUSH (1280 * 1024)
 #define BYTES_PER_FLUSH_TLS (128 * 1024)
+/* TLS may have encrypted this many bytes of the queue already, so they are never evicted. */
+#define ENCRYPTED_BYTES_MAX (16 * 1024)
 
 /* --- The shard's pools of output blocks --- */
 
@@ -111,9 +114,9 @@ static void append(struct esk_connection *connection, const uint8_t *data, size_
 
 static void drop_first(struct esk_connection *connection) {
     struct esk_block *block = slice_at(connection, 0)->block;
-    struct esk_file_bytes *file = slice_at(connection, 0)->file;
+    struct eski_file_range *file = slice_at(connection, 0)->file;
     if (file) {
-        file->done(file->context);
+        file->bytes.done(file->bytes.context);
         free(file);
     }
     if (block) {
@@ -133,6 +136,9 @@ static void shrink(struct esk_connection *connection) {
 }
 
 void eski_output_drop(struct esk_connection *connection) {
+    if (connection->reload != NULL) {
+        eski_reload_abandon(connection);
+    }
     while (connection->slice_count) {
         drop_first(connection);
     }
@@ -197,14 +203,59 @@ bool esk_connection_sends_files(const struct esk_connection *connection) {
     return connection->tls == NULL;
 }
 
+static void set_last_file(struct esk_connection *connection, const struct esk_file_bytes *bytes) {
+    struct eski_file_range *file = esk_alloc(sizeof *file);
+    *file = (struct eski_file_range){.bytes = *bytes};
+    slice_at(connection, connection->slice_count - 1)->file = file;
+}
+
 void esk_connection_write_file(struct esk_connection *connection,
                                const struct esk_file_bytes *bytes, size_t size) {
     ESK_ASSERT(esk_connection_sends_files(connection));
     ESK_ASSERT(size > 0);
-    struct esk_file_bytes *file = esk_alloc(sizeof *file);
-    *file = *bytes;
     append(connection, NULL, size, NULL);
-    slice_at(connection, connection->slice_count - 1)->file = file;
+    set_last_file(connection, bytes);
+}
+
+void esk_connection_write_evictable(struct esk_connection *connection, struct esk_block **block,
+                                    uint32_t position, uint32_t size,
+                                    const struct esk_file_bytes *origin) {
+    esk_connection_write_block(connection, block, position, size);
+    set_last_file(connection, origin);
+}
+
+static void advance_slice(struct eski_slice *slice, size_t size) {
+    if (slice->file) {
+        slice->file->bytes.position += size;
+    }
+    slice->data = slice->data != NULL ? slice->data + size : NULL;
+    slice->size -= size;
+}
+
+/* Moves each slice from the front of the queue to its end, so that slices can be split. */
+void esk_connection_evict_output(struct esk_connection *connection) {
+    const bool copies_all = connection->output_bytes < ESK_CONNECTION_OUTPUT_BYTES_MAX;
+    size_t before = 0;
+    for (uint32_t left = connection->slice_count; left > 0; left--) {
+        struct eski_slice slice = *slice_at(connection, 0);
+        size_t copied = copies_all ? slice.size : ESK_MIN(slice.size, ENCRYPTED_BYTES_MAX - before);
+        before += copied;
+        *slice_at(connection, 0) = (struct eski_slice){0};
+        drop_first(connection);
+        connection->output_bytes -= slice.size;
+        if (slice.block != NULL && (slice.file != NULL || copies_all)) {
+            connection->open_block = NULL;
+            esk_connection_write(connection, slice.data, copied);
+            advance_slice(&slice, copied);
+            if (slice.file != NULL) {
+                slice.file->crc = esk_crc32c(0, slice.data, slice.size);
+            }
+            esk_block_release(slice.block);
+            slice = (struct eski_slice){.size = slice.size, .file = slice.file};
+        }
+        append(connection, slice.data, slice.size, slice.block);
+        slice_at(connection, connection->slice_count - 1)->file = slice.file;
+    }
 }
 
 size_t esk_connection_output_bytes(const struct esk_connection *connection) {
@@ -213,17 +264,14 @@ size_t esk_connection_output_bytes(const struct esk_connection *connection) {
 
 /* --- Sending queued output to the socket --- */
 
-static void sent(struct esk_connection *connection, size_t size) {
+void eski_output_sent(struct esk_connection *connection, size_t size) {
+    connection->stall_due_tick = 0; /* Progress restarts the stall timeout. */
+    eski_connection_count(connection, ESK_TRAFFIC_BYTES_SENT, size);
     connection->output_bytes -= size;
     while (connection->slice_count) {
         struct eski_slice *slice = slice_at(connection, 0);
         if (slice->size > size) {
-            if (slice->file) {
-                slice->file->position += size;
-            } else {
-                slice->data += size;
-            }
-            slice->size -= size;
+            advance_slice(slice, size);
             return;
         }
         size -= slice->size;
@@ -234,15 +282,19 @@ static void sent(struct esk_connection *connection, size_t size) {
     }
 }
 
+static bool is_in_file(const struct eski_slice *slice) {
+    return slice->file != NULL && slice->block == NULL && slice->size > 0;
+}
+
 /* Makes one write of at most `most` bytes: either the file range at the front of the queue, or the
  * memory slices up to the next file range. */
 static ssize_t write_front(struct esk_connection *connection, size_t most) {
     const struct eski_slice *first = slice_at(connection, 0);
     /* A short sendfile may be caused by the file rather than a full socket, and no event would
      * follow it. So the socket still counts as writable. */
-    if (first->file) {
+    if (is_in_file(first)) {
         ssize_t result =
-            eski_socket_write_file(connection, first->file, ESK_MIN(first->size, most));
+            eski_socket_write_file(connection, &first->file->bytes, ESK_MIN(first->size, most));
         connection->writable = result > 0;
         return result;
     }
@@ -252,8 +304,8 @@ static ssize_t write_front(struct esk_connection *connection, size_t most) {
     bool is_before_file = false;
     for (; count < connection->slice_count && count < PIECES_PER_WRITE && size < most; count++) {
         const struct eski_slice *slice = slice_at(connection, count);
-        if (slice->file) {
-            is_before_file = true;
+        if (is_in_file(slice)) {
+            is_before_file = slice->file->bytes.read == NULL;
             break;
         }
         size_t piece = ESK_MIN(slice->size, most - size);
@@ -268,16 +320,20 @@ static ssize_t write_front(struct esk_connection *connection, size_t most) {
 bool eski_output_flush(struct esk_connection *connection) {
     size_t limit = connection->tls ? BYTES_PER_FLUSH_TLS : BYTES_PER_FLUSH;
     size_t total = 0;
-    while (connection->output_bytes && connection->writable && total < limit) {
+    while (connection->output_bytes && connection->writable && total < limit &&
+           connection->reload == NULL) {
+        const struct eski_slice *first = slice_at(connection, 0);
+        if (is_in_file(first) && first->file->bytes.read != NULL) {
+            eski_reload_start(connection);
+            break;
+        }
         ssize_t result = write_front(connection, limit - total);
         if (result < 0 && errno != EAGAIN) {
             return false;
         }
         if (result > 0) {
-            connection->stall_due_tick = 0; /* Progress restarts the stall timeout. */
-            sent(connection, (size_t)result);
+            eski_output_sent(connection, (size_t)result);
             total += (size_t)result;
-            eski_connection_count(connection, ESK_TRAFFIC_BYTES_SENT, (uint64_t)result);
         }
     }
     return true;

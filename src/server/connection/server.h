@@ -20,6 +20,10 @@ struct esk_server_options {
     /* Buffered input is charged to its memory budget; NULL for no budget. */
     struct esk_broker *broker;
     struct esk_compute_pool *compute; /* Runs handshakes. May be NULL if no listener uses TLS. */
+    struct esk_executor *readers; /* Read evicted output again. May be NULL if none is evicted. */
+    /* About the most bytes that a socket queues beyond those in flight; 0 for the system's limit.
+     */
+    uint32_t unsent_bytes_max;
     const struct esk_log *log;
     /* Clients can turn to other nodes, so after a pause of this process the requests of those that
      * have disconnected meanwhile are dropped. */

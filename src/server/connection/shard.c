@@ -93,6 +93,7 @@ void eski_shard_open(struct eski_shard *shard) {
             esk_broker_client_table_bytes(shard->broker), shard->server->options.log);
         esk_broker_set_connection_source(shard->broker, &shard->source);
     }
+    eski_reloads_init(shard);
     shard->window = esk_alloc(ESK_CONNECTION_WINDOW_BYTES + ESK_CONNECTION_PADDING_BYTES);
     eski_deadlines_open(shard);
 }

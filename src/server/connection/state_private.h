@@ -9,6 +9,7 @@
 #include "runtime/poll.h"
 #include "server/connection/connection.h"
 #include "server/connection/meter_private.h"
+#include "server/connection/semaphore.h"
 #include "server/connection/server.h"
 
 #include <pthread.h>
@@ -62,6 +63,7 @@ struct eski_shard {
     struct esk_link wheel[ESKI_WHEEL_SLOTS];
     struct eski_block_pool small;
     struct eski_block_pool large;
+    struct esk_semaphore reloads; /* Limits the pieces of evicted output that are in memory. */
     uint8_t *window; /* The input window, which all of the shard's connections read into. */
 
     /* The remaining members are used for TLS. */
@@ -97,11 +99,18 @@ struct esk_server {
     int command_error; /* The errno of the first shard on which the command failed, or 0. */
 };
 
+struct eski_file_range {
+    struct esk_file_bytes bytes;
+    /* For evicted bytes: the CRC that they had in memory, and the CRC of those that were sent. */
+    uint32_t crc, sent_crc;
+};
+
 struct eski_slice {
     const uint8_t *data;
-    size_t size;                 /* May be 0 in the middle of the queue. */
-    struct esk_block *block;     /* Released with the slice; NULL if the bytes are borrowed. */
-    struct esk_file_bytes *file; /* An owned file range, used instead of `data` and `block`. */
+    size_t size;             /* May be 0 in the middle of the queue. */
+    struct esk_block *block; /* Released with the slice; NULL if the bytes are borrowed. */
+    /* An owned file range. Without a block, its bytes are sent instead of `data`. */
+    struct eski_file_range *file;
 };
 #define ESKI_SLICES_INLINE 4
 
@@ -161,6 +170,7 @@ struct esk_connection {
     /* The last slice's block, if the layer allocated it and may append to it. */
     const struct esk_block *open_block;
     size_t output_bytes;
+    struct eski_reload *reload; /* The read of a piece of the first slice, or NULL; see reload.c. */
     /* The client is dropped if its socket is full and more bytes than this are unsent; 0 for no
      * limit. */
     size_t output_bytes_max;

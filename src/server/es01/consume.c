@@ -7,7 +7,7 @@
 
 #include "base/assert.h"
 #include "base/min_max.h"
-#include "broker/consume/inflate.h"
+#include "broker/consume/walk.h"
 #include "model/limits.h"
 #include "model/names.h"
 #include "runtime/loop.h"
@@ -91,20 +91,6 @@ static void consumed(struct esk_consume *consume, enum esk_err err) {
         wait_for_records(request);
         return;
     }
-    if (esk_consume_is_compressed(consume)) {
-        esk_broker_inflate(request->shard->broker, consume);
-        return;
-    }
-    uint64_t bytes = esk_consume_bytes(consume);
-    if (request->client->gzip) {
-        /* The helper builds the whole compressed response in memory. */
-        bytes += consume->bytes_max;
-    }
-    if (!eski_es01_request_charge(request, bytes)) {
-        eski_es01_out_of_memory(&error);
-        eski_es01_fail(request, error.code, error.text);
-        return;
-    }
     request->answer = ESKI_ES01_ANSWER_RECORDS;
     err = eski_es01_measure(request, &error);
     if (err != ESK_OK) {
@@ -129,6 +115,10 @@ static void start_consume(struct eski_es01_request *request) {
     struct esk_consume *consume = &request->consume;
     request->state = ESKI_ES01_RUNNING;
     request->read_bytes = consume->bytes_max;
+    consume->is_response = true;
+    /* A worker builds a compressed response whole. */
+    consume->response_copies = request->client->gzip;
+    consume->reserves_all = request->client->read_bytes > 0;
     request->client->read_bytes += request->read_bytes;
     consume->done = consumed;
     consume->caller = &request->client->caller;

@@ -34,7 +34,7 @@ static void on_read(struct esk_consume *read, enum esk_err err) {
     struct eski_es01_wait *wait = waited_partition->wait;
     bool was_first = read->wait_ms == 0;
     esk_consume_fini(read);
-    if (err != ESK_OK) {
+    if (err != ESK_OK && err != ESK_ERR_AGAIN) { /* The records themselves are not needed. */
         wait->err = err;
         wait->request->error = read->error;
     } else if (read->offset == INT64_MAX && read->high_watermark < waited_partition->offset &&
@@ -85,6 +85,7 @@ void eski_es01_wait_set_partition(struct eski_es01_wait *wait, uint32_t number,
         .offset = INT64_MAX,
         .records_max = 1,
         .bytes_max = 1,
+        .never_waits = true,
         .done = on_read,
     };
 }

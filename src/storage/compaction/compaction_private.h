@@ -72,4 +72,13 @@ static inline struct esk_hash128 eski_hash_prefetch_next(struct eski_hash_prefet
 enum esk_err eski_compaction_advance(struct esk_compaction_progress *progress, uint64_t bytes,
                                      struct esk_error *error);
 
+/* Gives a batch's records, in the worker's turn if they are large (base/large_work.h). Returns
+ * ESK_ERR_UNSUPPORTED if the machine has too little memory to compact the batch. */
+enum esk_err eski_compaction_open_batch(struct esk_slice batch,
+                                        const struct esk_batch_header *header,
+                                        struct esk_buffer *inflated, struct esk_slice *records,
+                                        struct esk_error *error);
+/* Ends the turn. Call it after each eski_compaction_open_batch, before any file I/O. */
+void eski_compaction_close_batch(struct esk_buffer *inflated);
+
 #endif

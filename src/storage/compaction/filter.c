@@ -6,8 +6,10 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/large_work.h"
 #include "base/min_max.h"
 #include "base/mutation.h"
+#include "model/inflater.h"
 #include "model/limits.h"
 #include "model/transaction.h"
 
@@ -196,11 +198,41 @@ static enum esk_err build(struct esk_compaction_filter *filter, const uint8_t *o
     return ESK_OK;
 }
 
-enum esk_err esk_compaction_filter_batch(struct esk_compaction_filter *filter,
-                                         struct esk_slice batch,
-                                         const struct esk_batch_header *header,
-                                         struct esk_compaction_outcome *outcome,
-                                         struct esk_error *error) {
+enum esk_err eski_compaction_open_batch(struct esk_slice batch,
+                                        const struct esk_batch_header *header,
+                                        struct esk_buffer *inflated, struct esk_slice *records,
+                                        struct esk_error *error) {
+    const size_t limit = ESK_MIN(esk_large_work_batch_bytes_max(), ESK_INFLATED_BYTES_MAX);
+    /* An uncompressed batch is in memory three times, and an inflated one twice. */
+    enum esk_err err = ESK_ERR_TOO_LARGE;
+    if (header->size_bytes / 2 * 3 <= esk_large_work_batch_bytes_max()) {
+        esk_large_work_begin(header->size_bytes);
+        err = esk_batch_records(batch, header, limit, inflated, records, error);
+    }
+    if (err != ESK_ERR_TOO_LARGE ||
+        esk_large_work_batch_bytes_max() / 3 * 2 >= ESK_INFLATED_BYTES_MAX) {
+        return err;
+    }
+    return esk_fail(error, ESK_ERR_UNSUPPORTED,
+                    "the batch at offset %lld needs more memory than this machine or container "
+                    "has; give the broker 384 MiB or more",
+                    (long long)header->base_offset);
+}
+
+static void free_if_large(struct esk_buffer *buffer) {
+    if (buffer->capacity > ESK_INFLATER_KEPT_BYTES_MAX) {
+        esk_buffer_fini(buffer);
+    }
+}
+
+void eski_compaction_close_batch(struct esk_buffer *inflated) {
+    free_if_large(inflated);
+    esk_large_work_end();
+}
+
+static enum esk_err filter_batch(struct esk_compaction_filter *filter, struct esk_slice batch,
+                                 const struct esk_batch_header *header,
+                                 struct esk_compaction_outcome *outcome, struct esk_error *error) {
     struct verdict verdict = {0};
     struct esk_slice records;
     *outcome = (struct esk_compaction_outcome){
@@ -217,8 +249,8 @@ enum esk_err esk_compaction_filter_batch(struct esk_compaction_filter *filter,
         }
         return ESK_OK;
     }
-    enum esk_err err = esk_batch_records(batch, header, ESK_INFLATED_BYTES_MAX, &filter->inflated,
-                                         &records, error);
+    enum esk_err err =
+        eski_compaction_open_batch(batch, header, &filter->inflated, &records, error);
     if (err == ESK_OK) {
         err = mark_kept_records(filter, records, header, &verdict, error);
     }
@@ -240,8 +272,22 @@ enum esk_err esk_compaction_filter_batch(struct esk_compaction_filter *filter,
         return ESK_OK;
     }
     copy_records(filter, records, header, &verdict);
+    free_if_large(&filter->inflated);
     err = build(filter, batch.data, header, &verdict, error);
     outcome->batch = esk_buffer_slice(&filter->batch);
     outcome->timestamp_ms = verdict.timestamp_ms;
+    return err;
+}
+
+enum esk_err esk_compaction_filter_batch(struct esk_compaction_filter *filter,
+                                         struct esk_slice batch,
+                                         const struct esk_batch_header *header,
+                                         struct esk_compaction_outcome *outcome,
+                                         struct esk_error *error) {
+    free_if_large(&filter->batch);
+    enum esk_err err = filter_batch(filter, batch, header, outcome, error);
+    free_if_large(&filter->kept);
+    free_if_large(&filter->records);
+    eski_compaction_close_batch(&filter->inflated);
     return err;
 }

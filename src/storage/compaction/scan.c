@@ -245,8 +245,7 @@ static enum esk_err map_batch(struct esk_key_map *map, struct esk_slice batch,
                               struct esk_error *error) {
     struct esk_slice records;
     struct esk_record record;
-    enum esk_err err =
-        esk_batch_records(batch, header, ESK_INFLATED_BYTES_MAX, scratch, &records, error);
+    enum esk_err err = eski_compaction_open_batch(batch, header, scratch, &records, error);
     if (err != ESK_OK) {
         return err;
     }
@@ -284,6 +283,7 @@ static enum esk_err map_segment(struct eski_scan *scan, uint64_t from,
                           !ESK_MUTATED(ABORTED_COUNTS_AS_NEWEST);
         if (!control && !is_aborted && scan->cursor.next_offset > from) {
             err = map_batch(map, batch, &header, from, scratch, full, map_end, error);
+            eski_compaction_close_batch(scratch);
         }
     }
     return err;

@@ -3,7 +3,7 @@
 #ifndef ESK_SUPPORT_HTTP_FAKE_RECORDS_H
 #define ESK_SUPPORT_HTTP_FAKE_RECORDS_H
 
-#include "broker/consume/inflate.h"
+#include "broker/consume/walk.h"
 #include "support/http/fake_broker.h"
 
 static inline void produce_done(void *context, enum esk_err err) {
@@ -89,11 +89,6 @@ void esk_broker_consume(struct esk_broker_shard *shard, struct esk_consume *cons
     }
     pthread_mutex_unlock(&fake.mutex);
     answer_later(shard, consume, err, consume_done);
-}
-void esk_broker_inflate(struct esk_broker_shard *shard, struct esk_consume *consume) {
-    (void)shard;
-    (void)consume;
-    abort(); /* The fake broker stores no compressed batches. */
 }
 
 void esk_broker_consume_cancel(struct esk_broker_shard *shard, struct esk_consume *consume) {

@@ -260,7 +260,7 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: "The limit fetch_memory refuses work. Look for consumers on slow links and lower their fetch.max.bytes, or raise --memory."
+      summary: "The limit fetch_memory refuses work. Wait until the consumers have caught up. If refusals go on, look for consumers on slow links, or raise --memory."
   - alert: EskerLimitKeyQuota
     expr: "increase(esker_limit_refusals_total{limit='key_quota'}[10m]) > 0"
     for: 1m

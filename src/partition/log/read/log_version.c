@@ -26,6 +26,7 @@ bool esk_partition_read_cached(struct esk_partition *partition, struct esk_read 
     read->start_offset = partition->log_start;
     read->high_watermark = eski_read_end(read);
     read->next_offset = esk_batch_end_offset(&header);
+    read->is_backlog = read->next_offset < read->high_watermark;
     if (read->offset < read->start_offset || read->next_offset > read->high_watermark ||
         (read->committed_only &&
          esk_aborted_has_batch(esk_partition_aborted(partition), &header))) {

@@ -45,6 +45,7 @@ static void wait_over(struct esk_timer *timer) {
 static void wait_for_records(struct esk_read *read) {
     struct esk_partition *partition = read->partition;
     struct esk_loop *loop = partition->shard->loop;
+    eski_read_release_idle(read);
     read->waiting = true;
     esk_list_append(&partition->reads, &read->link);
     read->timer.run = wait_over;
@@ -135,7 +136,9 @@ void esk_partition_read(struct esk_partition *partition, struct esk_read *read) 
     read->part_count = read->part_capacity = 0;
     read->bytes = 0;
     read->records = read->content = 0;
-    read->waiting = read->away = false;
+    read->waiting = read->away = read->is_backlog = false;
+    read->memory.memory = partition->shard->options.read_memory;
+    read->memory.wanted_bytes = 0;
     read->io = NULL;
     read->aborted = (struct esk_aborted){0};
     read->deadline_ns =

@@ -6,6 +6,9 @@
  * does not touch the read until it returns. A read that finds enough data completes in the reader's
  * loop, and only its segment read returns.
  *
+ * Each block is reserved before it is allocated (platform/read_memory.h). A read that waits for
+ * memory holds neither a block nor a file, and then starts over.
+ *
  * The offsets and CRC of every batch are verified before the batch is returned. A damaged batch is
  * reported for repair, and is read from another replica or from tiered storage. Without another
  * copy, the batches before the damage are served, and a read that starts at the damage fails with
@@ -22,7 +25,8 @@
 
 /* How often a read that waits for a helper checks whether another node should serve it. */
 #define HELPER_CHECK_NS (1000 * ESK_NS_PER_MS)
-#define ADMISSION_POLL_NS (10 * ESK_NS_PER_MS)
+/* A read that begins at most this far before the end of the log's files is at the log end. */
+#define LOG_END_BYTES (2 * ESKI_SEGMENT_READ_BYTES_MAX)
 
 /* Keeps the file and index that the helper loaded, if the segment still exists. */
 static void keep_opened(struct eski_segment_read *io) {
@@ -56,10 +60,62 @@ static bool is_gone(const struct eski_segment_read *io) {
     return segment->base_offset != io->base_offset || segment->revision != io->revision;
 }
 
+/* --- The memory of a read's blocks --- */
+
+/* Reserves the block for the next file read. Returns false if it is refused. */
+static bool reserve_block(struct eski_segment_read *io) {
+    struct esk_read *read = io->read;
+    uint64_t bytes = eski_segment_read_size(io);
+    if (bytes > io->block_bytes_max) {
+        if (!esk_reserve(&read->memory, io->pool, bytes - io->block_bytes_max,
+                         read->part_count == 0 ? read->first_need : ESK_OPTIONAL)) {
+            return false;
+        }
+        io->block_bytes_max = bytes;
+    }
+    return true;
+}
+
+/* Ends the use of the reserved bytes beyond kept_bytes. */
+static void unreserve_block(struct eski_segment_read *io, uint64_t kept_bytes) {
+    io->read->memory.used[io->pool] -= io->block_bytes_max - kept_bytes;
+    io->block_bytes_max = 0;
+}
+
+static void on_memory(struct esk_mail *mail) {
+    struct esk_read *read = ESK_CONTAINER(mail, struct esk_read, memory.mail);
+    eski_read_later(&read->partition->shard->reads.queue, read);
+}
+
+/* Destroys `io`, whose block was refused. The read ends, or waits for memory and starts over. */
+static void give_way(struct eski_segment_read *io) {
+    struct esk_read *read = io->read;
+    keep_opened(io);
+    unreserve_block(io, 0);
+    eski_segment_read_destroy(io);
+    if (read->memory.wanted_bytes == 0 || read->never_waits) {
+        eski_read_finish(read, ESK_OK);
+    } else {
+        esk_limit_refuse(ESK_LIMIT_FETCH_MEMORY);
+        esk_reservation_wait(&read->memory, &read->partition->shard->loop->executor, on_memory);
+    }
+}
+
+/* --- Taking the result of a file read --- */
+
 /* Adds the batches that were found to the read. */
-static void add_to_read(const struct eski_segment_read *io) {
-    eski_read_add(io->read, io->block, io->from, io->to - io->from, io->records, io->content,
+static void add_to_read(struct eski_segment_read *io) {
+    struct esk_read *read = io->read;
+    uint32_t part_count = read->part_count;
+    eski_read_add(read, io->block, io->from, io->to - io->from, io->records, io->content,
                   io->next_offset);
+    bool is_kept = read->part_count > part_count; /* All batches may be aborted. */
+    unreserve_block(io, is_kept ? io->block->capacity : 0);
+    if (is_kept && read->lists_origins) {
+        const struct esk_read_origin origin = {io->block, esk_segment_retain(io->file),
+                                               io->position};
+        esk_buffer_append(&read->origins, &origin, sizeof origin);
+    }
 }
 
 static void explain_failure(const struct eski_segment_read *io) {
@@ -80,6 +136,7 @@ static bool recover_from_damage(struct esk_read *read) {
     if (!ESK_MUTATED(DAMAGE_NOT_REPORTED)) {
         repairer->suspect(read->partition, read->next_offset);
     }
+    eski_read_release_idle(read);
     return !read->own_copy_only && !ESK_MUTATED(DAMAGE_FAILS_READ) &&
            repairer->read_other_copy(read);
 }
@@ -97,6 +154,7 @@ static bool take_result(struct eski_segment_read *io) {
     } else if (!gone) {
         explain_failure(io);
     }
+    unreserve_block(io, 0);
     eski_segment_read_destroy(io);
     if (err != ESK_OK && !gone) {
         if (!eski_is_damage(err) || !recover_from_damage(read)) {
@@ -135,6 +193,7 @@ static void check_helper(struct esk_timer *timer) {
         esk_timer_start(io->shard->loop, timer, esk_loop_now_ns(io->shard->loop) + HELPER_CHECK_NS);
         return;
     }
+    read->memory.used[io->pool] -= io->block_bytes_max;
     io->read = NULL;
     eski_partition_retain(io->partition);
     io->shard->reads.away++;
@@ -144,31 +203,14 @@ static void check_helper(struct esk_timer *timer) {
 
 static void to_helper(struct eski_segment_read *io);
 
-static void await_admission(struct esk_timer *timer) {
-    struct eski_segment_read *io = ESK_CONTAINER(timer, struct eski_segment_read, timer);
-    if (eski_large_read_admit(io)) {
-        to_helper(io);
-    } else {
-        timer->run = await_admission;
-        esk_timer_start(io->shard->loop, timer,
-                        esk_loop_now_ns(io->shard->loop) + ADMISSION_POLL_NS);
-    }
-}
-
 static void io_done(struct esk_mail *mail) {
     struct eski_segment_read *io = ESK_CONTAINER(mail, struct eski_segment_read, mail);
     struct esk_read *read = io->read;
     esk_timer_stop(io->shard->loop, &io->timer);
-    if (!io->needs_admission) {
-        eski_large_read_end(io);
-    }
     if (read == NULL) {
         release_orphan(io);
-    } else if (io->needs_admission && io->large_bytes > 0) {
-        if (!eski_large_read_fits(io)) {
-            esk_limit_refuse(ESK_LIMIT_FETCH_MEMORY);
-        }
-        await_admission(&io->timer);
+    } else if (io->err == ESK_ERR_AGAIN && io->needed_bytes > io->block_bytes_max) {
+        to_helper(io);
     } else if (take_result(io)) {
         eski_read_later(&read->partition->shard->reads.queue, read);
     }
@@ -182,6 +224,11 @@ static void io_run(struct esk_mail *mail) {
 }
 
 static void to_helper(struct eski_segment_read *io) {
+    io->read->memory.wanted_bytes = 0; /* The loop that copied may have been refused already. */
+    if (!reserve_block(io)) {
+        give_way(io);
+        return;
+    }
     io->from = io->to = io->records = io->content = 0;
     if (io->partition->replica != NULL) {
         struct esk_loop *loop = io->shard->loop;
@@ -219,7 +266,7 @@ static struct eski_segment_read *io_create(struct esk_read *read, struct eski_se
     struct eski_segment_read *io =
         eski_segment_read_create(read->partition, segment, read->next_offset);
     io->read = read;
-    io->needs_admission = true;
+    io->block_bytes_max = 0;
     io->flags = ESK_READ_ONCE;
     io->file = segment->file == NULL ? NULL : esk_segment_retain(segment->file);
     io->load_index = !eski_segment_begin_read(segment, read->next_offset);
@@ -228,6 +275,9 @@ static struct eski_segment_read *io_create(struct esk_read *read, struct eski_se
     if (!io->load_index) {
         seek(io, segment);
     }
+    read->is_backlog |= segment->end_offset < read->partition->flush.offset ||
+                        segment->written - io->position > LOG_END_BYTES;
+    io->pool = read->is_for_consumer ? esk_read_pool(read->is_backlog) : ESK_POOL_INTERNAL_READS;
     return io;
 }
 
@@ -273,6 +323,7 @@ static bool copied(struct esk_read *read, struct eski_segment_read *io) {
         return false;
     }
     if (eski_read_satisfied(read)) {
+        unreserve_block(io, 0);
         io->records = read->records;
         io->to = read->bytes;
         io->mail.run = reader_done;
@@ -290,7 +341,12 @@ bool eski_read_copy(struct esk_read *read) {
     struct eski_segment_read *io = read->io;
     while (queue->bytes == 0 || queue->bytes + io->size <= eski_read_bytes_per_iteration(read)) {
         uint64_t asked = io->size;
-        io->err = eski_segment_read_bytes(io, io->flags | ESK_READ_NOWAIT);
+        io->err = reserve_block(io) ? eski_segment_read_bytes(io, io->flags | ESK_READ_NOWAIT)
+                                    : ESK_ERR_AGAIN;
+        if (io->err == ESK_ERR_AGAIN && io->needed_bytes > io->block_bytes_max &&
+            reserve_block(io)) {
+            continue; /* The next batch is larger than the index showed. */
+        }
         if (io->err != ESK_OK || io->to == io->from) {
             return copied(read, io);
         }

@@ -82,6 +82,7 @@ static void on_timeout(struct esk_timer *timer) {
 static void await_cache_entry(struct esk_read *read, struct esk_tier_cache_waiters *waiters) {
     const struct esk_log_shard *shard = read->partition->shard;
     uint64_t deadline_ns = shard->reads.tier->options.timeout_ms * ESK_NS_PER_MS;
+    eski_read_release_idle(read);
     read->waiting = true;
     read->timer.run = on_timeout;
     esk_list_append(&waiters->reads, &read->link);
@@ -93,7 +94,10 @@ bool eski_read_remote(struct esk_read *read) {
     struct esk_tier_cache_lookup lookup = {.offset = read->next_offset, .since_ms = read->since_ms};
     enum esk_err err = look_up(read->partition, &lookup, &read->error);
     read->next_offset = lookup.offset;
-    if (err == ESK_ERR_AGAIN && (!read->as_stored || read->part_count == 0)) {
+    read->is_backlog = true;
+    /* Other readers must not wait for this read's memory while it waits for a download. */
+    bool may_hold_parts = !read->as_stored && esk_reservation_transient_bytes(&read->memory) == 0;
+    if (err == ESK_ERR_AGAIN && (may_hold_parts || read->part_count == 0)) {
         await_cache_entry(read, lookup.waiters);
     } else if (err != ESK_OK) {
         /* Return the batches found so far, because other partitions wait for this read. */

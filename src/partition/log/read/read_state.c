@@ -19,6 +19,20 @@ void esk_read_release(struct esk_read *read) {
     free(read->parts);
     read->parts = NULL;
     read->part_count = read->part_capacity = 0;
+    const struct esk_read_origin *origins = (const void *)read->origins.data;
+    for (size_t i = 0; i < read->origins.size / sizeof *origins; i++) {
+        esk_segment_release(origins[i].segment);
+    }
+    esk_buffer_fini(&read->origins);
+    if (!read->is_for_consumer) {
+        esk_reservation_release(&read->memory);
+    }
+}
+
+void eski_read_release_idle(struct esk_read *read) {
+    if (read->part_count == 0 && read->first_need == ESK_ESSENTIAL) {
+        esk_reservation_release(&read->memory);
+    }
 }
 
 /* A read between the last stable offset and the log end keeps its offset, and is not moved back. */
@@ -53,8 +67,10 @@ void eski_read_finish(struct esk_read *read, enum esk_err err) {
     read->start_offset = partition->log_start;
     read->high_watermark = eski_read_end(read);
     esk_aborted_fini(&read->aborted);
-    partition->records_out += read->records;
-    partition->bytes_out += read->bytes;
+    if (!read->is_repeated) {
+        partition->records_out += read->records;
+        partition->bytes_out += read->bytes;
+    }
     if (read->reader == NULL || read->reader == &partition->shard->reads.queue) {
         read->done(read, err);
     } else {

@@ -10,8 +10,6 @@ struct eski_reads {
     struct esk_read_queue queue;
     bool is_impaired; /* See esk_log_shard_set_impaired. */
     size_t away; /* The reads that run in other shards' loops, or were abandoned in a helper. */
-    /* The large batches that readers hold, and when the last was admitted (large_reads.c). */
-    uint64_t large_count, large_bytes, large_admitted_ns;
     struct esk_tier *tier; /* This member and the next are NULL without tiered storage. */
     struct esk_tier_cache *tier_cache;
 };

@@ -121,6 +121,11 @@ static uint64_t next_size(const struct eski_segment_read *io) {
     return entry_end(io, entry) - io->position;
 }
 
+uint64_t eski_segment_read_size(const struct eski_segment_read *io) {
+    uint64_t size = io->load_index ? ESK_MIN(io->size, io->bytes_end) : next_size(io);
+    return ESK_MAX(size, io->needed_bytes);
+}
+
 /* Shortens *got to the batches whose headers match the index's checksums. If the bytes of the first
  * index entry were not read completely, sets *got to 0 and io->size to the size needed. */
 static enum esk_err check_heads(struct eski_segment_read *io, size_t *got) {
@@ -165,6 +170,7 @@ struct eski_segment_read *eski_segment_read_create(struct esk_partition *partiti
     io->offset = offset;
     io->bytes_end = segment->written;
     io->size = ESKI_SEGMENT_READ_BYTES_MAX;
+    io->block_bytes_max = UINT64_MAX;
     return io;
 }
 
@@ -217,8 +223,8 @@ static enum esk_err read_batches(struct eski_segment_read *io, unsigned flags) {
         if ((flags & ESK_READ_NOWAIT) != 0 && size > ESKI_SEGMENT_READ_BYTES_MAX) {
             return ESK_ERR_AGAIN; /* Copying such a large batch would stall the event loop. */
         }
-        if (io->needs_admission && size > ESK_ENTRY_BYTES_MAX) {
-            io->large_bytes = size;
+        if (size > io->block_bytes_max) {
+            io->needed_bytes = size;
             return ESK_ERR_AGAIN;
         }
         if (io->block == NULL || io->block->capacity < size) {
@@ -259,7 +265,7 @@ enum esk_err eski_segment_read_bytes(struct eski_segment_read *io, unsigned flag
 bool eski_segment_read_advance(struct eski_segment_read *io) {
     io->position += io->to;
     io->offset = io->next_offset;
-    io->from = io->to = io->records = io->content = 0;
+    io->from = io->to = io->records = io->content = io->needed_bytes = 0;
     esk_block_release(io->block);
     io->block = NULL;
     return io->position < io->bytes_end;

@@ -44,10 +44,11 @@ struct eski_segment_read {
     uint64_t due_offset;
     uint64_t bytes_end; /* The position after the segment's last written batch. */
     uint64_t size;      /* The number of bytes to read. */
-    /* A read above ESK_ENTRY_BYTES_MAX ends with ESK_ERR_AGAIN, and sets large_bytes to its size.
-     */
-    bool needs_admission;
-    uint64_t large_bytes;
+    /* The largest block that may be allocated, and the pool in which it is reserved. A read that
+     * needs more ends with ESK_ERR_AGAIN, and sets needed_bytes. */
+    uint64_t block_bytes_max;
+    enum esk_read_pool pool;
+    uint64_t needed_bytes;
     uint64_t record_bytes; /* The average size of a record in the segment. */
     struct esk_block *block;
     /* The range [from, to) of `block` holds the whole, verified batches that were found. */
@@ -67,6 +68,8 @@ struct eski_segment_read *eski_segment_read_create(struct esk_partition *partiti
 /* Sets the scan's start position from `index`. If `index` is not the read's own and has checksums
  * of batch headers, the read copies some of them and ends where the copied part ends. */
 void eski_segment_read_seek(struct eski_segment_read *io, const struct esk_index *index);
+/* Returns the size of the next file read, as far as it is known. */
+uint64_t eski_segment_read_size(const struct eski_segment_read *io);
 /* Reads until it finds at least one batch, or the end of a compacted segment (then to == from, and
  * next_offset is the next segment's base). An event loop passes ESK_READ_NOWAIT in `flags`, and
  * gets ESK_ERR_AGAIN if a helper must do the read. ESK_ERR_CORRUPT means that the batch at
@@ -97,20 +100,13 @@ void eski_read_update_bounds(struct esk_read *read);
 bool eski_read_is_complete(const struct esk_read *read);
 bool eski_read_satisfied(const struct esk_read *read);
 void eski_read_finish(struct esk_read *read, enum esk_err err);
+/* Releases the memory of a read that has no batches and begins to wait for something else. */
+void eski_read_release_idle(struct esk_read *read);
 /* Returns how many bytes the loop may copy in one iteration before this read must yield. The limit
  * is higher for a read that already has data. */
 uint64_t eski_read_bytes_per_iteration(const struct esk_read *read);
 /* Queues the read to continue in a mail to `shard`, after the other queued reads. */
 void eski_read_later(struct esk_read_queue *queue, struct esk_read *read);
-
-/* --- large_reads.c: limiting the memory of large batches --- */
-
-/* Returns whether the shard's readers leave room for io->large_bytes. */
-bool eski_large_read_fits(const struct eski_segment_read *io);
-/* Returns false if the read must ask again later. */
-bool eski_large_read_admit(struct eski_segment_read *io);
-/* Ends an admitted read. Its memory counts until all others have released its block. */
-void eski_large_read_end(const struct eski_segment_read *io);
 
 /* --- read_file.c: scheduling reads of segment files --- */
 

@@ -90,7 +90,8 @@ struct esk_request {
     enum esk_err refusal;
     /* The target of an administrative action for the audit log; empty to log the path. */
     struct esk_slice target;
-    bool skips_audit; /* The request is a dry run or a look-up, or already has its audit line. */
+    bool skips_audit;   /* The request is a dry run or a look-up, or already has its audit line. */
+    bool sends_records; /* The response uses read memory, and takes no request memory. */
     uint64_t started_ns;
     uint64_t charged_bytes;                         /* Memory charged to the broker's budget. */
     struct esk_memory_reservation body_reservation; /* The memory for a large body. */
@@ -148,12 +149,6 @@ void esk_request_call_create(struct esk_request *request, size_t size);
  * charge is then released too, unless the request has a parser reservation. Any thread may call
  * it. */
 bool esk_request_try_charge(struct esk_request *request, uint64_t bytes);
-/* Returns by how much the request's charge exceeds `bytes`. A very large charge counts as less than
- * was asked for (esk_broker_memory_charge). */
-static inline uint64_t esk_request_charged_beyond(const struct esk_request *request,
-                                                  uint64_t bytes) {
-    return request->charged_bytes > bytes ? request->charged_bytes - bytes : 0;
-}
 /* Like esk_request_try_charge, but responds with 503 on failure. Call it in the loop. */
 bool esk_request_charge(struct esk_request *request, uint64_t bytes);
 /* Returns the handler's state, a struct of `size` bytes whose first member points to the request.

@@ -19,9 +19,17 @@ void eski_kafka_answers_write(struct eski_kafka_client *client) {
         }
         esk_connection_write(connection, request->answer.data, request->answer.size);
         request->answer.size = 0;
+        if (request->answer.capacity > ESK_CONNECTION_OUTPUT_BYTES_MAX) {
+            esk_buffer_fini(&request->answer);
+        }
         if (esk_connection_output_bytes(connection) >= ESK_CONNECTION_OUTPUT_BYTES_MAX) {
             /* The request's memory stays charged until the client has read most of the output. */
             return;
+        }
+        if (esk_reservation_is_held(&request->records)) {
+            /* The rest of the output must not pin blocks whose memory is released now. */
+            esk_connection_flush(connection);
+            esk_connection_evict_output(connection);
         }
         eski_kafka_request_destroy(request);
     }

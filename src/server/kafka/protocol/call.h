@@ -13,6 +13,7 @@
 #include "broker/access/needs.h"
 #include "broker/core/shards.h"
 #include "platform/compute_pool.h"
+#include "platform/read_memory.h"
 #include "server/kafka/protocol/send_pattern.h"
 #include "wire/kafka/codes.h"
 #include "wire/kafka/messages.h"
@@ -146,8 +147,9 @@ bool esk_kafka_settle_fetch(struct esk_kafka_call *call, struct esk_fetch_yield 
 void esk_kafka_overlap(struct esk_kafka_call *call);
 /* Charges memory that the call holds to the request memory budget, until the call ends. */
 void esk_kafka_charge(struct esk_kafka_call *call, uint64_t bytes);
-/* Works like esk_kafka_charge for fetched records, which have a budget of their own. */
-void esk_kafka_charge_records(struct esk_kafka_call *call, uint64_t bytes);
+/* Takes over the memory of the response's records, until the client has read them. Records in the
+ * transient pools must be queued with esk_connection_write_evictable. */
+void esk_kafka_hold_records(struct esk_kafka_call *call, struct esk_reservation *memory);
 
 /* Runs `work` in the compute pool, then `back` in the connection's loop. */
 void esk_kafka_defer(struct esk_kafka_call *call, enum esk_work_class work_class,

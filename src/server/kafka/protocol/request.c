@@ -4,7 +4,6 @@
 #include "server/kafka/protocol/server_private.h"
 
 #include "base/assert.h"
-#include "broker/core/fetch_memory.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -62,7 +61,7 @@ void eski_kafka_request_destroy(struct eski_kafka_request *request) {
     struct eski_kafka_shard *shard = client->shard;
     esk_list_remove(&request->link);
     esk_broker_memory_release(shard->broker, request->charged_bytes);
-    esk_fetch_memory_release(shard->broker, request->record_bytes);
+    esk_reservation_release(&request->records);
     esk_timer_stop(shard->loop, &request->reservation_timer);
     esk_broker_memory_unreserve(shard->broker, &request->reservation);
     if (shard->pool_count < POOL_MAX) {
@@ -118,10 +117,19 @@ void esk_kafka_charge(struct esk_kafka_call *call, uint64_t bytes) {
     eski_kafka_request_of(call)->charged_bytes += bytes;
 }
 
-void esk_kafka_charge_records(struct esk_kafka_call *call, uint64_t bytes) {
-    eski_kafka_request_of(call)->record_bytes += bytes;
-    if (!esk_fetch_memory_count(call->broker, bytes)) {
-        esk_kafka_charge(call, bytes);
+void esk_kafka_hold_records(struct esk_kafka_call *call, struct esk_reservation *memory) {
+    esk_reservation_trim(memory);
+    esk_reservation_merge(&eski_kafka_request_of(call)->records, memory);
+}
+
+void eski_kafka_request_await_client(struct eski_kafka_request *request) {
+    struct esk_reservation *memory = &request->records;
+    uint64_t bytes = esk_reservation_transient_bytes(memory);
+    if (bytes > 0) {
+        if (!esk_reserve(memory, ESK_POOL_BACKLOG_RESPONSES, bytes, ESK_OPTIONAL)) {
+            esk_connection_evict_output(request->client->session.connection);
+        }
+        esk_reservation_release_transient(memory);
     }
 }
 

@@ -114,11 +114,12 @@ static void on_expired(struct esk_connection *connection) {
     client->is_ending = true;
 }
 
-/* Disconnects a client whose input was dropped for lack of memory. Clients resend the requests that
- * got no response. */
-static void on_overloaded(struct esk_connection *connection) {
-    eski_kafka_client_disconnect(esk_connection_data(connection),
-                                 "the broker's memory for requests is in use; raise --memory");
+static void on_blocked(struct esk_connection *connection) {
+    struct eski_kafka_client *client = esk_connection_data(connection);
+    struct esk_link *oldest = esk_list_first(&client->requests);
+    if (oldest != NULL) {
+        eski_kafka_request_await_client(ESK_CONTAINER(oldest, struct eski_kafka_request, link));
+    }
 }
 
 static void on_handshake_ended(struct esk_connection *connection, bool succeeded) {
@@ -177,7 +178,7 @@ struct esk_kafka *esk_kafka_create(const struct esk_kafka_options *options) {
     kafka->options = *options;
     kafka->protocol.ops = &ops;
     kafka->protocol.context = kafka;
-    kafka->protocol.overloaded = on_overloaded;
+    kafka->protocol.blocked = on_blocked;
     kafka->protocol.handshake_ended = on_handshake_ended;
     for (const struct esk_kafka_api *api = options->apis; api->name != NULL; api++) {
         index_api(kafka, api);

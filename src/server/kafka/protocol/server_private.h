@@ -46,8 +46,8 @@ struct eski_kafka_request {
     uint32_t frame_bytes;    /* The length from the frame's size prefix. */
     struct esk_buffer frame; /* The bytes received so far. */
     uint64_t charged_bytes;
-    uint64_t record_bytes;        /* The charge to the memory for fetch responses. */
-    uint64_t arena_charged_bytes; /* The part of charged_bytes that covers the arena. */
+    struct esk_reservation records; /* The memory of the records in the response. */
+    uint64_t arena_charged_bytes;   /* The part of charged_bytes that covers the arena. */
     /* Reserves the rest of the frame when memory is short. */
     struct esk_memory_reservation reservation;
     bool is_reserving;
@@ -153,6 +153,8 @@ void eski_kafka_request_destroy(struct eski_kafka_request *request);
 /* Calls the handler's expedite callback, if set, which makes a waiting call finish now. The request
  * may be freed afterwards. */
 void eski_kafka_request_expedite(struct eski_kafka_request *request);
+/* Gives up the response's transient memory, because the client's socket is full. */
+void eski_kafka_request_await_client(struct eski_kafka_request *request);
 void eski_kafka_pool_fini(struct eski_kafka_shard *shard);
 
 /* Sends the finished responses at the front of the client's queue (answer.c). */

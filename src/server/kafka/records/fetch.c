@@ -60,6 +60,7 @@ struct eski_fetch {
      * charged for it. */
     uint64_t kept_until_ns;
     uint64_t kept_bytes;
+    bool has_waited;  /* For memory. The response is then sent if it has any records. */
     bool reads_again; /* The conversion has skipped batches without messages for the client. */
 };
 
@@ -174,6 +175,18 @@ static void return_segment(void *segment) {
     esk_segment_return(segment);
 }
 
+static void release_segment(void *segment) {
+    esk_segment_release(segment);
+}
+
+static bool read_segment(void *segment, uint64_t position, uint8_t *bytes, size_t size) {
+    size_t got;
+    struct esk_error error; /* The client's next Fetch reports the fault. */
+    return esk_segment_read(segment, bytes, size, position, position + size, 0, &got, &error) ==
+               ESK_OK &&
+           got == size;
+}
+
 /* Queues one partition's batches on the connection. records.data points at its esk_fetch_item. */
 static void send_item(struct esk_connection *connection, struct esk_slice records) {
     size_t count;
@@ -182,25 +195,21 @@ static void send_item(struct esk_connection *connection, struct esk_slice record
         struct esk_read_part *memory = &part->memory;
         if (memory->block == NULL) {
             const struct esk_file_bytes bytes = {part->span.descriptor, part->span.position,
-                                                 return_segment, part->span.segment};
+                                                 return_segment, part->span.segment, NULL};
             esk_connection_write_file(connection, &bytes, part->span.size);
             part->span.segment = NULL;
         } else if (memory->size <= COPIED_BYTES_MAX) {
             esk_connection_write(connection, memory->block->data + memory->position, memory->size);
+        } else if (part->origin != NULL) {
+            const struct esk_file_bytes origin = {-1, part->origin_position, release_segment,
+                                                  part->origin, read_segment};
+            esk_connection_write_evictable(connection, &memory->block, memory->position,
+                                           memory->size, &origin);
+            part->origin = NULL;
         } else {
             esk_connection_write_block(connection, &memory->block, memory->position, memory->size);
         }
     }
-}
-
-static uint64_t bytes_in_memory(const struct esk_fetch_item *item) {
-    size_t count;
-    const struct esk_fetch_part *parts = esk_fetch_parts(item, &count);
-    uint64_t bytes = 0;
-    for (size_t i = 0; i < count; i++) {
-        bytes += parts[i].memory.size;
-    }
-    return bytes;
 }
 
 static int compare_first_offsets(const void *a, const void *b) {
@@ -329,7 +338,6 @@ static void answer_fetch(struct esk_kafka_call *call) {
     ESK_KAFKA_NEW(call, data, listed_count);
     check_isolation(fetch);
     const struct eski_fetch_entry *last = NULL;
-    uint64_t held_bytes = 0;
     for (const struct esk_fetch_item *item = examined; item != NULL; item = item->next) {
         if (!is_listed(fetch, item)) {
             continue;
@@ -338,9 +346,6 @@ static void answer_fetch(struct esk_kafka_call *call) {
         *data = describe_item(fetch, item);
         entry->sent_high_watermark = data->high_watermark;
         entry->sent_start_offset = data->log_start_offset;
-        if (data->records.size > 0) {
-            held_bytes += bytes_in_memory(item);
-        }
         if (data->current_leader.leader_id >= 0 && response.node_endpoints.count == 0) {
             ESK_KAFKA_FILL_NODES(call, response.node_endpoints, node_id);
         }
@@ -356,8 +361,8 @@ static void answer_fetch(struct esk_kafka_call *call) {
     if (!fetch->broker_fetch.is_continued || !fetch->broker_fetch.is_caught_up) {
         rotate_entries(fetch);
     }
-    esk_kafka_charge_records(call, held_bytes);
     esk_kafka_count_fetched(call, &response);
+    esk_kafka_hold_records(call, &fetch->broker_fetch.memory);
     esk_kafka_send_records(call, &response, send_item);
     end_fetch(fetch);
     esk_kafka_answer(call, NULL);
@@ -373,6 +378,10 @@ static void convert_items(struct esk_kafka_call *call) {
     struct eski_fetch *fetch = call->state;
     size_t total = 0;
     size_t converted_bytes = 0;
+    struct esk_reservation *memory = &fetch->broker_fetch.memory;
+    /* The message sets replace the batches. */
+    memory->used[ESK_POOL_BACKLOG_RESPONSES] = memory->used[ESK_POOL_LOG_END_RESPONSES] = 0;
+    memory->wanted_bytes = 0;
     for (size_t i = 0; i < fetch->list.count && !(fetch->reads_again && total > 0); i++) {
         struct esk_fetch_item *item = &fetch->broker_fetch.items[i];
         size_t room =
@@ -381,7 +390,7 @@ static void convert_items(struct esk_kafka_call *call) {
             .magic = (int8_t)(call->version >= TIMESTAMP_VERSION),
             .offset = fetch->rows[i].offset,
             .bytes_max = ESK_MIN(room, item->bytes_max),
-            .is_full = converted_bytes > CONVERTED_BYTES_MAX,
+            .is_full = converted_bytes > CONVERTED_BYTES_MAX || memory->wanted_bytes > 0,
         };
         size_t count;
         const struct esk_fetch_part *part = esk_fetch_parts(item, &count);
@@ -398,15 +407,20 @@ static void convert_items(struct esk_kafka_call *call) {
         }
         esk_fetch_item_release(item);
         if (item->err == ESK_OK && writer.set.size > 0 &&
-            (total == 0 || writer.set.size <= writer.bytes_max)) {
+            (total == 0 || writer.set.size <= writer.bytes_max) &&
+            esk_reserve(memory, esk_response_pool(item->offset < item->high_watermark),
+                        writer.set.size, total == 0 ? ESK_ESSENTIAL : ESK_OPTIONAL)) {
             item->bytes = (uint32_t)writer.set.size;
             const struct esk_fetch_part set = {
                 .memory = {esk_block_copy(esk_buffer_slice(&writer.set)), 0, item->bytes}};
             esk_buffer_append(&item->parts, &set, sizeof set);
             total += item->bytes;
+        } else if (writer.set.size > 0 && total == 0) {
+            fetch->broker_fetch.starved_group_id = item->group_id;
         }
         esk_buffer_fini(&writer.set);
     }
+    esk_reservation_release_transient(memory);
 }
 
 /* Applies ACLs that changed while the request waited for records. */
@@ -434,22 +448,68 @@ static void authorize_again(struct eski_fetch *fetch) {
 
 static void start_fetch(struct eski_fetch *fetch, uint32_t wait_ms);
 
-static void on_converted(struct esk_kafka_call *call) {
-    struct eski_fetch *fetch = call->state;
-    if (!fetch->reads_again) {
-        answer_fetch(call);
-        return;
-    }
-    fetch->reads_again = false;
+static void release_items(struct eski_fetch *fetch) {
     for (size_t i = 0; i < fetch->list.count; i++) {
         esk_fetch_item_release(&fetch->broker_fetch.items[i]);
     }
-    if (!esk_connection_is_open(call->session->connection)) {
-        esk_kafka_answer(call, NULL);
+}
+
+static void fetch_again(struct eski_fetch *fetch, uint32_t wait_ms) {
+    if (esk_connection_is_open(fetch->call->session->connection)) {
+        start_fetch(fetch, wait_ms);
+    } else {
+        esk_reservation_release(&fetch->broker_fetch.memory);
+        esk_kafka_answer(fetch->call, NULL);
+    }
+}
+
+static void on_memory(struct esk_mail *mail) {
+    struct eski_fetch *fetch = ESK_CONTAINER(mail, struct eski_fetch, broker_fetch.memory.mail);
+    fetch->call->expedite = NULL;
+    fetch->has_waited = true;
+    fetch_again(fetch, 0);
+}
+
+static void expedite_wait(struct esk_kafka_call *call) {
+    struct eski_fetch *fetch = call->state;
+    esk_reservation_expedite(&fetch->broker_fetch.memory);
+}
+
+/* Returns true if the Fetch waits for memory and then reads again. That wait ignores MaxWaitMs,
+ * because an empty response would cost the client its place in the queue. A kept fetch cannot start
+ * over, but the session's next Fetch is not kept. */
+static bool awaits_memory(struct eski_fetch *fetch) {
+    struct esk_fetch *broker_fetch = &fetch->broker_fetch;
+    const struct esk_connection *connection = fetch->call->session->connection;
+    bool waits = broker_fetch->memory.wanted_bytes > 0 && !broker_fetch->keeps_watches &&
+                 !esk_connection_is_abandoned(connection) && !esk_connection_stopping(connection);
+    for (size_t i = 0; waits && fetch->has_waited && i < fetch->list.count; i++) {
+        waits = broker_fetch->items[i].bytes == 0;
+    }
+    if (waits) {
+        release_items(fetch);
+        fetch->call->expedite = expedite_wait;
+        esk_reservation_wait(&broker_fetch->memory,
+                             &esk_broker_shard_loop(fetch->call->broker)->executor, on_memory);
+    }
+    return waits;
+}
+
+static void on_converted(struct esk_kafka_call *call) {
+    struct eski_fetch *fetch = call->state;
+    bool reads_again = fetch->reads_again;
+    fetch->reads_again = false;
+    if (awaits_memory(fetch)) {
         return;
     }
+    if (!reads_again) {
+        answer_fetch(call);
+        return;
+    }
+    release_items(fetch);
+    esk_reservation_release(&fetch->broker_fetch.memory);
     uint64_t left_ns = fetch->deadline_ns - ESK_MIN(fetch->deadline_ns, now_ns(call));
-    start_fetch(fetch, (uint32_t)ESK_MIN(left_ns / ESK_NS_PER_MS, REPEATED_WAIT_MS_MAX));
+    fetch_again(fetch, (uint32_t)ESK_MIN(left_ns / ESK_NS_PER_MS, REPEATED_WAIT_MS_MAX));
 }
 
 static void on_fetched(struct esk_fetch *broker_fetch) {
@@ -457,6 +517,9 @@ static void on_fetched(struct esk_fetch *broker_fetch) {
         ESK_CONTAINER(broker_fetch, struct eski_fetch, broker_fetch)->call;
     struct eski_fetch *fetch = call->state;
     call->expedite = NULL;
+    if (awaits_memory(fetch)) {
+        return;
+    }
     if (fetch->acl_version != esk_caller_acl_version(call->caller)) {
         authorize_again(fetch);
     }
@@ -533,6 +596,8 @@ static void start_fetch(struct eski_fetch *fetch, uint32_t wait_ms) {
         .rack_nodes = fetch->broker_fetch.rack_nodes,
         .keeps_watches = fetch->kept_bytes > 0,
         .done = on_fetched,
+        .memory = fetch->broker_fetch.memory,
+        .starved_group_id = fetch->broker_fetch.starved_group_id,
     };
     set_limits(fetch, wait_ms);
     fill_items(fetch);

@@ -93,9 +93,9 @@ static void answer_share_fetch(struct share_fetch *fetch) {
     /* Moved out because responding frees `fetch`. */
     struct esk_buffer records = fetch->take.records;
     fetch->take.records = (struct esk_buffer){0};
+    esk_kafka_hold_records(call, &fetch->take.memory);
     esk_queue_take_fini(&fetch->take);
     response.throttle_time_ms = fetch->throttle_ms;
-    esk_kafka_charge_records(call, records.size);
     esk_kafka_answer(call, &response);
     esk_buffer_fini(&records);
 }

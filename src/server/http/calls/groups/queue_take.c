@@ -107,10 +107,10 @@ static void on_taken(struct esk_group_request *taken, enum esk_err err) {
         eski_record_view_finish(&call->view, on_decoded);
         return;
     }
-    /* Charge the memory even beyond the budget, because a refusal would use up a delivery attempt
-     * of the records. */
-    esk_broker_memory_count(request->broker, take->records.size);
-    request->charged_bytes += take->records.size;
+    if (call->view.decodes) {
+        esk_reservation_correct(&call->take.memory, ESK_POOL_BACKLOG_RESPONSES, take->records.size);
+    }
+    request->sends_records = true;
     esk_quota_charge_consume(&request->caller, call->record_bytes,
                              esk_loop_now_ns(esk_broker_shard_loop(request->broker)));
     esk_respond_fill(request, fill_taken);

@@ -2,7 +2,7 @@
 /* The consume routes. Both do the same read, from a given offset or from a group's committed
  * offset. */
 #include "broker/access/quotas.h"
-#include "broker/consume/inflate.h"
+#include "broker/consume/walk.h"
 #include "server/http/calls/calls_private.h"
 #include "server/http/calls/records/consume_encoder_private.h"
 #include "server/http/calls/records/decoding_private.h"
@@ -141,10 +141,6 @@ static void consumed(struct esk_consume *consume, enum esk_err err) {
         esk_respond_error(request, err, &consume->error);
         return;
     }
-    if (esk_consume_is_compressed(consume)) {
-        esk_broker_inflate(request->broker, consume);
-        return;
-    }
     if (call->decodes && consume->part_count > 0 && call->decoder.consume == NULL) {
         eski_decoder_init(&call->decoder, request, consume->topic);
         eski_decoder_run(&call->decoder, consume);
@@ -157,9 +153,6 @@ static void consumed(struct esk_consume *consume, enum esk_err err) {
         eski_consume_encoder_use(&call->encoder, &call->decoder.rendered);
     }
     request->clean = clean_consume;
-    if (!esk_request_charge(request, esk_consume_bytes(consume) + call->decoder.rendered.size)) {
-        return;
-    }
     esk_respond_fill(request, fill_records);
 }
 
@@ -171,6 +164,8 @@ static void cancel(struct esk_request *request) {
 static void start_consume(struct esk_request *request) {
     struct consume_call *call = esk_request_call(request, sizeof *call);
     eski_note_unconfirmed(request, call->consume.topic, call->consume.partition);
+    request->sends_records = call->consume.is_response = true;
+    call->consume.response_copies = call->decodes ? ESKI_DECODED_COPIES : 0;
     call->consume.done = consumed;
     call->consume.caller = &request->caller;
     if (call->consume.wait_ms) {

@@ -142,13 +142,15 @@ static void render_records(struct esk_schema_set *schemas) {
 
 static void on_rendered(struct esk_schema_set *schemas) {
     struct esk_consume *consume = ESK_CONTAINER(schemas, struct eski_decoder, schemas)->consume;
-    esk_broker_memory_release(schemas->shard, esk_consume_bytes(consume));
+    uint64_t rendered = ESK_CONTAINER(schemas, struct eski_decoder, schemas)->rendered.size;
+    esk_reservation_correct(&consume->memory, esk_response_pool(consume->is_backlog),
+                            esk_consume_bytes(consume) + rendered);
+    esk_reservation_trim(&consume->memory);
     consume->done(consume, ESK_OK);
 }
 
 void eski_decoder_run(struct eski_decoder *decoder, struct esk_consume *consume) {
     decoder->consume = consume;
     eski_decoder_collect(decoder, consume);
-    esk_broker_memory_count(decoder->schemas.shard, esk_consume_bytes(consume));
     esk_schema_set_run(&decoder->schemas, render_records, on_rendered);
 }

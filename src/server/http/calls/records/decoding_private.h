@@ -14,6 +14,8 @@ struct esk_query_parameter;
 /* A response decodes no further records after this much work or output. */
 #define ESKI_DECODE_STEPS_MAX 20000000
 #define ESKI_DECODE_BYTES_MAX ((size_t)8 << 20)
+/* Records as JSON usually have at most this many times their stored size. */
+#define ESKI_DECODED_COPIES 3
 
 struct eski_decoder {
     struct esk_schema_set schemas;

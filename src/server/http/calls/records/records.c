@@ -3,15 +3,11 @@
  * for the next request. A second route returns one record's raw value. */
 #include "server/http/calls/records/records_private.h"
 
-#include "base/min_max.h"
-
 #include <inttypes.h>
 #include <stdio.h>
 
 #define RECORDS_DEFAULT 50
 #define PREVIEW_BYTES_DEFAULT 2048
-/* The memory charged before a browse is at most the shard's memory divided by this. */
-#define MEMORY_PARTS 16
 
 struct records_call {
     struct esk_request *request;
@@ -31,27 +27,17 @@ static void clean_browse(struct esk_request *request) {
     eski_record_view_fini(&call->view);
 }
 
-/* Charges memory and starts the browse. The charge is capped, because most browses need far less
- * than ESK_BROWSE_BYTES. With a small --memory that amount is a shard's whole share, and no browse
- * could run while a tail is open. */
 static void start_browse(struct records_call *call) {
-    const struct esk_broker_options *options = esk_broker_shard_options(call->request->broker);
-    uint64_t most = options->memory_bytes / options->shard_count / MEMORY_PARTS;
     call->request->clean = clean_browse;
+    call->request->sends_records = true;
     eski_note_unconfirmed(call->request, call->view.browse.topic, call->view.browse.partition);
-    if (esk_request_charge(call->request, ESK_MIN(most, ESK_BROWSE_BYTES))) {
-        esk_broker_browse(call->request->broker, &call->view.browse);
-    }
+    esk_broker_browse(call->request->broker, &call->view.browse);
 }
 
 /* Responds with the browse's output buffer, which now holds the whole body, without copying it. */
 static void respond(struct records_call *call, int status) {
     struct esk_request *request = call->request;
     struct esk_buffer text = call->view.browse.records;
-    if (text.size > request->charged_bytes &&
-        !esk_request_charge(request, text.size - request->charged_bytes)) {
-        return;
-    }
     call->view.browse.records = request->text;
     request->text = text;
     esk_respond(request, status);

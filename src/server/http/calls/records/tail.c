@@ -14,7 +14,7 @@
  * The request must not be destroyed while a read is outstanding (is_waiting). To end the tail,
  * cancel the read and wait for its callback. */
 #include "broker/access/quotas.h"
-#include "broker/consume/inflate.h"
+#include "broker/consume/walk.h"
 #include "server/http/calls/records/consume_encoder_private.h"
 #include "server/http/calls/records/decoding_private.h"
 #include "server/http/calls/records/from_time_private.h"
@@ -46,7 +46,6 @@ struct tail_call {
     bool has_records; /* The encoder is initialized and may have records left. */
     bool is_over;
     enum esk_err err; /* If set, the stream ends with this error and request->error. */
-    uint64_t charged_bytes;
 };
 
 static struct esk_request *request_of(struct esk_consume *consume) {
@@ -124,7 +123,7 @@ enum esk_err eski_partition_tail_read(struct esk_request *request, struct esk_er
 
 /* --- Reading the tail's next records --- */
 
-/* Frees the last read's records and releases their memory charge. */
+/* Frees the last read's records. */
 static void drop(struct esk_request *request) {
     struct tail_call *call = esk_request_call(request, sizeof *call);
     if (call->has_records) {
@@ -133,9 +132,6 @@ static void drop(struct esk_request *request) {
     }
     esk_consume_fini(&call->consume);
     eski_decoder_clear(&call->decoder);
-    esk_broker_memory_release(request->broker, call->charged_bytes);
-    request->charged_bytes -= call->charged_bytes;
-    call->charged_bytes = 0;
 }
 
 static void clean_tail(struct esk_request *request) {
@@ -184,13 +180,6 @@ static bool starts_decoding(struct tail_call *call) {
 static void keep(struct esk_request *request) {
     struct tail_call *call = esk_request_call(request, sizeof *call);
     struct esk_consume *consume = &call->consume;
-    uint64_t bytes = esk_consume_bytes(consume) + call->decoder.rendered.size;
-    uint64_t own_bytes = request->charged_bytes;
-    if (!esk_request_try_charge(request, bytes)) {
-        call->err = esk_request_out_of_memory(&request->error);
-        return;
-    }
-    call->charged_bytes = esk_request_charged_beyond(request, own_bytes);
     eski_consume_encoder_init(&call->encoder, consume, call->is_base64);
     if (call->decodes) {
         eski_consume_encoder_use(&call->encoder, &call->decoder.rendered);
@@ -202,10 +191,6 @@ static void keep(struct esk_request *request) {
 static void consumed(struct esk_consume *consume, enum esk_err err) {
     struct esk_request *request = request_of(consume);
     struct tail_call *call = esk_request_call(request, sizeof *call);
-    if (esk_consume_is_compressed(consume)) {
-        esk_broker_inflate(request->broker, consume);
-        return;
-    }
     if (err == ESK_OK && starts_decoding(call)) {
         return;
     }
@@ -233,6 +218,8 @@ static void consume_records(struct esk_request *request, uint32_t wait_ms,
     consume->records_max = READ_RECORDS_MAX;
     consume->bytes_max = READ_BYTES_MAX;
     consume->wait_ms = wait_ms;
+    consume->is_response = true;
+    consume->response_copies = call->decodes ? ESKI_DECODED_COPIES : 0;
     consume->caller = &request->caller;
     consume->done = done;
     esk_broker_consume(request->broker, consume);
@@ -349,6 +336,7 @@ static bool cut_off(struct esk_request *request) {
 
 static void begin_tail(struct esk_request *request) {
     request->clean = clean_tail;
+    request->sends_records = true;
     request->cut_off = cut_off;
     esk_request_watch_key(request);
     request->response.content_type = "text/event-stream";
@@ -367,10 +355,6 @@ static void first_consumed(struct esk_consume *consume, enum esk_err err) {
     struct esk_request *request = request_of(consume);
     if (err) {
         fail(request, err, consume);
-        return;
-    }
-    if (esk_consume_is_compressed(consume)) {
-        esk_broker_inflate(request->broker, consume);
         return;
     }
     if (starts_decoding(ESK_CONTAINER(consume, struct tail_call, consume))) {

@@ -5,11 +5,7 @@
  * Each round runs a browse, sends its events at the client's pace, and pauses if it reached the
  * end. Polling takes no memory while idle, unlike a waiting read on each of 10,000 partitions. The
  * event `id` is the browse cursor. The request must not be destroyed during a browse or pause
- * (is_waiting).
- *
- * Memory for rendering a read is charged in advance. If the charge is refused, the tail pauses and
- * reads again only after the charge succeeds, so many tails render a large record one after
- * another. */
+ * (is_waiting). */
 #include "server/http/calls/records/records_private.h"
 
 #include "base/min_max.h"
@@ -27,15 +23,6 @@
  * header. */
 #define ID_BYTES_MAX 8000
 #define RECORDS_PER_BROWSE 1000
-/* After this many consecutive refused memory charges, each followed by a pause, skips_growth is
- * set. By then, stalled clients have been dropped. */
-#define PAUSES_MAX 600
-/* The memory charged for each byte to render: JSON escaping turns a control character into six
- * bytes. */
-#define GROWTH 6
-/* The memory charged before rendering a read is at most the shard's memory divided by this, which
- * is half of the shard's share for requests. */
-#define MEMORY_PARTS 8
 
 struct tail_call {
     struct esk_request *request;
@@ -46,14 +33,6 @@ struct tail_call {
     struct esk_timer timer;
     uint64_t pause_ns; /* The pause before the next browse. */
     uint64_t spoke_ns;
-    uint64_t charged_bytes;
-    /* The size of a refused memory charge, to retry after the pause; 0 if none. */
-    uint64_t awaited_bytes;
-    /* The request's base charge, which a refusal released and which must be charged again. */
-    uint64_t owed_bytes;
-    uint32_t refusals; /* The number of consecutive refused memory charges. */
-    /* Set after PAUSES_MAX refusals: the advance charge no longer includes GROWTH. */
-    bool skips_growth;
     enum esk_err err; /* If set, the stream ends with this error and request->error. */
 };
 
@@ -109,40 +88,10 @@ static void render_event(const struct esk_browse *browse, const struct esk_consu
     esk_buffer_append_text(out, "\n\n");
 }
 
-/* Replaces the tail's charge to the memory budget with `bytes`. Returns false if that is refused;
- * nothing is charged then. */
-static bool charge(struct tail_call *call, uint64_t bytes) {
-    struct esk_request *request = call->request;
-    esk_broker_memory_release(request->broker, call->charged_bytes);
-    uint64_t own_bytes = request->charged_bytes + call->owed_bytes;
-    bool is_given = esk_request_try_charge(request, call->owed_bytes + bytes);
-    call->owed_bytes = is_given ? 0 : own_bytes;
-    call->charged_bytes = is_given ? esk_request_charged_beyond(request, own_bytes) : 0;
-    request->charged_bytes -= call->charged_bytes; /* drop_events releases this part. */
-    return is_given;
-}
-
-static bool charge_or_await(struct tail_call *call, uint64_t bytes) {
-    bool is_given = bytes <= call->charged_bytes || charge(call, bytes);
-    call->refusals = is_given ? 0 : call->refusals + 1;
-    call->skips_growth |= call->refusals == PAUSES_MAX;
-    call->awaited_bytes = is_given || call->refusals == PAUSES_MAX ? 0 : bytes;
-    return is_given;
-}
-
-static bool reserve(struct esk_browse *browse, uint64_t read_bytes) {
-    struct tail_call *call = ESK_CONTAINER(browse, struct tail_call, view.browse);
-    const struct esk_broker_options *options = esk_broker_shard_options(call->request->broker);
-    uint64_t most = options->memory_bytes / options->shard_count / MEMORY_PARTS;
-    uint64_t bytes = browse->records.size + (call->skips_growth ? 1 : GROWTH) * read_bytes;
-    return charge_or_await(call, ESK_MIN(bytes, most));
-}
-
 static void drop_events(struct tail_call *call) {
     esk_buffer_fini(&call->view.browse.records);
     esk_buffer_init(&call->view.browse.records);
-    esk_broker_memory_release(call->request->broker, call->charged_bytes);
-    call->charged_bytes = 0;
+    esk_reservation_release(&call->view.browse.memory);
     call->request->position = 0;
 }
 
@@ -182,10 +131,6 @@ static void keep_events(struct tail_call *call) {
     }
     esk_buffer_u8(&browse->records, '\n');
     call->spoke_ns = now_ns;
-    if (!charge(call, browse->records.size)) {
-        drop_events(call);
-        call->err = esk_request_out_of_memory(&request->error);
-    }
 }
 
 static void schedule_next_browse(struct esk_request *request) {
@@ -222,9 +167,6 @@ static void cancel_pause(struct esk_request *request) {
 
 static void proceed(struct tail_call *call) {
     call->request->is_waiting = true;
-    if (call->pause_ns == 0 && !charge_or_await(call, call->awaited_bytes)) {
-        call->pause_ns = PAUSE_NS;
-    }
     if (call->pause_ns == 0) {
         esk_broker_browse(call->request->broker, &call->view.browse);
         return;
@@ -303,7 +245,7 @@ void eski_tail_run(struct esk_request *request) {
     struct tail_call *call = esk_request_call(request, sizeof *call);
     request->clean = clean_topic_tail;
     call->timer.run = pause_over;
-    call->view.browse.reserve = reserve;
+    request->sends_records = true;
     call->view.browse.render = render_event;
     call->view.browse.done = first_browsed;
     esk_broker_browse(request->broker, &call->view.browse);

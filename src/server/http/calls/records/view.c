@@ -130,6 +130,7 @@ void eski_record_view_refuse(struct esk_request *request, const struct eski_reco
 
 void eski_record_view_fini(struct eski_record_view *view) {
     esk_buffer_fini(&view->browse.records);
+    esk_reservation_release(&view->browse.memory);
     esk_buffer_fini(&view->browse.next);
     esk_buffer_fini(&view->browse.unavailable);
     esk_buffer_fini(&view->deferred);

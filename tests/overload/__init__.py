@@ -1,0 +1,2 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Crowds of clients that offer more load than a broker can take."""
