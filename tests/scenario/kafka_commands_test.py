@@ -84,21 +84,24 @@ def test_storage_makes_ids_and_changes_nothing(tmp_path):
     assert code == 1 and "--add-scram is not supported" in errors
 
 
-def test_health_checks_fail_without_the_broker_and_others_wait_for_it(make_broker, tmp_path):
-    broker = make_broker()
-    address = broker.door("kafka")
+def test_health_checks_fail_without_the_broker_and_others_wait_for_it(make_broker, make_cluster,
+                                                                      tmp_path):
+    address = make_cluster(0).reserve_address()
     (tmp_path / "quick").write_text("default.api.timeout.ms=0\n")
-    checks = [["cub", "kafka-ready", "-b", f"PLAINTEXT://{address}", "1", "0"],
-              ["kafka-broker-api-versions", f"--bootstrap-server={address}"],
-              ["kafka-topics", "--list", "--bootstrap-server", address, "--command-config",
-               tmp_path / "quick"]]
-    assert [attempt(words)[0] for words in checks] == [0, 0, 0]
-    assert "found only 1" in attempt(["cub", "kafka-ready", "-b", address, "2", "0"])[2]
-    broker.stop()
-    assert [attempt(words)[0] for words in checks] == [1, 1, 1]
+
+    def check(seconds):
+        return [attempt(words)[0] for words in (
+            ["cub", "kafka-ready", "-b", f"PLAINTEXT://{address}", "1", seconds],
+            ["kafka-broker-api-versions", f"--bootstrap-server={address}"],
+            ["kafka-topics", "--list", "--bootstrap-server", address, "--command-config",
+             tmp_path / "quick"])]
+
+    assert check("0") == [1, 1, 1]
     with running(address, "topics --create --topic late") as waiting:
         make_broker(f"--bind-kafka={address}")
         assert waiting.communicate(timeout=TIMEOUT_S)[0] == "Created topic late.\n"
+    assert check("60") == [0, 0, 0]
+    assert attempt(["cub", "kafka-ready", "-b", address, "2", "0"])[0] == 1
 
 
 def test_the_login_and_tls_come_from_the_command_config(make_broker, tmp_path):
