@@ -190,7 +190,8 @@ static enum esk_err attempt_call(struct esk_tier *tier, struct esk_store_call *c
         begin_pause(tier);
     }
     call->is_transient |= err == ESK_ERR_THROTTLED || err == ESK_ERR_TIMEOUT;
-    esk_wrap(error, "%s %s", verbs[call->method], call->name);
+    esk_wrap(error, "%s %s", verbs[call->method],
+             *call->name != '\0' ? call->name : "the top level");
     return err;
 }
 

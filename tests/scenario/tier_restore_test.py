@@ -185,6 +185,9 @@ def test_a_check_names_each_missing_right_and_claims_nothing(start, bucket):
     assert failed_steps(lambda _: None) == [] and not bucket.objects
     assert status(broker.client())["state"] == "missing"
     assert failed_steps(lambda call: call.command == "PUT" and DENIED) == ["write"]
+    assert "demands --tier-encryption" in broker.esk("tier", "check", check=False).stdout
+    assert failed_steps(lambda _: refusal(404, "NoSuchBucket"))
+    assert "create the bucket" in broker.esk("tier", "check", check=False).stdout
     assert failed_steps(lambda call: "delimiter" in call.query and DENIED) == ["list clusters"]
     assert failed_steps(lambda call: "/checks/" in call.query.get("prefix", "")
                         and bucket.listing({"prefix": "other"})) == ["list objects"]

@@ -20,7 +20,7 @@ static enum esk_err check_empty(void *context, const struct esk_catalogue *catal
          eski_tier_state_cluster_count(tier_state) > 1)) {
         return esk_fail(error, ESK_ERR_CONFLICT,
                         "a restore needs an empty broker: this one has topics or schemas, or was "
-                        "restored already");
+                        "restored already; start one with a new --data-dir and the same --tier");
     }
     return ESK_OK;
 }

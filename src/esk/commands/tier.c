@@ -276,8 +276,7 @@ int esk_tier_check(struct esk_session *session) {
     return code != ESK_EXIT_DONE || failures == 0
                ? code
                : esk_print_error(ESK_EXIT_FAILED,
-                                 "%.*s is not ready for a restore; the broker needs the rights to "
-                                 "put, get, list and "
-                                 "delete objects there",
+                                 "%.*s is not ready for a restore; correct the first failed step, "
+                                 "and run this command again",
                                  TEXT(esk_json_field_text(&root, "store")));
 }

@@ -113,7 +113,8 @@ int esk_tier_restore(struct esk_session *session) {
     esk_buffer_format(
         &session->out,
         "restored    cluster %.*s, catalogue of %s\ntopics      %" PRIu64 "\nobjects     %" PRIu64
-        ", %s\nempty       %" PRIu64 " partitions got no records\n",
+        ", %s\nempty       %" PRIu64
+        " of the partitions got no records, as is expected only of those without uploads\n",
         TEXT(esk_json_field_text(&root, "cluster")),
         eski_timestamp_of(&root, "copied_ms", timestamp), esk_json_field_number(&root, "topics"),
         esk_json_field_number(&root, "objects"),

@@ -100,7 +100,8 @@ enum esk_err eski_address_complete(struct eski_address *address, const char *end
     if (strcspn(host, "/:") == 0 || host[strspn(host, NAME_LETTERS ":[]/")] != '\0' ||
         strlen(endpoint) > ENDPOINT_BYTES_MAX) {
         return esk_fail(error, ESK_ERR_INVALID,
-                        "the endpoint must be https://HOST or http://HOST, optionally with :PORT");
+                        "the endpoint, from --tier-endpoint or from AWS's settings, must be "
+                        "https://HOST or http://HOST, optionally with :PORT");
     }
     if (is_in_host && (*host == '[' || strspn(host, "0123456789.") == strcspn(host, "/:"))) {
         return esk_fail(

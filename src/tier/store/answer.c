@@ -146,6 +146,36 @@ static bool is_transient_code(const char *code) {
            strcmp(code, "KMS.ThrottlingException") == 0;
 }
 
+/* Returns what an operator can do about the store's error code, to be appended to the message. */
+static const char *remedy_for(const char *code, const struct esk_store_call *call) {
+    static const char *const remedies[][2] = {
+        {"AccessDenied", "; give the broker's credentials this right under the prefix"},
+        {"AuthenticationFailed",
+         "; check the account's name and key, the SAS token's expiry, and the broker's clock"},
+        {"AuthorizationPermissionMismatch",
+         "; a SAS token needs the permissions rwdl, and an identity needs the role Storage Blob "
+         "Data Contributor"},
+        {"ContainerNotFound", "; create the container, or correct --tier"},
+        {"InvalidAccessKeyId", "; check the access key and --tier-endpoint"},
+        {"NoSuchBucket", "; create the bucket, or correct --tier"},
+        {"PathStyleDomainForbidden", "; use --tier-addressing host"},
+        {"PermanentRedirect", "; correct --tier-region or --tier-endpoint"},
+        {"RequestTimeTooSkewed", "; correct the broker's clock"},
+        {"SecondLevelDomainForbidden", "; use --tier-addressing host"},
+        {"SignatureDoesNotMatch", "; check the secret access key"},
+    };
+    if (call->method == ESK_STORE_PUT && strcmp(code, "AccessDenied") == 0) {
+        return "; give the broker's credentials this right under the prefix, or check whether the "
+               "bucket's policy demands --tier-encryption";
+    }
+    for (size_t i = 0; i < sizeof(remedies) / sizeof(*remedies); i++) {
+        if (strcmp(code, remedies[i][0]) == 0) {
+            return remedies[i][1];
+        }
+    }
+    return "";
+}
+
 enum esk_err eski_refusal(const struct eski_head *head, struct esk_slice body,
                           struct esk_store_call *call, struct esk_error *error) {
     char code[ESKI_XML_CODE_BYTES], region[sizeof(head->region)];
@@ -176,7 +206,8 @@ enum esk_err eski_refusal(const struct eski_head *head, struct esk_slice body,
         error, head->status == 503 || head->status == 429 ? ESK_ERR_THROTTLED : ESK_ERR_UNAVAILABLE,
         "status %d%s%s%s%s%s%s", head->status, *code ? " " : "", code,
         *head->request_id ? ", request id " : "", head->request_id,
-        is_elsewhere ? "; the bucket needs --tier-region " : "", is_elsewhere ? region : "");
+        is_elsewhere ? "; the bucket needs --tier-region " : remedy_for(code, call),
+        is_elsewhere ? region : "");
 }
 
 /* Returns whether Esker could have created this name under the prefix `asked`. Other names are

@@ -216,8 +216,12 @@ static enum esk_err exchange_once(struct exchange *exchange, const char *url,
     }
     if (code != CURLE_OK || !is_answered || exchange->position < call->size) {
         call->is_transient = code == CURLE_OK || eski_curl_is_transient(code);
-        return esk_fail(error, ESK_ERR_UNAVAILABLE, "%s: %s", bucket->address.bucket_url,
-                        bucket->curl.easy_strerror(code != CURLE_OK ? code : CURLE_PARTIAL_FILE));
+        return esk_fail(error, ESK_ERR_UNAVAILABLE, "%s: %s; %s", bucket->address.bucket_url,
+                        bucket->curl.easy_strerror(code != CURLE_OK ? code : CURLE_PARTIAL_FILE),
+                        code == CURLE_PEER_FAILED_VERIFICATION
+                            ? "check the host name, or name the certificate's authority in "
+                              "AWS_CA_BUNDLE for S3, and otherwise in SSL_CERT_FILE"
+                            : "check the network and --tier-endpoint");
     }
     return ESK_OK;
 }

@@ -207,9 +207,12 @@ static enum esk_err check_mounted(const struct visit *visit) {
     char *path = esk_text_format("%s/%.*s" ESK_STORE_CLAIMS, visit->folder->root,
                                  (int)strcspn(name, "/"), name);
     (void)esk_folder_list(visit->platform, path, record_claim, &has_claim, NULL);
-    enum esk_err err = has_claim ? ESK_OK
-                                 : esk_fail(visit->error, ESK_ERR_UNAVAILABLE,
-                                            "no claim in %s: is the folder mounted?", path);
+    enum esk_err err =
+        has_claim ? ESK_OK
+                  : esk_fail(visit->error, ESK_ERR_UNAVAILABLE,
+                             "no claim in %s: is the folder mounted? A new broker needs a few "
+                             "seconds to write its claim, and esk tier status shows why it cannot",
+                             path);
     free(path);
     return err;
 }
