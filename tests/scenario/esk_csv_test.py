@@ -165,9 +165,19 @@ def test_a_record_that_does_not_fit_the_header_stops_the_output(broker, client):
         assert broker.esk(*wrong, check=False).returncode == 2
 
 
+def test_likely_mistakes_get_a_warning(broker, client, send, data_root):
+    assert "looks like JSON Lines" in send('{"a":1,"b":2}\n').stderr
+    client.produce("t", '{"a":1}', "\0\0\0\0\1x", "\0\0\0\0\1y")
+    warnings = broker.esk("consume", "t", "--csv", "--columns", "a,typo,%s").stderr.splitlines()
+    assert len(warnings) == 2
+    assert "offset 1" in warnings[0] and "--decode" in warnings[0] and "'typo'" in warnings[1]
+    assert "esk consume t --csv" in broker.esk("topic", "export", "t", data_root / "t.csv").stderr
+
+
 def test_an_import_points_to_produce(broker, data_root):
     for name, content, command in [("a.txt", CLEAN.encode(), "esk produce t --csv "),
                                    ("b.csv", CLEAN.encode("utf-16"), "esk produce t --csv "),
+                                   ("b.xlsx", b"PK\3\4", "esk produce t --csv "),
                                    ("c.jsonl", b'{"a":1,"b":2}\n', "esk produce t "),
                                    ("d.jsonl", b'{"key":"k","value":"v"}', "t --records ")]:
         (data_root / name).write_bytes(content)

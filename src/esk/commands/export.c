@@ -384,6 +384,12 @@ int esk_topic_export(struct esk_session *session) {
     esk_buffer_init(&exporter.lines);
     esk_arena_init(&exporter.arena, 0);
     eski_export_schemas_init(&exporter.schemas, &exporter.retry, exporter.topic);
+    if (eski_has_csv_name(session->arguments->arguments[1])) {
+        (void)esk_print_error(0,
+                              "an export is JSON Lines, whatever its name; for CSV, use: esk "
+                              "consume %s --csv --decode > %s",
+                              exporter.topic, session->arguments->arguments[1]);
+    }
     int code = describe(&exporter);
     if (code == ESK_EXIT_DONE) {
         code = esk_output_file_open(&exporter.file, session->arguments->arguments[1], 0666);

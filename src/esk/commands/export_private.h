@@ -68,6 +68,8 @@ int eski_import_schemas_register(struct eski_import_schemas *schemas);
 void eski_import_schemas_rewrite(const struct eski_import_schemas *schemas,
                                  struct esk_tool_record *record, struct esk_arena *arena);
 
+bool eski_has_csv_name(const char *path);
+
 /* Returns the RECORD of a subject TOPIC-RECORD, or NULL. The name of a type has no hyphen. */
 static inline const char *eski_subject_suffix(const char *subject, const char *topic) {
     const char *hyphen = strrchr(subject, '-');

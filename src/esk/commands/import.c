@@ -198,8 +198,8 @@ static int open_copy(struct importer *importer) {
     return code;
 }
 
-static bool has_csv_name(const struct esk_lines *lines) {
-    const char *dot = strrchr(lines->paths[0], '.');
+bool eski_has_csv_name(const char *path) {
+    const char *dot = strrchr(path, '.');
     return dot != NULL && (strcasecmp(dot, ".csv") == 0 || strcasecmp(dot, ".tsv") == 0);
 }
 
@@ -215,13 +215,17 @@ static const char *options_for(struct esk_slice line, const struct esk_json_valu
                    ? " --records"
                    : "";
     }
+    if (line.size >= 4 && memcmp(line.data, "PK\3\4", 4) == 0) {
+        return " --csv"; /* That command says how to convert a workbook. */
+    }
     bool has_cells = has_word(line, ",") || has_word(line, ";") || has_word(line, "\t");
     return root == NULL && has_cells && line.data[0] != '{' && line.data[0] != '[' ? " --csv" : "";
 }
 
 static void point_to_produce(const struct importer *importer) {
     const struct eski_produce_state *producer = &importer->producer;
-    const char *options = has_csv_name(&producer->lines) ? " --csv" : importer->produce_options;
+    const char *options =
+        eski_has_csv_name(producer->lines.paths[0]) ? " --csv" : importer->produce_options;
     if (options != NULL) {
         (void)esk_print_error(
             0, "this command reads only exports; for %s, use: esk produce %s%s %s",

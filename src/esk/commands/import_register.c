@@ -174,7 +174,9 @@ static int create(struct eski_import_schemas *schemas, struct registration *work
     }
     code = code == ESK_EXIT_DONE ? inspect(schemas, work, true) : code;
     if (code != ESK_EXIT_DONE || work->match == NULL) {
-        return esk_print_error(ESK_EXIT_FAILED, "version %u of %s could not be registered in %s",
+        return esk_print_error(ESK_EXIT_FAILED,
+                               "version %u of %s could not be registered in %s; if that subject's "
+                               "schemas conflict with it, import under another topic name",
                                work->schema->version, work->schema->subject, work->subject);
     }
     return esk_print_error(ESK_EXIT_DONE, "registered version %u of %s, with the id %u",

@@ -22,6 +22,7 @@ struct column {
     struct esk_schema_column field;
     char letter; /* One of `letters`, or NUL for a field. */
     bool is_present;
+    bool was_present;            /* Some record had the field. */
     struct esk_json_value value; /* These two hold the field in the current record. */
     struct esk_slice source;
 };
@@ -35,6 +36,7 @@ struct eski_csv_output {
     struct esk_map by_name;
     bool is_chosen; /* --columns is given. */
     bool has_header, has_warned;
+    bool suggests_decode; /* --decode is neither given nor suggested yet. */
     struct esk_json_document *document;
     struct esk_buffer text, nested;
 };
@@ -146,6 +148,7 @@ int eski_csv_output_begin(struct eski_consume_state *consumer) {
     csv->session = consumer->session;
     csv->document = esk_json_document_create();
     csv->is_chosen = chosen != NULL;
+    csv->suggests_decode = !consumer->printer.decodes;
     int code = chosen != NULL ? take_chosen(csv, chosen) : ESK_EXIT_DONE;
     return code == ESK_EXIT_DONE && consumer->printer.decodes ? fetch_schemas(consumer) : code;
 }
@@ -256,7 +259,7 @@ static int take_fields(struct eski_csv_output *csv, const struct esk_tool_record
         }
         column = column != NULL || csv->is_chosen ? column : add_column(csv, name, '\0');
         if (column != NULL) {
-            column->is_present = true;
+            column->is_present = column->was_present = true;
             column->value = value;
             column->source = source;
         }
@@ -283,6 +286,14 @@ int eski_csv_output_put(struct eski_csv_output *csv, const struct esk_tool_recor
         csv->has_warned = true;
         return ESK_EXIT_DONE;
     }
+    if (csv->suggests_decode && record->value.size > 4 && record->value.data[0] == 0) {
+        csv->suggests_decode = false;
+        (void)esk_print_error(
+            0,
+            "partition %" PRId64 ", offset %" PRId64
+            ": the value seems to begin with a schema id; add --decode to get its fields",
+            record->partition, record->offset);
+    }
     if (!csv->has_header) {
         take_schemas(csv, parse_object(csv, record->source, &root)
                               ? esk_json_field_text(&root, "value_schema_message")
@@ -306,9 +317,25 @@ int eski_csv_output_put(struct eski_csv_output *csv, const struct esk_tool_recor
     return code;
 }
 
+static void warn_of_absent_columns(const struct eski_csv_output *csv) {
+    for (size_t i = 0; i < csv->count; i++) {
+        const struct column *column = csv->columns[i];
+        if (column->letter == '\0' && !column->was_present &&
+            column->field.json_name.data == NULL) {
+            (void)esk_print_error(0,
+                                  "--columns: no record has the field '%s', so that column is "
+                                  "empty; check its spelling",
+                                  (const char *)column->field.name.data);
+        }
+    }
+}
+
 int eski_csv_output_end(struct eski_csv_output *csv, int code) {
     if (csv == NULL) {
         return code;
+    }
+    if (code == ESK_EXIT_DONE && csv->has_header && csv->is_chosen) {
+        warn_of_absent_columns(csv);
     }
     if (code == ESK_EXIT_DONE && !csv->has_header) {
         take_schemas(csv, esk_slice(NULL, 0));

@@ -170,7 +170,9 @@ static enum esk_err check_key_column(struct eski_csv_input *input, struct esk_er
                    (esk_json_document_parse(producer->document, json, &root, error) == ESK_OK &&
                     esk_json_path_text(path, json, &root, &producer->arena, &key, error) == ESK_OK)
                ? ESK_OK
-               : esk_fail(error, ESK_ERR_INVALID, "the header has no column for --key-field %s",
+               : esk_fail(error, ESK_ERR_INVALID,
+                          "the header has no column for --key-field %s; letter case counts, and a "
+                          "name with a dot needs quotes, as in .\"a.b\"",
                           path);
 }
 
@@ -322,6 +324,9 @@ int eski_csv_input_take(struct eski_csv_input *input, struct esk_slice line) {
         }
         input->reader = esk_csv_reader_create(input->options);
         input->name = esk_lines_name(lines);
+        if (line.size >= 2 && memcmp(line.data, "{\"", 2) == 0) {
+            (void)esk_print_error(0, "%s looks like JSON Lines, which needs no --csv", input->name);
+        }
     }
     bool has_feed = lines->position > input->position + line.size;
     input->position = lines->position;
