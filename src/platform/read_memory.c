@@ -18,16 +18,16 @@
  * Responses so shrink gradually, and a fast reader gets about as much as each slow one. */
 #define SHARE_FACTOR 4
 
-enum lane_kind { ORDINARY, OVERSIZED };
+enum size_kind { ORDINARY, OVERSIZED };
 
-struct lane {
+struct size_class {
     uint64_t used;
     struct esk_link waiters;
 };
 
 struct pool {
     uint64_t bytes_max;
-    struct lane lanes[2];
+    struct size_class classes[2];
 };
 
 struct esk_read_memory {
@@ -40,8 +40,8 @@ struct esk_read_memory *esk_read_memory_create(const uint64_t bytes_max[ESK_READ
     pthread_mutex_init(&memory->mutex, NULL);
     for (unsigned i = 0; i < ESK_READ_POOLS; i++) {
         memory->pools[i].bytes_max = bytes_max[i];
-        esk_list_init(&memory->pools[i].lanes[ORDINARY].waiters);
-        esk_list_init(&memory->pools[i].lanes[OVERSIZED].waiters);
+        esk_list_init(&memory->pools[i].classes[ORDINARY].waiters);
+        esk_list_init(&memory->pools[i].classes[OVERSIZED].waiters);
     }
     return memory;
 }
@@ -54,9 +54,9 @@ void esk_read_memory_destroy(struct esk_read_memory *memory) {
 }
 
 uint64_t esk_read_memory_used(struct esk_read_memory *memory, enum esk_read_pool pool) {
-    const struct lane *lanes = memory->pools[pool].lanes;
+    const struct size_class *classes = memory->pools[pool].classes;
     pthread_mutex_lock(&memory->mutex);
-    uint64_t used = lanes[ORDINARY].used + lanes[OVERSIZED].used;
+    uint64_t used = classes[ORDINARY].used + classes[OVERSIZED].used;
     pthread_mutex_unlock(&memory->mutex);
     return used;
 }
@@ -67,33 +67,33 @@ static uint64_t held_bytes(const struct esk_reservation *reservation, unsigned p
     return reservation->held[pool][ORDINARY] + reservation->held[pool][OVERSIZED];
 }
 
-static enum lane_kind lane_for(const struct pool *pool, uint64_t essential_bytes) {
+static enum size_kind size_kind_of(const struct pool *pool, uint64_t essential_bytes) {
     return essential_bytes > pool->bytes_max / 2 ? OVERSIZED : ORDINARY;
 }
 
-static bool fits_essential(const struct pool *pool, enum lane_kind kind, uint64_t own,
+static bool fits_essential(const struct pool *pool, enum size_kind kind, uint64_t own,
                            uint64_t more) {
-    uint64_t used = pool->lanes[kind].used;
+    uint64_t used = pool->classes[kind].used;
     return kind == OVERSIZED ? used == own : used + more <= pool->bytes_max;
 }
 
 /* The last quarter of a pool is left for essential bytes. */
 static bool fits_optional(const struct pool *pool, uint64_t own, uint64_t more) {
-    uint64_t used = pool->lanes[ORDINARY].used + more, most = pool->bytes_max / 4 * 3;
+    uint64_t used = pool->classes[ORDINARY].used + more, most = pool->bytes_max / 4 * 3;
     return used <= pool->bytes_max / 2 ||
            (used <= most && own + more <= SHARE_FACTOR * (most - used));
 }
 
-static void hold(struct esk_reservation *reservation, unsigned pool, enum lane_kind kind,
+static void hold(struct esk_reservation *reservation, unsigned pool, enum size_kind kind,
                  uint64_t bytes) {
-    reservation->memory->pools[pool].lanes[kind].used += bytes;
+    reservation->memory->pools[pool].classes[kind].used += bytes;
     reservation->held[pool][kind] += bytes;
 }
 
 /* Appends the waiters that get their memory now to the chain of mails at **end. */
-static void grant_waiters(struct pool *pool, enum lane_kind kind, struct esk_mail ***end) {
+static void grant_waiters(struct pool *pool, enum size_kind kind, struct esk_mail ***end) {
     struct esk_link *link;
-    while ((link = esk_list_first(&pool->lanes[kind].waiters)) != NULL) {
+    while ((link = esk_list_first(&pool->classes[kind].waiters)) != NULL) {
         struct esk_reservation *waiter = ESK_CONTAINER(link, struct esk_reservation, link);
         if (!fits_essential(pool, kind, 0, waiter->wanted_bytes)) {
             return;
@@ -134,18 +134,18 @@ static bool grow(struct esk_reservation *reservation, enum esk_read_pool index, 
     struct esk_read_memory *memory = reservation->memory;
     const struct pool *pool = &memory->pools[index];
     uint64_t held = held_bytes(reservation, index), more = bytes - held;
-    enum lane_kind kind = need == ESK_ESSENTIAL ? lane_for(pool, bytes) : ORDINARY;
+    enum size_kind kind = need == ESK_ESSENTIAL ? size_kind_of(pool, bytes) : ORDINARY;
     more = need == ESK_ESSENTIAL ? more : ESK_MAX(more, STEP_BYTES);
     pthread_mutex_lock(&memory->mutex);
     bool fits =
-        esk_list_empty(&pool->lanes[kind].waiters) &&
+        esk_list_empty(&pool->classes[kind].waiters) &&
         (need == ESK_ESSENTIAL ? fits_essential(pool, kind, reservation->held[index][kind], more)
                                : fits_optional(pool, held, more));
     fits |=
         need == ESK_ESSENTIAL && index < ESK_TRANSIENT_POOLS && bytes <= reservation->credit_bytes;
     if (fits) {
         hold(reservation, index, kind, more);
-    } else if (pool->lanes[kind].used > reservation->held[index][kind]) {
+    } else if (pool->classes[kind].used > reservation->held[index][kind]) {
         reservation->is_contended = true;
     }
     pthread_mutex_unlock(&memory->mutex);
@@ -175,7 +175,7 @@ void esk_reservation_correct(struct esk_reservation *reservation, enum esk_read_
     if (!needs_no_more(reservation, pool, bytes)) {
         struct esk_read_memory *memory = reservation->memory;
         pthread_mutex_lock(&memory->mutex);
-        hold(reservation, pool, lane_for(&memory->pools[pool], bytes),
+        hold(reservation, pool, size_kind_of(&memory->pools[pool], bytes),
              bytes - held_bytes(reservation, pool));
         pthread_mutex_unlock(&memory->mutex);
     }
@@ -225,7 +225,7 @@ void esk_reservation_trim(struct esk_reservation *reservation) {
                 pthread_mutex_lock(&reservation->memory->mutex);
                 is_locked = true;
             }
-            reservation->memory->pools[i].lanes[kind].used -= bytes;
+            reservation->memory->pools[i].classes[kind].used -= bytes;
             reservation->held[i][kind] -= bytes;
             spare -= bytes;
         }
@@ -263,7 +263,7 @@ void esk_reservation_wait(struct esk_reservation *reservation, struct esk_execut
     reservation->mail.run = run;
     esk_list_init(&reservation->link);
     pthread_mutex_lock(&memory->mutex);
-    esk_list_append(&pool->lanes[lane_for(pool, reservation->wanted_bytes)].waiters,
+    esk_list_append(&pool->classes[size_kind_of(pool, reservation->wanted_bytes)].waiters,
                     &reservation->link);
     unlock_and_grant(memory);
 }
