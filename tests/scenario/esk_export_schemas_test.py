@@ -183,6 +183,26 @@ def test_bytes_that_only_look_like_an_id_stay_as_they_are(broker, target):
     assert stored(target, "t") == stored(broker, "t")
 
 
+def test_binary_numbers_are_no_ids_although_the_export_has_that_schema(broker, target):
+    """Eight bytes from 2**24 on begin like the id 1, and a few of them decode by chance."""
+    numbers = [(20_000_000 + 7919 * n).to_bytes(8, "big") for n in range(40)]
+    text = [base64.b64encode(number).decode() for number in numbers]
+    payments(broker)
+    value = base64.b64encode(stored(broker, "t")[0]).decode()
+    client = broker.client()
+    client.produce("t", *({"key": key, "value": value} for key in text), encoding="base64")
+    client.create_topic("sums")
+    client.produce("sums", *text, encoding="base64")
+    register(target, "refunds-value", record("account", "amount"))
+    take(target, export(broker), REGISTER)
+    assert decoded(target, "t") == PAID * 41
+    sums = export(broker, "sums")
+    assert '"subject":"t-value"' in sums
+    for arguments in [REGISTER, "registered"], ["plain"]:
+        assert take(target, sums, *arguments).stderr == ""
+        assert stored(target, arguments[-1]) == numbers
+
+
 def test_exports_with_and_without_schemas_stay_readable(broker):
     text = (ROOT / "tests" / "golden" / "export-v1-schemas.jsonl").read_text()
     register(broker, "other", '"int"')

@@ -48,6 +48,7 @@ struct eski_import_schemas {
     bool uses_record_names;          /* The exported topic's subjects are named after types. */
     struct esk_map named[2]; /* By is_key: the keys are the ids and GUIDs that records name. */
     bool has_too_many[2];    /* `named` is full, so any carried schema may be named. */
+    struct esk_arena arena;  /* Holds the values of `named`. */
     struct esk_map rewrites; /* Maps an id or GUID in a value to the schema that it gets. */
     uint64_t digest;         /* A hash of `rewrites`; 0 if there are none. */
 };

@@ -4,8 +4,24 @@
  * Keys are never rewritten, because their bytes decide partitions, compaction and joins. */
 #include "esk/commands/export_private.h"
 
+#include "base/min_max.h"
+
 /* Binary records may begin with any number, so the remembered ones need a limit. */
 #define NAMED_MAX 100000
+#define SAMPLES_MAX 16
+#define SAMPLE_BYTES_MAX 11 /* What follows the supposed id in a binary number of 16 bytes. */
+
+/* The keys, or the values, that begin with one id or name one GUID. A binary number looks like an
+ * id and a short payload: 20,000,000 in eight bytes begins like the id 1. Samples of the payloads
+ * tell the two apart, once the export's last line has given all the schemas. */
+struct uses {
+    uint64_t count;
+    bool is_certain; /* A payload is too long for a number, or a header has the name. */
+    bool is_number;  /* The records only seem to name a schema. */
+    struct sample {
+        uint8_t size, bytes[SAMPLE_BYTES_MAX];
+    } samples[SAMPLES_MAX];
+};
 
 void eski_import_schemas_fini(struct eski_import_schemas *schemas) {
     esk_schema_list_fini(&schemas->carried);
@@ -13,15 +29,40 @@ void eski_import_schemas_fini(struct eski_import_schemas *schemas) {
     esk_map_fini(&schemas->named[false]);
     esk_map_fini(&schemas->named[true]);
     esk_map_fini(&schemas->rewrites);
+    esk_arena_fini(&schemas->arena);
+}
+
+/* Each payload has the same chance to remain a sample, and every run keeps the same ones. */
+static void add_use(struct uses *uses, const struct esk_schema_frame *frame) {
+    const struct esk_slice payload = frame->payload;
+    uses->is_certain |= frame->indexes.data != NULL || payload.size > SAMPLE_BYTES_MAX;
+    if (uses->is_certain) {
+        return;
+    }
+    uint64_t slot = uses->count++;
+    slot = slot < SAMPLES_MAX ? slot : esk_hash128(&slot, sizeof slot, 0).low % uses->count;
+    if (slot < SAMPLES_MAX) {
+        uses->samples[slot].size = (uint8_t)payload.size;
+        memcpy(uses->samples[slot].bytes, payload.data, payload.size);
+    }
 }
 
 void eski_import_schemas_note(struct eski_import_schemas *schemas,
                               const struct esk_tool_record *record) {
     for (int is_key = 0; is_key < 2; is_key++) {
         struct esk_schema_frame frame;
-        if (!schemas->has_too_many[is_key] && esk_tool_record_frame(record, is_key, &frame)) {
-            esk_map_put(&schemas->named[is_key], frame.name, schemas);
+        if (!esk_tool_record_frame(record, is_key, &frame)) {
+            continue;
+        }
+        struct uses *uses = esk_map_get(&schemas->named[is_key], frame.name);
+        if (uses == NULL && !schemas->has_too_many[is_key]) {
+            uses = esk_arena_alloc(&schemas->arena, sizeof *uses);
+            *uses = (struct uses){0};
+            esk_map_put(&schemas->named[is_key], frame.name, uses);
             schemas->has_too_many[is_key] = schemas->named[is_key].count == NAMED_MAX;
+        }
+        if (uses != NULL) {
+            add_use(uses, &frame);
         }
     }
 }
@@ -30,8 +71,43 @@ bool eski_import_schemas_names(const struct eski_import_schemas *schemas,
                                const struct esk_tool_schema *schema, bool is_key, bool is_guid) {
     uint8_t room[ESK_SCHEMA_NAME_BYTES_MAX];
     struct esk_slice name = esk_tool_schema_name(schema, is_guid, room);
-    return name.size > 0 &&
-           (schemas->has_too_many[is_key] || esk_map_get(&schemas->named[is_key], name) != NULL);
+    if (name.size == 0) {
+        return false;
+    }
+    const struct uses *uses = esk_map_get(&schemas->named[is_key], name);
+    return uses != NULL ? !uses->is_number : schemas->has_too_many[is_key];
+}
+
+/* --- Telling binary numbers from ids --- */
+
+static bool decodes_most(struct esk_tool_schema *schema, const struct uses *uses) {
+    const struct esk_schema_codec *codec = esk_tool_schema_codec(schema);
+    struct esk_schema_workspace workspace = {0};
+    struct esk_buffer json = {0};
+    struct esk_error error;
+    size_t count = ESK_MIN(uses->count, SAMPLES_MAX), misfit_count = 0;
+    for (size_t i = 0; codec != NULL && i < count; i++) {
+        const struct esk_slice payload = esk_slice(uses->samples[i].bytes, uses->samples[i].size);
+        misfit_count += esk_schema_decode(codec, &workspace, payload, &json, &error) != ESK_OK;
+    }
+    esk_buffer_fini(&json);
+    esk_schema_workspace_fini(&workspace);
+    return 2 * misfit_count <= count;
+}
+
+/* An id of the topic's own subject for the keys, or for the values, always counts as an id. Any
+ * other counts only if its schema decodes at least half of the samples. */
+static void find_numbers(struct eski_import_schemas *schemas, bool is_key) {
+    for (size_t i = 0; i < schemas->carried.count; i++) {
+        struct esk_tool_schema *schema = schemas->carried.schemas[i];
+        uint8_t room[ESK_SCHEMA_NAME_BYTES_MAX];
+        struct uses *uses =
+            esk_map_get(&schemas->named[is_key], esk_tool_schema_name(schema, false, room));
+        if (uses != NULL) {
+            uses->is_certain |= is_key ? schema->is_of_keys : schema->is_of_values;
+            uses->is_number = !uses->is_certain && !decodes_most(schema, uses);
+        }
+    }
 }
 
 static struct esk_schema_frame frame_of(struct esk_slice name) {
@@ -194,6 +270,8 @@ int eski_import_schemas_settle(struct eski_import_schemas *schemas) {
     if (schemas->is_old_export) {
         return settle_old_export(schemas);
     }
+    find_numbers(schemas, false);
+    find_numbers(schemas, true);
     int code = compare_part(schemas, true, &findings);
     code = code == ESK_EXIT_DONE && !registers ? compare_part(schemas, false, &findings) : code;
     code = code == ESK_EXIT_DONE ? judge(schemas, &findings) : code;
