@@ -65,6 +65,8 @@ def test_an_ambiguous_file_gets_a_message_and_an_option_settles_it(client, send)
              {"a": "1", "b": "2"}),
             ("2025,2026\n1,2\n", "looks like data", ["--header-line", "1"],
              {"2025": "1", "2026": "2"}),
+            ("tea,30\nrum,40\n", "looks like data", ["--header-line", "1"],
+             {"tea": "rum", "30": "40"}),
             ("a,b\n1,5 €\n".encode("cp1252"), "line 2: it is not UTF-8",
              ["--charset", "windows-1252"], {"a": "1", "b": "5 €"})]:
         refused = send(content)
@@ -76,7 +78,8 @@ def test_an_ambiguous_file_gets_a_message_and_an_option_settles_it(client, send)
                          (",a,b\n0,1,2\n", "cell 1 has no name")]:
         assert why in send(content).stderr
     assert "no column for --key-field .ID" in send(CLEAN, options=["--key-field", ".ID"]).stderr
-    assert len(objects(client)) == 4
+    assert "ends before its --header-line" in send(CLEAN, options=["--header-line", "9"]).stderr
+    assert len(objects(client)) == 5
     assert "line 3 looks like a sum" in send("a,b\nx,1\nTotal,1\n").stderr
     send('a, "b,c"\n1, "2,3"\n')
     assert objects(client)[-1] == {"a": "1", "b,c": "2,3"}

@@ -110,7 +110,9 @@ enum esk_err eski_csv_detect(struct esk_slice text, bool is_whole, struct esk_cs
     }
     bool is_single_column = rank_of(&best) == UINT64_MAX;
     options->delimiter = best.delimiter;
-    options->header_line = is_single_column ? best.first_line : best.header_line;
+    if (best.first_line != 0) { /* Otherwise the reader reports a given line that is missing. */
+        options->header_line = is_single_column ? best.first_line : best.header_line;
+    }
     *title_count = is_single_column ? 0 : best.title_count;
     return ESK_OK;
 }

@@ -165,13 +165,19 @@ static enum esk_err choose_dialect(struct esk_csv_reader *reader, unsigned *titl
     return err;
 }
 
+/* A number, a date or a time suggests that the file has no header, and that this row would be lost.
+ */
+static bool looks_like_data(const char *name) {
+    return name[strspn(name, "0123456789+-.,:/ ")] == '\0' && strpbrk(name, "0123456789") != NULL;
+}
+
 static enum esk_err take_header(struct esk_csv_reader *reader, struct esk_error *error) {
     struct eski_csv_scanner *scanner = &reader->scanner;
     const struct esk_csv_row *row = &scanner->row;
     struct esk_map seen = {0};
     enum esk_err err =
         scanner->fault ? esk_fail(error, ESK_ERR_INVALID, "%s", scanner->fault) : ESK_OK;
-    bool has_word = reader->has_given_header;
+    bool is_doubtful = false;
     scanner->skips_space = scanner->space_count > 0 && scanner->space_count == row->count - 1;
     scanner->unifies_ends = scanner->ends_in_cr;
     reader->header = esk_arena_alloc_array(&reader->arena, 3 * row->count, sizeof *reader->header);
@@ -187,13 +193,13 @@ static enum esk_err take_header(struct esk_csv_reader *reader, struct esk_error 
                            "has none",
                            (int)(name.size < 80 ? name.size : 80), (const char *)name.data);
         } else if (name.size > 0) {
-            has_word |= strspn((const char *)name.data, "0123456789+-.,:/ ") < name.size;
+            is_doubtful |= !reader->has_given_header && looks_like_data((const char *)name.data);
             reader->names[reader->name_count++] = name;
             reader->width = i + 1;
         }
     }
     esk_map_fini(&seen);
-    return err != ESK_OK || (has_word && reader->name_count > 0)
+    return err != ESK_OK || (!is_doubtful && reader->name_count > 0)
                ? err
                : esk_fail(error, ESK_ERR_INVALID,
                           "it looks like data, and not like the names of columns; add a header, "
