@@ -189,6 +189,15 @@ def test_a_profile_that_cannot_be_used_stops_the_start(start, data_root, text, m
     assert cause in refusal_at_start(start(start=False))
 
 
+@pytest.mark.parametrize("code", ["Throttling", "IDPCommunicationError"])
+def test_a_transient_error_of_sts_is_waited_out(start, provider, data_root, code):
+    provider.failure = 400, f"<Code>{code}</Code>"
+    broker = start(AWS_WEB_IDENTITY_TOKEN_FILE=write(data_root / "token", "jwt"), AWS_ROLE_ARN="a")
+    last_error(broker, code)
+    provider.failure = None
+    assert broker.client().post("/admin/tier/claim").status == 200
+
+
 @pytest.mark.parametrize("is_in_profile", [False, True])
 def test_a_web_identity_is_renewed_with_the_rotated_token(start, bucket, provider, data_root,
                                                           is_in_profile):

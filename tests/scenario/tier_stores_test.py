@@ -188,6 +188,20 @@ def test_a_revoked_token_is_replaced_through_a_busy_token_service(start, make_st
     assert len(tokens.requests) == 3 and "hush" not in broker.log_text()
 
 
+def test_azure_s_metadata_service_is_asked_again_during_its_update(start, make_store, tokens):
+    tokens.failures = [404, 410]
+    assert start(make_store("az"), *ON).client().post("/admin/tier/claim").status == 200
+
+
+def test_a_check_outlasts_google_s_limit_on_changes_of_one_object(start, make_store):
+    store, refusals = make_store("gs"), [refusal(429, "SlowDown")] * 5
+    store.behave = lambda call: (
+        refusals.pop() if refusals and call.command == "PUT" and "/checks/" in call.name
+        and call.name in store.objects else store.honestly(call))
+    start(store, *ON).esk("tier", "check")
+    assert not refusals
+
+
 @pytest.mark.parametrize("kind, options, variables, cause", [
     ("az", [], {"AZURE_STORAGE_KEY": "hush!"}, "in base64"),
     ("az", [], {"AZURE_STORAGE_SAS_TOKEN": "https://a.invalid/c?sv=1&sig=hush"}, "question mark"),

@@ -19,8 +19,9 @@ struct check {
     struct esk_remote_path path; /* The scratch object. */
     struct esk_slice expected;   /* The bytes to write or to read, or a name to find. */
     size_t received_bytes;
-    bool differs;   /* The bytes that were read are not the expected ones. */
-    bool is_listed; /* The listing had the expected name. */
+    bool differs;    /* The bytes that were read are not the expected ones. */
+    bool is_listed;  /* The listing had the expected name. */
+    bool is_written; /* The store has accepted the scratch object. */
     struct esk_error error;
 };
 
@@ -54,7 +55,10 @@ static enum esk_err make_call(struct check *check, struct esk_store_call call,
                               struct esk_slice expected) {
     check->call = call;
     check->call.name = call.name != NULL ? call.name : check->path.text;
-    check->call.is_urgent = true;
+    /* Google lets an object change only once a second, which outlasts the retries of an urgent
+     * call. All other calls are urgent, so that a store that is down is reported quickly. */
+    check->call.is_urgent =
+        !check->is_written || (call.method != ESK_STORE_PUT && call.method != ESK_STORE_DELETE);
     if (call.method != ESK_STORE_PUT && call.method != ESK_STORE_DELETE) {
         check->call.receive = compare_received;
         check->call.rewind = forget_received;
@@ -149,10 +153,11 @@ enum esk_err eski_tier_check_store(struct eski_tier_manager *tier_manager,
     esk_remote_path_append(&check.path, "%016" PRIx64, id);
     operation->status.location = check.tier->options.store->location;
     record_step(&check, "read an absent object", read_absent(&check));
-    bool is_written =
+    check.is_written =
         record_step(&check, "write", write_object(&check, esk_slice_text(FIRST_TEXT)));
-    record_step(&check, "list clusters", list_names(&check, "", is_written ? cluster.text : NULL));
-    if (is_written) {
+    record_step(&check, "list clusters",
+                list_names(&check, "", check.is_written ? cluster.text : NULL));
+    if (check.is_written) {
         use_object(&check, folder.text);
     }
     return ESK_OK;

@@ -176,7 +176,9 @@ static enum esk_err fetch_managed(struct eski_credentials *credentials, struct e
                                               : ESK_OK;
     char *header = secret != NULL ? esk_text_format("X-IDENTITY-HEADER: %s", secret)
                                   : esk_text_copy("Metadata: true");
-    const struct eski_provider_request request = {.method = "GET", .url = url, .header = header};
+    /* The instance metadata service answers with 404 or 410 while it is being updated. */
+    const struct eski_provider_request request = {
+        .method = "GET", .url = url, .header = header, .retries_not_found = agent_secret() == NULL};
     err = err ? err : eski_access_token_fetch(credentials, &request, keys, error);
     free(header);
     free(secret);

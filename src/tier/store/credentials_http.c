@@ -24,6 +24,14 @@ static int on_progress(void *context, curl_off_t to_get, curl_off_t got, curl_of
     return atomic_load(((struct eski_credentials *)context)->is_closing);
 }
 
+/* Amazon's STS sends its two transient errors with status 400. */
+static bool is_transient(const struct eski_provider_request *request, int status,
+                         const char *code) {
+    return eski_status_is_transient(status) ||
+           (request->retries_not_found && (status == 404 || status == 410)) ||
+           strcmp(code, "Throttling") == 0 || strcmp(code, "IDPCommunicationError") == 0;
+}
+
 #define SET(option, value) curl->easy_setopt(handle, CURLOPT_##option, value)
 
 enum esk_err eski_provider_send(struct eski_credentials *credentials,
@@ -70,7 +78,7 @@ enum esk_err eski_provider_send(struct eski_credentials *credentials,
         eski_oauth_error_code(esk_buffer_slice(answer), name);
     }
     return esk_fail(error,
-                    eski_status_is_transient(head.status) ? ESK_ERR_AGAIN : ESK_ERR_UNAVAILABLE,
+                    is_transient(request, head.status, name) ? ESK_ERR_AGAIN : ESK_ERR_UNAVAILABLE,
                     "%.*s: status %d%s%s", size, request->url, head.status, *name ? " " : "", name);
 }
 

@@ -121,6 +121,7 @@ struct eski_provider_request {
     const char *header; /* One complete header line, or NULL. */
     const char *form;   /* the body, or NULL */
     bool may_use_proxy;
+    bool retries_not_found; /* The statuses 404 and 410 are transient too. */
 };
 /* Sends the request, and replaces the contents of `answer` with the response body. Any status but
  * 200 is an error, which is ESK_ERR_AGAIN if it is transient. */
