@@ -15,6 +15,11 @@ from package_files import DATA, HERE, IMAGE_USER, run, tar_of, write
 # distribution's authorities, without those that were added on the build machine.
 AUTHORITIES = "etc/ssl/certs/ca-certificates.crt"
 MOZILLA_AUTHORITIES = Path("/usr/share/ca-certificates/mozilla")
+# glibc loads these converters for `esk produce --csv`. They cover the character sets in which
+# spreadsheets save files, in a sixth of the size of all converters.
+CONVERTERS = ["gconv-modules", "gconv-modules.d/*.conf", "UTF-16.so", "UTF-32.so", "CP125?.so",
+              "ISO8859-*.so", "IBM437.so", "IBM85[02].so", "IBM866.so", "IBM874.so", "MACINTOSH.so",
+              "CP932.so", "SJIS.so", "GBK.so", "BIG5.so", "UHC.so", "libKSC.so"]
 OCI = "application/vnd.oci.image."
 
 
@@ -38,6 +43,13 @@ def image_settings(name: str) -> dict[str, object]:
             "ExposedPorts": {port: {} for port in lines["EXPOSE"].split()}}
 
 
+def add_converters(system: Path, triplet: str, root: Path) -> None:
+    folder = Path("usr/lib", triplet, "gconv")
+    for pattern in CONVERTERS:
+        for path in (system / folder).glob(pattern):
+            write(root / path.relative_to(system), path.read_bytes())
+
+
 def make_image_root(installed: Installation, root: Path) -> None:
     """Writes the two programs and what they load, without a shell or a package manager."""
     installed.copy_programs(root / "usr")
@@ -45,6 +57,7 @@ def make_image_root(installed: Installation, root: Path) -> None:
     for path in installed.libraries:
         target = loader if path.name == loader.name else Path("lib", installed.triplet, path.name)
         write(root / target, path.read_bytes(), 0o755)
+    add_converters(installed.root, installed.triplet, root)
     add_notices(root / "usr", set(installed.libraries.values()), installed.root)
     add_notices(root / "usr", {"ca-certificates"})
     write(root / "etc/esker.conf", image_options())

@@ -158,6 +158,11 @@ def test_the_image_runs_as_its_configuration_says(packages, data_root):
     system.environment.append("ESKER_ADVERTISE_KAFKA=broker:19092")
     with system.serving(*process["args"], user=user):
         assert run(*system.command("esk", "consume", "orders", user=user)) == "kept\n"
+        for charset in "utf-16", "windows-1252":
+            (system.root / "tmp/rows.csv").write_text("name,price\ntea,5 €\n", encoding=charset)
+            run(*system.command("esk", "produce", "orders", "--csv", "--charset", charset,
+                                "/tmp/rows.csv", user=user))
+        assert run(*system.command("esk", "consume", "orders", user=user)).count("5 €") == 2
         kafka = KafkaClient("127.0.0.1:9092")
         assert kafka.call("Metadata", 12, Topics=[])["Brokers"][0]["Host"] == "broker"
         kafka.close()
