@@ -74,6 +74,7 @@ def test_an_id_with_another_meaning_is_refused_or_rewritten(broker, target):
     assert refused.returncode == 1 and REGISTER in refused.stderr
     assert "id 1 in values means version 1 of t-value" in refused.stderr
     assert target.client().get("/topics/t").status == 404
+    assert "topic name" in take(target, text, REGISTER, "no name", check=False).stderr
     assert target.client().get("/subjects").json == ["refunds-value"]
     assert take(target, text, REGISTER).stdout == "1 record written\n"
     assert decoded(target, "t") == PAID
@@ -131,6 +132,18 @@ def test_a_subject_in_use_keeps_its_compatibility_level(broker, target):
     assert refused.returncode == 1 and "incompatible" in refused.stderr
     assert target.client().get("/subjects/t-value/versions").json == [1]
     assert target.client().get("/topics/t").status == 404
+
+
+def test_an_id_that_the_export_lacks_gets_a_warning_if_it_is_taken(broker, target):
+    payments(broker)
+    client = broker.client()
+    client.delete("/subjects/t-value")
+    client.delete("/subjects/t-value?permanent=true")
+    register(broker, "t-value", record("account", "amount"))
+    text = export(broker)
+    assert take(target, text, "early").stderr == ""
+    for arguments in [REGISTER], ["late"]:
+        assert "id 1, which the export lacks" in take(target, text, *arguments).stderr
 
 
 def test_keys_keep_their_bytes_and_their_ids(broker, target):

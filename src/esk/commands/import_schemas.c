@@ -5,9 +5,11 @@
 #include "esk/commands/export_private.h"
 
 #include "base/min_max.h"
+#include "model/names.h"
 
 /* Binary records may begin with any number, so the remembered ones need a limit. */
 #define NAMED_MAX 100000
+#define UNCARRIED_MAX 100 /* Each id that the export lacks costs a request. */
 #define SAMPLES_MAX 16
 #define SAMPLE_BYTES_MAX 11 /* What follows the supposed id in a binary number of 16 bytes. */
 
@@ -85,14 +87,14 @@ static bool decodes_most(struct esk_tool_schema *schema, const struct uses *uses
     struct esk_schema_workspace workspace = {0};
     struct esk_buffer json = {0};
     struct esk_error error;
-    size_t count = ESK_MIN(uses->count, SAMPLES_MAX), misfit_count = 0;
+    size_t count = ESK_MIN(uses->count, SAMPLES_MAX), failure_count = 0;
     for (size_t i = 0; codec != NULL && i < count; i++) {
         const struct esk_slice payload = esk_slice(uses->samples[i].bytes, uses->samples[i].size);
-        misfit_count += esk_schema_decode(codec, &workspace, payload, &json, &error) != ESK_OK;
+        failure_count += esk_schema_decode(codec, &workspace, payload, &json, &error) != ESK_OK;
     }
     esk_buffer_fini(&json);
     esk_schema_workspace_fini(&workspace);
-    return 2 * misfit_count <= count;
+    return 2 * failure_count <= count;
 }
 
 /* An id of the topic's own subject for the keys, or for the values, always counts as an id. Any
@@ -200,6 +202,43 @@ static int settle_old_export(struct eski_import_schemas *schemas) {
                            esk_schema_frame_text(&frame, text));
 }
 
+static bool is_carried(const struct eski_import_schemas *schemas, uint32_t id) {
+    for (size_t i = 0; i < schemas->carried.count; i++) {
+        if (schemas->carried.schemas[i]->id == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* An export lacks the schemas that were deleted permanently or hidden from its key, so their ids
+ * cannot be compared. --register-schemas may itself have given such an id to another schema. Values
+ * count as having ids only if the exported topic has a value subject. */
+static int warn_of_uncarried(struct eski_import_schemas *schemas) {
+    struct esk_tool_schema *there = NULL;
+    struct esk_slice name;
+    bool has_subject = false;
+    int code = ESK_EXIT_DONE;
+    for (size_t i = 0; i < schemas->carried.count; i++) {
+        has_subject |= schemas->carried.schemas[i]->is_of_values;
+    }
+    size_t position = 0, left = has_subject ? UNCARRIED_MAX : 0;
+    for (void *uses; code == ESK_EXIT_DONE && there == NULL && left > 0 &&
+                     esk_map_next(&schemas->named[false], &position, &name, &uses);) {
+        const struct esk_schema_frame frame = frame_of(name);
+        if (frame.guid == NULL && !is_carried(schemas, frame.id)) {
+            code = esk_schema_list_fetch_named(&schemas->registry, &frame, &there);
+            left--;
+        }
+    }
+    return there == NULL ? code
+                         : esk_print_error(code,
+                                           "values name the schema id %u, which the export lacks; "
+                                           "on this broker it means version %u of %s, so check "
+                                           "that those records are read correctly",
+                                           there->id, there->version, there->subject);
+}
+
 /* --- Replacing the ids --- */
 
 static void plan_rewrites(struct eski_import_schemas *schemas) {
@@ -245,7 +284,11 @@ void eski_import_schemas_rewrite(const struct eski_import_schemas *schemas,
 
 /* The keys' schemas are compared again, because only now must the registry have them. */
 static int register_all(struct eski_import_schemas *schemas, struct findings *findings) {
-    int code = eski_import_schemas_register(schemas);
+    struct esk_error error;
+    /* Subjects are named after the topic, and would remain if the broker then refused that name. */
+    int code = esk_topic_name_check(esk_slice_text(schemas->topic), &error) == ESK_OK
+                   ? eski_import_schemas_register(schemas)
+                   : esk_print_error(ESK_EXIT_FAILED, "%s", error.text);
     if (code != ESK_EXIT_DONE) {
         return esk_print_error(code, "no record was written");
     }
@@ -276,14 +319,13 @@ int eski_import_schemas_settle(struct eski_import_schemas *schemas) {
     code = code == ESK_EXIT_DONE && !registers ? compare_part(schemas, false, &findings) : code;
     code = code == ESK_EXIT_DONE ? judge(schemas, &findings) : code;
     if (code == ESK_EXIT_DONE && registers) {
-        return register_all(schemas, &findings);
-    }
-    if (code == ESK_EXIT_DONE && findings.unknown[0] != '\0') {
+        code = register_all(schemas, &findings);
+    } else if (code == ESK_EXIT_DONE && findings.unknown[0] != '\0') {
         (void)esk_print_error(0,
                               "records name the schema %s, which this broker lacks or hides from "
                               "this key, so they cannot be decoded, or may be misread later; to "
                               "bring the schemas, import into a new topic with --register-schemas",
                               findings.unknown);
     }
-    return code;
+    return code == ESK_EXIT_DONE ? warn_of_uncarried(schemas) : code;
 }
