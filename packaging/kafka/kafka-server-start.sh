@@ -16,7 +16,12 @@ if [ "${1:-}" = -daemon ]; then
     "$0" "$@" </dev/null &
     exit
 fi
-[ $# -gt 0 ] || fail "name a server.properties"
+usage="[-daemon] FILE [--override NAME=VALUE]..."
+[ $# -gt 0 ] || fail "name a server.properties; write $usage"
+if [ "$1" = --help ]; then
+    echo "Usage: kafka-server-start $usage"
+    exit
+fi
 file=$1
 shift
 overrides=
@@ -24,7 +29,7 @@ while [ $# -gt 0 ]; do
     case $1 in
     --override=*=*) pair=${1#*=} ;;
     --override) shift && pair=${1:-} ;;
-    *) fail "${1%%=*} is not supported; write FILE [--override NAME=VALUE]..." ;;
+    *) fail "${1%%=*} is not supported; write $usage" ;;
     esac
     [ "${pair#*=}" != "$pair" ] || fail "--override needs NAME=VALUE"
     overrides=$(printf '%s\n' "$overrides" && printf '%s' "$pair" | sed 's/\\/&&/g')
@@ -38,7 +43,7 @@ else
     case $(echo "$file" | sed 's,/kraft/,/,; s,^/opt/bitnami/,/opt/,') in
     /etc/kafka/server.properties | /etc/kafka/kafka.properties) ;;
     /opt/kafka/config/server.properties) ;;
-    *) fail "$file does not exist" ;;
+    *) fail "$file does not exist; mount it, or remove the command to use the KAFKA_ variables" ;;
     esac
     has_variables=yes
     echo "esker: $file is not mounted, so the KAFKA_ variables apply" >&2

@@ -117,7 +117,9 @@ enum esk_err esk_user_rules_create(const char *text, struct esk_user_rules **rul
         err = take_rule(&text, &made->list[made->count++], error);
         text += strspn(text, SPACES);
         if (err == ESK_OK && *text != ',' && *text != '\0') {
-            err = esk_fail(error, ESK_ERR_INVALID, "expected a comma before '%.40s'", text);
+            err = esk_fail(error, ESK_ERR_INVALID,
+                           "expected a comma before '%.40s'; write a slash within a rule as \\/",
+                           text);
         }
         if (err != ESK_OK) {
             esk_wrap(error, "rule %zu", made->count);

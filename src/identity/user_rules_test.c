@@ -86,6 +86,7 @@ static void an_invalid_rule_is_named(void **state) {
     assert_refused("RULE:CN=(.*)/$1", "rule 1: expected DEFAULT or RULE:");
     assert_refused("RULE:a/b\\", "rule 1: expected DEFAULT or RULE:");
     assert_refused("RULE:a/b/LU", "rule 1: expected a comma before 'U'");
+    assert_refused("RULE:^URI:a://b/c/", "rule 1: expected a comma before 'b/c/'; write a slash");
     assert_refused("RULE:CN=(.*/$1/", "rule 1: the pattern is invalid at byte");
 }
 

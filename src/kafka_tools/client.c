@@ -9,7 +9,8 @@
 #include <poll.h>
 
 #define RETRY_PAUSE_MS 100
-#define NODES_MAX 64 /* The bootstrap servers and the brokers together. */
+#define SILENCE_MS 3000 /* How long retries go on before a warning says why. */
+#define NODES_MAX 64    /* The bootstrap servers and the brokers together. */
 
 struct node {
     int32_t id;
@@ -266,6 +267,11 @@ bool esk_client_retries(const struct esk_status *status, int64_t *since_ms) {
     if (esk_tool_client.stop_signal != 0 ||
         (esk_tool_now_ms() - *since_ms >= esk_tool_client.timeout_ms && !has_untried)) {
         esk_tool_fail("Timed out waiting for the broker: %s", status->text);
+    }
+    static bool has_warned;
+    if (!has_warned && esk_tool_now_ms() - *since_ms >= SILENCE_MS) {
+        has_warned = true;
+        fprintf(stderr, "Warning: %s; trying again.\n", status->text);
     }
     (void)poll(NULL, 0, RETRY_PAUSE_MS);
     return true;

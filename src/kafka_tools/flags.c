@@ -175,7 +175,7 @@ void esk_flags_check_used(void) {
         if (!flag->is_used && *flag->name == '\0') {
             esk_tool_fail("'%s' belongs to no flag", flag->value);
         } else if (!flag->is_used) {
-            esk_tool_fail("--%s does not go with the other flags", flag->name);
+            esk_tool_fail("--%s does not go with the other flags; remove it", flag->name);
         }
     }
     for (unsigned kind = ESK_OF_CLIENT; kind <= ESK_OF_FORMAT; kind++) {
@@ -186,7 +186,7 @@ void esk_flags_check_used(void) {
             }
             if (kind == ESK_OF_FORMAT || !property->is_from_file ||
                 fnmatch("@(ssl|sasl|security).*", name, FNM_EXTMATCH) == 0) {
-                esk_tool_fail("the property %s is not supported; see " MANUAL, name);
+                esk_tool_fail("the property %s is not supported; remove it, or see " MANUAL, name);
             }
             fprintf(stderr, "Warning: the property %s has no effect on this command.\n", name);
             property->is_used = true;

@@ -103,6 +103,10 @@ enum esk_err esk_link_open(struct esk_link *link, struct esk_tls_client_options 
     tls.server_name = link->host;
     if (number == 0 && tls.credentials != NULL) {
         number = shake_hands(link, &tls);
+        if (number != 0) {
+            return esk_fail_errno(error, ESK_ERR_IO, number,
+                                  "no TLS handshake (does security.protocol match the listener?)");
+        }
     }
     return number == 0 ? ESK_OK : esk_fail_errno(error, ESK_ERR_IO, number, "cannot connect");
 }

@@ -48,6 +48,13 @@ def test_a_password_logs_in_over_both_protocols(guarded):
         assert "trying again" not in result.stderr
 
 
+def test_each_refusal_names_its_remedy(guarded):
+    assert "--login USER" in esk("topic", "list", ESK_SERVER=guarded.url).stderr
+    words = ("--server", guarded.url, "--login", "ann", "consume", "salaries")
+    assert "esk acl add" in esk(*words, ESK_PASSWORD=PASSWORD).stderr
+    assert "ESK_PASSWORD is only for" in esk(*words, ESK_PASSWORD=PASSWORD, ESK_LOGIN="bob").stderr
+
+
 def test_a_profile_s_password_is_only_for_its_user_and_its_server(guarded, tmp_path):
     (tmp_path / "profiles").write_text(
         f'[default]\nserver = {guarded.url}\nlogin = ann\npassword = "{PASSWORD}"\n', "utf-8")

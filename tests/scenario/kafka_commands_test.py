@@ -56,6 +56,7 @@ def test_the_output_and_the_exit_codes_are_kafkas(make_broker, tmp_path):
     ("kafka-topics --create --topic a --replica-assignment 1", "no flag --replica-assignment"),
     ("kafka-topics --list --partitions 3", "--partitions does not go with"),
     ("kafka-topics --list --topic a --topic b", "--topic is given more than once"),
+    ("kafka-topics --alter --topic a --config retention.ms=1", "use kafka-configs"),
     ("kafka-topics --list orders", "'orders' belongs to no flag"),
     ("kafka-configs --describe --entity-type brokers", "must be topics or users"),
     ("kafka-configs --alter --user a --add-config producer_byte_rate=1", "producer_byte_rate"),
@@ -72,6 +73,15 @@ def test_what_is_not_supported_fails_by_name_before_any_request(line, message):
         assert code == 1 and message in errors
         server.setblocking(False)
         pytest.raises(BlockingIOError, server.accept)
+
+
+def test_a_command_that_keeps_retrying_says_why_before_it_gives_up(make_broker):
+    broker = make_broker("--auth", "required")
+    words = ["kafka-topics", "--list", "--bootstrap-server", broker.door("kafka")]
+    with subprocess.Popen(words, executable=PROGRAM, stderr=subprocess.PIPE, text=True) as process:
+        line = process.stderr.readline()
+        process.kill()
+    assert line.startswith("Warning: ") and "security.protocol" in line
 
 
 def test_storage_makes_ids_and_changes_nothing(tmp_path):

@@ -42,9 +42,13 @@ const char *esk_key_hint(const struct esk_client_identity *identity) {
     if (identity->login) {
         return ""; /* The broker's message says what is wrong with the session. */
     }
-    return identity->is_key_withheld ? "; the configured key is for another server, so it was not "
-                                       "sent; the key comes from --key, ESK_KEY or the profile"
-                                     : "; the key comes from --key, ESK_KEY or the profile";
+    if (identity->is_key_withheld) {
+        return "; the configured key or login is for another server, so it was not sent; name this "
+               "server in ESK_SERVER or the profile, or give --key or --login";
+    }
+    return identity->key
+               ? "; the key comes from --key, ESK_KEY or the profile"
+               : "; give a key in ESK_KEY, --key or the profile, or log in with --login USER";
 }
 
 uint64_t esk_json_field_number(const struct esk_json_value *object, const char *key) {
@@ -105,7 +109,10 @@ int esk_session_read(struct esk_session *session, const struct esk_http_answer *
             text = esk_json_field_text(root, "error");
         }
         const char *hint =
-            answer->is_unconfirmed && session->is_unreachable ? "; esk status shows why" : "";
+            answer->is_unconfirmed && session->is_unreachable ? "; esk status shows why"
+            : answer->status == 403 && session->settings.identity.login
+                ? "; a user gets rights from ACLs, which an admin adds with esk acl add"
+                : "";
         return esk_print_error(
             ESK_EXIT_FAILED, "the broker answered %d%s%.*s%s", answer->status,
             text.size ? ": " : "", (int)text.size, text.data ? (const char *)text.data : "",

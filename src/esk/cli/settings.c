@@ -222,7 +222,8 @@ static enum esk_err check(const struct esk_settings *settings, struct esk_error 
     }
     if (identity->key && identity->login) {
         return esk_fail(error, ESK_ERR_INVALID,
-                        "a key and a login are given together; remove one of them");
+                        "a key (--key, ESK_KEY or `key` in the profile) and a login (--login, "
+                        "ESK_LOGIN or `login`) are given together; remove one of them");
     }
     if (identity->login && (!*identity->login || strchr(identity->login, ':'))) {
         return esk_fail(

@@ -121,12 +121,14 @@ static enum esk_err prepare_login(struct esk_session *session, bool may_ask,
     for (size_t i = 0; has_password && i < session->servers.count; i++) {
         session->servers.items[i].login = &session->login;
     }
-    return has_password || !may_ask
-               ? ESK_OK
-               : esk_fail(
-                     error, ESK_ERR_INVALID,
-                     "the user %s needs a password; set ESK_PASSWORD, or `password` in the profile",
-                     identity->login);
+    if (has_password || !may_ask) {
+        return ESK_OK;
+    }
+    const char *unused = getenv("ESK_PASSWORD");
+    return esk_fail(error, ESK_ERR_INVALID, "the user %s needs a password; %s", identity->login,
+                    unused && *unused ? "ESK_PASSWORD is only for the server in ESK_SERVER and the "
+                                        "user in ESK_LOGIN, so change or unset those variables"
+                                      : "set ESK_PASSWORD, or `password` in the profile");
 }
 
 /* Resolves the settings, servers and credentials of the session. */

@@ -162,9 +162,9 @@ static int8_t mechanism_named(const char *name) {
             return i;
         }
     }
-    esk_tool_fail(
-        "a user's setting must be SCRAM-SHA-256 or SCRAM-SHA-512, and not %s; esk sets quotas",
-        name);
+    esk_tool_fail("a user's setting must be SCRAM-SHA-256 or SCRAM-SHA-512, and not %s; for a "
+                  "quota, use esk quota set",
+                  name);
 }
 
 /* The value is [iterations=N,]password=TEXT. */
@@ -225,7 +225,9 @@ static void run(void) {
                *name = esk_flag_value(kind);
     if (strcmp(kind, "entity-type") == 0) {
         if (strcmp(name, "topics") != 0 && strcmp(name, "users") != 0) {
-            esk_tool_fail("--entity-type must be topics or users; use esk for %s", name);
+            esk_tool_fail("--entity-type must be topics or users, and not %s; use esk cluster "
+                          "defaults, esk quota or esk queue config",
+                          name);
         }
         kind = strcmp(name, "topics") == 0 ? "topic" : "user";
         name = is_change ? esk_flag_required("entity-name") : esk_flag_value("entity-name");

@@ -80,6 +80,10 @@ static void create(void) {
 }
 
 static void alter(void) {
+    if (esk_flag_given("config")) {
+        esk_tool_fail("--alter changes only --partitions; for a setting, use kafka-configs --alter "
+                      "--topic NAME --add-config");
+    }
     const int32_t count =
         (int32_t)esk_tool_number(esk_flag_required("partitions"), "--partitions", 1, INT32_MAX);
     const struct topics topics =
