@@ -110,6 +110,7 @@ def test_a_file_that_may_be_misread_is_refused(tmp_path, contents, cause):
     ({"inter_broker_listener_name": "SECURE", "listener": "SECURE://:1"}, "has this name"),
     ({"listener_security_protocol_map": "SECURE:SASL_SSL"}, "Map the listener PLAINTEXT"),
     ({"listener_security_protocol_map": "PLAINTEXT:PLAINTEXT,B:SASL"}, "Map the listener B"),
+    ({"listeners": "A://:1", "listener_security_protocol_map": "A:SASL_TLS"}, "Map the listener A"),
     ({"listener_security_protocol_map": "PLAINTEXT:SSL,PLAINTEXT:PLAINTEXT"}, "two protocols"),
     (SASL | {"listeners": "SASL_PLAINTEXT://:1,PLAINTEXT://:2",
              "security_inter_broker_protocol": "SASL_PLAINTEXT",
@@ -180,6 +181,16 @@ def test_the_printed_configuration_has_each_outcome_and_no_secret():
     assert "hidden" not in text and "users=/run/secrets/SASL_PLAINTEXT.users,sasl=PLAIN" in text
     for outcome in ("LISTENERS: applied", "JMX_PORT: not needed", "OTHER: ignored"):
         assert f"# KAFKA_{outcome}. " in text
+
+
+@pytest.mark.parametrize("settings", [
+    {"listeners": "SASL_PLAINTEXT://:1,\nPLAINTEXT://:2,\nCONTROLLER://:3\n"},
+    {"listeners": "SASL_PLAINTEXT://:1,PLAINTEXT://:2,B://:3", "controller_listener_names": "A,B"},
+    {"listener_security_protocol_map": "SASL_PLAINTEXT:SASL_PLAINTEXT,UNUSED:SASL"},
+    {"listener_security_protocol_map": "SASL_PLAINTEXT:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT"}])
+def test_settings_that_open_no_unintended_port_are_accepted(settings):
+    options = "".join(options_for(process_roles="broker,controller", **(SASL | settings)))
+    assert "sasl=PLAIN" in options and "bind=:3" not in options
 
 
 def test_an_empty_list_of_listeners_opens_no_default(tmp_path):

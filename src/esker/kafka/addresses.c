@@ -148,15 +148,21 @@ static void read_advertised(struct esk_kafka_config *config, struct eski_kafka_l
     }
 }
 
+static bool has_sasl(const char *protocol) {
+    return strncasecmp(protocol, "SASL_", 5) == 0;
+}
+
 static bool is_protocol(const char *text) {
-    text += strncasecmp(text, "SASL_", 5) == 0 ? 5 : 0;
+    text += has_sasl(text) ? 5 : 0;
     return strcasecmp(text, "SSL") == 0 || strcasecmp(text, "PLAINTEXT") == 0;
 }
 
-/* Returns the protocol that the map gives a listener, or NULL. */
+/* Returns the protocol that the map gives a listener, or NULL. A mistake in another pair is refused
+ * only if it may be the reason why this listener has no SASL. */
 static const char *mapped_protocol(struct esk_kafka_config *config, const char *name) {
     struct eski_kafka_setting *map = eski_kafka_take(config, "listener.security.protocol.map");
-    const char *rest = eski_kafka_value(map, NULL), *protocol = NULL;
+    const char *rest = eski_kafka_value(map, NULL), *protocol = NULL, *mistyped = NULL;
+    bool has_two = false;
     for (const char *pair; (pair = eski_kafka_item(config, &rest, ",")) != NULL;) {
         const char *key = eski_kafka_item(config, &pair, ":"),
                    *value = eski_kafka_item(config, &pair, ":");
@@ -164,15 +170,20 @@ static const char *mapped_protocol(struct esk_kafka_config *config, const char *
             eski_kafka_mark(config, map, ESKI_REFUSED,
                             "Write NAME:PROTOCOL without quotes or invisible characters, and put "
                             "commas between the pairs.");
-        } else if (!is_protocol(value)) {
-            eski_kafka_mark(config, map, ESKI_REFUSED, UNMAPPED, key);
         } else if (strcasecmp(key, name) == 0) {
-            if (protocol != NULL && strcasecmp(protocol, value) != 0) {
-                eski_kafka_mark(config, map, ESKI_REFUSED, "It gives %s two protocols. Remove one.",
-                                name);
-            }
+            has_two |= protocol != NULL && strcasecmp(protocol, value) != 0;
             protocol = value;
+        } else if (!is_protocol(value)) {
+            mistyped = key;
         }
+    }
+    const bool is_open = !has_sasl(protocol ?: name);
+    if (protocol != NULL && !is_protocol(protocol)) {
+        eski_kafka_mark(config, map, ESKI_REFUSED, UNMAPPED, name);
+    } else if (is_open && mistyped != NULL) {
+        eski_kafka_mark(config, map, ESKI_REFUSED, UNMAPPED, mistyped);
+    } else if (is_open && has_two) {
+        eski_kafka_mark(config, map, ESKI_REFUSED, "It gives %s two protocols. Remove one.", name);
     }
     return protocol;
 }
@@ -186,7 +197,7 @@ static void read_protocol(struct esk_kafka_config *config, struct eski_kafka_lis
         eski_kafka_mark(config, map, ESKI_REFUSED, UNMAPPED, listener->name);
     }
     protocol = protocol ?: listener->name;
-    listener->has_sasl = strncasecmp(protocol, "SASL_", 5) == 0;
+    listener->has_sasl = has_sasl(protocol);
     protocol += listener->has_sasl ? 5 : 0;
     listener->has_tls = strcasecmp(protocol, "SSL") == 0;
 }

@@ -62,10 +62,11 @@ static void check_controller(struct esk_kafka_config *config,
     if (listeners == NULL || strstr(roles, "controller") == NULL) {
         return;
     }
-    const char *pattern =
-        eski_kafka_text(config, "*[, ]%s://*", eski_kafka_item(config, &rest, ",") ?: "");
-    const bool is_bound =
-        fnmatch(pattern, eski_kafka_text(config, ",%s", listeners->value), FNM_CASEFOLD) == 0;
+    bool is_bound = false;
+    for (const char *name; (name = eski_kafka_item(config, &rest, ",")) != NULL;) {
+        is_bound |= fnmatch(eski_kafka_text(config, "*[,[:space:]]%s://*", name),
+                            eski_kafka_text(config, ",%s", listeners->value), FNM_CASEFOLD) == 0;
+    }
     const bool is_voter =
         fnmatch(eski_kafka_text(config, "*%s", strrchr(listener->bind, ':')), voters, 0) == 0;
     if (!is_bound && (is_voter || has_protected)) {
