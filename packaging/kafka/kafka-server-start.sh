@@ -52,13 +52,17 @@ fi
 if [ -n "$overrides" ]; then
     joined=$(mktemp)
     chmod 640 "$joined" # The broker's user stays in root's group.
-    { cat "$file" && printf '\n%s\n' "$overrides"; } >"$joined"
+    cat "$file" >"$joined"
+    printf '\n%s\n' "$overrides" >>"$joined"
     file=$joined
 fi
 
 if [ -n "$has_variables" ]; then
-    grep -q '^ *[a-z]' "$file" || exec start-esker
-    dropped=$(sed -n 's/^ *\([a-z][a-z0-9._-]*\).*/KAFKA_\1/p' "$file" | tr a-z.- A-Z__)
+    grep -q '^[[:space:]]*[a-z]' "$file" || exec start-esker
+    # A variable would win over the file, in each of the spellings that the broker accepts.
+    dropped=$(awk 'function plain(name) { gsub(/[._-]+/, "_", name); return toupper(name) }
+        { sub(/[=:].*/, "", $1); given["KAFKA_" plain($1)]; given["KAFKA_CFG_" plain($1)] }
+        END { for (name in ENVIRON) if (plain(name) in given) print name }' "$file")
 else
     dropped=$(awk 'BEGIN { for (name in ENVIRON) print name }' | grep '^KAFKA_[^ ]*$' |
         grep -vx 'KAFKA_OPTS\|KAFKA_HOME' || true)

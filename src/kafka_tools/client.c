@@ -21,7 +21,8 @@ struct node {
 struct esk_tool_client esk_tool_client;
 static struct esk_tool_login login;
 static struct node nodes[NODES_MAX];
-static size_t node_count, bootstrap_count, bootstrap_turn;
+static size_t node_count, bootstrap_count;
+static size_t turn; /* The node that serves as ESK_ANY_NODE until its connection fails. */
 
 static void set_address(struct node *node, const char *host, int64_t port) {
     const char *port_text = esk_tool_format("%d", (uint16_t)port);
@@ -46,7 +47,8 @@ static struct node *node_of(int32_t id) {
             return &nodes[i];
         }
     }
-    return id == ESK_ANY_NODE ? &nodes[bootstrap_turn % bootstrap_count] : NULL;
+    /* After the bootstrap servers, the brokers that they have named get their turns. */
+    return id == ESK_ANY_NODE ? &nodes[turn] : NULL;
 }
 
 static void note_node(int32_t id, struct esk_slice host, int32_t port) {
@@ -65,10 +67,10 @@ void esk_client_configure(const char *id, const char *file_flags, const char *pr
     const char *of_file = esk_property_value(ESK_OF_CLIENT, "bootstrap.servers", NULL);
     const char *rest =
         esk_flag_value("bootstrap-server broker-list bootstrap_broker_list b") ?: of_file;
-    if (rest == NULL) {
-        esk_tool_fail("--bootstrap-server is missing");
-    }
-    for (char *address; (address = esk_tool_split(&rest, ",")) != NULL; bootstrap_count++) {
+    for (char *address; (address = esk_tool_split(&rest, ",")) != NULL;) {
+        if (address[strspn(address, " ")] == '\0') {
+            continue;
+        }
         char *scheme = strstr(address, "://"), *port = strrchr(address, ':');
         if (port == NULL || port == scheme) {
             esk_tool_fail("--bootstrap-server needs HOST:PORT, and not '%s'", address);
@@ -77,8 +79,11 @@ void esk_client_configure(const char *id, const char *file_flags, const char *pr
         char *host = scheme != NULL ? scheme + 3 : address;
         host += strspn(host, " [");
         host[strcspn(host, "]")] = '\0';
-        set_address(add_node(ESK_ANY_NODE), host,
+        set_address(add_node(ESK_ANY_NODE), *host != '\0' ? host : "localhost", /* As in Java. */
                     esk_tool_number(port + 1, "a port", 1, UINT16_MAX));
+    }
+    if ((bootstrap_count = node_count) == 0) {
+        esk_tool_fail("--bootstrap-server is missing");
     }
     esk_tool_client.id = esk_property_value(ESK_OF_CLIENT, "client.id", id);
     esk_tool_client.timeout_ms = timeout_of("default.api.timeout.ms", "60000");
@@ -122,7 +127,9 @@ static struct esk_status find_error(const struct esk_kafka_layout *layout, const
 static const void *lose(struct node *node, const struct esk_error *error,
                         struct esk_status *status) {
     esk_link_close(&node->link);
-    bootstrap_turn += node->id == ESK_ANY_NODE;
+    if (node == &nodes[turn]) {
+        turn = turn + 1 < node_count ? turn + 1 : 0;
+    }
     *status = (struct esk_status){
         ESK_KAFKA_ERR_NETWORK_EXCEPTION,
         esk_tool_format("%s:%s: %s", node->link.host, node->link.port, error->text)};
@@ -262,8 +269,8 @@ bool esk_client_retries(const struct esk_status *status, int64_t *since_ms) {
     }
     *since_ms = *since_ms ?: esk_tool_now_ms();
     /* Every bootstrap server gets its turn, however short the timeout is. */
-    const bool has_untried = status->code == ESK_KAFKA_ERR_NETWORK_EXCEPTION &&
-                             bootstrap_turn > 0 && bootstrap_turn < bootstrap_count;
+    const bool has_untried = status->code == ESK_KAFKA_ERR_NETWORK_EXCEPTION && turn > 0 &&
+                             turn < bootstrap_count && !nodes[turn].link.is_open;
     if (esk_tool_client.stop_signal != 0 ||
         (esk_tool_now_ms() - *since_ms >= esk_tool_client.timeout_ms && !has_untried)) {
         esk_tool_fail("Timed out waiting for the broker: %s", status->text);

@@ -43,7 +43,7 @@ enum esk_tool_api {
     ESK_API_consumer_group_describe = 69 << 8 | 0,
 };
 
-#define ESK_ANY_NODE (-2) /* One of --bootstrap-server. Kafka's -1 stands for a missing node. */
+#define ESK_ANY_NODE (-2) /* Any known address. Kafka's -1 stands for a missing node. */
 
 struct esk_tool_client {
     const char *id;

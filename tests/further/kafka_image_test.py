@@ -84,6 +84,12 @@ def test_kafkas_commands_are_in_the_folders_of_all_images(podman):
     assert done.returncode == 0 and done.stdout.count("Created topic") == 8, done.stdout
 
 
+def test_the_start_scripts_need_no_writable_root(podman):
+    done = in_image(podman, "/etc/confluent/docker/run & cub kafka-ready -b localhost:9092 1 60",
+                    "--read-only")
+    assert done.returncode == 0, done.stdout
+
+
 PROTECTED = f"""listeners=SASL_PLAINTEXT://:9092
 sasl.enabled.mechanisms=PLAIN
 listener.name.sasl_plaintext.plain.sasl.jaas.config={PLAIN_MODULE} user_ann="secret";"""

@@ -65,6 +65,12 @@ def test_the_output_and_the_exit_codes_are_kafkas(make_broker, tmp_path):
     ("kafka-console-consumer --topic a --partition 0 --group g", "--group does not go with"),
     ("kafka-console-consumer --topic a --command-property ssl.provider=x", "ssl.provider"),
     ("kafka-consumer-groups --reset-offsets --group g --all-topics --by-duration 5m", "PT30M"),
+    ("kafka-console-consumer --topic a --partition 0 --offset 5 --from-beginning",
+     "--from-beginning does not go with"),
+    ("kafka-consumer-groups --reset-offsets --group g --topic a --to-datetime 2030-02-30T00:00:00",
+     "--to-datetime needs"),
+    ("kafka-configs --alter --user a --add-config SCRAM-SHA-256=[iterations=4096,a=b,password=p]",
+     "write SCRAM-SHA-256="),
     ("kafka-cluster unregister", "only cluster-id")])
 def test_what_is_not_supported_fails_by_name_before_any_request(line, message):
     with socket.create_server(("127.0.0.1", 0)) as server:
@@ -94,6 +100,20 @@ def test_storage_makes_ids_and_changes_nothing(tmp_path):
     assert code == 1 and "--add-scram is not supported" in errors
 
 
+@pytest.mark.parametrize("variable, setting", [
+    ("KAFKA_CFG_NUM_PARTITIONS", "num.partitions"), ("KAFKA_NUM__PARTITIONS", "\tnum.partitions")])
+def test_an_override_wins_over_every_spelling_of_a_variable(tmp_path, variable, setting):
+    script = pathlib.Path(__file__).parents[2] / "packaging/kafka/kafka-server-start.sh"
+    (tmp_path / "file").write_text("# The KAFKA_ variables apply\n")
+    (tmp_path / "start-esker").write_text(f'#!/bin/sh\nexec {esker_binary()} --print-config "$@"')
+    (tmp_path / "start-esker").chmod(0o755)
+    printed = subprocess.check_output(
+        ["sh", script, tmp_path / "file", "--override", f"{setting}=3"], text=True,
+        env=variables(log_retention_ms=5000) | {
+            variable: "2", "PATH": f"{tmp_path}:{os.defpath}", "TMPDIR": tmp_path})
+    assert "default-partitions = 3" in printed and "retention.ms=5000" in printed
+
+
 def test_health_checks_fail_without_the_broker_and_others_wait_for_it(make_broker, make_cluster,
                                                                       tmp_path):
     address = make_cluster(0).reserve_address()
@@ -112,6 +132,15 @@ def test_health_checks_fail_without_the_broker_and_others_wait_for_it(make_broke
         assert waiting.communicate(timeout=TIMEOUT_S)[0] == "Created topic late.\n"
     assert check("60") == [0, 0, 0]
     assert attempt(["cub", "kafka-ready", "-b", address, "2", "0"])[0] == 1
+
+
+def test_the_timeout_holds_with_several_bootstrap_servers(make_broker, make_cluster, tmp_path):
+    absent = make_cluster(0).reserve_address()
+    address = make_broker("--topic=orders", f"--advertise-kafka={absent}").door("kafka")
+    (tmp_path / "quick").write_text("default.api.timeout.ms=0\n")
+    code, _, errors = attempt(["kafka-get-offsets", f"--bootstrap-server={absent},{address}",
+                               "--command-config", tmp_path / "quick"])
+    assert code == 1 and f"Timed out waiting for the broker: {absent}" in errors
 
 
 def test_the_login_and_tls_come_from_the_command_config(make_broker, tmp_path):
@@ -173,6 +202,21 @@ def test_consumers_share_a_group_and_commit_what_they_have_printed(make_broker):
     assert [row.split()[3:7] for row in rows] == [["1", "1", "0", "-"]] * 2
 
 
+def test_a_topics_limit_refuses_only_the_lines_above_it(make_broker):
+    address = make_broker().door("kafka")
+    short = f":{address.rpartition(':')[2]},"  # Kafka's commands accept this form too.
+    run(short, "topics --create --topic small --config max.message.bytes=1000")
+    lines = [f"h:{number}\tkey\t{'x' * (2000 if number == 77 else number)}\n"
+             for number in range(100)]
+    code, _, errors = attempt(
+        ["kafka-console-producer", "--topic=small", "--broker-list", address,
+         "--property=parse.key=true", "--property=parse.headers=true"], "".join(lines))
+    assert code == 0 and re.findall(r"(\d+) records were not written", errors) == ["1"]
+    assert run(address, "console-consumer --topic small --partition 0 --offset 0 --max-messages 99 "
+               "--property print.key=true --property print.headers=true") == "".join(
+        lines[:77] + lines[78:])
+
+
 def test_read_committed_skips_aborted_records(make_broker):
     from confluent_kafka import Producer
     address = make_broker("--topic=orders").door("kafka")
@@ -204,3 +248,17 @@ def test_lines_reach_the_leaders_of_a_cluster_in_every_compression(make_cluster)
     code, _, errors = attempt(
         ["kafka-console-producer", "--topic=orders", "--broker-list", address], "x" * (2 << 20))
     assert code == 1 and "max.request.size" in errors
+
+
+@pytest.mark.slow
+def test_a_consumer_outlives_its_bootstrap_server(make_cluster):
+    first, *others = make_cluster(3, "--group-initial-delay=0ms")
+    address = others[0].door("kafka")
+    run(address, "topics --create --topic orders --replication-factor 3")
+    with running(first.door("kafka"), "console-consumer --topic orders --from-beginning") as reader:
+        run(address, "console-producer --topic orders --sync", "before\n")
+        assert reader.stdout.readline() == "before\n"
+        first.kill9()
+        run(address, "topics --alter --topic orders --partitions 2")
+        run(address, "console-producer --topic orders --sync", "after\nafter\n")
+        assert [reader.stdout.readline() for _ in range(2)] == ["after\n"] * 2

@@ -173,14 +173,16 @@ static void add_credential(struct esk_kafka_alter_user_scram_credentials_request
     const int8_t mechanism = mechanism_named(pair.name);
     const char *password = pair.value, *iterations = esk_tool_split(&password, "password=");
     const char *rest = iterations, *before = esk_tool_split(&rest, "iterations=");
-    if (password == NULL || *password == '\0' || *before != '\0' || strchr(password, ',') != NULL) {
+    const char *number = esk_tool_split(&rest, ",");
+    if (password == NULL || *password == '\0' || *before != '\0' || strchr(password, ',') != NULL ||
+        (rest != NULL && *trim(rest) != '\0')) {
         esk_tool_fail("write %s=[password=TEXT] or %s=[iterations=N,password=TEXT]", pair.name,
                       pair.name);
     }
     const int32_t count =
-        rest == NULL ? ESK_SCRAM_ITERATIONS_MIN
-                     : (int32_t)esk_tool_number(esk_tool_split(&rest, ","), "iterations",
-                                                ESK_SCRAM_ITERATIONS_MIN, ESK_SCRAM_ITERATIONS_MAX);
+        number == NULL ? ESK_SCRAM_ITERATIONS_MIN
+                       : (int32_t)esk_tool_number(number, "iterations", ESK_SCRAM_ITERATIONS_MIN,
+                                                  ESK_SCRAM_ITERATIONS_MAX);
     const size_t size = esk_scram_digest_bytes((enum esk_scram_hash)(mechanism - 1));
     uint8_t *salted = esk_arena_alloc(esk_tool_arena, size);
     const gnutls_datum_t secret = {(uint8_t *)esk_tool_format("%s", password),

@@ -78,6 +78,8 @@ static void configure(struct consumer *consumer) {
     const int32_t index = (int32_t)esk_flag_number("partition", -1, 0, INT32_MAX);
     if (index < 0 && offset != NULL) {
         esk_tool_fail("--offset needs --partition");
+    } else if (offset != NULL && esk_flag_given("from-beginning")) {
+        esk_tool_fail("--from-beginning does not go with --offset");
     } else if (index < 0) {
         configure_member(consumer);
         return;

@@ -35,11 +35,13 @@ static int64_t read_datetime_ms(const char *text) {
     }
     rest = rest != NULL && *rest != '\0' ? strptime(rest, "%z", &parts) : rest;
     const int64_t zone_s = parts.tm_gmtoff;
-    if (rest == NULL || *rest != '\0') {
+    const int day = parts.tm_mday;
+    const int64_t seconds = timegm(&parts); /* It turns a day that the month lacks into another. */
+    if (rest == NULL || *rest != '\0' || parts.tm_mday != day) {
         esk_tool_fail("--to-datetime needs a time such as 2030-01-31T12:00:00.000, in UTC or with "
                       "a zone such as +02:00");
     }
-    return ESK_MAX((timegm(&parts) - zone_s) * 1000 + fraction_ms, (int64_t)0);
+    return ESK_MAX((seconds - zone_s) * 1000 + fraction_ms, (int64_t)0);
 }
 
 static int64_t read_duration_ms(const char *text) {

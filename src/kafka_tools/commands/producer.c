@@ -14,6 +14,11 @@ struct target {
     int32_t sequence;
 };
 
+struct headers {
+    struct esk_record_header *items;
+    int32_t count;
+};
+
 struct producer {
     const char *topic;
     /* The separators are NULL if lines have no key or no headers. */
@@ -91,6 +96,38 @@ static struct esk_status produce(const struct producer *producer,
     }
 }
 
+static void add_record(const struct producer *producer, struct esk_batch_builder *batch,
+                       struct esk_slice key, struct esk_slice value, struct headers headers) {
+    if (batch->block == NULL) {
+        esk_batch_builder_begin(batch, esk_tool_wall_ms(), ESK_BATCH_HEADER_BYTES + value.size);
+    }
+    if (esk_batch_builder_add(batch, key, value, headers.items, headers.count) != ESK_OK) {
+        esk_tool_fail("line %" PRIu64 " is too long for a batch", producer->line_number);
+    }
+}
+
+static void send_batch(const struct producer *producer, int32_t index);
+
+/* Only the broker knows the topic's limit, which must refuse no more than the lines above it. */
+static void send_halves(const struct producer *producer, int32_t index, struct esk_block *block,
+                        int32_t count) {
+    struct esk_batch_builder *batch = &producer->targets[index].batch;
+    struct esk_record_iterator iterator = esk_record_iterator(
+        esk_slice(block->data + ESK_BATCH_HEADER_BYTES, block->size - ESK_BATCH_HEADER_BYTES),
+        count);
+    struct esk_record record;
+    for (int32_t taken = 1; esk_record_next(&iterator, &record); taken++) {
+        struct headers headers = {0};
+        for (struct esk_record_header each; esk_record_header_next(&record, &each);) {
+            ESK_ADD(headers, each);
+        }
+        add_record(producer, batch, record.key, record.value, headers);
+        if (taken == count / 2 || taken == count) {
+            send_batch(producer, index);
+        }
+    }
+}
+
 static void send_batch(const struct producer *producer, int32_t index) {
     struct target *target = &producer->targets[index];
     const int32_t count = target->batch.record_count;
@@ -117,9 +154,10 @@ static void send_batch(const struct producer *producer, int32_t index) {
     }
     const struct esk_status status = produce(producer, &producer->partitions.items[index], batch);
     esk_buffer_fini(&compressed);
-    esk_block_release(block);
     if (status.code == ESK_KAFKA_ERR_NONE) {
         target->sequence = (int32_t)(((uint32_t)target->sequence + (uint32_t)count) & INT32_MAX);
+    } else if (status.code == ESK_KAFKA_ERR_MESSAGE_TOO_LARGE && count > 1) {
+        send_halves(producer, index, block, count);
     } else if (producer->is_sync) {
         esk_client_check(&status);
     } else { /* Kafka's command goes on too. */
@@ -127,6 +165,7 @@ static void send_batch(const struct producer *producer, int32_t index) {
                 "ERROR Error when sending message to topic %s; %d records were not written: %s\n",
                 producer->topic, count, status.text);
     }
+    esk_block_release(block);
 }
 
 static void flush(struct producer *producer) {
@@ -175,10 +214,7 @@ static void add_line(struct producer *producer, struct esk_slice line) {
         producer, take_part(producer, &line, producer->headers_delimiter, "headers delimiter"));
     const struct esk_slice key =
         or_null(producer, take_part(producer, &line, producer->key_separator, "key separator"));
-    struct {
-        struct esk_record_header *items;
-        int32_t count;
-    } headers = {0};
+    struct headers headers = {0};
     while (rest.size > 0) {
         struct esk_slice value = take_until(&rest, producer->headers_separator);
         if (value.data == NULL) {
@@ -197,13 +233,7 @@ static void add_line(struct producer *producer, struct esk_slice line) {
              ->targets[key.data != NULL ? esk_partition_for_key(ESK_PARTITIONER_MURMUR2, key, count)
                                         : (int32_t)(producer->turn % (uint32_t)count)]
              .batch;
-    if (batch->block == NULL) {
-        esk_batch_builder_begin(batch, esk_tool_wall_ms(), ESK_BATCH_HEADER_BYTES + line.size);
-    }
-    if (esk_batch_builder_add(batch, key, or_null(producer, line), headers.items, headers.count) !=
-        ESK_OK) {
-        esk_tool_fail("line %" PRIu64 " is too long for a batch", producer->line_number);
-    }
+    add_record(producer, batch, key, or_null(producer, line), headers);
     if (producer->is_sync) {
         flush(producer);
     }
