@@ -16,6 +16,8 @@ SYSTEM_PACKAGES = {"libc6", "libgcc-s1", "libstdc++6"}
 class Installation:
     """The stripped files are in `tree`, and their debug symbols at the same paths in `symbols`."""
 
+    build = HERE.parent / "build/release"  # It has kafka_tools, which is not installed.
+
     def __init__(self, build: Path, work: Path) -> None:
         self.build = build
         self.tree, self.symbols = work / "installed", work / "symbols"
