@@ -53,7 +53,8 @@ def belongs_to(kind: str, name: str, labels: set[str]) -> bool:
         return name.startswith(THREADED) and not name.startswith(UNTHREADED)
     if not labels & {"slow", "further"}:
         return kind == "test"
-    return kind == ("promises" if labels & {"promise", "always"} else "slow")
+    is_promise = labels & {"promise", "always"} or name.startswith("scenario.stored_")
+    return kind == ("promises" if is_promise else "slow")
 
 
 def select(part: str, tests: Tests) -> list[str]:
