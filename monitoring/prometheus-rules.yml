@@ -225,207 +225,207 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: "The limit connections is over 80 % used, or refuses work. Raise the limit of open files (LimitNOFILE or ulimit -Hn)."
+      summary: "The limit connections is over 80 % used, or has been reached. Raise the limit of open files (LimitNOFILE or ulimit -Hn)."
   - alert: EskerLimitKafkaConnectionsPerAddress
     expr: "increase(esker_limit_refusals_total{limit='kafka_connections_per_address'}[10m]) > 0 or esker_limit_used{limit='kafka_connections_per_address'} / (esker_limit_max{limit='kafka_connections_per_address'} > 0) > 0.8"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit kafka_connections_per_address is over 80 % used, or refuses work. Look for a client that leaks connections, or raise --kafka-max-connections-per-ip."
+      summary: "The limit kafka_connections_per_address is over 80 % used, or has been reached. Look for a client that leaks connections, or raise --kafka-max-connections-per-ip."
   - alert: EskerLimitBinaryConnectionsPerAddress
     expr: "increase(esker_limit_refusals_total{limit='binary_connections_per_address'}[10m]) > 0 or esker_limit_used{limit='binary_connections_per_address'} / (esker_limit_max{limit='binary_connections_per_address'} > 0) > 0.8"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit binary_connections_per_address is over 80 % used, or refuses work. Look for a client that leaks connections, or raise --binary-max-connections-per-ip."
+      summary: "The limit binary_connections_per_address is over 80 % used, or has been reached. Look for a client that leaks connections, or raise --binary-max-connections-per-ip."
   - alert: EskerLimitRequestSize
     expr: "increase(esker_limit_refusals_total{limit='request_size'}[10m]) > 0"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit request_size refuses work. Send smaller requests, or raise what the client's error names: --max-request-body-bytes, --max-record-bytes, max.message.bytes or --memory."
+      summary: "The limit request_size has been reached. Send smaller requests, or raise what the client's error names: --max-request-body-bytes, --max-record-bytes, max.message.bytes or --memory."
   - alert: EskerLimitRequestMemory
     expr: "increase(esker_limit_refusals_total{limit='request_memory'}[10m]) > 0"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit request_memory refuses work. Raise --memory, or send fewer large requests at a time."
+      summary: "The limit request_memory has been reached. Raise --memory, or send fewer large requests at a time."
   - alert: EskerLimitFetchMemory
     expr: "increase(esker_limit_refusals_total{limit='fetch_memory'}[10m]) > 0"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit fetch_memory refuses work. Wait until the consumers have caught up. If refusals go on, look for consumers on slow links, or raise --memory."
+      summary: "The limit fetch_memory has been reached. Wait until the consumers have caught up. If this goes on, look for consumers on slow links, or add memory, keeping --memory at a quarter of it."
   - alert: EskerLimitKeyQuota
     expr: "increase(esker_limit_refusals_total{limit='key_quota'}[10m]) > 0"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit key_quota refuses work. Find the key in esker_key_throttled_total, and raise its quota if the traffic is legitimate."
+      summary: "The limit key_quota has been reached. Find the key in esker_key_throttled_total, and raise its quota if the traffic is legitimate."
   - alert: EskerLimitDiskSpace
     expr: "increase(esker_limit_refusals_total{limit='disk_space'}[10m]) > 0"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit disk_space refuses work. Free disk space, or lower the retention of topics."
+      summary: "The limit disk_space has been reached. Free disk space, or lower the retention of topics."
   - alert: EskerLimitPartitions
     expr: "increase(esker_limit_refusals_total{limit='partitions'}[10m]) > 0 or esker_limit_used{limit='partitions'} / (esker_limit_max{limit='partitions'} > 0) > 0.9"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit partitions is over 90 % used, or refuses work. Delete topics, add nodes, or raise --memory on every node."
+      summary: "The limit partitions is over 90 % used, or has been reached. Delete topics, add nodes, or raise --memory on every node."
   - alert: EskerLimitProducerMemory
     expr: "increase(esker_limit_refusals_total{limit='producer_memory'}[10m]) > 0 or esker_limit_used{limit='producer_memory'} / (esker_limit_max{limit='producer_memory'} > 0) > 0.8"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit producer_memory is over 80 % used, or refuses work. Use fewer producer ids, or raise --memory."
+      summary: "The limit producer_memory is over 80 % used, or has been reached. Use fewer producer ids, or raise --memory."
   - alert: EskerLimitKafkaProducerMemory
     expr: "increase(esker_limit_refusals_total{limit='kafka_producer_memory'}[10m]) > 0 or esker_limit_used{limit='kafka_producer_memory'} / (esker_limit_max{limit='kafka_producer_memory'} > 0) > 0.8"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit kafka_producer_memory is over 80 % used, or refuses work. Reuse the producers of the client that the log event producer-refused names, or raise --memory."
+      summary: "The limit kafka_producer_memory is over 80 % used, or has been reached. Reuse the producers of the client that the log event producer-refused names, or raise --memory."
   - alert: EskerLimitProducerIdsPerKey
     expr: "increase(esker_limit_refusals_total{limit='producer_ids_per_key'}[10m]) > 0 or esker_limit_used{limit='producer_ids_per_key'} / (esker_limit_max{limit='producer_ids_per_key'} > 0) > 0.8"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit producer_ids_per_key is over 80 % used, or refuses work. Reuse producer ids, or remove old ones with DELETE /admin/producers/ID."
+      summary: "The limit producer_ids_per_key is over 80 % used, or has been reached. Reuse producer ids, or remove old ones with DELETE /admin/producers/ID."
   - alert: EskerLimitTransactionalIdMemory
     expr: "increase(esker_limit_refusals_total{limit='transactional_id_memory'}[10m]) > 0 or esker_limit_used{limit='transactional_id_memory'} / (esker_limit_max{limit='transactional_id_memory'} > 0) > 0.75"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit transactional_id_memory is over 75 % used, or refuses work. Reuse transactional ids, or raise --memory up to 1GiB. From 75 % on, the broker removes ids that have run at most one transaction and have been idle for an hour."
+      summary: "The limit transactional_id_memory is over 75 % used, or has been reached. Reuse transactional ids, or raise --memory up to 1GiB. From 75 % on, the broker removes ids that have run at most one transaction and have been idle for an hour."
   - alert: EskerLimitGroupMemory
     expr: "increase(esker_limit_refusals_total{limit='group_memory'}[10m]) > 0 or esker_limit_used{limit='group_memory'} / (esker_limit_max{limit='group_memory'} > 0) > 0.8"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit group_memory is over 80 % used, or refuses work. Delete unused groups, or raise --memory."
+      summary: "The limit group_memory is over 80 % used, or has been reached. Delete unused groups, or raise --memory."
   - alert: EskerLimitGroupOwners
     expr: "increase(esker_limit_refusals_total{limit='group_owners'}[10m]) > 0 or esker_limit_used{limit='group_owners'} / (esker_limit_max{limit='group_owners'} > 0) > 0.8"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit group_owners is over 80 % used, or refuses work. Delete the unused groups that esk admin group-names lists, or raise --memory."
+      summary: "The limit group_owners is over 80 % used, or has been reached. Delete the unused groups that esk admin group-names lists, or raise --memory."
   - alert: EskerLimitMemberMemory
     expr: "increase(esker_limit_refusals_total{limit='member_memory'}[10m]) > 0 or esker_limit_used{limit='member_memory'} / (esker_limit_max{limit='member_memory'} > 0) > 0.8"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit member_memory is over 80 % used, or refuses work. Run fewer consumers, or raise --memory."
+      summary: "The limit member_memory is over 80 % used, or has been reached. Run fewer consumers, or raise --memory."
   - alert: EskerLimitAssignmentMemory
     expr: "increase(esker_limit_refusals_total{limit='assignment_memory'}[10m]) > 0 or esker_limit_used{limit='assignment_memory'} / (esker_limit_max{limit='assignment_memory'} > 0) > 0.8"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit assignment_memory is over 80 % used, or refuses work. Run fewer consumers, or raise --memory."
+      summary: "The limit assignment_memory is over 80 % used, or has been reached. Run fewer consumers, or raise --memory."
   - alert: EskerLimitGroupMembers
     expr: "increase(esker_limit_refusals_total{limit='group_members'}[10m]) > 0 or esker_limit_used{limit='group_members'} / (esker_limit_max{limit='group_members'} > 0) > 0.8"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit group_members is over 80 % used, or refuses work. Split the group, or run fewer consumers in it."
+      summary: "The limit group_members is over 80 % used, or has been reached. Split the group, or run fewer consumers in it."
   - alert: EskerLimitUncommittedLagSeries
     expr: "increase(esker_limit_refusals_total{limit='uncommitted_lag_series'}[10m]) > 0 or esker_limit_used{limit='uncommitted_lag_series'} / (esker_limit_max{limit='uncommitted_lag_series'} > 0) > 0.8"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit uncommitted_lag_series is over 80 % used, or refuses work. Delete unused groups, or raise --memory."
+      summary: "The limit uncommitted_lag_series is over 80 % used, or has been reached. Delete unused groups, or raise --memory."
   - alert: EskerLimitShareSessions
     expr: "increase(esker_limit_refusals_total{limit='share_sessions'}[10m]) > 0 or esker_limit_used{limit='share_sessions'} / (esker_limit_max{limit='share_sessions'} > 0) > 0.8"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit share_sessions is over 80 % used, or refuses work. Run fewer share consumers, or add nodes."
+      summary: "The limit share_sessions is over 80 % used, or has been reached. Run fewer share consumers, or add nodes."
   - alert: EskerLimitConfiguredGroups
     expr: "increase(esker_limit_refusals_total{limit='configured_groups'}[10m]) > 0 or esker_limit_used{limit='configured_groups'} / (esker_limit_max{limit='configured_groups'} > 0) > 0.8"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit configured_groups is over 80 % used, or refuses work. Remove the settings of groups that are no longer used."
+      summary: "The limit configured_groups is over 80 % used, or has been reached. Remove the settings of groups that are no longer used."
   - alert: EskerLimitClientQuotas
     expr: "increase(esker_limit_refusals_total{limit='client_quotas'}[10m]) > 0 or esker_limit_used{limit='client_quotas'} / (esker_limit_max{limit='client_quotas'} > 0) > 0.8"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit client_quotas is over 80 % used, or refuses work. Remove the quotas that are no longer used."
+      summary: "The limit client_quotas is over 80 % used, or has been reached. Remove the quotas that are no longer used."
   - alert: EskerLimitKeys
     expr: "increase(esker_limit_refusals_total{limit='keys'}[10m]) > 0 or esker_limit_used{limit='keys'} / (esker_limit_max{limit='keys'} > 0) > 0.8"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit keys is over 80 % used, or refuses work. Revoke unused keys."
+      summary: "The limit keys is over 80 % used, or has been reached. Revoke unused keys."
   - alert: EskerLimitGrantsPerKey
     expr: "increase(esker_limit_refusals_total{limit='grants_per_key'}[10m]) > 0"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit grants_per_key refuses work. Replace grants for single topics with a grant for a common prefix."
+      summary: "The limit grants_per_key has been reached. Replace grants for single topics with a grant for a common prefix."
   - alert: EskerLimitAcls
     expr: "increase(esker_limit_refusals_total{limit='acls'}[10m]) > 0 or esker_limit_used{limit='acls'} / (esker_limit_max{limit='acls'} > 0) > 0.8"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit acls is over 80 % used, or refuses work. Replace ACLs for single names with an ACL for a common prefix."
+      summary: "The limit acls is over 80 % used, or has been reached. Replace ACLs for single names with an ACL for a common prefix."
   - alert: EskerLimitSchemaRegistry
     expr: "increase(esker_limit_refusals_total{limit='schema_registry'}[10m]) > 0 or esker_limit_used{limit='schema_registry'} / (esker_limit_max{limit='schema_registry'} > 0) > 0.8"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit schema_registry is over 80 % used, or refuses work. Permanently delete unused schema versions."
+      summary: "The limit schema_registry is over 80 % used, or has been reached. Permanently delete unused schema versions."
   - alert: EskerLimitMetricsSubscriptions
     expr: "increase(esker_limit_refusals_total{limit='metrics_subscriptions'}[10m]) > 0"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit metrics_subscriptions refuses work. Remove or merge subscriptions."
+      summary: "The limit metrics_subscriptions has been reached. Remove or merge subscriptions."
   - alert: EskerLimitClusterNodes
     expr: "increase(esker_limit_refusals_total{limit='cluster_nodes'}[10m]) > 0"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit cluster_nodes refuses work. Remove a node before adding another."
+      summary: "The limit cluster_nodes has been reached. Remove a node before adding another."
   - alert: EskerLimitColdStorageReads
     expr: "increase(esker_limit_refusals_total{limit='cold_storage_reads'}[10m]) > 0"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit cold_storage_reads refuses work. Check the object store's latency with esk tier status, or run fewer readers of old records."
+      summary: "The limit cold_storage_reads has been reached. Check the object store's latency with esk tier status, or run fewer readers of old records."
   - alert: EskerLimitColdStorageCalls
     expr: "increase(esker_limit_refusals_total{limit='cold_storage_calls'}[10m]) > 0"
     for: 1m
     labels:
       severity: warning
     annotations:
-      summary: "The limit cold_storage_calls refuses work. Wait for the running esk tier commands to finish."
+      summary: "The limit cold_storage_calls has been reached. Wait for the running esk tier commands to finish."

@@ -48,7 +48,8 @@ DOCUMENT = """<!-- Made from definitions/health.toml by tools/generate_health.py
 
 `esk status` and the console report these problems. The worst severity is the cluster's verdict.
 A warning changes neither the verdict nor readiness, and ends by itself. Both show the five worst
-warnings and count the rest; `esk status --all` shows up to five of each reason.
+warnings and count the rest; `esk status --all` shows up to five of each reason. Warnings about
+clients, groups, queues and transactions need an admin key.
 [Troubleshooting](../guides/troubleshooting.md) has an example.
 
 | reason | severity | cause | effect | remedy |

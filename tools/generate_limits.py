@@ -44,8 +44,9 @@ const struct esk_limit_description esk_limit_table[ESK_LIMIT_COUNT] = {{
 DOCUMENT = """<!-- Made from definitions/limits.toml by tools/generate_limits.py; do not edit. -->
 # Limits
 
-This page lists the limits at which a broker refuses work. Each limit is reported in three ways:
+This page lists the limits at which a broker refuses or delays work. They are reported in four ways:
 
+- **`esk status`** [warns](health.md) of a limit that keeps being reached.
 - **The log** gets a warning with the event `limit-reached` at the first refusal, and then at most
   every ten seconds. The field `limit` has the name from the table, and the field `refusals` has
   the number of refusals since the broker started.
@@ -55,6 +56,7 @@ This page lists the limits at which a broker refuses work. Each limit is reporte
 - **[An alert rule](../../monitoring/prometheus-rules.yml)** fires on refusals. If the table gives
   a percentage, the rule also fires when usage stays above that percentage.
 
+Before you raise `--memory`, check that [the process still fits](../guides/production.md#memory).
 The memory limits for partitions, groups and transactional ids are proportional to `--memory`, but
 this memory is used in addition to the `--memory` budget. A broker always opens its existing data,
 even after you lower `--memory`; it only refuses to add more. In a cluster, give all nodes the same
@@ -110,11 +112,11 @@ def alert(limit: Row) -> Row:
     """The limit's rule, in the form of an [[alert]] of definitions/metrics.toml."""
     chosen = f"{{limit='{limit['name']}'}}"
     expression = f"increase(${{limit_refusals_total}}{chosen}[10m]) > 0"
-    state = "refuses work"
+    state = "has been reached"
     if "warn_percent" in limit:
         expression += (f" or ${{limit_used}}{chosen} / (${{limit_max}}{chosen} > 0)"
                        f" > {limit['warn_percent'] / 100}")
-        state = f"is over {limit['warn_percent']} % used, or refuses work"
+        state = f"is over {limit['warn_percent']} % used, or has been reached"
     return {"name": "Limit" + limit["name"].title().replace("_", ""), "expression": expression,
             "for": "1m", "severity": "warning",
             "summary": f"The limit {limit['name']} {state}. {limit['remedy']}"}

@@ -40,7 +40,7 @@ void esk_limit_refuse(enum esk_limit limit) {
     int_fast64_t logged_ms = atomic_load(&state->logged_ms);
     bool is_due = logged_ms == 0 || imaxabs(now_ms - logged_ms) >= LOG_INTERVAL_MS;
     if (is_due && atomic_compare_exchange_strong(&state->logged_ms, &logged_ms, now_ms)) {
-        char *text = esk_text_format("a limit was reached, so requests are refused. %s",
+        char *text = esk_text_format("a limit was reached, so work is refused or delayed. %s",
                                      esk_limit_table[limit].remedy);
         ESK_LOG(log, ESK_LOG_WARN, "limit-reached", text,
                 esk_field_text("limit", esk_limit_table[limit].name),

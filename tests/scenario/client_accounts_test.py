@@ -113,6 +113,10 @@ def test_refused_records_are_explained_without_their_contents(make_broker):
     client.post("/groups/billing/commit", {"topic": "small", "partition": 0, "offset": 0})
     assert "session.timeout.ms" in broker.esk("group", "describe", "billing").stdout
     assert "does not fit schema 1." in broker.esk("client", "describe").stdout
+    # The topic's limit does not apply to HTTP, so raising it would not help that client.
+    [remedy] = re.findall(r"had 2 records refused for topic small .*\n(.*)",
+                          broker.esk("client", "describe").stdout)
+    assert "--max-record-bytes" in remedy and "max_message_bytes" not in remedy
 
 
 def test_failed_logins_and_acls_name_the_user_and_only_admins_see_them(make_broker):

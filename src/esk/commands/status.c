@@ -67,6 +67,7 @@ static void print_problems(struct esk_session *session, const struct esk_json_va
     struct esk_buffer *out = &session->out;
     bool shows_all = esk_arguments_number(session->arguments, "all") != 0;
     uint64_t warning_count = 0, hidden_count = 0;
+    const char *others = " of these kinds.";
     struct esk_json_value item;
     struct esk_json_iterator each = esk_json_field_elements(health, "problems");
     while (esk_json_next_element(&each, &item)) {
@@ -74,6 +75,9 @@ static void print_problems(struct esk_session *session, const struct esk_json_va
         if (is_warning && ++warning_count > WARNINGS_SHOWN && !shows_all) {
             hidden_count++;
             continue;
+        }
+        if (has_text(&item, "reason", "client_refused")) {
+            others = " of these kinds. `esk client list` shows all refused clients.";
         }
         print_field(out, &item, "cause", is_warning ? "warning" : "cause");
         print_field(out, &item, "effect", "effect");
@@ -84,7 +88,7 @@ static void print_problems(struct esk_session *session, const struct esk_json_va
     if (more > 0) {
         esk_buffer_format(out, "  %-12s%" PRIu64 " more warning%s%s\n\n", "and", more,
                           more > 1 ? "s" : "",
-                          hidden_count > 0 ? "; see `esk status --all`." : " of these kinds.");
+                          hidden_count > 0 ? "; see `esk status --all`." : others);
     }
 }
 
@@ -147,7 +151,8 @@ static void print_status(struct esk_session *session, const struct esk_json_valu
     esk_session_colour(session, ESK_COLOUR_END);
     esk_buffer_u8(out, '\n');
     if (!esk_json_find(root, "memory", &part)) {
-        esk_buffer_append_text(out, "Use an admin key to see topics, memory and disk.\n");
+        esk_buffer_append_text(out,
+                               "Use an admin key to see all warnings, topics, memory and disk.\n");
         return;
     }
     struct esk_json_value flag;

@@ -36,20 +36,30 @@ static const struct {
      "Give the client the right password, key or token, and the settings that its listener needs."},
     {" UNSUPPORTED_SASL_MECHANISM ILLEGAL_SASL_STATE ", NONE,
      "Change the client's `sasl.mechanism` or `security.protocol`."},
-    {" FORBIDDEN TOPIC_AUTHORIZATION_FAILED GROUP_AUTHORIZATION_FAILED"
-     " TRANSACTIONAL_ID_AUTHORIZATION_FAILED CLUSTER_AUTHORIZATION_FAILED ",
+    /* A misspelt topic gets this error too, if the client may not create topics. */
+    {" TOPIC_AUTHORIZATION_FAILED ", USER,
+     "Check that the topic's name is right and that it exists. If the user should have this right,"
+     " add it with `esk acl add`. `esk acl check {argument=USER} OPERATION topic:NAME` shows the"
+     " rule that refuses."},
+    {" FORBIDDEN GROUP_AUTHORIZATION_FAILED TRANSACTIONAL_ID_AUTHORIZATION_FAILED"
+     " CLUSTER_AUTHORIZATION_FAILED ",
      USER,
      "If the user should have this right, add it with `esk acl add`. `esk acl check {argument=USER}"
      " OPERATION RESOURCE` shows the rule that refuses."},
-    {" TOO_LARGE MESSAGE_TOO_LARGE RECORD_LIST_TOO_LARGE ", TOPIC,
+    /* The topic's limit applies only to Kafka's clients. */
+    {" TOO_LARGE ", NONE,
+     "Send smaller records or requests, or raise that limit. A new `--max-record-bytes` or"
+     " `--max-request-body-bytes` needs a restart of each node."},
+    {" MESSAGE_TOO_LARGE RECORD_LIST_TOO_LARGE ", TOPIC,
      "Send smaller records or batches, or raise that limit. A topic's limit changes with `esk topic"
      " config {argument=TOPIC} max_message_bytes=SIZE`."},
     {" INVALID_TIMESTAMP ", TOPIC,
      "Correct the producer's clock or timestamps, or raise `timestamp_before_max_ms` or"
      " `timestamp_after_max_ms` with `esk topic config {argument=TOPIC}`."},
     {" SCHEMA_VIOLATION INVALID_RECORD ", TOPIC,
-     "Correct the records, or register their schema. `esk topic config {argument=TOPIC}` shows the"
-     " topic's rules, and the producer's own error has the details."},
+     "Correct the records. `esk topic config {argument=TOPIC}` shows the topic's rules: compaction"
+     " needs a key, and `schema_validation` needs a registered schema. The producer's own error has"
+     " the details."},
     {" NOT_FOUND UNKNOWN_TOPIC_OR_PARTITION ", TOPIC,
      "Correct the name in the client, or run `esk topic create {argument=TOPIC}`."},
     {" PRODUCER_FENCED INVALID_PRODUCER_EPOCH PRODUCER_EPOCH ", NONE,
@@ -61,7 +71,8 @@ static const struct {
      "Give the client the protocol and assignor that `esk group describe {argument=GROUP}` shows,"
      " or another group."},
     {" INVALID_SESSION_TIMEOUT SESSION_TIMEOUT ", NONE,
-     "Change the client's `session.timeout.ms`."},
+     "Set the client's `session.timeout.ms` between the broker's `--group-min-session-timeout` and"
+     " `--group-max-session-timeout`."},
     {" INVALID_TRANSACTION_TIMEOUT TRANSACTION_TIMEOUT ", NONE,
      "Lower the client's `transaction.timeout.ms`, or raise `--max-transaction-timeout`."},
     {" UNSUPPORTED UNSUPPORTED_VERSION UNSUPPORTED_COMPRESSION_TYPE ", NONE,

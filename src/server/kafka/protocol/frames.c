@@ -189,7 +189,9 @@ static enum esk_err check_size(const struct eski_kafka_client *client, const uin
         return ESK_OK;
     }
     if (head[0] == 0x16 && head[1] == 3) {
-        return esk_fail(error, ESK_ERR_INVALID, "the client speaks TLS; see --tls-cert");
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "the client speaks TLS, but this listener does not; change the client's "
+                        "port or security.protocol, or set --tls-cert");
     }
     if (head[0] >= 'A' && head[0] <= 'Z' && head[1] >= 'A' && head[1] <= 'Z') {
         return esk_fail(
