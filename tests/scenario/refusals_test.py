@@ -1,9 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """What an operator finds of refused requests: counters by status and key, and lines in the log."""
+import base64
 import concurrent.futures
 import re
 
+import pytest
+
 from harness.es01 import Es01Client, produce_payload, record
+from harness.kafka_errors import Errors
+from harness.logins import sasl
 
 PAGE = re.compile(r'^esker_(requests|key)_refused_total\{(?:door|key_id)="([^"]*)",'
                   r'status="(\d+)"\} (\d+)$', re.MULTILINE)
@@ -36,6 +41,19 @@ def test_refusals_are_counted_and_logged(make_broker):
     line = broker.events("request-refused", door="http", status="403")[0]
     assert (line["operation"], line["key"], line["peer"], line["level"]) == (
         "produce", key["key_id"], "127.0.0.1", "warn")
+    assert line["user"] == "reader"
+
+
+@pytest.mark.parametrize(("name", "logged"), [("ann", "ann"), ("nobody", "")])
+def test_a_401_names_the_user_if_that_user_exists(make_broker, name, logged):
+    broker = make_broker("--auth", "required")
+    assert broker.admin().post("/admin/users", {"name": "ann", "password": "a" * 12}).status == 201
+    basic = base64.b64encode(f"{name}:wrong".encode()).decode()
+    answer = broker.client().post("/sessions", headers={"authorization": f"Basic {basic}"})
+    assert answer.status == 401
+    assert sasl(broker.kafka(), "wrong", name)["ErrorCode"] == Errors.SASL_AUTHENTICATION_FAILED
+    for door in "http", "kafka":
+        assert broker.wait_for_event("request-refused", door=door, status="401")["user"] == logged
 
 
 def test_members_without_a_commit_show_how_far_they_are_behind(client):

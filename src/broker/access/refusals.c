@@ -46,6 +46,16 @@ static void format_address(const uint8_t peer[16], char text[ADDRESS_BYTES]) {
     }
 }
 
+/* A failed login leaves a zeroed caller, which must not pass for User:ANONYMOUS. */
+static struct esk_slice user_of(const struct esk_refusal *refusal) {
+    const struct esk_caller *caller = refusal->caller;
+    if (caller != NULL &&
+        (caller->source != ESK_PRINCIPAL_ANONYMOUS || (caller->acls != NULL && !caller->admin))) {
+        return esk_caller_name(caller);
+    }
+    return esk_slice_text(refusal->claimed_user != NULL ? refusal->claimed_user : "");
+}
+
 static void log_refusal(struct esk_refusals *refusals, const struct esk_refusal *refusal,
                         const char *status, const struct esk_log *log) {
     char key[ESK_KEY_ID_BYTES] = "none";
@@ -54,11 +64,15 @@ static void log_refusal(struct esk_refusals *refusals, const struct esk_refusal 
     if (caller != NULL && caller->key_id != 0) {
         esk_key_id_format(caller->key_id, key);
     }
+    char user[ESK_PRINCIPAL_NAME_BYTES_MAX + 1];
+    const struct esk_slice name = user_of(refusal);
+    (void)snprintf(user, sizeof user, "%.*s", (int)name.size, (const char *)name.data);
     format_address(refusal->peer, address);
     ESK_LOG(log, ESK_LOG_WARN, "request-refused", refusal->text, esk_field_text("status", status),
             esk_field_text("door", refusal->protocol),
             esk_field_text("operation", refusal->operation), esk_field_text("key", key),
-            esk_field_text("peer", address), esk_field_u64("more", refusals->unlogged));
+            esk_field_text("user", user), esk_field_text("peer", address),
+            esk_field_u64("more", refusals->unlogged));
 }
 
 void esk_refusal_record(struct esk_refusals *refusals, const struct esk_refusal *refusal,

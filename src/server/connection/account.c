@@ -75,6 +75,10 @@ void esk_connection_claim_user(struct esk_connection *connection, struct esk_sli
     connection->account = (struct esk_clients_handle){0};
 }
 
+const char *esk_connection_claimed_user(const struct esk_connection *connection) {
+    return connection->claimed_user;
+}
+
 void esk_connection_count_topic(struct esk_connection *connection, struct esk_slice topic,
                                 enum esk_clients_flow flow, uint64_t bytes) {
     uint64_t now_ns = esk_loop_now_ns(connection->shard->loop);

@@ -40,8 +40,13 @@ static void count_error(struct eski_es01_client *client, uint8_t opcode, enum es
 void eski_es01_record_refusal(struct eski_es01_client *client, uint8_t opcode, enum esk_err err,
                               const char *text) {
     struct eski_es01_shard *shard = client->shard;
-    const struct esk_refusal refusal = {
-        err, text, "es01", eski_es01_call(opcode)->name, &client->caller, client->peer.bytes};
+    const struct esk_refusal refusal = {err,
+                                        text,
+                                        "es01",
+                                        eski_es01_call(opcode)->name,
+                                        &client->caller,
+                                        client->peer.bytes,
+                                        esk_connection_claimed_user(client->connection)};
     esk_refusal_record(&shard->refusals, &refusal, esk_loop_now_ns(shard->loop),
                        shard->es01->options.log);
     count_error(client, opcode, err, text);

@@ -5,6 +5,7 @@
 #include "server/http/protocol/access_private.h"
 
 #include "model/names.h"
+#include "server/connection/account.h"
 #include "server/connection/client_certificate.h"
 #include "server/http/protocol/browser_guard_private.h"
 #include "server/login/login.h"
@@ -165,6 +166,11 @@ static enum esk_err log_in(struct esk_request *request, const struct esk_http_he
 bool eski_access_authenticate(struct esk_request *request, const struct esk_http_head *head) {
     struct esk_slice token = esk_slice(NULL, 0);
     enum esk_err err = ESK_OK;
+    if (esk_connection_claimed_user(request->connection) != NULL) {
+        /* The failed login was that of an earlier request, which a proxy may have sent for another
+         * user. */
+        esk_connection_claim_user(request->connection, esk_slice("", 0));
+    }
     if (esk_broker_auth_required(request->broker)) {
         err = esk_http_token_find(head, &token, &request->error);
     } else if (request->route && (request->route->is_audited || eski_access_needs_login(request))) {

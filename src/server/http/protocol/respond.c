@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/min_max.h"
 #include "base/time_units.h"
+#include "server/connection/account.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -144,7 +145,8 @@ static void fail(struct esk_request *request, enum esk_err err, const char *text
                                         "http",
                                         esk_operation_names[operation],
                                         &request->caller,
-                                        peer.bytes};
+                                        peer.bytes,
+                                        esk_connection_claimed_user(request->connection)};
     esk_refusal_record(&request->shard->refusals, &refusal,
                        esk_loop_now_ns(esk_broker_shard_loop(request->broker)),
                        request->shard->http->options.log);

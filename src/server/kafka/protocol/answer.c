@@ -3,6 +3,7 @@
 #include "server/kafka/protocol/server_private.h"
 
 #include "catalogue/catalogue.h"
+#include "server/connection/account.h"
 #include "server/kafka/protocol/isolation.h"
 
 #include "base/assert.h"
@@ -235,6 +236,7 @@ int16_t esk_kafka_fail(struct esk_kafka_call *call, enum esk_err err, const char
             .operation = shard->kafka->by_key[request->key]->name,
             .caller = call->caller,
             .peer = peer.bytes,
+            .claimed_user = esk_connection_claimed_user(call->session->connection),
         };
         esk_refusal_record(&shard->refusals, &refusal, esk_loop_now_ns(shard->loop),
                            call->options->log);
