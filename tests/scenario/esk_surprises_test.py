@@ -1,8 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Commands that could silently do something other than what was meant."""
 import json
+import os
+import pty
 import signal
 import subprocess
+
+import pytest
 
 from harness.access import Admin
 from harness.broker import TIMEOUT_S, esk_binary, pause
@@ -67,6 +71,54 @@ def test_waiting_for_a_number_of_nodes(make_cluster):
     with start(cluster[1], "cluster", "nodes", "--wait", "--count", "2", "--json") as waiting:
         cluster.add()
         assert len(json.loads(waiting.communicate(timeout=TIMEOUT_S)[0])["nodes"]) == 2
+
+
+def test_waiting_for_a_node_that_is_not_up_yet_and_shrinking_to_two(make_cluster):
+    cluster = make_cluster(2)
+    address = cluster.reserve_address()
+    command = [esk_binary(), "--server", f"http://{address}", "cluster", "nodes", "--wait"]
+    absent = subprocess.run([*command, "--timeout", "300ms"], capture_output=True, check=False,
+                            timeout=TIMEOUT_S)
+    assert absent.returncode == 1
+    with subprocess.Popen([*command, "--json"], text=True, stdout=subprocess.PIPE,
+                          stderr=subprocess.PIPE) as waiting:
+        assert "to start" in waiting.stderr.readline()
+        cluster.add("--bind", address)
+        nodes = json.loads(waiting.communicate(timeout=TIMEOUT_S)[0])["nodes"]
+    assert [(node["state"], node["replicas"]) for node in nodes] == [("active", 17)] * 3
+
+    # On a terminal, the warning precedes the question.
+    ours, theirs = pty.openpty()
+    os.write(ours, b"n\n")
+    declined = subprocess.run([esk_binary(), "--server", cluster[1].url, "cluster", "remove", "3"],
+                              stdin=theirs, stderr=theirs, check=False, timeout=TIMEOUT_S)
+    shown = b""
+    while b"nothing was changed" not in shown:
+        shown += os.read(ours, 4096)
+    os.close(ours)
+    os.close(theirs)
+    assert declined.returncode == 1 and shown.index(b"two nodes") < shown.index(b"[y/N]")
+    # A script gets the warning too, but needs no new option.
+    removed = cluster[1].esk("cluster", "remove", "3", "--wait", "--json")
+    assert "two nodes and does not fail over" in removed.stderr
+    assert len(json.loads(removed.stdout)["nodes"]) == 2
+    assert "two nodes" not in cluster[1].esk("cluster", "remove", "3", check=False).stderr
+
+
+@pytest.mark.parametrize("options", [[], ["--group", "g"], ["--binary"]])
+def test_a_follower_waits_when_its_quota_is_used_up(make_broker, options):
+    broker = make_broker("--auth", "required", "--bind-binary", "127.0.0.1:0")
+    admin = broker.admin()
+    admin.create_topic("t")
+    key = admin.post("/admin/keys", {"name": "r", "acls": [{"action": "read", "topic_prefix": "t"}],
+                                     "consume_bytes_per_sec": 1000}).json["secret"]
+    admin.produce("t", "a" * 1999)
+    with start(broker, "--key", key, "--binary-server", broker.door("binary"), "consume", "t",
+               "--follow", "--max", "2", *options) as follower:
+        assert follower.stdout.readline() == "a" * 1999 + "\n"
+        admin.produce("t", "b")
+        output, trouble = follower.communicate(timeout=TIMEOUT_S)
+    assert (follower.returncode, output) == (0, "b\n"), trouble
 
 
 def test_a_password_with_a_trailing_space_is_pointed_out(make_broker):

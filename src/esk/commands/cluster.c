@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements `esk cluster key`, `nodes`, `topic`, `drain`, `resume`, `remove` and `move`. */
 #include "esk/cli/nodes.h"
+#include "esk/cli/timestamp.h"
 #include "esk/commands/commands.h"
 #include "esk/output/listing.h"
 #include "esk/output/terminal.h"
@@ -60,6 +61,11 @@ static bool has_state(const struct esk_json_value *node, const char *state) {
     return esk_slice_equal(esk_json_field_text(node, "state"), esk_slice_text(state));
 }
 
+/* Returns false for a node that is joining or being removed. */
+static bool is_settled_member(const struct esk_json_value *node) {
+    return has_state(node, "active") || has_state(node, "draining");
+}
+
 static bool is_stable(const struct esk_json_value *root) {
     bool stable = true;
     for (size_t i = 0; problems[i][0] != NULL; i++) {
@@ -67,7 +73,7 @@ static bool is_stable(const struct esk_json_value *root) {
     }
     struct esk_json_iterator nodes = esk_json_field_elements(root, "nodes");
     for (struct esk_json_value node; esk_json_next_element(&nodes, &node);) {
-        stable &= has_state(&node, "active") || has_state(&node, "draining");
+        stable &= is_settled_member(&node);
     }
     return stable;
 }
@@ -222,29 +228,64 @@ static void print_overview(struct esk_buffer *out, const struct esk_json_value *
     }
 }
 
-/* The commands that change the cluster wait with the same code, but have no --count. */
-static bool has_enough_nodes(const struct esk_arguments *arguments,
-                             const struct esk_json_value *root) {
-    struct esk_json_value nodes;
-    return arguments->command != &esk_tool_commands[ESK_TOOL_CLUSTER_NODES] ||
-           (esk_json_find(root, "nodes", &nodes) &&
-            esk_json_count(&nodes) >= esk_arguments_number(arguments, "count"));
+/* The commands that change the cluster wait with the same code, but expect no new node. */
+static bool is_nodes_command(const struct esk_session *session) {
+    return session->arguments->command == &esk_tool_commands[ESK_TOOL_CLUSTER_NODES];
+}
+
+/* A new node may still see the cluster as it was before it joined, with everything in place. */
+static bool has_expected_nodes(const struct esk_session *session,
+                               const struct esk_json_value *root) {
+    bool lists_itself = false;
+    struct esk_json_iterator nodes = esk_json_field_elements(root, "nodes");
+    for (struct esk_json_value node; esk_json_next_element(&nodes, &node);) {
+        lists_itself |= esk_json_field_number(&node, "node") == esk_json_field_number(root, "node");
+    }
+    return !is_nodes_command(session) ||
+           (lists_itself && count_nodes(root) >= esk_arguments_number(session->arguments, "count"));
+}
+
+/* Gives a node that has just been started until --timeout to open its port and to become ready.
+ * The next request reports any failure. */
+static int await_start(struct esk_session *session) {
+    uint64_t end_ms = esk_steady_ms() + session->client.timeout_ms;
+    for (uint64_t polls = 1;; polls++) {
+        struct esk_error error;
+        bool was_sent;
+        enum esk_err err =
+            esk_session_try(session, "GET", "/cluster", esk_slice(NULL, 0), &was_sent, &error);
+        bool is_starting =
+            err == ESK_OK ? session->client.answer.status == 503 : err == ESK_ERR_UNAVAILABLE;
+        if (!is_starting || esk_steady_ms() + POLL_MS >= end_ms) {
+            return ESK_EXIT_DONE;
+        }
+        if (polls == 1) {
+            esk_print_error(ESK_EXIT_DONE, "waiting for the node at %s to start",
+                            session->client.server->authority);
+        }
+        if (esk_session_pause(session, POLL_MS) != ESK_EXIT_DONE) {
+            return ESK_EXIT_FAILED;
+        }
+    }
 }
 
 int esk_cluster_nodes(struct esk_session *session) {
     struct esk_json_value root;
+    bool waits = esk_arguments_given(session->arguments, "wait");
+    if (waits && is_nodes_command(session) && await_start(session) != ESK_EXIT_DONE) {
+        return ESK_EXIT_FAILED;
+    }
     int code = esk_session_get(session, "/cluster", &root);
     uint64_t polls = 0;
-    while (code == ESK_EXIT_DONE && esk_arguments_given(session->arguments, "wait") &&
-           !(is_stable(&root) && has_enough_nodes(session->arguments, &root))) {
+    while (code == ESK_EXIT_DONE && waits &&
+           !(is_stable(&root) && has_expected_nodes(session, &root))) {
         if (++polls % POLLS_PER_NOTE == 0) {
             print_pending(&root);
         }
         code = esk_session_pause(session, POLL_MS);
         code = code == ESK_EXIT_DONE ? esk_session_get(session, "/cluster", &root) : code;
     }
-    if (code == ESK_EXIT_DONE &&
-        session->arguments->command == &esk_tool_commands[ESK_TOOL_CLUSTER_NODES] &&
+    if (code == ESK_EXIT_DONE && is_nodes_command(session) &&
         esk_arguments_given(session->arguments, "try-kafka")) {
         return esk_cluster_try_kafka(session, &root);
     }
@@ -291,11 +332,42 @@ static int send_change(struct esk_session *session, const char *method, const ch
     return code;
 }
 
+/* Only warns, because scripts shrink clusters on purpose. A caller that may not read the overview
+ * gets no warning, and can still remove the node. */
+static void warn_if_two_remain(struct esk_session *session, uint64_t removed) {
+    struct esk_json_value root;
+    struct esk_error error;
+    bool was_sent;
+    if (esk_session_try(session, "GET", "/cluster", esk_slice(NULL, 0), &was_sent, &error) !=
+            ESK_OK ||
+        session->client.answer.status != 200 ||
+        esk_session_read(session, &session->client.answer, &root) != ESK_EXIT_DONE) {
+        return;
+    }
+    uint32_t members = 0;
+    bool is_member = false;
+    struct esk_json_iterator nodes = esk_json_field_elements(&root, "nodes");
+    for (struct esk_json_value node; esk_json_next_element(&nodes, &node);) {
+        if (is_settled_member(&node)) {
+            members++;
+            is_member |= esk_json_field_number(&node, "node") == removed;
+        }
+    }
+    if (is_member && members == 3) {
+        esk_print_error(ESK_EXIT_DONE,
+                        "warning: without %s, the cluster has two nodes and does not fail over. "
+                        "Each partition then has one voter, so the loss of a node can lose "
+                        "acknowledged records. To avoid that, add a node first",
+                        esk_session_node_label(session, removed).text);
+    }
+}
+
 static int change_node(struct esk_session *session, const char *method, bool is_for_good) {
     uint64_t node = 0;
     char text[256];
     int code = esk_session_find_node(session, session->arguments->arguments[0], &node);
     if (code == ESK_EXIT_DONE && is_for_good) {
+        warn_if_two_remain(session, node);
         snprintf(text, sizeof(text), "Remove %s from the cluster for good?",
                  esk_session_node_label(session, node).text);
         code = esk_confirm(session, text);

@@ -11,6 +11,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#define THROTTLED_PAUSE_MS 250
 #define ANSWER_RECORDS_MAX 10000
 #define ANSWER_BYTES_MAX (8 * 1024 * 1024)
 
@@ -91,17 +92,33 @@ static int print_batch(struct eski_consume_state *consumer, struct eski_cursor *
     return ESK_EXIT_DONE;
 }
 
+static enum esk_client_code read_batch(const struct eski_consume_state *consumer,
+                                       const struct esk_client_read *read,
+                                       struct esk_client_batch *batch,
+                                       struct esk_client_error *error) {
+    return shows_headers(consumer)
+               ? esk_client_fetch(consumer->binary, read, batch, error)
+               : esk_client_consume(consumer->binary, read->topic, read->partition, read->offset,
+                                    read->max_records, read->max_bytes, batch, error);
+}
+
 int eski_consume_binary(struct eski_consume_state *consumer, struct eski_cursor *cursor) {
     struct esk_client_batch batch;
     struct esk_client_error error;
     uint64_t most = ESK_MIN(consumer->left, ANSWER_RECORDS_MAX);
     const struct esk_client_read read = {consumer->topic, cursor->partition, cursor->offset,
                                          (uint32_t)most,  ANSWER_BYTES_MAX,  0};
-    enum esk_client_code result =
-        shows_headers(consumer)
-            ? esk_client_fetch(consumer->binary, &read, &batch, &error)
-            : esk_client_consume(consumer->binary, read.topic, read.partition, read.offset,
-                                 read.max_records, read.max_bytes, &batch, &error);
+    enum esk_client_code result;
+    /* The same partition is read again, so that the first ones cannot take the whole quota. */
+    while ((result = read_batch(consumer, &read, &batch, &error)) == ESK_CLIENT_THROTTLED &&
+           consumer->is_following) {
+        if (eski_member_is_outdated(consumer->member)) {
+            return ESKI_CONSUME_OUTDATED;
+        }
+        if (esk_session_pause(consumer->session, THROTTLED_PAUSE_MS) != ESK_EXIT_DONE) {
+            return ESK_EXIT_FAILED;
+        }
+    }
     if (result != ESK_CLIENT_OK) {
         return esk_binary_print_error(consumer->session, &error);
     }
