@@ -8,6 +8,7 @@ import threading
 import pytest
 
 from harness import HttpClient
+from harness.waiting import until
 
 READ_ORDERS = {"action": "read", "topic_prefix": "orders"}
 WRITE_ORDERS = {"action": "write", "topic_prefix": "orders"}
@@ -285,9 +286,15 @@ def test_a_revocation_counts_at_once_on_open_connections_of_every_shard(guarded,
     assert admin.values("orders") == ["v"] * 6
 
 
+def await_requests(admin, user, count):
+    """A connection gets its user when its request has been authenticated. A 401 after that cannot
+    come from the check at the start of the request."""
+    until(lambda: admin.get(f"/admin/connections?user={user}").json["total"] == count)
+
+
 def test_a_read_in_flight_ends_with_its_key(guarded, admin):
     admin.create_topic("orders")
-    key = make_key(admin, READ_ORDERS)
+    key = make_key(admin, READ_ORDERS, name="reader")
     answers = []
 
     def poll():
@@ -296,10 +303,10 @@ def test_a_read_in_flight_ends_with_its_key(guarded, admin):
 
     reader = threading.Thread(target=poll)
     reader.start()
-    observer = guarded.client(key=guarded.bootstrap_key())
-    assert observer.get("/topics").status == 200
+    await_requests(admin, "reader", 1)
+    assert answers == []
     assert admin.delete(f"/admin/keys/{key['key_id']}").json == {}
-    admin.produce("orders", "a secret")  # wakes the read, if it waits already
+    admin.produce("orders", "a secret")
     reader.join()
     assert answers[0].status == 401 and b"a secret" not in answers[0].body
 
@@ -307,7 +314,7 @@ def test_a_read_in_flight_ends_with_its_key(guarded, admin):
 def test_reads_that_wait_end_with_their_key(guarded, admin):
     """On every shard, for partitions of each."""
     admin.create_topic("orders", 2)
-    key = make_key(admin, READ_ORDERS)
+    key = make_key(admin, READ_ORDERS, name="reader")
     waiting = []
     for number in range(8):
         raw = guarded.raw()
@@ -315,7 +322,7 @@ def test_reads_that_wait_end_with_their_key(guarded, admin):
         raw.send(f"GET {path}&partition={number % 2}&wait_ms=30000 HTTP/1.1\r\nHost: a\r\n"
                  f"X-Es-Key: {key['secret']}\r\n\r\n".encode())
         waiting.append(raw)
-    make_key(admin, READ_ORDERS)  # takes a flush; meanwhile all of them wait
+    await_requests(admin, "reader", len(waiting))
     assert admin.delete(f"/admin/keys/{key['key_id']}").json == {}
     for raw in waiting:
         assert raw.read_answer()[0] == 401
