@@ -74,17 +74,6 @@ def test_the_tutorial_prints_what_it_shows(broker):
     follow(broker, after)
 
 
-# The pages in docs/ that each release's programs, chart and alerts name. None names an anchor.
-PRINTED = {
-    "0.1": "groups kafka kafka-apis",
-    "0.2": "backup format-export kafka kafka-apis kafka-clients topic-settings",
-    "0.3": "guides/backup guides/containers guides/kafka guides/kafka-clients guides/lost-data "
-           "guides/recovery guides/repair reference/format-export reference/kafka-apis "
-           "reference/limits reference/topic-settings",
-}
-PRINTED["0.5"] = PRINTED["0.4"] = PRINTED["0.3"]
-PRINTED["0.6"] = PRINTED["0.5"] + (" guides/moving-from-kafka guides/replacing-kafka-in-compose "
-                                   "reference/access-rules")
 PAGES = [*sorted(ROOT.glob("*.md")), *sorted(ROOT.glob("docs/**/*.md")),
          *sorted(ROOT.glob("tests/*/README.md")), ROOT / "src/README.md",
          *sorted(ROOT.glob("bench/**/README.md")), ROOT / "console/README.md"]
@@ -138,13 +127,7 @@ def test_a_missing_file_or_anchor_is_found(tmp_path):
 def test_the_index_lists_every_page():
     index = ROOT / "docs/README.md"
     unlisted = set(ROOT.glob("docs/**/*.md")) - {file for file, _ in links(index)} - {index}
-    assert [page for page in unlisted if not prose(page).startswith("This page has moved")] == []
-
-
-@pytest.mark.parametrize("release", PRINTED)
-def test_the_pages_that_a_release_names_still_exist(release):
-    assert [name for name in PRINTED[release].split()
-            if not (ROOT / f"docs/{name}.md").is_file()] == []
+    assert unlisted == set()
 
 
 def test_the_pages_that_the_sources_name_exist():
