@@ -21,6 +21,7 @@ usage: ./do COMMAND
   soak MINUTES [SEED] the same faults in random order, with a check for leaks; as root
   format             format all C sources
   generate           update the pages, alert rules and dashboard that come from definitions/
+  screenshots        take the README's picture of the console again, in docs/images
   bare [SUITE...]    try run and test in bare systems: Debian 12, 13 and Ubuntu 24.04; as root
   record FOLDER      record this release's stored data and interfaces in tests/data/FOLDER
   install [PREFIX]   install programs, manuals, completion, libesker; below /usr/local by default
@@ -212,6 +213,11 @@ format)
 generate)
     packages build
     python3 -B "$root/tools/generate.py" --update
+    ;;
+screenshots)
+    packages build test check
+    compile release esker
+    exec /usr/bin/python3 -B "$root/tools/screenshots.py"
     ;;
 bare)
     exec sh "$root/tools/try_bare.sh" "$@"
