@@ -2,9 +2,10 @@
 /* Tests which parts of a client id count as the name of an instance. */
 #include "model/client_id.h"
 
-#include <cmocka.h>
 #include <setjmp.h>
 #include <stdarg.h>
+
+#include <cmocka.h>
 
 static void a_stem_has_no_trailing_number_or_uuid(void **state) {
     (void)state;
