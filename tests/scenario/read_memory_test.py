@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Readers reserve their memory, and those that do not read hold little of it."""
+import re
 import socket
 import ssl
+import struct
 
 import pytest
 
@@ -132,6 +134,32 @@ def test_a_reader_of_a_large_record_waits_its_turn_but_not_the_log_end(make_brok
     assert used(client, "fetch_memory") < 6 * MIB
     first.socket.close()
     assert second.read_until(b"\r\n") == b"HTTP/1.1 200 OK\r\n"
+
+
+def test_a_consumer_that_leaves_while_it_waits_for_memory_returns_its_quota(make_broker):
+    def fetch_count():
+        return re.search(rb'requests_total{.*"Fetch".*} (\d+)', client.get("/metrics").body)[1]
+
+    def is_throttled():
+        return broker.kafka().call("Fetch", 12, ReplicaId=-1)["ThrottleTimeMs"] > 0
+
+    broker = with_backlog(make_broker(*SMALL), batch_of(1, 5 * MIB), 2)
+    client, reader = broker.client(), broker.kafka()
+    asked = [{"Topic": "jobs", "Partitions": [{"PartitionMaxBytes": MIB}]}]
+    reader.call("Fetch", 12, Topics=asked)  # Its next Fetch reserves as much quota.
+    holder = begin_consume(broker)
+    holder.read_until(b"\r\n")
+    broker.esk("quota", "set", "--client-id", "test", "--consume-rate", "100")
+    before = refusals(client, "fetch_memory")
+    reader.send("Fetch", 3, MaxBytes=MIB, Topics=asked)  # This version needs the batch in memory.
+    until(lambda: refusals(client, "fetch_memory") > before)
+    assert is_throttled()
+    count = fetch_count()
+    reader.raw.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    reader.close()
+    until(lambda: fetch_count() != count)
+    assert not is_throttled()
+    holder.socket.close()
 
 
 def test_a_forwarded_poll_reserves_nothing_and_still_gets_a_large_batch(make_cluster):

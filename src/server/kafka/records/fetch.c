@@ -12,6 +12,7 @@
 #include "broker/consume/fetch.h"
 #include "broker/core/memory.h"
 #include "broker/metadata/replica_set.h"
+#include "observe/limits.h"
 #include "server/connection/connection.h"
 #include "server/kafka/protocol/accounting.h"
 #include "server/kafka/protocol/isolation.h"
@@ -458,6 +459,7 @@ static void fetch_again(struct eski_fetch *fetch, uint32_t wait_ms) {
     if (esk_connection_is_open(fetch->call->session->connection)) {
         start_fetch(fetch, wait_ms);
     } else {
+        (void)settle_quota(fetch); /* Other connections may share the reserved quota. */
         esk_reservation_release(&fetch->broker_fetch.memory);
         esk_kafka_answer(fetch->call, NULL);
     }
@@ -487,6 +489,7 @@ static bool awaits_memory(struct eski_fetch *fetch) {
         waits = broker_fetch->items[i].bytes == 0;
     }
     if (waits) {
+        esk_limit_refuse(ESK_LIMIT_FETCH_MEMORY);
         release_items(fetch);
         fetch->call->expedite = expedite_wait;
         esk_reservation_wait(&broker_fetch->memory,
