@@ -172,12 +172,20 @@ static char *replace(const pcre2_code *pattern, const char *text, const char *re
     return result >= 0 ? esk_text_copy((const char *)out) : NULL;
 }
 
+/* Only a rule with a fixed name, such as RULE:^$/mesh/, can give one to an empty subject. */
+static bool names_empty_subject(const struct rule *rule) {
+    char *name = rule->pattern != NULL ? replace(rule->pattern, "", rule->replacement, 0) : NULL;
+    bool has_name = name != NULL && *name != '\0';
+    free(name);
+    return has_name;
+}
+
 char *esk_user_rules_apply(const struct esk_user_rules *rules, const char *subject,
                            const char *uri) {
     for (size_t i = 0; i < rules->count; i++) {
         const struct rule *rule = &rules->list[i];
         const char *text = rule->is_for_uri ? uri : subject;
-        if (text == NULL || *text == '\0') {
+        if (text == NULL || (*text == '\0' && !names_empty_subject(rule))) {
             continue;
         }
         if (rule->pattern == NULL) {

@@ -22,9 +22,9 @@ enum esk_err esk_user_rules_create(const char *text, struct esk_user_rules **rul
                                    struct esk_error *error);
 void esk_user_rules_destroy(struct esk_user_rules *rules); /* Does nothing for NULL. */
 
-/* Returns the user name, which the caller frees, or NULL if no rule gives a name. An empty subject
- * matches no rule, and `uri` (see subject.h) may be NULL. Matching can backtrack, so do not call
- * this on an event loop. */
+/* Returns the user name, which the caller frees, or NULL if no rule gives a name. A rule that would
+ * give an empty subject an empty name is skipped. `uri` (see subject.h) may be NULL. Matching can
+ * backtrack, so do not call this on an event loop. */
 char *esk_user_rules_apply(const struct esk_user_rules *rules, const char *subject,
                            const char *uri);
 

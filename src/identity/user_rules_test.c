@@ -35,7 +35,13 @@ static void only_a_rule_for_uris_sees_the_uri(void **state) {
     assert_maps_with_uri(rules, "O=SPIRE", "URI:spiffe://shop/app", "app");
     assert_maps_with_uri(rules, "CN=ann", "URI:spiffe://shop/app", "ann");
     assert_maps_with_uri(rules, "", "URI:spiffe://other/CN=admin", NULL);
-    assert_maps_with_uri("RULE:.*/all/,DEFAULT", "", NULL, NULL);
+}
+
+static void an_empty_subject_gets_only_a_fixed_name(void **state) {
+    (void)state;
+    assert_maps("RULE:^$/mesh/,DEFAULT", "", "mesh");
+    assert_maps("RULE:^(.*)$/$1/,DEFAULT", "", NULL);
+    assert_maps_with_uri("RULE:^(.*)$/$1/,RULE:^URI:(.*)$/$1/", "", "URI:app", "app");
 }
 
 static void the_first_rule_that_matches_the_whole_subject_decides(void **state) {
@@ -94,6 +100,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_first_rule_that_matches_the_whole_subject_decides),
         cmocka_unit_test(only_a_rule_for_uris_sees_the_uri),
+        cmocka_unit_test(an_empty_subject_gets_only_a_fixed_name),
         cmocka_unit_test(the_case_of_the_whole_name_changes),
         cmocka_unit_test(a_replacement_has_the_syntax_of_java),
         cmocka_unit_test(a_subject_that_is_not_utf8_does_not_reach_a_later_rule),
