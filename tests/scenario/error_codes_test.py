@@ -28,13 +28,24 @@ def test_errors_have_a_code_and_say_that_nothing_was_written(client):
         (client.post("/topics/t/produce", {}), "INVALID", {}),
         (client.post("/topics/t/produce", {"producer_id": "p",
                                            "records": [record | {"sequence": n} for n in (0, 2)]}),
-         "SEQUENCE_GAP", {}),
+         "SEQUENCE_GAP", {"record": 1, "partition": 0, "expected_sequence": 1}),
+        (client.post("/topics/t/produce", {"records": [record, {"value": 7}]}),
+         "INVALID", {"record": 1}),
         (client.post("/topics/t/partitions/0/append", {"expected_offset": 7, "records": [record]}),
          "OFFSET_MISMATCH", {"end_offset": 0}),
         (client.get("/subjects/none/versions"), "NOT_FOUND", {"error_code": 40401}),
     ]
     for answer, code, more in cases:
         assert fields(answer) == {"code": code, "maybe_written": False, **more}, answer
+
+
+def test_a_refused_sequence_has_its_fields_on_every_node(cluster):
+    cluster[1].client().create_topic("t", partitions=2)
+    records = [{"value": "v", "partition": 1, "sequence": n} for n in (0, 1, 7)]
+    for node in cluster.settle():
+        answer = node.client().post("/topics/t/produce", {"producer_id": "p", "records": records})
+        assert fields(answer) == {"code": "SEQUENCE_GAP", "maybe_written": False, "record": 2,
+                                  "partition": 1, "expected_sequence": 2}
 
 
 @contextlib.contextmanager
@@ -81,3 +92,30 @@ def test_esk_trusts_the_field_and_reads_words_only_without_it(status, refusal, i
                                 input="v\n", text=True, capture_output=True, check=False)
     assert result.returncode != 0 and len(produces) == 1
     assert ("but may have been written" in result.stderr) == is_in_doubt, result.stderr
+
+
+@pytest.mark.parametrize(("refusal", "shown"), [
+    ({"error": "bad", "code": "INVALID", "maybe_written": False, "record": 1}, ": line 2: bad"),
+    ({"error": "records[1].value is bad"}, ": line 2, value is bad"),
+])
+def test_esk_names_the_line_of_the_refused_record(refusal, shown):
+    with refusing_broker(400, refusal) as (url, _):
+        result = subprocess.run([esk_binary(), "produce", "t", "--server", url],
+                                input="a\nb\n", text=True, capture_output=True, check=False)
+    assert shown in result.stderr
+
+
+@pytest.mark.parametrize("refusal", [
+    {"error": "other words", "code": "SEQUENCE_TOO_LOW", "maybe_written": False, "record": 0,
+     "partition": 0, "expected_sequence": 2},
+    {"error": "sequence too low: records[0].sequence is 0, partition 0 expects 2 and knows at most"
+              " the 1 before it"},
+])
+def test_an_import_resumes_at_the_expected_sequence(broker, client, refusal):
+    client.create_topic("t")
+    client.produce("t", *"abc")
+    export = broker.esk("topic", "export", "t", "-").stdout
+    with refusing_broker(400, refusal) as (url, produces):
+        subprocess.run([esk_binary(), "topic", "import", "t", "-", "--server", url],
+                       input=export, text=True, capture_output=True, check=False)
+    assert [len(json.loads(body)["records"]) for body in produces] == [3, 1]

@@ -8,6 +8,14 @@ static bool is_true(const struct esk_json_value *root, const char *name) {
     return esk_json_find(root, name, &value) && value.type == ESK_JSON_BOOL && value.boolean;
 }
 
+/* Returns -1 if the member is missing. */
+static int64_t number_of(const struct esk_json_value *root, const char *name) {
+    struct esk_json_value value;
+    uint64_t number;
+    bool is_given = esk_json_find(root, name, &value) && esk_json_uint64(&value, &number);
+    return is_given && number <= INT64_MAX ? (int64_t)number : -1;
+}
+
 static void read_fields(const struct esk_json_value *root, struct esk_http_refusal *refusal) {
     static const char *const resources[] = {
         [ESK_REFUSED_PATH] = "path", [ESK_REFUSED_TOPIC] = "topic", [ESK_REFUSED_GROUP] = "group"};
@@ -24,6 +32,9 @@ static void read_fields(const struct esk_json_value *root, struct esk_http_refus
     }
     refusal->is_maybe_written = is_true(root, "maybe_written");
     refusal->is_written_in_part = is_true(root, "written_in_part");
+    refusal->record =
+        (struct esk_refused_record){number_of(root, "record"), number_of(root, "partition"),
+                                    number_of(root, "expected_sequence")};
 }
 
 /* The fallback for a proxy's response, and for the releases before 0.7, whose words are final. */
@@ -46,6 +57,7 @@ static void read_words(int status, struct esk_http_refusal *refusal) {
             refusal->resource = known[i].resource;
         }
     }
+    refusal->record = esk_refused_record_of(refusal->error.text);
     enum esk_es01_written written = esk_es01_error_written(text);
     refusal->is_written_in_part = written == ESK_ES01_WRITTEN_IN_PART;
     refusal->is_maybe_written =
@@ -54,7 +66,7 @@ static void read_words(int status, struct esk_http_refusal *refusal) {
 
 struct esk_http_refusal esk_http_refusal_of(struct esk_session *session) {
     const struct esk_http_answer *answer = &session->client.answer;
-    struct esk_http_refusal refusal = {0};
+    struct esk_http_refusal refusal = {.record = {-1, -1, -1}};
     struct esk_json_value root;
     if (answer->status < 400) {
         return refusal;

@@ -5,6 +5,7 @@
 #define ESK_ESK_HTTP_REFUSAL_H
 
 #include "esk/cli/session.h"
+#include "model/refused_record.h"
 
 enum esk_refused_resource {
     ESK_REFUSED_OTHER,
@@ -18,6 +19,7 @@ struct esk_http_refusal {
     struct esk_error error;
     enum esk_refused_resource resource;
     bool is_maybe_written, is_written_in_part;
+    struct esk_refused_record record;
 };
 
 /* Reads the session's last response, and so replaces the session's JSON document. */

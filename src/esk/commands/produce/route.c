@@ -130,18 +130,12 @@ void eski_produce_drop_known(struct eski_produce_state *producer) {
     request->record_count = kept;
 }
 
-static int64_t number_after(const char *text, const char *words) {
-    const char *found = strstr(text, words);
-    return found ? strtoll(found + strlen(words), NULL, 10) : -1;
-}
-
-/* Reads the partition's expected sequence from a "sequence too low" error into known_below. Listing
+/* Reads the partition's expected sequence from a SEQUENCE_TOO_LOW error into known_below. Listing
  * a producer's sequences would require an admin key. Returns whether known_below advanced. */
 static bool learn_from_refusal(struct eski_produce_state *producer) {
-    const struct esk_error refusal = esk_http_refusal_of(producer->session).error;
-    int64_t partition = number_after(refusal.text, ", partition ");
-    int64_t expected = number_after(refusal.text, " expects ");
-    if (refusal.code != ESK_ERR_SEQUENCE_TOO_LOW || partition < 0 ||
+    const struct esk_http_refusal refusal = esk_http_refusal_of(producer->session);
+    int64_t partition = refusal.record.partition, expected = refusal.record.expected_sequence;
+    if (refusal.error.code != ESK_ERR_SEQUENCE_TOO_LOW || partition < 0 ||
         partition >= ESK_TOPIC_PARTITIONS_MAX ||
         expected <= producer->destinations[partition].known_below) {
         return false;

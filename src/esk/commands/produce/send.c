@@ -76,24 +76,24 @@ static void prepare_to_end(const struct eski_produce_state *producer, bool is_ou
                               is_out ? " may have been written or not" : " was sent");
 }
 
-/* Replaces "records[276].value" in a message of the broker with that record's place in the input,
- * such as "line 777, value". Returns false if the message names no record. */
-static bool name_line(const struct eski_produce_state *producer, char *text, size_t size) {
-    char *start = strstr(text, "records[");
-    char *end;
-    char line[LINES_TEXT_BYTES];
-    if (start == NULL) {
-        return false;
-    }
-    uint64_t index = strtoull(start + strlen("records["), &end, 10);
-    if (*end != ']' || index >= producer->request.record_count) {
+/* Makes a message of the broker name the refused record's place in the input: "records[276].value"
+ * becomes "line 777, value". Returns false if the request has no record with that index. */
+static bool name_line(const struct eski_produce_state *producer, int64_t index, char *text,
+                      size_t size) {
+    char line[LINES_TEXT_BYTES], element[32];
+    if (index < 0 || (uint64_t)index >= producer->request.record_count) {
         return false;
     }
     const struct eski_input_line *origin = &producer->request.records[index].origin;
-    bool has_field = end[1] == '.';
     describe_lines(origin, origin, line);
-    char *named = esk_text_format("%s%s%s", line, has_field ? ", " : "", end + 1 + has_field);
-    snprintf(start, size - (size_t)(start - text), "%s", named);
+    snprintf(element, sizeof element, "records[%" PRId64 "]", index);
+    const char *start = strstr(text, element);
+    const char *rest = start != NULL ? start + strlen(element) : text;
+    bool has_field = start != NULL && *rest == '.';
+    const char *between = start == NULL ? ": " : has_field ? ", " : "";
+    char *named = esk_text_format("%.*s%s%s%s", start != NULL ? (int)(start - text) : 0, text, line,
+                                  between, rest + has_field);
+    snprintf(text, size, "%s", named);
     free(named);
     return true;
 }
@@ -160,7 +160,12 @@ static int send_binary(struct eski_produce_state *producer) {
     if (result == ESK_CLIENT_OK) {
         return ESK_EXIT_DONE;
     }
-    (void)name_line(producer, error.text, sizeof error.text);
+    /* An error of ES01 has only a message, before which libesker may put words of its own. */
+    const char *element = strstr(error.text, "records[");
+    if (element != NULL) {
+        (void)name_line(producer, esk_refused_record_of(element).index, error.text,
+                        sizeof error.text);
+    }
     return esk_binary_print_error(producer->session, &error);
 }
 
@@ -210,10 +215,11 @@ static int send_http(struct eski_produce_state *producer) {
         free(path);
     } while (code == ESK_EXIT_DONE && eski_produce_adjust_for_retry(producer));
     if (code == ESK_EXIT_DONE && session->client.answer.status / 100 == 4) {
-        struct esk_error refusal = esk_http_refusal_of(session).error;
-        if (name_line(producer, refusal.text, sizeof refusal.text)) {
+        struct esk_http_refusal refusal = esk_http_refusal_of(session);
+        if (name_line(producer, refusal.record.index, refusal.error.text,
+                      sizeof refusal.error.text)) {
             return esk_print_error(ESK_EXIT_FAILED, "the broker answered %d: %s",
-                                   session->client.answer.status, refusal.text);
+                                   session->client.answer.status, refusal.error.text);
         }
     }
     code = code == ESK_EXIT_DONE ? esk_session_read(session, &session->client.answer, &root) : code;

@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/min_max.h"
 #include "base/time_units.h"
+#include "model/refused_record.h"
 #include "server/connection/account.h"
 
 #include <stdarg.h>
@@ -131,6 +132,13 @@ void esk_error_write_code(struct esk_json_writer *writer, const struct esk_reque
     }
 }
 
+static void write_if_known(struct esk_json_writer *writer, const char *name, int64_t number) {
+    if (number >= 0) {
+        esk_json_write_key(writer, name);
+        esk_json_write_uint64(writer, (uint64_t)number);
+    }
+}
+
 static void fail(struct esk_request *request, enum esk_err err, const char *text) {
     char visible[40];
     int status = esk_err_http_status(err);
@@ -162,6 +170,12 @@ static void fail(struct esk_request *request, enum esk_err err, const char *text
     text = text && *text ? text : esk_err_meaning(err);
     esk_json_write_text(&writer, text);
     esk_error_write_code(&writer, request, err);
+    if (operation == ESK_OPERATION_PRODUCE || operation == ESK_OPERATION_APPEND) {
+        const struct esk_refused_record record = esk_refused_record_of(text);
+        write_if_known(&writer, "record", record.index);
+        write_if_known(&writer, "partition", record.partition);
+        write_if_known(&writer, "expected_sequence", record.expected_sequence);
+    }
     if (request->route ? esk_route_is_registry(request->route) || request->is_registry_client
                        : eski_path_is_registry(request->path)) {
         esk_registry_write_error(&writer, status, text);
