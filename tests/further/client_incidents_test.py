@@ -15,6 +15,7 @@ import pytest
 from confluent_kafka import Consumer, KafkaException, Producer
 
 from harness.es01 import Es01Client, Es01Error
+from harness.status import problems_in
 from harness.traffic import Traffic
 from harness.waiting import until
 
@@ -234,7 +235,7 @@ def test_all_incidents_at_once(make_broker):
     with staged(make_broker, INCIDENTS) as (stage, cases):
         def count():
             health = json.loads(stage.esk("status", "--json", "--require", "healthy"))["health"]
-            return len(health.get("problems", [])) + health.get("unlisted_warnings", 0)
+            return len(problems_in(health)) + health.get("unlisted_warnings", 0)
 
         until(lambda: count() == len(INCIDENTS), lambda: stage.esk("client", "describe"),
               PATIENCE_S)

@@ -11,6 +11,7 @@ from harness.es01 import Es01Client, Es01Error
 from harness.kafka import batch
 from harness.logins import sasl
 from harness.members import Member
+from harness.status import problems_in
 from harness.waiting import until
 
 
@@ -178,7 +179,7 @@ def test_any_node_shows_the_clients_of_all_and_counts_those_beyond_the_worst(clu
         return client.get("/status?stuck_after_ms=1").json["health"]
 
     health = until(lambda: (health := status()).get("unlisted_warnings") == 2 and health)
-    assert health["verdict"] == "healthy" and len(health["problems"]) == 5
+    assert health["verdict"] == "healthy" and len(problems_in(health)) == 5
     [account] = accounts(client, "client_id=a")
     assert account["errors"][0]["count"] == account["requests"] - 3 >= 6
     cluster[3].kill9()

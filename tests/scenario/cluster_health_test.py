@@ -3,6 +3,7 @@
 import concurrent.futures
 import re
 
+from harness.status import status_text
 from harness.waiting import attempts
 
 
@@ -33,7 +34,7 @@ def check_everywhere(broker, verdict):
     assert f"\nesker_cluster_health {severity}\n" in metrics
     counted = re.findall(r'esker_cluster_health_reason\{reason="(\w+)"\} ([1-9]\d*)', metrics)
     assert {name: int(count) for name, count in counted} == reasons_of(health)
-    shown = broker.esk("status").stdout
+    shown = status_text(broker)
     assert re.search(f"verdict +{verdict}\n", shown)
     assert all(problem["effect"] in shown for problem in health.get("problems", []))
     assert ("accepted" in shown) == (severity < 2)

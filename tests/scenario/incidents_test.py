@@ -12,6 +12,7 @@ from harness.incidents import (
     queue_without_workers,
     stuck_consumer,
 )
+from harness.status import problems_in, status_text
 from harness.transactions import Producer
 from harness.waiting import until
 
@@ -23,7 +24,7 @@ def test_the_status_explains_an_incident(request, stage):
 
     def status():
         incident.traffic()
-        shown[:] = [incident.broker.esk("status", "--stuck-after", "1ms", check=False).stdout]
+        shown[:] = [status_text(incident.broker, "--stuck-after", "1ms")]
         return shown[0]
 
     only_problem = (f"(?m)^verdict .*\n  (cause|warning) +{incident.cause}.*\n"
@@ -36,7 +37,7 @@ def test_the_status_explains_an_incident(request, stage):
 
 @pytest.mark.parametrize("stage", [stuck_consumer, hanging_transaction, queue_without_workers])
 def test_a_short_wait_is_no_problem(request, stage):
-    assert "healthy\n" in stage(request.getfixturevalue).broker.esk("status").stdout
+    assert "healthy\n" in status_text(stage(request.getfixturevalue).broker)
 
 
 def test_an_id_that_looks_like_an_option_stays_out_of_the_remedy(broker, client):
@@ -106,5 +107,8 @@ def test_the_status_shows_the_worst_warnings_and_counts_the_rest(broker, client)
     few, many = (broker.esk("status", "--stuck-after", "1ms", *more).stdout
                  for more in ([], ["--all"]))
     assert few.count("\n  warning ") == 5 and "transaction job" in few
-    assert "4 more warnings; see `esk status --all`." in few
-    assert many.count("\n  warning ") == 6 and "3 more warnings of these kinds." in many
+    health = client.get("/status?stuck_after_ms=1").json["health"]
+    listed = len(health["problems"])
+    assert len(problems_in(health)) == 6
+    assert f"{listed - 5 + 3} more warnings; see `esk status --all`." in few
+    assert many.count("\n  warning ") == listed and "3 more warnings of these kinds." in many

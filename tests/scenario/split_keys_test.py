@@ -4,6 +4,7 @@ import pytest
 
 from harness.kafka import batch
 from harness.kafka_errors import Errors
+from harness.status import status_text
 from harness.waiting import until
 
 
@@ -35,7 +36,7 @@ def test_only_topics_whose_clients_disagree_are_named(broker, client):
     assert "the keys of kafka-first into" in broker.esk("status", "--require", "healthy").stdout
     assert b"the keys of a topic into" in client.get("/cluster/health").body
     broker.esk("topic", "delete", "kafka-first", "http-first")
-    assert "warning" not in broker.esk("status").stdout
+    assert "warning" not in status_text(broker)
 
 
 @pytest.mark.slow

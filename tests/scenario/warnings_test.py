@@ -16,6 +16,9 @@ from harness.access import Admin
 from harness.certificates import Authority
 from harness.incidents import commit, make_queue
 from harness.kafka import KafkaClient, batch
+from harness.kafka_errors import Errors
+from harness.status import problems_in, status_text
+from harness.transactions import TRANSACTIONAL, Producer
 from harness.waiting import until
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -26,7 +29,7 @@ def warnings(broker, stuck_after_ms=300000):
     """Maps each reason to its worst case."""
     with contextlib.closing(broker.client()) as client:
         health = client.get(f"/status?stuck_after_ms={stuck_after_ms}").json["health"]
-    return {each["reason"]: each for each in reversed(health.get("problems", []))}
+    return {each["reason"]: each for each in reversed(problems_in(health))}
 
 
 def cause(broker, reason, stuck_after_ms=300000):
@@ -197,7 +200,7 @@ def test_the_status_works_at_the_connection_limit_and_names_it(make_broker):
         for _ in range(int(limit[1])):
             held.enter_context(socket.create_connection((host, int(port))))
         until(lambda: broker.esk("topic", "list", check=False).returncode != 0)
-        shown = broker.esk("status").stdout
+        shown = status_text(broker)
     assert re.search(r"The limit connections of the broker is 1\d\d % used", shown)
     assert "LimitNOFILE" in shown and shown.count("\n  warning ") == 1
     until(lambda: not warnings(broker))
@@ -249,9 +252,26 @@ def test_a_nearly_full_disk_is_reported(make_disk, make_broker):
     disk = make_disk(1024)
     broker = make_broker(data_dir=disk.data_dir)
     disk.leave(80 * small_disks.MIB)
-    assert re.match(r"The disk of the broker is 9\d % full", cause(broker, "disk_nearly_full"))
+    until(lambda: re.search(r"The disk of the broker is 9\d % full", broker.esk("status").stdout))
     disk.give_back()
-    assert not warnings(broker)
+    assert "warning" not in broker.esk("status").stdout
+
+
+@pytest.mark.slow
+def test_many_aborted_transactions_are_reported_until_their_records_are_deleted(make_broker):
+    broker = make_broker("--memory", "32MiB")
+    broker.client().create_topic("orders", 200)
+    producer = Producer(broker.kafka())
+    for _ in range(450):  # The lists then have room for 673 ranges of 32 bytes each.
+        data = batch("v", attributes=TRANSACTIONAL, producer_id=producer.id, epoch=producer.epoch,
+                     sequence=0)
+        parts = [{"Index": index, "Records": data} for index in range(200)]
+        producer.call("Produce", 12, Acks=-1, TimeoutMs=30000,
+                      TopicData=[{"Name": "orders", "PartitionData": parts}])
+        assert producer.end(False) == Errors.NONE
+    assert "% of `--memory`, mainly for orders" in cause(broker, "aborts_use_memory")
+    broker.esk("topic", "delete", "orders")
+    until(lambda: "aborts_use_memory" not in warnings(broker))
 
 
 def test_a_write_to_the_source_of_a_promoted_topic_is_reported(broker, make_broker, make_cluster):

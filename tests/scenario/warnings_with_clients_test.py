@@ -10,6 +10,7 @@ import pytest
 from confluent_kafka import Consumer, Producer
 
 from harness import queues
+from harness.status import problems_in
 from harness.waiting import attempts, until
 
 pytestmark = pytest.mark.slow
@@ -71,7 +72,7 @@ def consuming(servers, topic, group, pause_s=0, seen=None, **settings):
 def problems(broker, stuck_after_ms=STUCK_AFTER_MS):
     with contextlib.closing(broker.client()) as client:
         health = client.get(f"/status?stuck_after_ms={stuck_after_ms}").json["health"]
-    return {each["reason"]: each["cause"] for each in health.get("problems", [])
+    return {each["reason"]: each["cause"] for each in problems_in(health)
             if each["severity"] == "warning"}
 
 
