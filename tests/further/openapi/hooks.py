@@ -16,6 +16,9 @@ def before_call(_context, case, _arguments):
     body = case.body if isinstance(case.body, dict) else {}
     if SCHEMA_FIELDS & body.keys() and body.get("encoding") in (None, "utf8", "base64", "json"):
         body["encoding"] = "schema"
+    # A quota's not_enforced is ignored, whatever its value, so such a case needs another fault.
+    if not isinstance(body.get("not_enforced", ""), str):
+        body["user"] = 0
     # No source is reachable, so these requests rightly give 503 for a mirror that exists.
     if (case.path.endswith("/promote") or "refresh" in str(case.query)) and re.fullmatch(
             r"[A-Za-z0-9._-]{1,249}", str((case.path_parameters or {}).get("mirror", ""))):
