@@ -255,3 +255,14 @@ def test_concurrent_examples_issue_each_invoice_once_although_responses_are_lost
     assert [writer.returncode for writer in writers] == [0] * 3
     assert sorted(map(int, b"".join(printed).split())) == list(range(1, 37))
     assert broker.client().values("invoices") == [f"invoice {n}" for n in range(1, 37)]
+
+
+def test_a_retry_is_compared_whole_when_read_memory_is_short(make_broker):
+    broker = make_broker("--memory", "32MiB")
+    broker.client().create_topic("log", segment_bytes=1 << 20, max_message_bytes=4 << 20)
+    values = ["x" * 600000] * 3
+    for i, value in enumerate(values):
+        assert offsets(append(broker.client(), i, value, sequence=i)) == [i]
+    client = broker.restart().client()
+    assert end(append(client, 0, *values[:2], "other", sequence=0)) == 3
+    assert offsets(append(client, 0, *values, sequence=0)) == [0, 1, 2]

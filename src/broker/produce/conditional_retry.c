@@ -13,6 +13,7 @@ struct retry {
     struct eski_sequenced_write *write;
     uint64_t group_id;
     struct esk_submit originals; /* Waits until the original records are applied. */
+    uint64_t offset;             /* The first offset that has not been compared. */
     struct esk_read read;
     struct esk_mail mail;
     enum esk_err err;
@@ -77,6 +78,8 @@ static bool matches_log(const struct esk_submit *submit, const struct esk_read *
     return true;
 }
 
+static void read_originals(struct esk_mail *mail);
+
 static void decide(struct esk_mail *mail) {
     struct retry *retry = ESK_CONTAINER(mail, struct retry, mail);
     struct eski_sequenced_write *write = retry->write;
@@ -85,6 +88,13 @@ static void decide(struct esk_mail *mail) {
     enum esk_err err = retry->err;
     bool differs = err == ESK_OK && !matches_log(submit, &retry->read);
     esk_read_release(&retry->read);
+    /* A read ends early when memory is short. */
+    if (partition != NULL && err == ESK_OK && !differs && retry->read.next_offset > retry->offset &&
+        retry->read.next_offset < submit->expected_offset + write->sequences->count) {
+        retry->offset = retry->read.next_offset;
+        read_originals(mail);
+        return;
+    }
     free(retry);
     if (partition == NULL) {
         write->abandoned(write);
@@ -111,7 +121,7 @@ static void read_originals(struct esk_mail *mail) {
         decide(mail);
         return;
     }
-    retry->read = (struct esk_read){.offset = write->submit->expected_offset,
+    retry->read = (struct esk_read){.offset = retry->offset,
                                     .bytes_max = write->submit->block->size,
                                     .records_max = write->sequences->count,
                                     .done = on_read};
@@ -139,6 +149,7 @@ void eski_conditional_retry_start(struct eski_sequenced_write *write) {
     } else {
         struct retry *retry = esk_alloc_zeroed(1, sizeof *retry);
         retry->write = write;
+        retry->offset = write->submit->expected_offset;
         retry->group_id = esk_partition_group_id(sequences->partition);
         retry->originals.done = on_applied;
         esk_sequences_await(sequences, &retry->originals);
