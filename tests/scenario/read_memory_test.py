@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Readers reserve their memory, and those that do not read hold little of it."""
+import concurrent.futures
 import re
 import socket
 import ssl
@@ -7,12 +8,12 @@ import struct
 
 import pytest
 
-from harness import damage
+from harness import damage, es01
 from harness.certificates import Authority
 from harness.kafka import KafkaClient, batch, batches
 from harness.kafka_errors import Errors
 from harness.limits import refusals, used
-from harness.queues import Sharer, configure
+from harness.queues import Sharer, configure, take
 from harness.waiting import until
 from overload.site import MIB, batch_of
 
@@ -160,6 +161,41 @@ def test_a_consumer_that_leaves_while_it_waits_for_memory_returns_its_quota(make
     until(lambda: fetch_count() != count)
     assert not is_throttled()
     holder.socket.close()
+
+
+def test_a_take_that_waits_for_memory_has_no_lease_on_records(make_broker):
+    broker = with_backlog(make_broker(*SMALL), batch_of(1, 5 * MIB), 1)
+    client = broker.client()
+    slow = begin_consume(broker)
+    slow.read_until(b"\r\n")
+    before = refusals(client, "fetch_memory")
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        waiting = threads.submit(take, broker.client(), 1, lease_ms=600000)
+        try:
+            until(lambda: refusals(client, "fetch_memory") > before)
+            until(lambda: client.get("/groups/workers/queue").json["in_flight"] == 0)
+        finally:
+            slow.socket.close()
+        assert [record["delivery_count"] for record in waiting.result()["records"]] == [1]
+
+
+def test_readers_that_leave_stop_waiting_for_memory(make_broker):
+    broker = with_backlog(make_broker(*SMALL, "--bind-binary", "127.0.0.1:0"),
+                          batch_of(1, 5 * MIB), 1)
+    slow = begin_consume(broker)
+    slow.read_until(b"\r\n")
+    for path in "consume?partition=0&offset=0", "records", "tail?partition=0&offset=0":
+        before = refusals(broker.client(), "fetch_memory")
+        raw = broker.raw()
+        raw.send(f"GET /topics/jobs/{path} HTTP/1.1\r\nHost: localhost\r\n\r\n")
+        until(lambda before=before: refusals(broker.client(), "fetch_memory") > before)
+        raw.socket.shutdown(socket.SHUT_WR)
+        assert raw.read_until(b"\r\n").startswith(b"HTTP/1.1 503"), path
+    with es01.Es01Client(broker.door("binary")) as binary:
+        request = binary.start_consume("jobs")
+        binary.socket.shutdown(socket.SHUT_WR)
+        with pytest.raises(es01.Es01Error, match="memory for responses"):
+            binary.expect(request, es01.CONSUMED)
 
 
 def test_a_forwarded_poll_reserves_nothing_and_still_gets_a_large_batch(make_cluster):

@@ -39,6 +39,7 @@ struct job {
     uint64_t held_bytes;  /* The total size of all cached matches. */
     uint64_t work_bytes;
     uint64_t given_bytes;
+    bool is_cancelled;
     bool is_short;      /* Of read memory. The call then ends with its first records. */
     bool made_progress; /* The last read reduced the number of unread offsets. */
     enum esk_err err;   /* The result of filtering the last read. */
@@ -88,6 +89,7 @@ static void finish_browse(struct job *job, enum esk_err err) {
     free(job->heap);
     free(job->cursors);
     free(job);
+    browse->internal = NULL;
     browse->done(browse, err);
 }
 
@@ -168,6 +170,9 @@ static void read_or_finish(struct esk_mail *mail) {
     eski_partition_cursor_plan_read(job->heap[0], &job->consume);
     job->consume.never_waits = esk_reservation_is_held(&job->browse->memory);
     esk_broker_consume(job->home, &job->consume);
+    if (job->is_cancelled) {
+        esk_broker_consume_cancel(job->home, &job->consume);
+    }
 }
 
 /* Filters a finished read and outputs the matches that come next in the merge. Runs on a helper
@@ -430,6 +435,7 @@ void esk_broker_browse(struct esk_broker_shard *shard, struct esk_browse *browse
     struct job *job = esk_alloc_zeroed(1, sizeof *job);
     job->home = shard;
     job->browse = browse;
+    browse->internal = job;
     job->topic_stats =
         (struct esk_topic_stats){.topic = browse->topic, .spans_cluster = true, .done = counted};
     job->consume = (struct esk_consume){.topic = browse->topic,
@@ -444,4 +450,12 @@ void esk_broker_browse(struct esk_broker_shard *shard, struct esk_browse *browse
     browse->retry_after_s = 0;
     eski_operation_begin(shard);
     esk_broker_collect_topic_stats(shard, &job->topic_stats);
+}
+
+void esk_broker_browse_cancel(struct esk_browse *browse) {
+    struct job *job = browse->internal;
+    if (job != NULL) {
+        job->is_cancelled = true;
+        esk_broker_consume_cancel(job->home, &job->consume);
+    }
 }

@@ -66,7 +66,11 @@ struct esk_browse {
     uint64_t remaining; /* The number of offsets left to scan; 0 if the scan is complete. */
     struct esk_error error;
     uint32_t retry_after_s; /* Set with ESK_ERR_THROTTLED. */
+    void *internal;
 };
 void esk_broker_browse(struct esk_broker_shard *shard, struct esk_browse *browse);
+/* Makes a running browse treat a partition as unavailable instead of waiting for memory to read it.
+ * Call this in the loop that started the browse. */
+void esk_broker_browse_cancel(struct esk_browse *browse);
 
 #endif

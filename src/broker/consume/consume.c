@@ -41,7 +41,8 @@ struct job {
     uint64_t offset; /* Where each attempt begins. */
     uint64_t until_ns;
     bool is_cancelled;
-    bool is_moved; /* Output: the offset was beyond the log end, so the read did not wait. */
+    bool is_abandoned; /* The consume has no wait_ms and was cancelled. */
+    bool is_moved;     /* Output: the offset was beyond the log end, so the read did not wait. */
     enum { READING, PREPARING, AWAITING_MEMORY } phase;
     /* For a read on another node: */
     bool is_forwarded;
@@ -305,11 +306,24 @@ static void send_again(struct job *job) {
     esk_rpc_send(job->home, &job->rpc);
 }
 
-static void on_memory(struct esk_mail *mail) {
-    struct job *job = ESK_CONTAINER(mail, struct job, read.memory.mail);
+/* Returns true, and finishes the consume, if it was cancelled and must not wait for memory. */
+static bool gives_up(struct job *job) {
+    if (job->is_abandoned) {
+        job->consume->retry_after_s = 1;
+        finish(job, esk_fail(&job->consume->error, ESK_ERR_UNAVAILABLE,
+                             "the broker's memory for responses is in use; try again"));
+        return true;
+    }
     if (job->is_cancelled) {
         finish(job, ESK_OK);
-    } else {
+        return true;
+    }
+    return false;
+}
+
+static void on_memory(struct esk_mail *mail) {
+    struct job *job = ESK_CONTAINER(mail, struct job, read.memory.mail);
+    if (!gives_up(job)) {
         send_again(job);
     }
 }
@@ -319,9 +333,11 @@ static void await_memory(struct job *job) {
     struct esk_consume *consume = job->consume;
     esk_consume_fini(consume);
     consume->offset = ESK_MAX(job->offset, consume->start_offset);
-    if (job->is_cancelled) {
-        finish(job, ESK_OK);
-    } else if (consume->never_waits) {
+    if (gives_up(job)) {
+        return;
+    }
+    if (consume->never_waits ||
+        (consume->awaited != NULL && job->read.memory.wanted_pool >= ESK_TRANSIENT_POOLS)) {
         finish(job, ESK_ERR_AGAIN);
     } else {
         esk_limit_refuse(ESK_LIMIT_FETCH_MEMORY);
@@ -430,6 +446,9 @@ static void send_read(struct job *job, uint64_t group_id) {
     job->read.memory = (struct esk_reservation){.memory = job->home->broker->read_memory,
                                                 .reserves_all = consume->reserves_all,
                                                 .credit_bytes = consume->credit_bytes};
+    if (consume->awaited != NULL) {
+        esk_reservation_merge(&job->read.memory, consume->awaited);
+    }
     job->polls = consume->bytes_max == 1;
     job->read.reader = job->home->owned != NULL ? esk_log_shard_read_queue(job->home->owned->log)
                                                 : &job->home->reads;
@@ -477,8 +496,9 @@ void esk_broker_consume_cancel(struct esk_broker_shard *shard, struct esk_consum
     struct job *job = consume->internal;
     if (job != NULL) {
         ESK_ASSERT(job->home == shard);
-        job->is_cancelled = true;
-        if (job->phase == READING) {
+        job->is_cancelled = consume->wait_ms > 0;
+        job->is_abandoned = !job->is_cancelled;
+        if (job->phase == READING && job->is_cancelled) {
             esk_rpc_expedite(&job->rpc);
         } else if (job->phase == AWAITING_MEMORY) {
             esk_reservation_expedite(&job->read.memory);

@@ -38,6 +38,10 @@ struct esk_consume {
      */
     bool never_waits;
     uint64_t credit_bytes;
+    /* Set by a caller that has locked records, and must unlock them to wait for other clients. It
+     * gets ESK_ERR_AGAIN instead of a wait for a pool of responses. The consume takes over what
+     * this reservation holds, which is the result of the caller's own wait. May be NULL. */
+    struct esk_reservation *awaited;
     void (*done)(struct esk_consume *consume, enum esk_err err);
     /* Output on ESK_OK: verified batches in offset order, possibly compressed. A batch that is far
      * larger than the limits may be reduced to a slice (slice_cache.h). The first batch contains
@@ -58,7 +62,8 @@ struct esk_consume {
 };
 void esk_broker_consume(struct esk_broker_shard *shard, struct esk_consume *consume);
 /* Ends a consume early, for example after a disconnect: `done` runs soon with whatever was read.
- * Call this in the loop that started the consume. */
+ * A consume without wait_ms goes on, but fails with ESK_ERR_UNAVAILABLE instead of waiting for
+ * memory. Call this in the loop that started the consume. */
 void esk_broker_consume_cancel(struct esk_broker_shard *shard, struct esk_consume *consume);
 void esk_consume_fini(struct esk_consume *consume);
 /* Like esk_consume_fini, for a caller that has built its own output from the records. The consume's

@@ -363,7 +363,7 @@ static void on_read(struct esk_consume *consume, enum esk_err err) {
 }
 
 static void read_on(struct eski_delivery *delivery) {
-    const struct esk_queue_take *take = delivery->take;
+    struct esk_queue_take *take = delivery->take;
     const struct esk_queue_item *item = &delivery->items[delivery->item];
     uint32_t last = delivery->range;
     while (last + 1 < item->range_count &&
@@ -373,6 +373,8 @@ static void read_on(struct eski_delivery *delivery) {
     delivery->cursor = ESK_MAX(delivery->cursor, item->ranges[delivery->range].first);
     delivery->read_offset = delivery->cursor;
     delivery->reads++;
+    /* The read reserves the records that will be rendered, and so needs what the take awaited. */
+    const bool passes_memory = take->render != NULL && take->records.size == 0;
     delivery->consume = (struct esk_consume){
         .topic = take->items[delivery->item].topic,
         .partition = item->partition,
@@ -382,8 +384,10 @@ static void read_on(struct eski_delivery *delivery) {
         .shows_uncommitted = take->shows_uncommitted,
         .is_response = take->render != NULL,
         .response_copies = 1,
-        .never_waits = take->records.size > 0 || esk_reservation_is_held(&take->memory),
+        .never_waits =
+            take->records.size > 0 || (!passes_memory && esk_reservation_is_held(&take->memory)),
         .credit_bytes = take->records.size == 0 ? take->memory.credit_bytes : 0,
+        .awaited = passes_memory ? &take->memory : NULL,
         .done = on_read,
     };
     esk_broker_consume(delivery->shard, &delivery->consume);

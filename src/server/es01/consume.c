@@ -76,6 +76,7 @@ static void wait_for_records(struct eski_es01_request *request) {
 
 static void consumed(struct esk_consume *consume, enum esk_err err) {
     struct eski_es01_request *request = request_of(consume);
+    esk_list_remove(&request->link);
     if (err != ESK_OK) {
         eski_es01_fail(request, err, consume->error.text);
         return;
@@ -122,7 +123,11 @@ static void start_consume(struct eski_es01_request *request) {
     request->client->read_bytes += request->read_bytes;
     consume->done = consumed;
     consume->caller = &request->client->caller;
+    esk_list_append(&request->client->reads, &request->link);
     esk_broker_consume(request->shard->broker, consume);
+    if (eski_es01_is_leaving(request->client)) {
+        esk_broker_consume_cancel(request->shard->broker, consume);
+    }
 }
 
 static bool has_room(const struct eski_es01_client *client, uint64_t bytes) {

@@ -76,6 +76,7 @@ static void on_opened(struct esk_connection *connection) {
     client->peer = esk_connection_peer(connection);
     esk_list_init(&client->produces);
     esk_list_init(&client->consumes);
+    esk_list_init(&client->reads);
     esk_list_init(&client->waits);
     esk_list_init(&client->answers);
     esk_connection_set_data(connection, client);

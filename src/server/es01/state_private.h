@@ -150,6 +150,7 @@ struct eski_es01_client {
     /* Produces that wait, or that later produces must wait for, in order. */
     struct esk_link produces;
     struct esk_link consumes; /* Consumes that wait until read_bytes has fallen enough. */
+    struct esk_link reads;    /* Consumes that the broker is executing. */
     struct esk_link waits;    /* Requests that wait for records (wait_private.h). */
     struct esk_link answers;  /* Responses to write, in order. The first may be partly written. */
     struct esk_caller caller; /* Set by a successful handshake. */

@@ -10,7 +10,7 @@
 
 #include <stdlib.h>
 
-static bool is_leaving(const struct eski_es01_client *client) {
+bool eski_es01_is_leaving(const struct eski_es01_client *client) {
     return client->is_closed || client->is_ending || esk_connection_stopping(client->connection) ||
            esk_connection_input_ending(client->connection);
 }
@@ -97,7 +97,7 @@ void eski_es01_wait_start(struct eski_es01_wait *wait, uint32_t wait_ms,
     wait->done = done;
     wait->out_count = wait->partition_count;
     esk_list_append(&client->waits, &wait->link);
-    if (wait_ms == 0 || is_leaving(client)) {
+    if (wait_ms == 0 || eski_es01_is_leaving(client)) {
         cancel_reads(wait);
     }
     wait->key_watch.revoked = on_revoked;
@@ -109,7 +109,12 @@ void eski_es01_wait_start(struct eski_es01_wait *wait, uint32_t wait_ms,
 
 void eski_es01_waits_cancel_if_closing(struct eski_es01_client *client) {
     struct esk_link *link;
-    while ((link = esk_list_first(&client->waits)) && is_leaving(client)) {
+    while ((link = esk_list_first(&client->waits)) && eski_es01_is_leaving(client)) {
         cancel_reads(ESK_CONTAINER(link, struct eski_es01_wait, link));
+    }
+    while ((link = esk_list_first(&client->reads)) && eski_es01_is_leaving(client)) {
+        esk_list_remove(link);
+        esk_broker_consume_cancel(client->shard->broker,
+                                  &ESK_CONTAINER(link, struct eski_es01_request, link)->consume);
     }
 }

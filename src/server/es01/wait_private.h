@@ -41,7 +41,9 @@ struct eski_es01_wait *eski_es01_wait_create(struct eski_es01_request *request,
 void eski_es01_wait_set_partition(struct eski_es01_wait *wait, uint32_t number,
                                   struct esk_slice topic, uint32_t partition, uint64_t offset);
 void eski_es01_wait_start(struct eski_es01_wait *wait, uint32_t wait_ms, eski_es01_wait_done *done);
-/* Ends the client's waits if its connection is about to end. */
+/* Returns whether the client's connection is about to end. */
+bool eski_es01_is_leaving(const struct eski_es01_client *client);
+/* Ends the client's waits for records and for read memory if its connection is about to end. */
 void eski_es01_waits_cancel_if_closing(struct eski_es01_client *client);
 
 #endif

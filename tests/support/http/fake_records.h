@@ -92,6 +92,9 @@ void esk_broker_consume(struct esk_broker_shard *shard, struct esk_consume *cons
 }
 
 void esk_broker_consume_cancel(struct esk_broker_shard *shard, struct esk_consume *consume) {
+    if (consume->wait_ms == 0) {
+        return;
+    }
     pthread_mutex_lock(&fake.mutex);
     assert_ptr_equal(fake.waiting, consume);
     fake.waiting = NULL;

@@ -192,6 +192,10 @@ void esk_broker_history(struct esk_broker_shard *shard, struct esk_history *hist
 static inline void browse_done(void *context, enum esk_err err) {
     ((struct esk_browse *)context)->done(context, err);
 }
+void esk_broker_browse_cancel(struct esk_browse *browse) {
+    (void)browse;
+}
+
 void esk_broker_browse(struct esk_broker_shard *shard, struct esk_browse *browse) {
     answer_later(shard, browse, ESK_ERR_NOT_FOUND, browse_done);
 }

@@ -168,8 +168,8 @@ static void start_consume(struct esk_request *request) {
     call->consume.response_copies = call->decodes ? ESKI_DECODED_COPIES : 0;
     call->consume.done = consumed;
     call->consume.caller = &request->caller;
+    request->cancel = cancel;
     if (call->consume.wait_ms) {
-        request->cancel = cancel;
         esk_request_watch_key(request);
     }
     esk_broker_consume(request->broker, &call->consume);

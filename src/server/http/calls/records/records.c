@@ -27,7 +27,13 @@ static void clean_browse(struct esk_request *request) {
     eski_record_view_fini(&call->view);
 }
 
+static void cancel_browse(struct esk_request *request) {
+    struct records_call *call = esk_request_call(request, sizeof *call);
+    esk_broker_browse_cancel(&call->view.browse);
+}
+
 static void start_browse(struct records_call *call) {
+    call->request->cancel = cancel_browse;
     call->request->clean = clean_browse;
     call->request->sends_records = true;
     eski_note_unconfirmed(call->request, call->view.browse.topic, call->view.browse.partition);

@@ -385,6 +385,7 @@ static void found(struct esk_consume *consume, enum esk_err err) {
     bool is_within = !call->is_at_end && call->offset < end;
     consume->offset = is_within ? call->offset : end;
     if (is_within) {
+        request->cancel = cancel_read;
         consume_records(request, 0, first_consumed);
     } else {
         begin_tail(request);

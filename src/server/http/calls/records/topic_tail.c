@@ -165,10 +165,20 @@ static void cancel_pause(struct esk_request *request) {
     esk_timer_start(loop_of(call), &call->timer, 0);
 }
 
+static void cancel_browse(struct esk_request *request) {
+    struct tail_call *call = esk_request_call(request, sizeof *call);
+    esk_broker_browse_cancel(&call->view.browse);
+}
+
+static void start_browse(struct tail_call *call) {
+    call->request->cancel = cancel_browse;
+    esk_broker_browse(call->request->broker, &call->view.browse);
+}
+
 static void proceed(struct tail_call *call) {
     call->request->is_waiting = true;
     if (call->pause_ns == 0) {
-        esk_broker_browse(call->request->broker, &call->view.browse);
+        start_browse(call);
         return;
     }
     call->request->cancel = cancel_pause;
@@ -248,5 +258,5 @@ void eski_tail_run(struct esk_request *request) {
     request->sends_records = true;
     call->view.browse.render = render_event;
     call->view.browse.done = first_browsed;
-    esk_broker_browse(request->broker, &call->view.browse);
+    start_browse(call);
 }
