@@ -256,3 +256,11 @@ void esk_backups_tidy(struct esk_backups *backups) {
     backups->tidying.run = on_tidy;
     esk_post(backups->worker, &backups->tidying);
 }
+
+bool esk_backups_give_way(struct esk_backups *backups) {
+    pthread_rwlock_rdlock(&backups->lock);
+    struct eski_image *image = atomic_load(&backups->image);
+    bool has_freed = image != NULL && eski_image_give_way(image);
+    pthread_rwlock_unlock(&backups->lock);
+    return has_freed;
+}

@@ -28,6 +28,9 @@ struct esk_platform *esk_backups_platform(struct esk_backups *backups);
 /* Removes the files of an interrupted backup in the background. Call it after locking the data
  * folder. */
 void esk_backups_tidy(struct esk_backups *backups);
+/* Fails a running backup that keeps deleted or overwritten data on the disk, and frees that space.
+ * Returns whether there was one. Blocks, and may be called on any worker. */
+bool esk_backups_give_way(struct esk_backups *backups);
 
 /* One backup, which a single loop reads as an archive (wire/backup/archive.h). */
 struct esk_backup {

@@ -10,10 +10,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-
-/* With less free disk space than this, the backup fails, so that the broker can use the remaining
- * space. */
-#define FREE_BYTES_MIN (UINT64_C(128) << 20)
+#include <unistd.h>
 
 uint8_t *eski_block_create(void) {
     uint8_t *block = aligned_alloc(ESK_FILE_ALIGNMENT, ESKI_BLOCK_BYTES);
@@ -37,21 +34,47 @@ static enum esk_err record_failure(struct eski_image *image, enum esk_err err,
     return err;
 }
 
-static enum esk_err check_room(const struct eski_image *image, struct esk_error *error) {
-    uint64_t free_bytes;
-    uint64_t total_bytes;
-    enum esk_err err =
-        esk_path_space(image->platform, image->folder, &free_bytes, &total_bytes, error);
-    return err || free_bytes >= FREE_BYTES_MIN
-               ? err
-               : esk_fail(error, ESK_ERR_NO_SPACE,
-                          "the disk has no room for the data that changes during the backup; free "
-                          "some space");
+/* Removes the entry's link and preserved blocks, and keeps it from getting new ones. */
+static void drop_entry(const struct eski_image *image, struct eski_image_entry *entry) {
+    static const char *const endings[] = {"", ".old"};
+    pthread_mutex_lock(&entry->lock);
+    for (size_t i = 0; i < 2 && !entry->is_folder && !entry->is_read; i++) {
+        char *path = eski_image_path(image, entry, endings[i]);
+        (void)unlink(path);
+        free(path);
+    }
+    entry->is_read = true;
+    pthread_mutex_unlock(&entry->lock);
 }
 
-void eski_image_on_removal(struct eski_image *image) {
+/* Returns whether only the image keeps some of the entry's bytes on the disk. */
+static bool occupies_space(const struct eski_image *image, const struct eski_image_entry *entry) {
+    char *link = eski_image_path(image, entry, ""), *old = eski_image_path(image, entry, ".old");
+    struct stat status;
+    bool occupies = (stat(link, &status) == 0 && status.st_nlink == 1) || stat(old, &status) == 0;
+    free(link);
+    free(old);
+    return occupies;
+}
+
+bool eski_image_give_way(struct eski_image *image) {
+    size_t i = 0;
+    while (i < image->count && !occupies_space(image, &image->entries[i])) {
+        i++;
+    }
+    if (i == image->count) {
+        return false;
+    }
     struct esk_error error;
-    (void)record_failure(image, check_room(image, &error), &error);
+    (void)record_failure(image,
+                         esk_fail(&error, ESK_ERR_NO_SPACE,
+                                  "the disk has no room for the data that changes during the "
+                                  "backup; free some space, or read the backup faster"),
+                         &error);
+    for (i = 0; i < image->count; i++) {
+        drop_entry(image, &image->entries[i]);
+    }
+    return true;
 }
 
 /* Returns the path under which the file exists for as long as the entry's lock is held. */
@@ -141,8 +164,7 @@ static enum esk_err set_aside(const struct eski_image *image, struct eski_image_
     char *path = eski_image_path(image, entry, ".old");
     uint8_t *block = eski_block_create();
     struct esk_file *file = NULL;
-    enum esk_err err = check_room(image, error);
-    err = err ? err : read_block(image, entry, position, block, error);
+    enum esk_err err = read_block(image, entry, position, block, error);
     err =
         err ? err
             : esk_file_open(image->platform, path, ESK_FILE_WRITE | ESK_FILE_CREATE, &file, error);

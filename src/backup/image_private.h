@@ -70,9 +70,8 @@ void eski_image_keep(struct eski_image *image, const char *path);
  * use. */
 enum esk_err eski_image_link(const struct eski_image *image, struct eski_image_entry *entry,
                              struct esk_error *error);
-/* Fails the backup if the disk is nearly full. Call it on any worker after removing a file, since
- * the image's link may keep that file's space in use. */
-void eski_image_on_removal(struct eski_image *image);
+/* Implements esk_backups_give_way, on any worker. */
+bool eski_image_give_way(struct eski_image *image);
 
 /* Allocates an aligned buffer of ESKI_BLOCK_BYTES, which the caller frees. */
 uint8_t *eski_block_create(void);

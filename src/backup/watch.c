@@ -143,10 +143,6 @@ static enum esk_err path_remove(struct esk_platform *platform, const char *path,
     pthread_rwlock_rdlock(&backups->lock);
     keep(backups, path);
     enum esk_err err = esk_path_remove(platform->inner, path, error);
-    struct eski_image *image = atomic_load(&backups->image);
-    if (image) {
-        eski_image_on_removal(image);
-    }
     pthread_rwlock_unlock(&backups->lock);
     return err;
 }

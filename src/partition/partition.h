@@ -138,6 +138,7 @@ struct esk_submit {
     /* Internal: the wait for space also ends when the shard's count of failed disk allocations
      * reaches this value. */
     uint64_t refused_after;
+    bool awaits_proposal; /* Internal: the submit counts as a proposal while it waits for room. */
 };
 
 /* Submits an entry, in the call order of its connection. The submit waits in a queue while the

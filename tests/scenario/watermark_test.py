@@ -9,10 +9,11 @@ import subprocess
 
 import pytest
 
+from harness.kafka import batch
 from harness.kafka_errors import Errors
 from harness.releases import released_broker
 from harness.small_disks import MIB, RECORD, write, write_until
-from harness.transactions import Producer
+from harness.transactions import TRANSACTIONAL, Producer
 from harness.waiting import until
 
 pytestmark = pytest.mark.root
@@ -225,6 +226,48 @@ def test_a_transaction_ends_below_the_watermark(make_disk, make_broker, takes_re
     write_until(client, "other", 507)
     assert producer.end(True) == Errors.NONE
     until(lambda: client.values("t") == ["committed"])
+
+
+def test_a_transaction_ends_in_a_partition_where_it_has_no_record(make_disk, make_broker):
+    disk = make_disk(100)
+    broker = make_broker(data_dir=disk.data_dir)
+    client = broker.client()
+    client.create_topic("t", 2)
+    client.create_topic("other")
+    producer = Producer(broker.kafka(), protocol=1)
+    producer.call("AddPartitionsToTxn", 3, V3AndBelowTopics=[{"Name": "t", "Partitions": [1]}])
+    assert producer.send("t", "committed") == Errors.NONE
+    write_until(client, "other", 507)
+    assert producer.end(True) == Errors.NONE
+    until(lambda: producer.kafka.call("DescribeTransactions", 0, TransactionalIds=["tx"])[
+        "TransactionStates"][0]["TransactionState"] == "CompleteCommit")
+    assert client.delete("/topics/other").status == 200
+    until(lambda: write(client, "t") == 200)
+    late = batch("late", attributes=TRANSACTIONAL, producer_id=producer.id, epoch=producer.epoch,
+                 sequence=0)
+    answer = producer.call("Produce", 9, Acks=-1, TimeoutMs=30000, TopicData=[
+        {"Name": "t", "PartitionData": [{"Index": 1, "Records": late}]}])
+    assert answer["Responses"][0]["PartitionResponses"][0]["ErrorCode"] == Errors.INVALID_TXN_STATE
+    assert producer.send("t", "next", partition=1) == producer.end(True) == Errors.NONE
+    until(lambda: client.values("t", 1) == ["next"])
+
+
+@pytest.mark.slow
+def test_a_slow_backup_gives_way_above_any_watermark(make_disk, make_broker):
+    broker = make_broker("--retention-interval", "100ms", data_dir=make_disk(600).data_dir)
+    client = broker.client()
+    client.create_topic("state", cleanup_policy="compact", segment_bytes=256 * MIB)
+    client.create_topic("log", retention_bytes=150 * MIB, segment_bytes=4 * MIB)
+    assert {write(client, topic, quarters=4) for topic in ("state", "log") * 150} == {200}
+    assert watermark(client) > 128 * MIB
+    connection = broker.client().connection
+    connection.request("POST", "/admin/backup")
+    backup = connection.getresponse()
+    received = b""
+    for _ in range(250):
+        assert write(client, "log", quarters=4) == 200
+        received = received[-200:] + backup.read(64 << 10)
+    assert b"no room for the data that changes" in (received + backup.read())[-200:]
 
 
 def test_a_file_system_that_never_reports_free_inodes_takes_records(make_broker, tmp_path):

@@ -12,6 +12,7 @@
 #include "broker/lifecycle/start_private.h"
 #include "broker/progress/overtaken.h"
 
+#include "backup/backup.h"
 #include "base/min_max.h"
 #include "base/mutation.h"
 #include "broker/metadata/replica_set.h"
@@ -532,6 +533,10 @@ static uint32_t segment_files_max(const struct esk_broker_options *options) {
                : esk_descriptors_divide(esk_descriptors_limit(), options->shard_count).segments;
 }
 
+static bool end_backup(void *backups) {
+    return esk_backups_give_way(backups);
+}
+
 static void create_ballast(struct esk_broker *broker) {
     const struct esk_broker_options *options = &broker->options;
     char *path = esk_text_format("%s/ballast", broker->data_folder);
@@ -556,6 +561,8 @@ static enum esk_err open_storage(struct esk_broker *broker, struct esk_error *er
     }
     broker->storage.feature_level = &broker->feature_level;
     broker->storage.account = esk_account_create(options->probe);
+    broker->storage.reclaim = options->backups != NULL ? end_backup : NULL;
+    broker->storage.reclaim_context = options->backups;
     create_ballast(broker);
     enum esk_err err = esk_folder_make(options->platform, broker->groups_folder, error);
     if (err == ESK_OK) {

@@ -122,6 +122,19 @@ static enum esk_err read_offset(const struct eski_entry *entry, uint64_t *offset
     return ESK_OK;
 }
 
+void eski_segment_roll(struct esk_partition *partition, uint64_t index) {
+    struct eski_segment *sealed = eski_active_segment(partition);
+    sealed->sealed = true;
+    sealed->end_offset = partition->next_offset;
+    struct eski_segment *segment = eski_segment_add(partition, partition->next_offset);
+    segment->roll_index = index;
+    /* During replay (no journal is open), the newest record's time stands in for the clock. */
+    segment->begun_ms =
+        partition->shard->journal == NULL ? partition->newest_ms : esk_partition_time_ms(partition);
+    eski_claims_add_segment(partition);
+    ESK_REACHED(SEGMENT_ROLL);
+}
+
 static enum esk_err apply_roll(struct esk_partition *partition, const struct eski_entry *entry,
                                struct esk_error *error) {
     uint64_t offset;
@@ -134,16 +147,7 @@ static enum esk_err apply_roll(struct esk_partition *partition, const struct esk
     if (err != ESK_OK) {
         return err;
     }
-    struct eski_segment *sealed = eski_active_segment(partition);
-    sealed->sealed = true;
-    sealed->end_offset = partition->next_offset;
-    struct eski_segment *segment = eski_segment_add(partition, partition->next_offset);
-    segment->roll_index = entry->entry.index;
-    /* During replay (no journal is open), the newest record's time stands in for the clock. */
-    segment->begun_ms =
-        partition->shard->journal == NULL ? partition->newest_ms : esk_partition_time_ms(partition);
-    eski_claims_add_segment(partition);
-    ESK_REACHED(SEGMENT_ROLL);
+    eski_segment_roll(partition, entry->entry.index);
     return ESK_OK;
 }
 

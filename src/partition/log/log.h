@@ -60,6 +60,8 @@ void eski_partition_retain(struct esk_partition *partition);
 /* Drops a reference. The last release frees a removed partition. */
 void eski_partition_release(struct esk_partition *partition);
 struct eski_segment *eski_segment_add(struct esk_partition *partition, uint64_t base_offset);
+/* Seals the active segment, and begins the next one as of the entry at `index` (apply.c). */
+void eski_segment_roll(struct esk_partition *partition, uint64_t index);
 /* Sets the start offset and the end offset of a log that has never had a batch. */
 void eski_empty_log_move(struct esk_partition *partition, uint64_t start, uint64_t end);
 static inline struct eski_segment *eski_active_segment(const struct esk_partition *partition) {

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #define VERSION 1
+#define SKIPPED UINT64_MAX /* The offset of a marker that was not written. */
 
 struct marker_in_flight {
     uint64_t serial;
@@ -74,10 +75,16 @@ enum eski_marker_verdict eski_transactions_close(struct eski_transactions *trans
         esk_u64_map_put(&transactions->closing, producer_id, marker);
     } else if (serial <= marker->serial) {
         *offset = marker->offset;
-        return ESKI_MARKER_IN_FLIGHT;
+        return marker->offset == SKIPPED ? ESKI_MARKER_APPLIED : ESKI_MARKER_IN_FLIGHT;
     }
     *marker = (struct marker_in_flight){serial, *offset};
     return ESKI_MARKER_NEW;
+}
+
+void eski_transactions_skip_marker(struct eski_transactions *transactions, uint64_t producer_id,
+                                   uint64_t serial) {
+    uint64_t offset = SKIPPED;
+    (void)eski_transactions_close(transactions, producer_id, serial, &offset);
 }
 
 /* --- Applying transactional batches and markers --- */

@@ -35,6 +35,10 @@ enum eski_marker_verdict { ESKI_MARKER_NEW, ESKI_MARKER_IN_FLIGHT, ESKI_MARKER_A
 enum eski_marker_verdict eski_transactions_close(struct eski_transactions *transactions,
                                                  uint64_t producer_id, uint64_t serial,
                                                  uint64_t *offset);
+/* Ends a transaction that has no records here without a marker. This leader then refuses its late
+ * batches, and the next leader has them verified by the coordinator anew. */
+void eski_transactions_skip_marker(struct eski_transactions *transactions, uint64_t producer_id,
+                                   uint64_t serial);
 /* Forgets the markers in flight, because another leader may overwrite them. */
 void eski_transactions_discard(struct eski_transactions *transactions);
 /* Applies a transactional batch or a marker. */

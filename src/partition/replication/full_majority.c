@@ -4,7 +4,9 @@
  * membership changes that would free those disks.
  *
  * The leader refuses further batches by then (log/write/admission.c), and asks the full voters to
- * store the blocked entries below their watermarks, which leave room for that.
+ * store the blocked entries below their watermarks. A voter stores only as much as its watermark
+ * has room for. The other groups stay blocked until space is freed, so that the catalogue and the
+ * commits can always be written.
  *
  * A voter that is far behind cannot store all that it lacks, and blocks the group when another
  * voter dies. The leader then raises its log start to what a trim or retention calls for, without

@@ -69,6 +69,19 @@ static bool is_short_of_disk(const struct esk_partition *partition) {
            !ESK_MUTATED(FULL_FOLLOWER_KEEPS_ALL);
 }
 
+/* `lacks_commit` is set if the leader has committed an entry that this follower has refused. */
+static void adopt_log_start(struct esk_partition *partition,
+                            const struct eski_replica_message *message, bool lacks_commit) {
+    if (message->raft.from != esk_raft_group_leader_replica(partition->group) ||
+        !is_short_of_disk(partition)) {
+        return;
+    }
+    if (message->log_start + lacks_commit > partition->next_offset) {
+        eski_trimmed_records_seal(partition);
+    }
+    eski_segment_writer_raise_log_start(partition, message->log_start);
+}
+
 static void receive_raft_message(struct esk_partition *partition,
                                  struct eski_replica_message *message,
                                  const struct esk_entry *entries) {
@@ -96,6 +109,9 @@ static void receive_raft_message(struct esk_partition *partition,
     enum esk_err err = admit_entries(partition, raft, entries, &arrived);
     if (err != ESK_OK && raft->count == 0) {
         ESK_REACHED(FOLLOWER_FULL);
+        adopt_log_start(partition, message,
+                        err == ESK_ERR_NO_SPACE &&
+                            raft->commit_index > esk_raft_group_last_index(partition->group));
         eski_replica_message_send(partition, raft->from,
                                   &(struct eski_replica_message){.kind = ESKI_REPLICA_DISK_FULL},
                                   NULL);
@@ -108,10 +124,8 @@ static void receive_raft_message(struct esk_partition *partition,
     eski_partition_advance(partition, &arrived);
     if (raft->from == esk_raft_group_leader_replica(partition->group)) {
         partition->replica->shared_index = message->shared_index;
-        if (is_short_of_disk(partition)) {
-            eski_segment_writer_raise_log_start(partition, message->log_start);
-        }
     }
+    adopt_log_start(partition, message, false);
     while ((link = esk_list_first(&arrived)) != NULL) {
         esk_list_remove(link);
         eski_pending_destroy(ESK_CONTAINER(link, struct eski_pending_entry, link));

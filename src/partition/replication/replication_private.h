@@ -213,4 +213,10 @@ bool eski_in_sync_waits_poll(struct esk_partition *partition);
  */
 bool eski_writes_await_catch_up(const struct esk_partition *partition);
 
+/* --- trimmed_records.c --- */
+
+/* Seals the active segment of a follower whose records all lie below the leader's log start, and
+ * whose log ends before a committed entry. Does nothing while the partition is busy. */
+void eski_trimmed_records_seal(struct esk_partition *partition);
+
 #endif

@@ -332,6 +332,7 @@ void eski_replication_init(struct esk_log_shard *shard) {
     esk_list_init(&replicas->ready);
     esk_list_init(&replicas->awake);
     esk_list_init(&replicas->offered);
+    esk_list_init(&replicas->proposers);
     esk_list_init(&replicas->pacer.queue);
     replicas->mail.run = process_ready;
     replicas->timer.run = tick_awake_replicas;

@@ -39,6 +39,10 @@ struct esk_storage {
     struct esk_pool *pool; /* Files kept for reuse. */
     struct esk_ballast *ballast;
     struct esk_account *account;
+    /* Ends the jobs that keep deleted files on the disk, and returns whether that has freed space.
+     * It is called on a worker before produces are refused, and may be NULL. */
+    bool (*reclaim)(void *context);
+    void *reclaim_context;
     struct esk_disk_scheduler *scheduler; /* May be NULL. */
     struct esk_readahead *readahead;      /* May be NULL. */
     const struct esk_log *log;            /* May be NULL. */

@@ -163,6 +163,10 @@ enum esk_err esk_account_update(const struct esk_storage *storage, uint64_t batc
         }
         room = esk_account_measure(storage);
     }
+    if (!fits(needed, room) && storage->reclaim != NULL &&
+        storage->reclaim(storage->reclaim_context)) {
+        room = esk_account_measure(storage);
+    }
     atomic_store(&storage->account->is_short, !fits(needed, room));
     if (!fits(needed, room)) {
         return esk_fail(error, ESK_ERR_NO_SPACE,

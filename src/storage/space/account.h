@@ -45,8 +45,9 @@ struct esk_space esk_account_watermark(const struct esk_storage *storage);
 struct esk_space esk_account_measure(const struct esk_storage *storage);
 /* Measures the disk, and makes room for a batch of batch_bytes and for the `files` that it needs.
  * Both may be 0. Grows the ballast as far as the watermark allows. If space is short, it empties
- * the pool and shrinks the ballast instead. After ESK_ERR_NO_SPACE, esk_account_try_claim fails
- * until an update succeeds. Also returns the errors of esk_ballast_grow. */
+ * the pool and shrinks the ballast instead, and then calls the storage's `reclaim`. After
+ * ESK_ERR_NO_SPACE, esk_account_try_claim fails until an update succeeds. Also returns the errors
+ * of esk_ballast_grow. */
 enum esk_err esk_account_update(const struct esk_storage *storage, uint64_t batch_bytes,
                                 struct esk_space files, struct esk_error *error);
 /* Claims the bytes for a copy of files, and returns 0. If they do not fit above the watermark even

@@ -30,6 +30,7 @@ struct esk_ballast {
     atomic_uint_fast64_t admitted; /* Includes headroom_bytes. */
     /* The most bytes to admit: `allocated`, or one step before the first growth. */
     atomic_uint_fast64_t limit;
+    atomic_int_fast64_t proposed;
     atomic_bool refused; /* The last growth failed, or the ballast was spent. */
     atomic_flag turn;
     /* The bytes that this run has allocated, and the size of an earlier run's file until it is
@@ -76,6 +77,15 @@ enum esk_err esk_ballast_take(struct esk_ballast *ballast, uint64_t bytes) {
 void esk_ballast_give(struct esk_ballast *ballast, uint64_t bytes) {
     uint64_t before = atomic_fetch_sub(&ballast->admitted, bytes);
     ESK_ASSERT(before >= bytes);
+}
+
+void esk_ballast_count_proposed(struct esk_ballast *ballast, int64_t bytes) {
+    atomic_fetch_add_explicit(&ballast->proposed, bytes, memory_order_relaxed);
+}
+
+uint64_t esk_ballast_proposed_eighths(struct esk_ballast *ballast) {
+    return (uint64_t)atomic_load_explicit(&ballast->proposed, memory_order_relaxed) * 8 /
+           ballast->bytes_max;
 }
 
 uint64_t esk_ballast_unclaimed(struct esk_ballast *ballast) {

@@ -32,6 +32,11 @@ void esk_ballast_keep_headroom(struct esk_ballast *ballast);
  * before the file exists. */
 enum esk_err esk_ballast_take(struct esk_ballast *ballast, uint64_t bytes);
 void esk_ballast_give(struct esk_ballast *ballast, uint64_t bytes);
+/* Counts the uncommitted entries that this node has proposed as a leader, or takes them off the
+ * count with a negative number. Any loop may call this function and the next. */
+void esk_ballast_count_proposed(struct esk_ballast *ballast, int64_t bytes);
+/* Returns how many eighths of bytes_max those entries fill. */
+uint64_t esk_ballast_proposed_eighths(struct esk_ballast *ballast);
 /* Returns the ballast bytes that no admitted write has reserved. Any thread may call it. */
 uint64_t esk_ballast_unclaimed(struct esk_ballast *ballast);
 /* Returns the `more` to pass to esk_ballast_grow so that the ballast grows before writes must wait.

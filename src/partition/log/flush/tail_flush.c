@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/min_max.h"
 #include "base/mutation.h"
+#include "partition/log/raft/raft.h"
 
 #include <stdlib.h>
 
@@ -28,7 +29,11 @@ static uint64_t flushable_index(const struct esk_partition *partition) {
 }
 
 bool eski_partition_dirty(const struct esk_partition *partition) {
-    return flushable_index(partition) > partition->checkpoint.applied_index;
+    /* A follower can seal a segment without an entry (replication/trimmed_records.c). */
+    bool is_sealed_alone =
+        eski_awaits_snapshot(partition) && flushable_index(partition) == partition->applied_index &&
+        eski_active_segment(partition)->base_offset > partition->checkpoint.segment_offset;
+    return flushable_index(partition) > partition->checkpoint.applied_index || is_sealed_alone;
 }
 
 /* --- Creating a tail flush --- */

@@ -55,6 +55,7 @@ void eski_replica_create(struct esk_partition *partition) {
     esk_list_init(&replica->backlog.keeping);
     esk_list_init(&replica->awake);
     esk_list_init(&replica->queue);
+    esk_list_init(&replica->proposer);
     esk_list_init(&replica->read_barriers);
     esk_list_init(&replica->in_sync_waits);
     esk_list_init(&replica->snapshot_senders);
@@ -74,6 +75,7 @@ void eski_replica_destroy(struct esk_partition *partition) {
     eski_backlog_restart(replica, 0);
     esk_list_remove(&replica->awake);
     esk_list_remove(&replica->offered);
+    esk_list_remove(&replica->proposer);
     free(replica->peers);
     free(replica);
     partition->replica = NULL;
@@ -114,7 +116,12 @@ void eski_backlog_add(struct eski_replica *replica, const struct eski_entry *ent
         .position = last == NULL ? 0 : last->position + last->size,
         .size = (uint32_t)entry->entry.payload.size,
         .kind = entry->entry.kind,
+        .is_proposed =
+            esk_entry_has_batch(entry->entry.kind) && eski_is_leading(replica->partition),
     };
+    if (added.is_proposed) {
+        eski_proposals_add(replica->partition->shard, added.size);
+    }
     if (backlog->head + backlog->count == backlog->capacity) {
         make_place(backlog);
     }
@@ -127,6 +134,9 @@ void eski_backlog_add(struct eski_replica *replica, const struct eski_entry *ent
 static void close_entry(struct eski_replica *replica, const struct eski_backlog_entry *entry) {
     replica->backlog.open_bytes -= entry->size;
     replica->partition->shard->replicas.open_bytes -= entry->size;
+    if (entry->is_proposed) {
+        eski_proposals_remove(replica->partition->shard, entry->size);
+    }
 }
 
 void eski_backlog_cut(struct eski_replica *replica, uint64_t index) {

@@ -215,6 +215,7 @@ void eski_leadership_end(struct esk_partition *partition, enum esk_err why) {
     }
     /* A submit of this period of leadership must not become an entry of the next. */
     ESK_ASSERT(partition->leadership.waiting_bytes == 0);
+    esk_list_remove(&replica->proposer);
     while ((link = esk_list_first(&replica->queue)) != NULL) {
         esk_list_remove(link);
         eski_submit_fail(ESK_CONTAINER(link, struct esk_submit, link), why);

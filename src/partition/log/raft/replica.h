@@ -28,6 +28,7 @@ struct eski_backlog_entry {
     uint64_t position; /* The sum of the sizes of the preceding entries. */
     uint32_t size; /* The payload's size, which exceeds the block's size if there is a trailer. */
     uint8_t kind;
+    bool is_proposed; /* By this node. See write/proposals.c. */
 };
 
 #define ESKI_TERM_ENDS 8
@@ -114,7 +115,8 @@ struct eski_replica {
     uint64_t all_cleaned_offset;
 
     /* Leader state. */
-    struct esk_link queue; /* The submits that the group cannot accept yet. */
+    struct esk_link queue;    /* The submits that the group cannot accept yet. */
+    struct esk_link proposer; /* In the shard's `proposers`. */
     struct esk_link read_barriers;
     struct esk_link in_sync_waits;    /* A list of struct esk_in_sync_wait. */
     struct esk_link snapshot_senders; /* The snapshots that are being sent to followers. */
@@ -177,6 +179,10 @@ struct eski_replication {
     size_t node_count;
     /* The bytes of unapplied and of applied entries in all backlogs. */
     uint64_t open_bytes, kept_bytes;
+    /* The part of open_bytes that this node has proposed, with the submits that wait to join it,
+     * and the replicas that wait for it to fall (write/proposals.c). */
+    uint64_t proposed_bytes;
+    struct esk_link proposers;
     /* The backlogs that hold applied entries, the longest without progress first. */
     struct esk_link keeping;
     struct esk_link ready; /* The partitions that `mail` will process. */

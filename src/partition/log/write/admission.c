@@ -112,18 +112,50 @@ static bool is_marker(const struct esk_block *batch) {
     return (esk_load_u16(batch->data + ESK_BATCH_AT_ATTRIBUTES) & ESK_BATCH_CONTROL) != 0;
 }
 
+static bool is_marker_submit(const struct esk_submit *submit) {
+    return submit->is_idempotent && is_marker(submit->block);
+}
+
+static uint64_t producer_of(const struct esk_block *batch) {
+    return esk_load_u64(batch->data + ESK_BATCH_AT_PRODUCER_ID);
+}
+
+/* Returns whether the marker's producer has an open transaction here, or a batch in flight. */
+static bool has_records_to_end(const struct esk_submit *marker) {
+    struct esk_partition *partition = marker->partition;
+    const uint64_t id = producer_of(marker->block);
+    for (struct eski_pending_entry *pending = eski_pending_at(partition, partition->unapplied);
+         pending != NULL; pending = eski_pending_at(partition, pending->link.next)) {
+        if (pending->batch_bytes > 0 && producer_of(pending->entry.block) == id) {
+            return true;
+        }
+    }
+    return esk_participants_find_open(&partition->producers.transactions.participants, id) != NULL;
+}
+
 /* Returns whether the submit is the marker of a transaction that has records here. Consumers and
  * compaction wait for it, so it passes the watermark. There is at most one for each admitted batch.
  * Full followers of release 0.5 store it when the leader asks them to. */
 static bool ends_open_transaction(const struct esk_submit *submit) {
     const struct esk_partition *partition = submit->partition;
-    if (!submit->is_idempotent || !is_marker(submit->block) ||
-        (partition->replica != NULL &&
-         !esk_log_shard_has_level(partition->shard, ESK_LEVEL_FULL_VOTERS))) {
-        return false;
+    return is_marker_submit(submit) && has_records_to_end(submit) &&
+           (partition->replica == NULL ||
+            esk_log_shard_has_level(partition->shard, ESK_LEVEL_FULL_VOTERS));
+}
+
+/* Fails a submit for lack of disk space, unless it is a marker that has no records to end. Nothing
+ * limits the number of such markers, so they succeed without being written. */
+static void refuse_for_space(struct esk_submit *submit) {
+    struct esk_partition *partition = submit->partition;
+    if (!is_marker_submit(submit) || has_records_to_end(submit)) {
+        eski_submit_fail(submit, ESK_ERR_NO_SPACE);
+        return;
     }
-    uint64_t id = esk_load_u64(submit->block->data + ESK_BATCH_AT_PRODUCER_ID);
-    return esk_participants_find_open(&partition->producers.transactions.participants, id) != NULL;
+    eski_transactions_skip_marker(&partition->producers.transactions, producer_of(submit->block),
+                                  submit->verification_guard.serial);
+    esk_block_release(submit->block);
+    submit->block = NULL;
+    eski_submit_end_confirmed(partition, submit, ESK_OK);
 }
 
 static uint64_t no_room_count(const struct esk_log_shard *shard) {
@@ -176,6 +208,7 @@ void eski_room_poll(struct esk_timer *timer) {
         return;
     }
     esk_counter_set(&shard->metrics.is_full, 0);
+    shard->admission.claims.blocked_bytes = 0;
     shard->admission.no_space_logged_ns = 0;
     ESK_LOG(shard->options.log, ESK_LOG_INFO, "produce_space",
             "there is room on the disk: produces are accepted again",
@@ -210,16 +243,18 @@ static void wait_for_room(struct esk_log_shard *shard) {
 }
 
 /* Returns whether a follower takes a batch below the watermark, because the batch would otherwise
- * block the group for good (replication/full_majority.c). The leader refuses further batches. It
- * still appends markers, so a follower takes those like the entries that delete data. */
+ * block the group (replication/full_majority.c), and the watermark has room for it. The leader
+ * refuses further batches. It still appends markers, so a follower takes those like the entries
+ * that delete data. */
 static bool must_overdraw(const struct eski_pending_entry *pending) {
-    const struct esk_partition *partition = pending->partition;
+    struct esk_partition *partition = pending->partition;
     if (pending->batch_bytes > 0 && is_marker(pending->entry.block)) {
         return true;
     }
     enum esk_err err;
     return pending->entry.entry.index <= partition->replica->overdraw_index &&
-           esk_journal_has_room(partition->shard->journal, &err);
+           esk_journal_has_room(partition->shard->journal, &err) &&
+           eski_claims_take_blocked(partition, pending->batch_bytes);
 }
 
 enum esk_err eski_admit_arrived(const struct eski_pending_entry *pending) {
@@ -266,7 +301,11 @@ static void complete_admission(struct esk_submit *submit, enum esk_err err) {
     log_no_space(submit->partition->shard, err);
     /* A leader with a full disk transfers its leadership. */
     eski_partition_mark_ready(submit->partition);
-    eski_submit_fail(submit, err);
+    if (err == ESK_ERR_NO_SPACE) {
+        refuse_for_space(submit);
+    } else {
+        eski_submit_fail(submit, err);
+    }
 }
 
 static uint64_t weight_bytes(const struct esk_submit *submit) {
@@ -277,6 +316,9 @@ static void take_out(struct esk_submit *submit, enum esk_err err) {
     struct esk_partition *partition = submit->partition;
     esk_list_remove(&submit->link);
     partition->leadership.waiting_bytes -= weight_bytes(submit);
+    if (submit->awaits_proposal) {
+        eski_proposals_remove(partition->shard, weight_bytes(submit));
+    }
     complete_admission(submit, err);
     eski_partition_release(partition);
 }
@@ -319,7 +361,7 @@ static void enter_shard(struct esk_submit *submit) {
     struct esk_log_shard *shard = partition->shard;
     if (majority_cannot_store(submit)) {
         esk_limit_refuse(ESK_LIMIT_DISK_SPACE);
-        eski_submit_fail(submit, ESK_ERR_NO_SPACE);
+        refuse_for_space(submit);
         return;
     }
     enum esk_err err =
@@ -330,6 +372,10 @@ static void enter_shard(struct esk_submit *submit) {
     }
     eski_partition_retain(partition);
     partition->leadership.waiting_bytes += weight_bytes(submit);
+    submit->awaits_proposal = partition->replica != NULL && esk_entry_has_batch(submit->kind);
+    if (submit->awaits_proposal) {
+        eski_proposals_add(shard, weight_bytes(submit));
+    }
     esk_list_append(&shard->admission.waiting, &submit->link);
     wait_for_room(shard);
 }
@@ -338,7 +384,7 @@ uint64_t eski_shard_open_bytes_max(const struct esk_log_shard *shard) {
     return ESK_MIN(shard->options.journal.held_bytes_max / 4, shard->options.tail_bytes_max / 2);
 }
 
-static bool group_has_room(const struct esk_partition *partition, const struct esk_submit *submit) {
+static bool group_has_room(struct esk_partition *partition, const struct esk_submit *submit) {
     const struct esk_log_shard *shard = partition->shard;
     uint64_t shard_max = eski_shard_open_bytes_max(shard);
     uint64_t group_max = ESK_MIN(shard_max / 4, ESKI_OPEN_BYTES_MAX);
@@ -346,9 +392,12 @@ static bool group_has_room(const struct esk_partition *partition, const struct e
     if (partition->replica->transferee != 0 || !eski_majority_lives(partition)) {
         return false;
     }
+    bool fits =
+        bytes == 0 || ESK_MUTATED(OPEN_ENTRIES_UNBOUNDED) ||
+        (bytes + weight_bytes(submit) <= group_max && shard->replicas.open_bytes < shard_max);
     /* A batch that will be refused does not wait for its turn. */
-    return bytes == 0 || ESK_MUTATED(OPEN_ENTRIES_UNBOUNDED) ||
-           (bytes + weight_bytes(submit) <= group_max && shard->replicas.open_bytes < shard_max) ||
+    return (fits && (!esk_entry_has_batch(submit->kind) || is_marker_submit(submit) ||
+                     eski_proposal_fits(partition, submit->block->size))) ||
            majority_cannot_store(submit);
 }
 

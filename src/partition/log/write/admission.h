@@ -23,6 +23,8 @@ struct eski_partition_claims {
 struct eski_shard_claims {
     struct esk_space space;
     uint64_t compaction_bytes, replicated_bytes; /* The sums over the partitions. */
+    /* The batches of blocked groups that were stored below the watermark since the disk filled. */
+    uint64_t blocked_bytes;
     uint64_t step_bytes; /* At least the largest compaction_bytes of a partition. */
 };
 

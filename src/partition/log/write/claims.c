@@ -19,6 +19,8 @@
 #define INDEX_SHARE 128  /* An index is smaller than this share of its segment. */
 /* A partition's uncommitted entries are taken to be at most this share of its records. */
 #define REPLICATED_SHARE 8
+/* Even empty partitions have this share of the ballast's step for such entries, which is 1 MiB. */
+#define BLOCKED_SHARE 16
 #define SEGMENTS_VISITED_MAX 64
 
 /* A folder, and a segment file with its header and its last, partly filled block. */
@@ -67,6 +69,24 @@ static struct esk_space files_to_write(const struct esk_partition *partition) {
     return sum(files, small_files);
 }
 
+/* Returns the claim for entries that leaders appended before they learned of the full disk. */
+static uint64_t blocked_bytes_max(const struct esk_log_shard *shard) {
+    uint64_t least = esk_ballast_step_bytes(shard->options.storage->ballast) / BLOCKED_SHARE;
+    uint64_t bytes =
+        ESK_MIN(shard->admission.claims.replicated_bytes, eski_shard_open_bytes_max(shard));
+    return shard->options.peers != NULL ? ESK_MAX(bytes, least) : bytes;
+}
+
+bool eski_claims_take_blocked(struct esk_partition *partition, uint64_t batch_bytes) {
+    struct eski_shard_claims *all = &partition->shard->admission.claims;
+    uint64_t bytes = all->blocked_bytes + batch_bytes + eski_claims_first_files(partition).bytes;
+    if (batch_bytes > 0 && bytes > blocked_bytes_max(partition->shard)) {
+        return false;
+    }
+    all->blocked_bytes = batch_bytes > 0 ? bytes : all->blocked_bytes;
+    return true;
+}
+
 /* Sets the partition's parts of the claim that the shard makes for all its partitions. */
 static void set_shared(struct esk_partition *partition, uint64_t compaction_bytes,
                        uint64_t replicated_bytes) {
@@ -79,9 +99,8 @@ static void set_shared(struct esk_partition *partition, uint64_t compaction_byte
     own->replicated_bytes = replicated_bytes;
     all->step_bytes = ESK_MAX(all->step_bytes, compaction_bytes);
     all->step_bytes = ESK_MIN(all->step_bytes, all->compaction_bytes);
-    uint64_t open_bytes_max = eski_shard_open_bytes_max(shard);
     uint64_t bytes = esk_ballast_step_bytes(shard->options.storage->ballast) / JOURNAL_SHARE +
-                     all->step_bytes + ESK_MIN(all->replicated_bytes, open_bytes_max);
+                     all->step_bytes + blocked_bytes_max(shard);
     replace(shard, &all->space, (struct esk_space){bytes, JOURNAL_INODES});
 }
 

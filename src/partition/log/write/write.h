@@ -72,6 +72,14 @@ void eski_waiting_drop_refused(struct esk_log_shard *shard);
 /* Returns the most uncommitted bytes of all groups of the shard. */
 uint64_t eski_shard_open_bytes_max(const struct esk_log_shard *shard);
 
+/* --- proposals.c: the uncommitted batches of the groups that this node leads --- */
+
+/* Returns whether the replicated partition may propose a batch. If not, the partition is marked
+ * ready when other proposals have committed. */
+bool eski_proposal_fits(struct esk_partition *partition, uint64_t bytes);
+void eski_proposals_add(struct esk_log_shard *shard, uint64_t bytes);
+void eski_proposals_remove(struct esk_log_shard *shard, uint64_t bytes);
+
 /* --- claims.c: what the partitions add to the watermark --- */
 
 /* Recomputes the partition's claims after its files or settings have changed. */
@@ -80,6 +88,9 @@ void eski_claims_update(struct esk_partition *partition);
 struct esk_space eski_claims_first_files(const struct esk_partition *partition);
 /* Claims those files and a batch, with the errors of esk_account_try_claim. */
 enum esk_err eski_claims_admit(struct esk_partition *partition, uint64_t batch_bytes);
+/* Returns whether the watermark still has room for a batch that blocks its group, and uses that
+ * room up until the disk has space again. */
+bool eski_claims_take_blocked(struct esk_partition *partition, uint64_t batch_bytes);
 void eski_claims_add_segment(struct esk_partition *partition);
 void eski_claims_release(struct esk_partition *partition);
 
