@@ -107,6 +107,12 @@
     X(PROBATION_IGNORED, "leaderships return to a node that is still slow")                        \
     X(PEERS_NOT_COMPARED, "a node counts as impaired although all nodes are equally slow")
 
+/* The scenario with bursts of writes detects these mutations. */
+#define ESK_BURST_MUTATION_TABLE(X)                                                                \
+    X(PROPOSALS_UNBOUNDED, "a node's own proposals take the room that it needs to follow others")  \
+    X(FOLLOWER_OVERDRAWS, "a follower stores a burst of any size below its watermark")             \
+    X(TRIMMED_SEGMENT_KEPT, "a full follower keeps an active segment of trimmed records")
+
 /* The scenario with wrong clocks detects these mutations. */
 #define ESK_CLOCK_MUTATION_TABLE(X)                                                                \
     X(DOWNTIME_BY_OWN_CLOCK, "a node trusts its wall clock after a reboot")                        \

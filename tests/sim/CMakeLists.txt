@@ -98,6 +98,7 @@ sim_test(clock_seeds clocks --seeds 6 30)
 sim_test(witness_seeds witness --seeds 3 10)
 sim_test(impaired_seeds impaired --seeds 2 60)
 sim_test(full_seeds full --seeds 2 60)
+sim_test(burst_seeds bursts --seeds 6 100)
 
 # No test runs these under a sanitizer or an emulator, and they compile most sources a second time.
 if(ESK_SANITIZE OR CMAKE_CROSSCOMPILING)

@@ -9,7 +9,7 @@
 #include "cluster_model.h"
 #include "network.h"
 
-#define CLUSTER_ACTORS 20
+#define CLUSTER_ACTORS 24
 #define CLUSTER_LOGS 5
 #define CLUSTER_SHRINKING_LOG 2 /* The log whose replica count shrinks; it has its own topic. */
 #define CLUSTER_RETAINED_LOG 2  /* The log with a limited retention. */
@@ -145,6 +145,10 @@ void cluster_impair(struct cluster *cluster);
 void cluster_fill_disks(struct cluster *cluster);
 /* Lowers that log's retention, after which all clients must be served. */
 void cluster_free_disks(struct cluster *cluster);
+
+/* Overloads three converged nodes, and checks that they recover by themselves (cluster_bursts.c).
+ */
+void cluster_burst(struct cluster *cluster);
 
 /* cluster_losses.c. Both functions need a converged cluster in which every log is replicated. */
 void cluster_lose_data(struct cluster *cluster);

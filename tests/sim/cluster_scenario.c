@@ -485,18 +485,33 @@ void sim_impaired_scenario(struct sim_run *run) {
     end_run(cluster);
 }
 
-void sim_full_scenario(struct sim_run *run) {
+/* Starts three converged nodes with paused clients, none of which changes the catalogue. */
+static struct cluster *begin_with_three_nodes(struct sim_run *run) {
     struct cluster *cluster = begin_run(run);
     cluster->log_count = CLUSTER_SINGLE_LOG;
     for (int i = 0; i < 3; i++) {
         await_node(add_node(cluster));
     }
     cluster_create_topics(cluster);
-    cluster->random_admin->is_client = false; /* A new topic needs space. */
+    cluster->random_admin->is_client = false; /* It would move leaderships, and need space. */
     cluster_add_writers(cluster);
     cluster_add_readers(cluster);
     cluster_add_members(cluster);
     stop_faults(cluster);
+    return cluster;
+}
+
+void sim_burst_scenario(struct sim_run *run) {
+    struct cluster *cluster = begin_with_three_nodes(run);
+    if (!run->failed) {
+        cluster_burst(cluster);
+        stop_faults(cluster);
+    }
+    end_run(cluster);
+}
+
+void sim_full_scenario(struct sim_run *run) {
+    struct cluster *cluster = begin_with_three_nodes(run);
     if (!run->failed) {
         cluster_fill_disks(cluster);
     }

@@ -76,7 +76,8 @@ static void adopt_log_start(struct esk_partition *partition,
         !is_short_of_disk(partition)) {
         return;
     }
-    if (message->log_start + lacks_commit > partition->next_offset) {
+    if (message->log_start + lacks_commit > partition->next_offset &&
+        !ESK_MUTATED(TRIMMED_SEGMENT_KEPT)) {
         eski_trimmed_records_seal(partition);
     }
     eski_segment_writer_raise_log_start(partition, message->log_start);

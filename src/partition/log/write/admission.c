@@ -254,7 +254,8 @@ static bool must_overdraw(const struct eski_pending_entry *pending) {
     enum esk_err err;
     return pending->entry.entry.index <= partition->replica->overdraw_index &&
            esk_journal_has_room(partition->shard->journal, &err) &&
-           eski_claims_take_blocked(partition, pending->batch_bytes);
+           (eski_claims_take_blocked(partition, pending->batch_bytes) ||
+            ESK_MUTATED(FOLLOWER_OVERDRAWS));
 }
 
 enum esk_err eski_admit_arrived(const struct eski_pending_entry *pending) {

@@ -21,7 +21,8 @@ bool eski_proposal_fits(struct esk_partition *partition, uint64_t bytes) {
     if ((shard->replicas.proposed_bytes < factor * (shard->options.journal.held_bytes_max / 4) &&
          esk_ballast_proposed_eighths(shard->options.storage->ballast) <
              factor * BALLAST_EIGHTHS) ||
-        ESK_MUTATED(OPEN_ENTRIES_UNBOUNDED)) {
+        ESK_MUTATED(OPEN_ENTRIES_UNBOUNDED) || ESK_MUTATED(PROPOSALS_UNBOUNDED) ||
+        ESK_MUTATED(FOLLOWER_OVERDRAWS)) {
         return true;
     }
     if (esk_list_empty(&partition->replica->proposer)) {
