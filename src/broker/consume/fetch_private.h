@@ -30,6 +30,7 @@ struct eski_shard_fetch {
     /* Its `memory` covers all batches of the items. A wait for more bytes holds no memory: it drops
      * the batches, which are read again when the wait ends. */
     struct esk_read read;
+    uint64_t used_before[ESK_READ_POOLS]; /* The read's `memory.used` when it began. */
     bool has_dropped_batches;
     /* What the first item with lacks_memory was refused, or 0 bytes. */
     enum esk_read_pool wanted_pool;

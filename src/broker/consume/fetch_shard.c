@@ -100,8 +100,8 @@ static void on_read(struct esk_read *read, enum esk_err err) {
         shard_fetch->bytes_max = shard_fetch->bytes;
     }
     esk_read_release(read);
-    if (shard_fetch->bytes == 0) {
-        memset(read->memory.used, 0, sizeof read->memory.used); /* No batch was kept. */
+    if (shard_fetch->bytes == bytes_before) { /* No batch of this read was kept. */
+        memcpy(read->memory.used, shard_fetch->used_before, sizeof read->memory.used);
     }
     if (reads_again) {
         /* The item keeps its turn, because only the fetch's first batch may be oversized. */
@@ -125,6 +125,8 @@ static void start_read(struct esk_fetch_item *item, struct esk_partition *partit
     shard_fetch->read.never_waits = shard_fetch->read.lists_origins = true;
     shard_fetch->read.first_need = shard_fetch->bytes == 0 ? ESK_ESSENTIAL : ESK_OPTIONAL;
     shard_fetch->read.done = on_read;
+    memcpy(shard_fetch->used_before, shard_fetch->read.memory.used,
+           sizeof shard_fetch->used_before);
     shard_fetch->aborted = esk_aborted_view(esk_partition_aborted(partition), item->offset);
     shard_fetch->is_reading = shard_fetch->is_read_early = true;
     esk_partition_read(partition, &shard_fetch->read);
