@@ -92,9 +92,10 @@ static void scraped(struct esk_metrics_scrape *scrape) {
         esk_request_write_metrics(request, &scrape->text);
     }
     request->response.content_type = "text/plain; version=0.0.4; charset=utf-8";
-    request->response.more = "\r\nVary: Accept-Encoding";
+    request->response.more = "\r\nCache-Control: no-store\r\nVary: Accept-Encoding";
     if (request->accepts_gzip) {
-        request->response.more = "\r\nVary: Accept-Encoding\r\nContent-Encoding: gzip";
+        request->response.more =
+            "\r\nCache-Control: no-store\r\nVary: Accept-Encoding\r\nContent-Encoding: gzip";
         call->deflater = esk_es01_deflater_create();
         esk_es01_deflate_begin(call->deflater);
     }
