@@ -190,13 +190,12 @@ static void trim_beside_full_follower(struct cluster *cluster, struct loader *lo
          left -= !esk_broker_has_room(node->broker)) {
         require(loader, produce, "a write beside a full disk");
     }
-    uint64_t freed_pages = sim_disk_room(&world->disk) + 20 * LARGE_BYTES / SIM_PAGE;
     if (sim_one_in(cluster->random, 2)) { /* The follower crashes while it drops the segment. */
         world->crash_at = world->points + sim_scaled(cluster->random, 500);
     }
     require(loader, trim_to_end, "a trim");
     for (uint64_t end_ns = cluster_now_ns(cluster) + RECOVERY_NS;
-         !cluster->run->failed && sim_disk_room(&world->disk) < freed_pages;) {
+         !cluster->run->failed && !(node->serves && esk_broker_has_room(node->broker));) {
         cluster_pass_time(cluster, ESK_NS_PER_S);
         if (cluster_now_ns(cluster) > end_ns) {
             sim_run_fail(cluster->run, "a trim does not free the disk of a follower");
