@@ -18,11 +18,12 @@
 bool eski_proposal_fits(struct esk_partition *partition, uint64_t bytes) {
     struct esk_log_shard *shard = partition->shard;
     const uint64_t factor = bytes <= SMALL_BATCH_BYTES_MAX ? 2 : 1;
-    if ((shard->replicas.proposed_bytes < factor * (shard->options.journal.held_bytes_max / 4) &&
-         esk_ballast_proposed_eighths(shard->options.storage->ballast) <
-             factor * BALLAST_EIGHTHS) ||
-        ESK_MUTATED(OPEN_ENTRIES_UNBOUNDED) || ESK_MUTATED(PROPOSALS_UNBOUNDED) ||
-        ESK_MUTATED(FOLLOWER_OVERDRAWS)) {
+    bool fits =
+        shard->replicas.proposed_bytes < factor * (shard->options.journal.held_bytes_max / 4) &&
+        esk_ballast_proposed_eighths(shard->options.storage->ballast) < factor * BALLAST_EIGHTHS;
+    fits |= ESK_MUTATED(OPEN_ENTRIES_UNBOUNDED);
+    fits |= ESK_MUTATED(PROPOSALS_UNBOUNDED);
+    if (fits || ESK_MUTATED(FOLLOWER_OVERDRAWS)) {
         return true;
     }
     if (esk_list_empty(&partition->replica->proposer)) {
