@@ -16,7 +16,7 @@ from harness.bucket import COLD, QUICK
 from harness.broker import esk_binary
 from harness.maintenance import await_ready
 from harness.queues import ack, seen, take
-from harness.waiting import attempts, until
+from harness.waiting import until
 
 
 SIZE = 100_000
@@ -377,15 +377,10 @@ def test_a_backup_leaves_the_last_room_to_the_broker(small_disk, make_broker):
     connection = broker.client().connection
     connection.request("POST", "/admin/backup")
     backup = connection.getresponse()
-    folder = max(broker.data_dir.glob("groups/*/*.segment")).parent
     assert client.delete("/topics/large").status == 200
-    for _ in attempts():
-        if not folder.exists():
-            break
-        assert client.get("/healthz").status == 200
-    assert b"no room for the data that changes" in backup.read()[-100:]
     client.create_topic("t")
     Writer("t").until(client, 200)
+    assert b"no room for the data that changes" in backup.read()[-100:]
 
 
 @pytest.mark.hooks

@@ -212,11 +212,11 @@ def test_a_client_that_stops_reading_holds_little_and_others_go_on(make_broker):
         assert client.ping(b"me") == b"me"
         assert len(client.consume("other", max_bytes=MIB).records) == 1
         assert SANITIZED or memory_bytes(broker) - before < 300 * MIB
-        # Whoever reads on gets all of it.
+        # Whoever reads on gets every response.
         seen = set()
         for _ in range(32):
             request_id, opcode, payload = deaf[0].read_frame()
-            assert opcode == ERROR or len(payload) > 8 * MIB
+            assert opcode != ERROR and len(payload) > MIB  # A response shrinks to one record.
             seen.add(request_id)
         assert seen == set(range(32))
         for other in deaf:

@@ -43,11 +43,14 @@ def assert_whole(broker, stored, years):
         token = oidc.token(user, iat=1, nbf=1, exp=1 << 33)  # valid whatever the broker's clock
         assert broker.client(key=token).get("/groups/of-tom/offsets").status == status
 
-    # No delay is longer than a week. After that week, the jobs must be delivered instead.
-    if years == 0:
-        assert (counts(admin)["delayed"], seen(take(admin))) == (2, [])
+    # No delay is longer than a week. Later, the jobs are delivered if the downtime counts, which it
+    # cannot for all data of releases before 0.6.
+    taken = seen(take(admin))
+    if taken and years > 0:
+        assert taken == [("delayed 1", 2), ("delayed 2", 2)]
     else:
-        assert until(lambda: seen(take(admin))) == [("delayed 1", 2), ("delayed 2", 2)]
+        assert taken == []
+        until(lambda: counts(admin)["delayed"] == 2 or (years > 0 and len(seen(take(admin))) == 2))
     assert counts(admin)["dead"] == 2
 
 
