@@ -4,6 +4,7 @@ import shutil
 
 import pytest
 
+from harness.broker import is_sanitized
 from harness.kafka_errors import Errors
 from harness.link import Link
 from harness.small_disks import MIB, write, write_until
@@ -11,6 +12,7 @@ from harness.waiting import attempts, until
 from overload.site import batch_of
 
 pytestmark = pytest.mark.slow
+needs_speed = pytest.mark.skipif(is_sanitized(), reason="the burst must be faster than the links")
 
 
 @pytest.fixture
@@ -64,6 +66,7 @@ def results(*clients):
             for part in kafka.receive()["Responses"][0]["PartitionResponses"]}
 
 
+@needs_speed
 def test_a_leader_proposes_at_most_a_quarter_of_its_reserve(add_distant):
     for _ in range(3):
         cluster = add_distant("--memory", "8GiB")
@@ -86,6 +89,7 @@ def test_a_leader_proposes_at_most_a_quarter_of_its_reserve(add_distant):
 
 
 @pytest.mark.root
+@needs_speed
 def test_followers_store_no_more_of_a_burst_than_they_have_claimed(make_disk, add_distant):
     disks = [make_disk(300) for _ in range(3)]
     for disk in disks:
