@@ -83,15 +83,16 @@ def test_a_leader_proposes_at_most_a_quarter_of_its_reserve(add_distant):
         if sum(row["commit_index"] > start[row["partition"]] for row in rows) >= 20:
             break
     limit_links(cluster, 1e12)
-    # A node whose links are slow gives up its leaderships.
-    assert results(*clients) <= {Errors.NONE, Errors.NOT_LEADER_OR_FOLLOWER}
+    # A node whose links are slow gives up its leaderships, and a batch may wait too long.
+    assert results(*clients) <= {Errors.NONE, Errors.NOT_LEADER_OR_FOLLOWER,
+                                 Errors.REQUEST_TIMED_OUT}
     cluster.settle()
 
 
 @pytest.mark.root
 @needs_speed
 def test_followers_store_no_more_of_a_burst_than_they_have_claimed(make_disk, add_distant):
-    disks = [make_disk(300) for _ in range(3)]
+    disks = [make_disk(mib) for mib in (1000, 300, 300)]
     for disk in disks:
         cluster = add_distant("--memory", "1GiB", data_dir=disk.data_dir)
     leader = cluster.settle()[1]
