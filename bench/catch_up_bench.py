@@ -19,11 +19,11 @@ from statistics import median
 from typing import Any
 
 from lib import Run
+from lib.link import Link, in_background
 
 # isort: split
 from harness.cluster import Cluster
 from harness.kafka_admin import metric
-from harness.link import Link, in_background
 from harness.waiting import until
 
 MB = 10**6

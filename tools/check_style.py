@@ -31,8 +31,6 @@ FORBIDDEN_WORDS = [
     (re.compile(r"\bissue" r"s? #?\d+\b", re.IGNORECASE), "the tree stands alone"),
     (re.compile("[ \t]$", re.MULTILINE), "white space at the end of a line"),
 ]
-# One polls for conditions, and the other delays the bytes of a link.
-MAY_SLEEP = ("tests/harness/waiting.py", "tests/harness/link.py")
 SLEEP = re.compile(r"\b(?:u|nano|clock_nano|uv_|thrd_)?sleep\s*\(|Event\(\)\.wait\(\d")
 HOST = re.compile(r"\b[a-z][a-z0-9+.-]*://|\b[\w-]+\.(?:org|com|net|io|dev|cloud)\b")
 FUNCTION = re.compile(r"^(?:[\w*]|\[\[).*?\b(\w+)\((?:[^;{}]|\n)*?\)[^;{}=]*\{", re.MULTILINE)
@@ -148,7 +146,7 @@ def check_file(path, text, sizes):
             found.append((number, f"{len(line)} columns, more than {COLUMNS_MAX}"))
         if suffix in (".c", ".h", ".cc", ".inc", ".py") and "\t" in line:
             found.append((number, "a tab"))
-        if test and SLEEP.search(line) and path not in MAY_SLEEP:
+        if test and SLEEP.search(line) and path != "tests/harness/waiting.py":
             found.append((number, "a test sleeps; wait for an event or use virtual time"))
         if "install-packages" in name and HOST.search(line):
             found.append((number, "a package script names no host"))

@@ -1,15 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """A burst of writes never takes the room that a node needs to follow others or to free space."""
+import runpy
 import shutil
 
 import pytest
 
-from harness.broker import is_sanitized
+from harness.broker import ROOT, is_sanitized
 from harness.kafka_errors import Errors
-from harness.link import Link
 from harness.small_disks import MIB, write, write_until
 from harness.waiting import attempts, until
 from overload.site import batch_of
+
+Link = runpy.run_path(str(ROOT / "bench" / "lib" / "link.py"))["Link"]  # It limits the bandwidth.
 
 pytestmark = pytest.mark.slow
 needs_speed = pytest.mark.skipif(is_sanitized(), reason="the burst must be faster than the links")
