@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Logging threads fill one buffer under a short lock while the writer thread drains the other; then
- * the buffers are swapped. After one line is dropped, all later lines are dropped until the swap,
- * which keeps the lines in order and the gap in one place. The state is global, like stderr. */
+ * the buffers are swapped. After one line is dropped, only warnings and errors are accepted until
+ * the swap, which keeps the gap in one place. The state is global, like stderr. */
 #include "esker/log_output.h"
 
 #include "base/assert.h"
@@ -15,7 +15,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#define BUFFER_BYTES (512 << 10) /* Per buffer; untouched pages cost no memory. */
+#define BUFFER_BYTES (576 << 10) /* Per buffer; untouched pages cost no memory. */
+#define WARNING_BYTES (64 << 10) /* The part of a buffer that only warnings and errors may use. */
 
 struct buffer {
     size_t size;
@@ -65,7 +66,8 @@ static bool write_whole(const char *line, size_t size) {
     return true;
 }
 
-static void write_notice(void *context, const char *line, size_t size) {
+static void write_notice(void *context, enum esk_log_level level, const char *line, size_t size) {
+    (void)level;
     (void)context;
     if (write_whole(line, size)) {
         unreported_drops = 0;
@@ -129,24 +131,27 @@ static void *write_lines(void *context) {
     return NULL;
 }
 
-void esk_log_output_write(const char *line, size_t size) {
+static void write_line(void *context, enum esk_log_level level, const char *line, size_t size) {
+    (void)context;
     pthread_mutex_lock(&output.mutex);
     struct buffer *buffer = output.filling;
-    if (buffer->dropped > 0 || size > BUFFER_BYTES - buffer->size) {
-        buffer->dropped++;
-        esk_counter_add(&esk_log_dropped_lines, 1);
-    } else {
+    bool fits = level <= ESK_LOG_WARN
+                    ? buffer->size + size <= BUFFER_BYTES
+                    : buffer->dropped == 0 && buffer->size + size <= BUFFER_BYTES - WARNING_BYTES;
+    if (fits) {
         memcpy(buffer->bytes + buffer->size, line, size);
         buffer->size += size;
         output.taken++;
+    } else {
+        buffer->dropped++;
+        esk_counter_add(&esk_log_dropped_lines, 1);
     }
     pthread_mutex_unlock(&output.mutex);
     pthread_cond_signal(&output.filled);
 }
 
-static void write_line(void *context, const char *line, size_t size) {
-    (void)context;
-    esk_log_output_write(line, size);
+void esk_log_output_write(const char *line, size_t size) {
+    write_line(NULL, ESK_LOG_ERROR, line, size);
 }
 
 void esk_log_output_flush(void) {
@@ -167,7 +172,8 @@ static void write_abort_message(const char *line, size_t size) {
     esk_log_output_flush();
 }
 
-static void write_unqueued(void *context, const char *line, size_t size) {
+static void write_unqueued(void *context, enum esk_log_level level, const char *line, size_t size) {
+    (void)level;
     (void)context;
     write_whole(line, size);
 }

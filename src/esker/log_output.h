@@ -2,9 +2,10 @@
 /* Writes the broker's log to stderr, one write per line, with wall-clock timestamps.
  *
  * A dedicated thread does the writing, so a stalled reader (a stuck log driver, a paused pager, a
- * terminal after Ctrl-S) blocks no other thread. Unwritten lines wait in two buffers of 512 KiB.
- * Further lines are dropped and counted, and once output resumes a `log-dropped` event in their
- * place reports the count. Flush before ending the process. */
+ * terminal after Ctrl-S) blocks no other thread. Unwritten lines wait in two buffers of 512 KiB,
+ * with further room for warnings and errors. Other lines are dropped and counted, and once output
+ * resumes a `log-dropped` event in their place reports the count. Flush before ending the process.
+ */
 #ifndef ESK_ESKER_LOG_OUTPUT_H
 #define ESK_ESKER_LOG_OUTPUT_H
 

@@ -176,6 +176,30 @@ static void dropped_lines_are_reported_in_their_place(void **state) {
     free(text);
 }
 
+static int warn_after_a_burst(void) {
+    write_lines(MANY);
+    esk_log_line(&logger, ESK_LOG_WARN, "limit-reached", "a limit is reached", NULL, 0);
+    bool told = write(say, "", 1) == 1;
+    while (told) {
+        pause();
+    }
+    return 1;
+}
+
+static void a_burst_of_other_lines_leaves_room_for_warnings(void **state) {
+    (void)state;
+    struct child child = start(warn_after_a_burst, 0);
+    char line[512];
+    assert_int_equal(read(child.said, line, 1), 1);
+    FILE *log = fdopen(child.log, "r");
+    do {
+        assert_non_null(fgets(line, sizeof(line), log));
+    } while (!strstr(line, " warn limit-reached: "));
+    kill(child.pid, SIGKILL);
+    end_of(&child);
+    fclose(log);
+}
+
 static int write_to_a_full_disk(void) {
     int full = open("/dev/full", O_WRONLY);
     int log = dup(STDERR_FILENO);
@@ -206,6 +230,7 @@ int main(void) {
         cmocka_unit_test(a_failed_assertion_is_the_last_line),
         cmocka_unit_test(a_stalled_reader_delays_only_the_exit),
         cmocka_unit_test(dropped_lines_are_reported_in_their_place),
+        cmocka_unit_test(a_burst_of_other_lines_leaves_room_for_warnings),
         cmocka_unit_test(lines_that_were_refused_count_as_dropped),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

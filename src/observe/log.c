@@ -268,7 +268,7 @@ void esk_log_line(const struct esk_log *log, enum esk_log_level level, const cha
     }
     const struct line line = format_line(log, level, event, text, fields, count, suppressed);
     if (is_written) {
-        log->write(log->context, line.bytes, line.size);
+        log->write(log->context, level, line.bytes, line.size);
     }
     if (is_kept) {
         pthread_mutex_lock(&warnings_mutex);
@@ -287,7 +287,7 @@ void esk_log_set_level(const struct esk_log *log, enum esk_log_level level) {
     const struct esk_field field = esk_field_text("log_level", esk_log_level_names[level]);
     const struct line line = format_line(log, ESK_LOG_INFO, "log-level-set",
                                          "an admin has set the log level", &field, 1, 0);
-    log->write(log->context, line.bytes, line.size);
+    log->write(log->context, ESK_LOG_INFO, line.bytes, line.size);
 }
 
 void esk_log_recent_warnings(struct esk_buffer *lines) {

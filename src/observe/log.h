@@ -26,7 +26,7 @@ struct esk_log {
     bool json;
     int64_t (*wall_ms)(void *context);
     /* Writes a line, which includes its newline. It may be called from any thread. */
-    void (*write)(void *context, const char *line, size_t size);
+    void (*write)(void *context, enum esk_log_level level, const char *line, size_t size);
     void *context;
 };
 

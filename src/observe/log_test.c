@@ -19,7 +19,8 @@ static int64_t clock_ms(void *context) {
     return 1764485040123 + passed_ms;
 }
 
-static void keep(void *context, const char *line, size_t size) {
+static void keep(void *context, enum esk_log_level level, const char *line, size_t size) {
+    (void)level;
     (void)context;
     writes++;
     memcpy(written, line, size);

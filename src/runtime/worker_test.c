@@ -88,7 +88,8 @@ static int64_t no_time(void *context) {
     return 0;
 }
 
-static void keep_line(void *context, const char *line, size_t size) {
+static void keep_line(void *context, enum esk_log_level level, const char *line, size_t size) {
+    (void)level;
     (void)context;
     memcpy(logged, line, size);
     logged[size] = '\0';

@@ -23,6 +23,8 @@ pytestmark = pytest.mark.slow
 HEALTHY_S = float(os.environ.get("ESKER_HEALTHY_SECONDS", "60"))
 PATIENCE_S = 120
 PASSWORD = "the right password"
+ABOUT_APPLICATIONS = ("client_", "group_overtaken", "group_near_retention", "group_rebalancing",
+                      "queue_", "partition_hot", "kafka_address_")
 
 
 @contextlib.contextmanager
@@ -44,11 +46,11 @@ def repeating(step):
         thread.join()
 
 
-def client_warnings(client):
+def client_warnings(client, reasons=("client_",)):
     """Asks as esk status does by default."""
     problems = client.get("/status?stuck_after_ms=300000").json["health"].get("problems", [])
     return [f"{each['cause']} {each['remedy']}" for each in problems
-            if each["reason"].startswith("client_")]
+            if each["reason"].startswith(reasons)]
 
 
 class Stage:
@@ -293,7 +295,7 @@ def test_healthy_traffic_and_rolling_restarts_raise_no_warning(make_cluster):
             assert broker.esk("cluster", "may-stop", "--wait").returncode == 0
             assert broker.restart().esk("cluster", "ready", "--wait").returncode == 0
             traffic.advance()
-            assert not client_warnings(broker.client())
+            assert not client_warnings(broker.client(), ABOUT_APPLICATIONS)
             # Even one error that is not transient would raise a warning if it were repeated.
             for account in broker.client().get("/admin/clients?details=1").json["clients"]:
                 assert account["refusals"] == 0, account

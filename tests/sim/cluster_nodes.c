@@ -33,7 +33,8 @@ static void record_failure(void *context, const struct esk_error *error) {
 
 /* Watches a node's log. A reported data loss is a bug unless the scenario damaged the node's disk,
  * even if the broker would recover from it. */
-static void read_log_line(void *world, const char *line, size_t size) {
+static void read_log_line(void *world, enum esk_log_level level, const char *line, size_t size) {
+    (void)level;
     static const char *const events[] = {"replica-lost", "replica-damaged", "replica-contradicted",
                                          "journal-lost", "older-copy"};
     const struct sim_host *host = ESK_CONTAINER(world, struct sim_host, world);

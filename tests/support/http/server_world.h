@@ -41,7 +41,9 @@ static inline int64_t log_wall_ms(void *context) {
     (void)context;
     return 0;
 }
-static inline void log_write(void *context, const char *line, size_t size) {
+static inline void log_write(void *context, enum esk_log_level level, const char *line,
+                             size_t size) {
+    (void)level;
     (void)context;
     pthread_mutex_lock(&fake.mutex); /* Several loops log concurrently. */
     (void)snprintf(logged, sizeof logged, "%.*s", (int)size, line);

@@ -64,7 +64,8 @@ static int64_t log_wall_ms(void *context) {
     return 0;
 }
 
-static void log_write(void *context, const char *line, size_t size) {
+static void log_write(void *context, enum esk_log_level level, const char *line, size_t size) {
+    (void)level;
     (void)context;
     assert_true(line[size - 1] == '\n');
 }
