@@ -34,12 +34,11 @@ static void record_failure(void *context, const struct esk_error *error) {
 /* Watches a node's log. A reported data loss is a bug unless the scenario damaged the node's disk,
  * even if the broker would recover from it. */
 static void read_log_line(void *world, enum esk_log_level level, const char *line, size_t size) {
-    (void)level;
     static const char *const events[] = {"replica-lost", "replica-damaged", "replica-contradicted",
                                          "journal-lost", "older-copy"};
     const struct sim_host *host = ESK_CONTAINER(world, struct sim_host, world);
     struct cluster *cluster = ESK_CONTAINER(host->all, struct cluster, network);
-    sim_log_of(world).write(world, line, size);
+    sim_log_of(world).write(world, level, line, size);
     if (memmem(line, size, "journal-lost", strlen("journal-lost")) != NULL) {
         cluster->nodes[host - cluster->network.hosts].must_notice_loss = false;
     }
