@@ -43,7 +43,7 @@ static bool is_at_rest(const struct esk_partition *partition) {
 void eski_trimmed_records_seal(struct esk_partition *partition) {
     if (partition->machine != NULL || eski_active_segment(partition)->bytes == 0 ||
         eski_manifest_of(partition) != NULL || !is_at_rest(partition) ||
-        !esk_log_shard_has_level(partition->shard, ESK_LEVEL_REPAIR)) {
+        !esk_log_shard_has_level(partition->shard, ESK_LEVEL_FOLLOWER_TRIMS)) {
         return;
     }
     struct state_write *write = esk_alloc(sizeof *write);
