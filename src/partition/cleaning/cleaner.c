@@ -43,13 +43,8 @@ static void stop(struct esk_log_shard *shard) {
     eski_compaction_stop(shard);
 }
 
-static bool runs(const struct esk_log_shard *shard) {
-    return eski_retention_runs(shard) || shard->cleaning->compaction.running != NULL;
-}
-
 const struct eski_cleaner eski_cleaner = {
     .log_start_applied = eski_log_start_applied,
     .on_checkpoint = on_checkpoint,
     .stop = stop,
-    .runs = runs,
 };

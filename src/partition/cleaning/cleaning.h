@@ -37,7 +37,7 @@ void eski_cleaning_destroy(struct eski_cleaning *cleaning, struct esk_platform *
 void eski_retention_on_checkpoint(struct esk_partition *partition);
 /* Returns true if a compaction job is using a removed partition's files. The removal is then
  * queued, and continues after the job. */
-bool eski_compaction_defers(struct esk_log_shard *shard, struct esk_partition_removal *removal);
+bool eski_compaction_defers(struct esk_log_shard *shard, struct esk_mail *removal);
 /* Updates the partition's part of the shard's compaction backlog. Also called when the partition is
  * removed. */
 void eski_compaction_count_backlog(struct esk_partition *partition);

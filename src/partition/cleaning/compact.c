@@ -30,18 +30,18 @@ void eski_compact_post_removals(struct eski_compaction *compaction) {
     while (compaction->removals != NULL) {
         struct esk_mail *mail = compaction->removals;
         compaction->removals = mail->next;
-        esk_post(compaction->pass.shard->writer, mail);
+        esk_post(&compaction->pass.shard->loop->executor, mail);
     }
 }
 
-bool eski_compaction_defers(struct esk_log_shard *shard, struct esk_partition_removal *removal) {
+bool eski_compaction_defers(struct esk_log_shard *shard, struct esk_mail *removal) {
     struct eski_compaction *compaction = running(shard);
     if (compaction == NULL || !compaction->working || !eski_is_removed(compaction->partition)) {
         return false;
     }
     atomic_store_explicit(&compaction->progress.stop, true, memory_order_relaxed);
-    removal->mail.next = compaction->removals;
-    compaction->removals = &removal->mail;
+    removal->next = compaction->removals;
+    compaction->removals = removal;
     return true;
 }
 

@@ -121,18 +121,16 @@ static enum esk_err run_step(struct eski_compaction *compaction) {
     return ESK_OK;
 }
 
-static void done_run(struct esk_mail *mail) {
-    struct eski_compaction *compaction = ESK_CONTAINER(mail, struct eski_compaction, pass.mail);
+static void step_done(struct eski_job *job) {
+    struct eski_compaction *compaction = ESK_CONTAINER(job, struct eski_compaction, job);
     compaction->working = false;
     eski_compact_done(compaction);
 }
 
-static void work_run(struct esk_mail *mail) {
-    struct eski_compaction *compaction = ESK_CONTAINER(mail, struct eski_compaction, pass.mail);
+static void work(struct eski_job *job) {
+    struct eski_compaction *compaction = ESK_CONTAINER(job, struct eski_compaction, job);
     remove_files(compaction);
     compaction->err = run_step(compaction);
-    mail->run = done_run;
-    esk_post(&compaction->pass.shard->loop->executor, mail);
 }
 
 void eski_compact_work(struct eski_compaction *compaction, enum eski_compact_step step) {
@@ -142,6 +140,6 @@ void eski_compact_work(struct eski_compaction *compaction, enum eski_compact_ste
     }
     compaction->step = step;
     compaction->working = true;
-    compaction->pass.mail.run = work_run;
-    esk_post(shard->cleaning->compactor, &compaction->pass.mail);
+    compaction->job = eski_partition_job(compaction->partition);
+    eski_job_start(&compaction->job, shard->cleaning->compactor, work, step_done);
 }

@@ -59,6 +59,7 @@ struct eski_compaction {
     uint64_t freed_at_skip; /* The value of bytes_freed when the first input was skipped. */
 
     /* The state of the current job. */
+    struct eski_job job;
     bool working;
     enum eski_compact_step step;
     bool mapped; /* `map` and `filter` are initialized. */

@@ -11,8 +11,7 @@
 #include <stdlib.h>
 
 struct retry {
-    struct esk_mail mail;
-    struct esk_log_shard *shard;
+    struct eski_job job;
     uint64_t group_id;
     uint64_t end_offset; /* The files from this base offset on stay. */
     struct esk_error error;
@@ -24,9 +23,9 @@ static struct esk_leftovers *leftovers_of(const struct esk_log_shard *shard) {
     return esk_pool_leftovers(shard->options.storage->pool);
 }
 
-static void retry_returned(struct esk_mail *mail) {
-    struct retry *retry = ESK_CONTAINER(mail, struct retry, mail);
-    struct esk_log_shard *shard = retry->shard;
+static void retry_returned(struct eski_job *job) {
+    struct retry *retry = ESK_CONTAINER(job, struct retry, job);
+    struct esk_log_shard *shard = job->shard;
     if (retry->error.code == ESK_ERR_IO) { /* A sync has failed. */
         eski_shard_fail(shard, &retry->error);
     } else if (retry->error.code != ESK_OK) {
@@ -35,27 +34,16 @@ static void retry_returned(struct esk_mail *mail) {
                 esk_field_text("detail", retry->error.text));
     }
     free(retry);
-    shard->removing--;
-    eski_shard_step_stop(shard);
 }
 
-static void start_retry(struct retry *retry, struct esk_log_shard *shard,
-                        void (*run)(struct esk_mail *mail)) {
-    retry->shard = shard;
-    retry->mail.run = run;
-    shard->removing++;
-    esk_post(shard->writer, &retry->mail);
+static void start_retry(struct retry *retry, struct esk_log_shard *shard, eski_job_step *work) {
+    retry->job = eski_shard_job(shard);
+    eski_job_start(&retry->job, shard->writer, work, retry_returned);
 }
 
-static void end_retry(struct retry *retry) {
-    retry->mail.run = retry_returned;
-    esk_post(&retry->shard->loop->executor, &retry->mail);
-}
-
-static void remove_from_pool(struct esk_mail *mail) {
-    struct retry *retry = ESK_CONTAINER(mail, struct retry, mail);
-    (void)esk_leftovers_remove(leftovers_of(retry->shard), &retry->error);
-    end_retry(retry);
+static void remove_from_pool(struct eski_job *job) {
+    struct retry *retry = ESK_CONTAINER(job, struct retry, job);
+    (void)esk_leftovers_remove(leftovers_of(job->shard), &retry->error);
 }
 
 void eski_leftovers_retry_pool(struct esk_log_shard *shard) {
@@ -72,7 +60,7 @@ static int compare_base_offsets(const void *a, const void *b) {
 static enum esk_err remove_if_obsolete(const struct retry *retry,
                                        const struct esk_segment_file *file,
                                        struct esk_error *error) {
-    const struct esk_storage *storage = retry->shard->options.storage;
+    const struct esk_storage *storage = retry->job.shard->options.storage;
     const struct esk_segment_file *current =
         bsearch(file, retry->segments, retry->segment_count, sizeof(*file), compare_base_offsets);
     if (current == NULL) {
@@ -85,9 +73,9 @@ static enum esk_err remove_if_obsolete(const struct retry *retry,
                : ESK_OK;
 }
 
-static void remove_segments(struct esk_mail *mail) {
-    struct retry *retry = ESK_CONTAINER(mail, struct retry, mail);
-    struct esk_log_shard *shard = retry->shard;
+static void remove_segments(struct eski_job *job) {
+    struct retry *retry = ESK_CONTAINER(job, struct retry, job);
+    struct esk_log_shard *shard = job->shard;
     struct esk_segment_file *files = NULL;
     size_t count = 0;
     if (esk_segment_list(shard->options.storage, retry->group_id, &files, &count, NULL) != ESK_OK) {
@@ -102,7 +90,6 @@ static void remove_segments(struct esk_mail *mail) {
         }
     }
     free(files);
-    end_retry(retry);
 }
 
 void eski_leftovers_retry_partition(struct esk_partition *partition) {

@@ -8,8 +8,8 @@
  * segment. */
 #define PARTITIONS_PER_ITERATION 256
 
-static void walk(struct esk_mail *mail) {
-    struct eski_pass *pass = ESK_CONTAINER(mail, struct eski_pass, mail);
+static void walk(struct eski_job *job) {
+    struct eski_pass *pass = ESK_CONTAINER(job, struct eski_pass, job);
     struct esk_log_shard *shard = pass->shard;
     size_t end = pass->next + PARTITIONS_PER_ITERATION;
     while (pass->next < pass->count && pass->next < end && !eski_cleaning_is_stopping(shard)) {
@@ -19,15 +19,21 @@ static void walk(struct esk_mail *mail) {
         }
     }
     if (pass->next < pass->count && !eski_cleaning_is_stopping(shard)) {
-        esk_post(&shard->loop->executor, mail);
+        eski_job_defer(job, walk);
     } else {
         pass->passes->kind->walked(pass);
     }
 }
 
 void eski_pass_walk_on(struct eski_pass *pass) {
-    pass->mail.run = walk;
-    esk_post(&pass->shard->loop->executor, &pass->mail);
+    eski_job_defer(&pass->job, walk);
+}
+
+void eski_pass_leave_gate(struct eski_pass *pass) {
+    if (!pass->has_left_gate) {
+        pass->has_left_gate = true;
+        eski_gate_leave(pass->shard);
+    }
 }
 
 static void start_pass(struct eski_passes *passes, struct esk_log_shard *shard) {
@@ -37,6 +43,8 @@ static void start_pass(struct eski_passes *passes, struct esk_log_shard *shard) 
     struct esk_link *link;
     pass->passes = passes;
     pass->shard = shard;
+    pass->job = eski_shard_job(shard);
+    eski_gate_enter(shard);
     pass->group_ids = esk_alloc((shard->partitions.count + 1) * sizeof(uint64_t));
     while (esk_u64_map_next(&shard->partitions, &position, &pass->group_ids[pass->count],
                             &partition)) {
@@ -78,10 +86,10 @@ void eski_pass_finish(struct eski_pass *pass) {
         esk_list_remove(link);
         passes->kind->answer(pass, link);
     }
-    free(pass->group_ids);
-    free(pass);
     if (!esk_list_empty(&passes->waiting) && passes->running == NULL) {
         start_pass(passes, shard);
     }
-    eski_shard_step_stop(shard);
+    eski_pass_leave_gate(pass);
+    free(pass->group_ids);
+    free(pass);
 }

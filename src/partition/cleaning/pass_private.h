@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The framework that retention and compaction share for a pass over a shard's partitions. A request
- * that arrives during a pass is served by the next pass. */
+ * that arrives during a pass is served by the next pass. A pass is inside the gate (log/job.h). */
 #ifndef ESK_PARTITION_CLEANING_PASS_PRIVATE_H
 #define ESK_PARTITION_CLEANING_PASS_PRIVATE_H
 
@@ -11,7 +11,8 @@ struct eski_pass {
     struct eski_passes *passes;
     struct esk_log_shard *shard;
     /* Drives the iteration. While a visit is suspended, the pass's kind may use it. */
-    struct esk_mail mail;
+    struct eski_job job;
+    bool has_left_gate;
     struct esk_timer timer; /* For use by the pass's kind; stopped when the pass ends. */
     bool everything; /* A request wants all possible work done, not only the work that pays off. */
     uint64_t *group_ids; /* The Raft group ids of the shard's partitions when the pass began. */
@@ -36,6 +37,8 @@ struct eski_pass_kind {
 void eski_pass_request(struct eski_passes *passes, struct esk_log_shard *shard,
                        struct esk_link *asked);
 void eski_pass_walk_on(struct eski_pass *pass);
+/* Lets a stop continue without a pass that may never finish. May be called repeatedly. */
+void eski_pass_leave_gate(struct eski_pass *pass);
 /* Completes the pass's requests, frees the pass, and starts the next one if a request is
  * waiting. */
 void eski_pass_finish(struct eski_pass *pass);
@@ -49,7 +52,6 @@ static inline bool eski_cleaning_is_stopping(const struct esk_log_shard *shard) 
 extern const struct eski_pass_kind eski_retention_kind;
 extern const struct eski_pass_kind eski_compaction_kind;
 void eski_log_start_applied(struct esk_partition *partition);
-bool eski_retention_runs(const struct esk_log_shard *shard);
 void eski_retention_stop(struct esk_log_shard *shard);
 /* Makes the running pass end soon, without waiting for it. */
 void eski_compaction_stop(struct esk_log_shard *shard);

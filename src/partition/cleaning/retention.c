@@ -51,9 +51,7 @@ struct dropped {
 
 /* A job for the writer thread that deletes the files of dropped segments. */
 struct removal {
-    struct esk_mail mail;
-    struct esk_partition *partition;
-    struct esk_log_shard *shard;
+    struct eski_job job;
     struct dropped *files;
     size_t count;
     bool counted; /* The running pass waits for this job. */
@@ -71,13 +69,6 @@ static struct eski_retention *running(const struct esk_log_shard *shard) {
     return (struct eski_retention *)shard->cleaning->retention.running;
 }
 
-bool eski_retention_runs(const struct esk_log_shard *shard) {
-    /* After a shard failure, submits never complete, so only an unfinished iteration counts as
-     * running. */
-    const struct eski_retention *retention = running(shard);
-    return retention != NULL && !(shard->failed && retention->walked);
-}
-
 static void end_wait(struct eski_retention *retention) {
     ESK_ASSERT(retention->waiting > 0);
     retention->waiting--;
@@ -89,12 +80,14 @@ static void finish_if_done(struct eski_retention *retention) {
         eski_ballast_shrink_if_idle(shard);
         esk_counter_add(&shard->metrics.cleanup_passes, 1);
         eski_pass_finish(&retention->pass);
+    } else if (retention->walked && shard->failed) {
+        eski_pass_leave_gate(&retention->pass); /* Its submits never complete. */
     }
 }
 
-static void removed(struct esk_mail *mail) {
-    struct removal *removal = ESK_CONTAINER(mail, struct removal, mail);
-    struct esk_log_shard *shard = removal->shard;
+static void removed(struct eski_job *job) {
+    struct removal *removal = ESK_CONTAINER(job, struct removal, job);
+    struct esk_log_shard *shard = job->shard;
     ESK_REACHED(RETENTION);
     /* This may be a failed sync, which can have lost other writes too. */
     if (removal->err == ESK_ERR_IO) {
@@ -105,30 +98,24 @@ static void removed(struct esk_mail *mail) {
                 "permissions",
                 esk_field_text("detail", removal->error.text));
     }
-    eski_partition_release(removal->partition);
     bool counted = removal->counted;
     free(removal->files);
     free(removal);
-    ESK_ASSERT(shard->removing > 0);
-    shard->removing--;
     if (counted) {
         end_wait(running(shard));
         finish_if_done(running(shard));
     }
-    eski_shard_step_stop(shard);
 }
 
-static void remove_files(struct esk_mail *mail) {
-    struct removal *removal = ESK_CONTAINER(mail, struct removal, mail);
+static void remove_files(struct eski_job *job) {
+    struct removal *removal = ESK_CONTAINER(job, struct removal, job);
     for (size_t i = 0;
-         i < removal->count && removal->err == ESK_OK && !atomic_load(&removal->shard->files_stay);
+         i < removal->count && removal->err == ESK_OK && !atomic_load(&job->shard->files_stay);
          i++) {
-        removal->err = esk_segment_remove(
-            removal->shard->options.storage, removal->partition->group_id,
-            removal->files[i].base_offset, removal->files[i].revision, &removal->error);
+        removal->err = esk_segment_remove(job->shard->options.storage, job->partition->group_id,
+                                          removal->files[i].base_offset, removal->files[i].revision,
+                                          &removal->error);
     }
-    mail->run = removed;
-    esk_post(&removal->shard->loop->executor, mail);
 }
 
 bool eski_segment_is_checkpointed(const struct esk_partition *partition,
@@ -203,8 +190,7 @@ void eski_log_start_applied(struct esk_partition *partition) {
         return;
     }
     struct removal *removal = esk_alloc_zeroed(1, sizeof(*removal));
-    removal->partition = partition;
-    removal->shard = shard;
+    removal->job = eski_partition_job(partition);
     removal->files = esk_alloc(count * sizeof(struct dropped));
     removal->count = count;
     uint64_t bytes = 0;
@@ -221,7 +207,6 @@ void eski_log_start_applied(struct esk_partition *partition) {
     eski_segments_drop(partition, count);
     eski_claims_update(partition);
     esk_counter_add(&shard->metrics.cleanup_bytes, bytes);
-    shard->removing++;
     struct eski_retention *retention = running(shard);
     if (retention != NULL) {
         removal->counted = true;
@@ -229,9 +214,7 @@ void eski_log_start_applied(struct esk_partition *partition) {
         retention->segments_deleted += count;
         retention->bytes_freed += bytes;
     }
-    eski_partition_retain(partition);
-    removal->mail.run = remove_files;
-    esk_post(shard->writer, &removal->mail);
+    eski_job_start(&removal->job, shard->writer, remove_files, removed);
 }
 
 static bool is_old(const struct esk_partition *partition, const struct eski_segment *segment,

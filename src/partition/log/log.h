@@ -183,8 +183,6 @@ void eski_segment_writer_resume_removals(const struct esk_partition *partition);
 enum esk_err eski_segment_writer_delay(struct esk_log_shard *shard);
 /* Requests a flush and a checkpoint of the partition's applied entries, on behalf of cleaning. */
 void eski_segment_writer_request_checkpoint(struct esk_partition *partition);
-/* Returns whether nothing is left to flush or checkpoint. */
-bool eski_segment_writer_is_idle(const struct esk_log_shard *shard);
 /* Stores the partition's state again if its clock mark is outdated, for use by the next start. */
 void eski_segment_writer_mark_clock(struct esk_partition *partition);
 /* Sets a follower's clock to the leader's time and stores a mark, if the two differ by more than
@@ -208,7 +206,8 @@ static inline void eski_shard_fail(struct esk_log_shard *shard, const struct esk
 static inline void eski_shard_advance(struct esk_log_shard *shard) {
     shard->supervisor->advance(shard);
 }
-/* Closes the journal when a stop has nothing left to wait for. */
+/* Closes the journal when a stop has nothing left to wait for. The gate (job.h) calls this, so only
+ * the journal's events and the mails of other shards need to. */
 static inline void eski_shard_step_stop(struct esk_log_shard *shard) {
     shard->supervisor->step_stop(shard);
 }

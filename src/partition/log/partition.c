@@ -178,15 +178,20 @@ void eski_partition_retain(struct esk_partition *partition) {
     partition->references++;
 }
 
-/* Frees a removed partition, over several loop iterations if it has many producers. */
+static void free_job(struct eski_job *job) {
+    free(job);
+}
+
+/* Frees a removed partition, over several loop iterations if it has many producers. The release of
+ * the job's reference calls this function again. */
 static void reap(struct esk_partition *partition) {
     if (eski_producers_reap(&partition->producers, REAPED_PER_ITERATION)) {
         eski_partition_destroy(partition);
         return;
     }
-    eski_partition_retain(partition);
-    partition->shard->removing++;
-    esk_post(&partition->shard->loop->executor, &partition->reap_mail);
+    struct eski_job *job = esk_alloc(sizeof(*job));
+    *job = eski_partition_job(partition);
+    eski_job_defer(job, free_job);
 }
 
 void eski_partition_release(struct esk_partition *partition) {

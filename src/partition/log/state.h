@@ -7,6 +7,7 @@
 #include "base/map.h"
 #include "partition/log/downtime.h"
 #include "partition/log/flush/segment_writer.h"
+#include "partition/log/job.h"
 #include "partition/log/raft/pending_entry.h"
 #include "partition/log/raft/replica.h"
 #include "partition/log/read/batch_cache.h"
@@ -132,8 +133,6 @@ struct esk_partition {
     struct eski_producers producers;
     struct esk_link awaits; /* Duplicates and refusals that wait for records in flight. */
     size_t queued;          /* The number of produces that wait for a producer lock. */
-    /* Continues freeing a removed partition. The removal sets its `run`. */
-    struct esk_mail reap_mail;
 
     struct eski_cleaned_state cleaned;
     /* A repair owns the files, so no compaction, deletion or concurrent flush may begin. */
@@ -175,7 +174,6 @@ struct eski_cleaner {
     void (*on_checkpoint)(struct esk_partition *partition);
     /* Makes cleaning stop waiting and finish soon. */
     void (*stop)(struct esk_log_shard *shard);
-    bool (*runs)(const struct esk_log_shard *shard);
 };
 
 /* The callbacks through which the parts of the log (admission, submit, segment writer, ballast,
@@ -234,8 +232,8 @@ struct esk_log_shard {
     bool closing;            /* The journal is being closed. */
     void (*done)(void *context); /* The callback of the start or the stop. */
     void *done_context;
-    size_t starting; /* The number of Raft groups that the shard's start still waits for. */
-    size_t removing; /* The unfinished removals and other file jobs that a stop waits for. */
+    size_t starting;   /* The number of Raft groups that the shard's start still waits for. */
+    size_t gate_count; /* The operations inside the gate (job.h), which a stop waits for. */
     struct esk_mail mail;
 };
 

@@ -19,30 +19,22 @@
  * therefore the same in a partition of any size. */
 #define LACKING_SHARE 32
 
-struct job {
-    struct esk_mail mail;
-    struct esk_partition *partition;
+struct save {
+    struct eski_job job;
     struct esk_summaries summaries;
 };
 
-static void on_stored(struct esk_mail *mail) {
-    struct job *job = ESK_CONTAINER(mail, struct job, mail);
-    struct esk_log_shard *shard = job->partition->shard;
-    eski_partition_release(job->partition);
-    free(job->summaries.items);
-    free(job);
-    shard->removing--;
-    eski_shard_step_stop(shard);
+static void on_stored(struct eski_job *job) {
+    struct save *save = ESK_CONTAINER(job, struct save, job);
+    free(save->summaries.items);
+    free(save);
 }
 
-static void store(struct esk_mail *mail) {
-    struct job *job = ESK_CONTAINER(mail, struct job, mail);
-    struct esk_log_shard *shard = job->partition->shard;
-    if (!atomic_load(&shard->files_stay)) {
-        esk_summaries_store(shard->options.storage, job->partition->group_id, &job->summaries);
+static void store(struct eski_job *job) {
+    if (!atomic_load(&job->shard->files_stay)) {
+        esk_summaries_store(job->shard->options.storage, job->partition->group_id,
+                            &ESK_CONTAINER(job, struct save, job)->summaries);
     }
-    mail->run = on_stored;
-    esk_post(&shard->loop->executor, mail);
 }
 
 void eski_summaries_update(struct esk_partition *partition) {
@@ -61,15 +53,12 @@ void eski_summaries_update(struct esk_partition *partition) {
     if (count < SEGMENTS_MIN || lacking * LACKING_SHARE < count) {
         return;
     }
-    struct job *job = esk_alloc(sizeof(*job));
-    *job = (struct job){.mail.run = store,
-                        .partition = partition,
-                        .summaries = {esk_alloc(count * sizeof(*job->summaries.items)), count}};
+    struct save *save = esk_alloc(sizeof(*save));
+    *save = (struct save){.job = eski_partition_job(partition),
+                          .summaries = {esk_alloc(count * sizeof(*save->summaries.items)), count}};
     for (size_t i = 0; i < count; i++) {
-        job->summaries.items[i] = eski_segment_summary(partition->segments[i]);
+        save->summaries.items[i] = eski_segment_summary(partition->segments[i]);
         partition->segments[i]->is_summarized = true;
     }
-    eski_partition_retain(partition);
-    shard->removing++;
-    esk_post(shard->writer, &job->mail);
+    eski_job_start(&save->job, shard->writer, store, on_stored);
 }

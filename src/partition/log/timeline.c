@@ -151,9 +151,8 @@ void eski_timeline_apply(struct esk_partition *partition, const struct eski_entr
 
 /* --- Loading and saving the file --- */
 
-struct job {
-    struct esk_mail mail;
-    struct esk_partition *partition;
+struct save {
+    struct eski_job job;
     struct esk_buffer bytes;
 };
 
@@ -164,25 +163,17 @@ void eski_timeline_load(struct esk_partition *partition) {
     }
 }
 
-static void on_stored(struct esk_mail *mail) {
-    struct job *job = ESK_CONTAINER(mail, struct job, mail);
-    struct esk_log_shard *shard = job->partition->shard;
-    eski_partition_release(job->partition);
-    esk_buffer_fini(&job->bytes);
-    free(job);
-    shard->removing--;
-    eski_shard_step_stop(shard);
+static void on_stored(struct eski_job *job) {
+    struct save *save = ESK_CONTAINER(job, struct save, job);
+    esk_buffer_fini(&save->bytes);
+    free(save);
 }
 
-static void store(struct esk_mail *mail) {
-    struct job *job = ESK_CONTAINER(mail, struct job, mail);
-    struct esk_log_shard *shard = job->partition->shard;
-    if (!atomic_load(&shard->files_stay)) {
-        esk_timeline_file_store(shard->options.storage, job->partition->group_id,
-                                esk_buffer_slice(&job->bytes));
+static void store(struct eski_job *job) {
+    if (!atomic_load(&job->shard->files_stay)) {
+        esk_timeline_file_store(job->shard->options.storage, job->partition->group_id,
+                                esk_buffer_slice(&ESK_CONTAINER(job, struct save, job)->bytes));
     }
-    mail->run = on_stored;
-    esk_post(&shard->loop->executor, mail);
 }
 
 void eski_timeline_save(struct esk_partition *partition) {
@@ -193,11 +184,9 @@ void eski_timeline_save(struct esk_partition *partition) {
         !esk_log_shard_has_level(shard, ESK_LEVEL_LAG_AGES) || !esk_log_shard_has_space(shard)) {
         return;
     }
-    struct job *job = esk_alloc(sizeof(*job));
-    *job = (struct job){.mail.run = store, .partition = partition};
-    esk_timeline_encode(&partition->times.timeline, partition->group_id, &job->bytes);
+    struct save *save = esk_alloc(sizeof(*save));
+    *save = (struct save){.job = eski_partition_job(partition)};
+    esk_timeline_encode(&partition->times.timeline, partition->group_id, &save->bytes);
     partition->times.is_unsaved = false;
-    eski_partition_retain(partition);
-    shard->removing++;
-    esk_post(shard->writer, &job->mail);
+    eski_job_start(&save->job, shard->writer, store, on_stored);
 }

@@ -34,7 +34,6 @@ enum esk_err eski_partition_checkpoint_all(struct esk_partition *partition,
         eski_tail_flush_execute(flush);
         enum esk_err err = eski_tail_flush_finish(flush, &checkpoint, state, error);
         eski_tail_flush_destroy(flush);
-        eski_partition_release(partition);
         if (err != ESK_OK) {
             return err;
         }

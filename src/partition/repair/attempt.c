@@ -27,38 +27,35 @@
 
 /* --- Running an attempt's jobs and ending the attempt --- */
 
-static void job_returned(struct esk_mail *mail) {
-    struct eski_repair_attempt *attempt = ESK_CONTAINER(mail, struct eski_repair_attempt, mail);
+static void job_returned(struct eski_job *job) {
+    struct eski_repair_attempt *attempt = ESK_CONTAINER(job, struct eski_repair_attempt, job);
     if (attempt->err == ESK_ERR_IO) {
         eski_shard_fail(attempt->partition->shard, &attempt->error);
     }
     attempt->then(attempt);
 }
 
-static void run_job(struct esk_mail *mail) {
-    struct eski_repair_attempt *attempt = ESK_CONTAINER(mail, struct eski_repair_attempt, mail);
-    attempt->err = attempt->job(attempt);
-    mail->run = job_returned;
-    esk_post(&attempt->partition->shard->loop->executor, mail);
+static void run_job(struct eski_job *job) {
+    struct eski_repair_attempt *attempt = ESK_CONTAINER(job, struct eski_repair_attempt, job);
+    attempt->err = attempt->work(attempt);
 }
 
-static void post_job(struct eski_repair_attempt *attempt,
-                     enum esk_err (*job)(struct eski_repair_attempt *attempt),
-                     void (*then)(struct eski_repair_attempt *attempt)) {
-    attempt->job = job;
+static void start_job(struct eski_repair_attempt *attempt,
+                      enum esk_err (*work)(struct eski_repair_attempt *attempt),
+                      void (*then)(struct eski_repair_attempt *attempt)) {
+    attempt->work = work;
     attempt->then = then;
-    attempt->mail.run = run_job;
-    esk_post(attempt->partition->shard->writer, &attempt->mail);
+    eski_job_start(&attempt->job, attempt->job.shard->writer, run_job, job_returned);
 }
 
 void eski_attempt_run(struct eski_repair_attempt *attempt,
-                      enum esk_err (*job)(struct eski_repair_attempt *attempt),
+                      enum esk_err (*work)(struct eski_repair_attempt *attempt),
                       void (*then)(struct eski_repair_attempt *attempt)) {
     const struct esk_partition *partition = attempt->partition;
     if (!eski_is_serving(partition) || eski_cleaning_is_stopping(partition->shard)) {
         eski_attempt_fail(attempt, "the replica is stopping or installing a snapshot");
     } else {
-        post_job(attempt, job, then);
+        start_job(attempt, work, then);
     }
 }
 
@@ -108,12 +105,12 @@ static void destroy_attempt(struct eski_repair_attempt *attempt) {
     esk_buffer_fini(&attempt->matched);
     free(attempt);
     eski_partition_release(partition);
-    eski_shard_step_stop(shard);
+    eski_gate_leave(shard);
 }
 
 void eski_attempt_end(struct eski_repair_attempt *attempt, enum eski_repair_outcome outcome) {
     attempt->outcome = outcome;
-    post_job(attempt, close_files, destroy_attempt);
+    start_job(attempt, close_files, destroy_attempt);
 }
 
 void eski_attempt_fail(struct eski_repair_attempt *attempt, const char *reason) {
@@ -388,6 +385,8 @@ void eski_attempt_begin(struct esk_partition *partition, struct eski_damage *dam
     attempt->file = damage->file;
     attempt->storage = partition->shard->options.storage;
     attempt->timer.run = await_direct_write;
+    attempt->job = eski_partition_job(partition);
+    eski_gate_enter(partition->shard);
     eski_partition_retain(partition);
     partition->is_repairing = true;
     partition->shard->repairs->attempt = attempt;

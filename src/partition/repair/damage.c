@@ -234,10 +234,3 @@ void eski_repairs_stop(struct esk_log_shard *shard) {
     eski_repair_reads_stop(shard);
     eski_scrub_stop(shard);
 }
-
-bool eski_repairs_are_busy(const struct esk_log_shard *shard) {
-    const struct eski_repairs *repairs = shard->repairs;
-    return repairs->attempt != NULL || !esk_list_empty(&repairs->remote_reads) ||
-           repairs->served_reads > 0 || repairs->scrubs.running != NULL ||
-           repairs->file_checks.running != NULL;
-}

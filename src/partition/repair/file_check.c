@@ -72,10 +72,8 @@ static bool is_segment_loadable(const struct esk_storage *storage,
     return err == ESK_OK && got == 1;
 }
 
-static void report_failures(struct esk_mail *mail);
-
-static void check_files(struct esk_mail *mail) {
-    struct check *check = ESK_CONTAINER(mail, struct check, pass.mail);
+static void check_files(struct eski_job *job) {
+    struct check *check = ESK_CONTAINER(job, struct check, pass.job);
     const struct esk_log_shard *shard = check->pass.shard;
     const struct esk_storage *storage = shard->options.storage;
     struct checked_file *files = (void *)check->files.data;
@@ -92,19 +90,16 @@ static void check_files(struct esk_mail *mail) {
                 : !is_segment_loadable(storage, &files[i]);
     }
     check->next_file = end;
-    mail->run = report_failures;
-    esk_post(&shard->loop->executor, mail);
 }
 
 /* --- Visiting each partition and reporting its failed files --- */
 
-static void report_failures(struct esk_mail *mail) {
-    struct check *check = ESK_CONTAINER(mail, struct check, pass.mail);
+static void report_failures(struct eski_job *job) {
+    struct check *check = ESK_CONTAINER(job, struct check, pass.job);
     const struct checked_file *files = (const void *)check->files.data;
     if (check->next_file < check->files.size / sizeof(*files) &&
         !eski_cleaning_is_stopping(check->pass.shard)) {
-        mail->run = check_files;
-        esk_post(check->pass.shard->options.helpers, mail);
+        eski_job_start(job, job->shard->options.helpers, check_files, report_failures);
         return;
     }
     for (size_t i = 0; i < check->files.size / sizeof(*files); i++) {
@@ -146,8 +141,7 @@ static bool visit(struct eski_pass *pass, struct esk_partition *partition) {
         list_files(check, partition);
     }
     if (check->files.size > 0) {
-        pass->mail.run = check_files;
-        esk_post(pass->shard->options.helpers, &pass->mail);
+        eski_job_start(&pass->job, pass->shard->options.helpers, check_files, report_failures);
     }
     return check->files.size == 0;
 }
@@ -214,19 +208,17 @@ static void await_repairs(struct eski_pass *pass) {
 
 /* --- Checking the journal, after the partitions --- */
 
-static void repair_journal(struct esk_mail *mail) {
-    struct check *check = ESK_CONTAINER(mail, struct check, pass.mail);
+static void repair_journal(struct eski_job *job) {
+    struct check *check = ESK_CONTAINER(job, struct check, pass.job);
     if (!eski_cleaning_is_stopping(check->pass.shard)) {
         esk_journal_check_repair(&check->journal, check->pass.shard->journal);
     }
     await_repairs(&check->pass);
 }
 
-static void read_journal(struct esk_mail *mail) {
-    struct check *check = ESK_CONTAINER(mail, struct check, pass.mail);
+static void read_journal(struct eski_job *job) {
+    struct check *check = ESK_CONTAINER(job, struct check, pass.job);
     esk_journal_check_run(&check->journal);
-    mail->run = repair_journal;
-    esk_post(&check->pass.shard->loop->executor, mail);
 }
 
 static void check_journal(struct eski_pass *pass) {
@@ -235,8 +227,7 @@ static void check_journal(struct eski_pass *pass) {
         return;
     }
     esk_journal_check_init(&((struct check *)pass)->journal, pass->shard->journal);
-    pass->mail.run = read_journal;
-    esk_post(pass->shard->options.helpers, &pass->mail);
+    eski_job_start(&pass->job, pass->shard->options.helpers, read_journal, repair_journal);
 }
 
 /* --- The file check as a pass over the shard --- */

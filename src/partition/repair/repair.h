@@ -14,6 +14,5 @@ void eski_repairs_start(struct esk_log_shard *shard);
 /* Stops repairs when the shard stops or has failed. No new work starts, and running work ends soon.
  * May be called repeatedly. */
 void eski_repairs_stop(struct esk_log_shard *shard);
-bool eski_repairs_are_busy(const struct esk_log_shard *shard);
 
 #endif

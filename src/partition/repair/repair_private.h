@@ -130,8 +130,8 @@ struct eski_repair_attempt {
     struct eski_file_name file;
     const struct esk_storage *storage;
     struct esk_timer timer;
-    struct esk_mail mail;
-    enum esk_err (*job)(struct eski_repair_attempt *attempt);
+    struct eski_job job;
+    enum esk_err (*work)(struct eski_repair_attempt *attempt);
     void (*then)(struct eski_repair_attempt *attempt);
     enum esk_err err; /* The result of the last job. */
     struct esk_error error;
@@ -164,10 +164,10 @@ struct eski_repair_attempt {
 };
 
 void eski_attempt_begin(struct esk_partition *partition, struct eski_damage *damage);
-/* Runs `job` on the writer thread and then `then` in the loop. Fails the attempt instead if the
+/* Runs `work` on the writer thread and then `then` in the loop. Fails the attempt instead if the
  * partition is not serving or the shard stops. A job returns ESK_ERR_IO only for a failed sync. */
 void eski_attempt_run(struct eski_repair_attempt *attempt,
-                      enum esk_err (*job)(struct eski_repair_attempt *attempt),
+                      enum esk_err (*work)(struct eski_repair_attempt *attempt),
                       void (*then)(struct eski_repair_attempt *attempt));
 void eski_attempt_end(struct eski_repair_attempt *attempt, enum eski_repair_outcome outcome);
 void eski_attempt_fail(struct eski_repair_attempt *attempt, const char *reason);

@@ -64,7 +64,7 @@ static void finish(struct eski_repair_read *read, enum esk_err err) {
     esk_list_remove(&read->remote_watch.link);
     esk_timer_stop(shard->loop, &read->timer);
     read->done(read, err);
-    eski_shard_step_stop(shard);
+    eski_gate_leave(shard);
 }
 
 /* Verifies `bytes` and stores the batches in the wanted range as the read's result. Empty `bytes`
@@ -198,6 +198,7 @@ void eski_repair_read_begin(struct eski_repair_read *read) {
     read->timer.run = try_next_source;
     read->remote_watch.changed = cache_entry_loaded;
     esk_list_init(&read->remote_watch.link);
+    eski_gate_enter(repairs->shard);
     esk_list_append(&repairs->remote_reads, &read->link);
     continue_soon(read);
 }

@@ -90,10 +90,8 @@ static enum esk_err check_chunk(struct scrub *scrub) {
     return err;
 }
 
-static void job_returned(struct esk_mail *mail);
-
-static void run_job(struct esk_mail *mail) {
-    struct scrub *scrub = ESK_CONTAINER(mail, struct scrub, pass.mail);
+static void run_job(struct eski_job *job) {
+    struct scrub *scrub = ESK_CONTAINER(job, struct scrub, pass.job);
     const struct esk_log_shard *shard = scrub->pass.shard;
     struct esk_error error;
     scrub->bytes = 0;
@@ -105,17 +103,9 @@ static void run_job(struct esk_mail *mail) {
     if (scrub->is_file_done) {
         close_segment(scrub);
     }
-    mail->run = job_returned;
-    esk_post(&shard->loop->executor, mail);
 }
 
 /* --- Scheduling the scrub's jobs in the shard's loop --- */
-
-static void post_job(struct scrub *scrub) {
-    scrub->is_job_out = true;
-    scrub->pass.mail.run = run_job;
-    esk_post(scrub->pass.shard->options.helpers, &scrub->pass.mail);
-}
 
 /* Returns true if the pass must end early: the shard is stopping, or this is a background pass and
  * a requested pass is waiting. */
@@ -125,8 +115,8 @@ static bool is_cut_short(const struct scrub *scrub) {
            (!scrub->pass.everything && !esk_list_empty(&shard->repairs->scrubs.waiting));
 }
 
-static void job_returned(struct esk_mail *mail) {
-    struct scrub *scrub = ESK_CONTAINER(mail, struct scrub, pass.mail);
+static void job_returned(struct eski_job *job) {
+    struct scrub *scrub = ESK_CONTAINER(job, struct scrub, pass.job);
     struct esk_log_shard *shard = scrub->pass.shard;
     struct eski_damage *damage = NULL;
     scrub->is_job_out = false;
@@ -150,6 +140,11 @@ static void job_returned(struct esk_mail *mail) {
     } else {
         continue_after(scrub, rate == 0 ? 0 : cost * 1000 * ESK_NS_PER_MS / rate);
     }
+}
+
+static void start_job(struct scrub *scrub) {
+    scrub->is_job_out = true;
+    eski_job_start(&scrub->pass.job, scrub->pass.shard->options.helpers, run_job, job_returned);
 }
 
 void eski_scrub_record_outcome(struct esk_log_shard *shard, const struct eski_damage *damage,
@@ -204,7 +199,7 @@ static void take_step(struct esk_timer *timer) {
     uint64_t size = rate_of(scrub) / CHUNKS_PER_SECOND;
     size = size == 0 || size > ESKI_SEGMENT_READ_BYTES_MAX ? ESKI_SEGMENT_READ_BYTES_MAX : size;
     scrub->io->size = ESK_MAX(size, ESKI_SEGMENT_READ_BYTES_MIN);
-    post_job(scrub);
+    start_job(scrub);
 }
 
 /* --- The scrub as a pass over the shard --- */
@@ -221,7 +216,7 @@ static bool visit(struct eski_pass *pass, struct esk_partition *partition) {
     scrub->file = (struct eski_file_name){
         .group_id = partition->group_id, .number = snapshot_index, .is_snapshot = true};
     if (snapshot_index > 0) {
-        post_job(scrub);
+        start_job(scrub);
     } else {
         continue_after(scrub, 0);
     }

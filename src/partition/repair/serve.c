@@ -63,7 +63,7 @@ static void read_done(struct esk_read *read, enum esk_err err) {
     esk_read_release(read);
     free(served);
     partition->shard->repairs->served_reads--;
-    eski_shard_step_stop(partition->shard);
+    eski_gate_leave(partition->shard);
 }
 
 static void compacted(struct esk_compaction_pass *pass) {
@@ -113,5 +113,6 @@ void eski_serve_read(struct esk_partition *partition, const struct eski_replica_
     served->read.own_copy_only = true;
     served->read.done = read_done;
     repairs->served_reads++;
+    eski_gate_enter(partition->shard);
     esk_partition_read(partition, &served->read);
 }

@@ -64,9 +64,9 @@ struct eski_install_snapshot {
     size_t written_bytes;
     struct eski_snapshot_writer writer;
 
-    enum esk_err (*job)(struct eski_snapshot_writer *writer, struct esk_error *error);
+    struct eski_job job;
+    enum esk_err (*work)(struct eski_snapshot_writer *writer, struct esk_error *error);
     void (*job_done)(struct eski_install_snapshot *install);
-    struct esk_mail mail;
     enum esk_err err;
     struct esk_error error;
 
@@ -112,38 +112,30 @@ static void end_install_snapshot(struct eski_install_snapshot *install) {
     begin_offered(shard);
 }
 
-static void job_returns(struct esk_mail *mail) {
-    struct eski_install_snapshot *install = ESK_CONTAINER(mail, struct eski_install_snapshot, mail);
-    struct esk_log_shard *shard = install->partition->shard;
-    ESK_ASSERT(shard->replicas.jobs_out > 0);
-    shard->replicas.jobs_out--;
+static void job_returns(struct eski_job *job) {
+    struct eski_install_snapshot *install = ESK_CONTAINER(job, struct eski_install_snapshot, job);
     if (install->err == ESK_ERR_IO || (install->err != ESK_OK && install->stage == SWITCHING)) {
-        eski_shard_fail(shard, &install->error);
+        eski_shard_fail(job->shard, &install->error);
     }
     install->job_done(install);
-    eski_shard_step_stop(shard);
 }
 
-static void run_job(struct esk_mail *mail) {
-    struct eski_install_snapshot *install = ESK_CONTAINER(mail, struct eski_install_snapshot, mail);
-    install->err = install->job(&install->writer, &install->error);
-    mail->run = job_returns;
-    esk_post(&install->partition->shard->loop->executor, mail);
+static void run_job(struct eski_job *job) {
+    struct eski_install_snapshot *install = ESK_CONTAINER(job, struct eski_install_snapshot, job);
+    install->err = install->work(&install->writer, &install->error);
 }
 
-/* Runs `job` on the shard's writer thread, which orders it with all other changes to the
+/* Runs `work` on the shard's writer thread, which orders it with all other changes to the
  * partition's files, and then runs `done` in the loop. */
 static void start_job(struct eski_install_snapshot *install, enum stage stage,
-                      enum esk_err (*job)(struct eski_snapshot_writer *writer,
-                                          struct esk_error *error),
+                      enum esk_err (*work)(struct eski_snapshot_writer *writer,
+                                           struct esk_error *error),
                       void (*done)(struct eski_install_snapshot *install)) {
-    struct esk_log_shard *shard = install->partition->shard;
     set_stage(install, stage);
-    install->job = job;
+    install->work = work;
     install->job_done = done;
-    install->mail.run = run_job;
-    shard->replicas.jobs_out++;
-    esk_post(shard->writer, &install->mail);
+    install->job = eski_partition_job(install->partition);
+    eski_job_start(&install->job, install->job.shard->writer, run_job, job_returns);
 }
 
 /* Returns true if the partition was removed or the shard is stopping or has failed. The removal or

@@ -16,6 +16,5 @@ void eski_replication_bootstrap(struct esk_partition *partition, bool campaigns_
 void eski_replication_end(struct esk_partition *partition);
 /* Ends replication for a stopping shard, which then sends and accepts no more messages. */
 void eski_replication_stop(struct esk_log_shard *shard);
-bool eski_replication_is_busy(const struct esk_log_shard *shard);
 
 #endif

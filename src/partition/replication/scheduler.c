@@ -142,10 +142,11 @@ static void process_ready(struct esk_mail *mail) {
     }
     shard->replicas.posted = !esk_list_empty(ready);
     if (shard->replicas.posted) {
+        eski_gate_enter(shard);
         esk_post(&shard->loop->executor, mail);
     }
     eski_segment_writer_kick(shard);
-    eski_shard_step_stop(shard);
+    eski_gate_leave(shard);
 }
 
 /* --- Ticking the replicas that are awake --- */
@@ -371,11 +372,6 @@ void eski_replication_stop(struct esk_log_shard *shard) {
     while ((partition = next_replicated(shard, &position)) != NULL) {
         eski_replication_end(partition);
     }
-}
-
-bool eski_replication_is_busy(const struct esk_log_shard *shard) {
-    return shard->replicas.posted || shard->replicas.jobs_out > 0 ||
-           atomic_load(&shard->replicas.has_turns);
 }
 
 void eski_replication_fini(struct esk_log_shard *shard) {

@@ -62,7 +62,7 @@ struct eski_snapshot_sender {
     struct esk_block *chunk; /* Not NULL while the chunk is being read from its file. */
     const struct esk_segment_summary *segment;
     uint64_t file_offset, segment_position; /* The base offset of its file, and the position. */
-    struct esk_mail mail;
+    struct eski_job job;
     enum esk_err err;
     struct esk_error error;
 };
@@ -203,10 +203,9 @@ static void describe(struct eski_snapshot_sender *sender) {
 }
 
 /* If the lookup has failed, the snapshot replaces the follower's files. */
-static void looked_up(struct esk_mail *mail) {
-    struct eski_snapshot_sender *sender = ESK_CONTAINER(mail, struct eski_snapshot_sender, mail);
+static void looked_up(struct eski_job *job) {
+    struct eski_snapshot_sender *sender = ESK_CONTAINER(job, struct eski_snapshot_sender, job);
     struct esk_partition *partition = sender->partition;
-    struct esk_log_shard *shard = partition->shard;
     struct eski_segment_read *io = sender->lookup;
     const struct eski_replica_message pull = sender->first_pull;
     sender->lookup = NULL;
@@ -225,25 +224,11 @@ static void looked_up(struct esk_mail *mail) {
         describe(sender);
         eski_snapshot_sender_on_pull(partition, &pull);
     }
-    eski_partition_release(partition);
-    shard->replicas.jobs_out--;
-    eski_shard_step_stop(shard);
 }
 
-static void look_up(struct esk_mail *mail) {
-    struct eski_snapshot_sender *sender = ESK_CONTAINER(mail, struct eski_snapshot_sender, mail);
+static void look_up(struct eski_job *job) {
+    struct eski_snapshot_sender *sender = ESK_CONTAINER(job, struct eski_snapshot_sender, job);
     sender->err = eski_segment_read_blocking(sender->lookup);
-    mail->run = looked_up;
-    esk_post(&sender->partition->shard->loop->executor, mail);
-}
-
-/* Runs `job` on a helper thread. Its continuation releases the partition. */
-static void start_job(struct eski_snapshot_sender *sender, void (*job)(struct esk_mail *mail)) {
-    struct esk_log_shard *shard = sender->partition->shard;
-    sender->mail.run = job;
-    eski_partition_retain(sender->partition);
-    shard->replicas.jobs_out++;
-    esk_post(shard->options.helpers, &sender->mail);
 }
 
 static struct eski_snapshot_sender *create_sender(struct esk_partition *partition,
@@ -259,6 +244,7 @@ static struct eski_snapshot_sender *create_sender(struct esk_partition *partitio
         partition->machine == NULL ? eski_snapshot_plan(partition, pull, &snapshot) : NULL;
     struct eski_snapshot_sender *sender = esk_alloc_zeroed(1, sizeof(*sender));
     sender->partition = partition;
+    sender->job = eski_partition_job(partition);
     sender->to = pull->raft.from;
     sender->session = pull->session;
     sender->first_pull = *pull;
@@ -271,7 +257,7 @@ static struct eski_snapshot_sender *create_sender(struct esk_partition *partitio
     if (to_cut != NULL) {
         sender->lookup = eski_segment_read_create(partition, to_cut, pull->offset);
         sender->lookup->size = ESKI_SEGMENT_READ_BYTES_MIN;
-        start_job(sender, look_up);
+        eski_job_start(&sender->job, partition->shard->options.helpers, look_up, looked_up);
     } else {
         describe(sender);
     }
@@ -337,8 +323,8 @@ static const struct eski_segment *live_segment(const struct eski_snapshot_sender
 
 static void send_requested(struct eski_snapshot_sender *sender);
 
-static void chunk_was_read(struct esk_mail *mail) {
-    struct eski_snapshot_sender *sender = ESK_CONTAINER(mail, struct eski_snapshot_sender, mail);
+static void chunk_was_read(struct eski_job *job) {
+    struct eski_snapshot_sender *sender = ESK_CONTAINER(job, struct eski_snapshot_sender, job);
     struct esk_partition *partition = sender->partition;
     struct esk_log_shard *shard = partition->shard;
     struct esk_block *block = sender->chunk;
@@ -361,13 +347,10 @@ static void chunk_was_read(struct esk_mail *mail) {
         send_requested(sender);
     }
     esk_block_release(block);
-    eski_partition_release(partition);
-    shard->replicas.jobs_out--;
-    eski_shard_step_stop(shard);
 }
 
-static void read_chunk(struct esk_mail *mail) {
-    struct eski_snapshot_sender *sender = ESK_CONTAINER(mail, struct eski_snapshot_sender, mail);
+static void read_chunk(struct eski_job *job) {
+    struct eski_snapshot_sender *sender = ESK_CONTAINER(job, struct eski_snapshot_sender, job);
     const struct esk_log_shard *shard = sender->partition->shard;
     struct esk_segment *file = NULL;
     size_t got;
@@ -386,8 +369,6 @@ static void read_chunk(struct esk_mail *mail) {
                                            &sender->error);
     }
     esk_segment_release(file);
-    mail->run = chunk_was_read;
-    esk_post(&shard->loop->executor, mail);
 }
 
 static uint32_t lesser(uint32_t size, uint64_t limit) {
@@ -431,7 +412,7 @@ static bool send_batches(struct eski_snapshot_sender *sender, uint32_t size) {
     begin_chunk(sender, size);
     sender->chunk = esk_block_create(size);
     sender->chunk->size = size;
-    start_job(sender, read_chunk);
+    eski_job_start(&sender->job, sender->job.shard->options.helpers, read_chunk, chunk_was_read);
     return true;
 }
 

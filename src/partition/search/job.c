@@ -11,8 +11,8 @@ void eski_search_finish(struct eski_search_job *job) {
     free(job);
 }
 
-static void run_step(struct esk_mail *mail) {
-    struct eski_search_job *job = ESK_CONTAINER(mail, struct eski_search_job, mail);
+static void run_step(struct eski_job *base) {
+    struct eski_search_job *job = ESK_CONTAINER(base, struct eski_search_job, base);
     if (eski_is_removed(job->partition)) {
         job->err = ESK_ERR_NOT_FOUND;
     } else if (!eski_is_serving(job->partition) || job->partition->shard->no_waits) {
@@ -25,16 +25,14 @@ static void run_step(struct esk_mail *mail) {
     }
 }
 
-static void post_step(struct eski_search_job *job) {
-    job->mail.run = run_step;
-    esk_post(&job->partition->shard->loop->executor, &job->mail);
-}
-
 void eski_search_begin(struct eski_search_job *job, struct esk_partition *partition,
                        struct esk_search *search, eski_search_step *first) {
-    *job = (struct eski_search_job){.partition = partition, .search = search, .next = first};
+    *job = (struct eski_search_job){.base = eski_partition_job(partition),
+                                    .partition = partition,
+                                    .search = search,
+                                    .next = first};
     eski_partition_retain(partition);
-    post_step(job);
+    eski_job_defer(&job->base, run_step);
 }
 
 static void batches_read(struct esk_read *read, enum esk_err err) {
@@ -43,7 +41,7 @@ static void batches_read(struct esk_read *read, enum esk_err err) {
     job->search->error = read->error;
     job->partition->records_out -= read->records; /* Reads for a search do not count as consumed. */
     job->partition->bytes_out -= read->bytes;
-    post_step(job);
+    eski_job_defer(&job->base, run_step);
 }
 
 void eski_search_read(struct eski_search_job *job, uint64_t offset, uint64_t bytes,
@@ -61,18 +59,16 @@ void eski_search_read(struct eski_search_job *job, uint64_t offset, uint64_t byt
     esk_partition_read(job->partition, &job->read);
 }
 
-static void run_work(struct esk_mail *mail) {
-    struct eski_search_job *job = ESK_CONTAINER(mail, struct eski_search_job, mail);
+static void run_work(struct eski_job *base) {
+    struct eski_search_job *job = ESK_CONTAINER(base, struct eski_search_job, base);
     job->work(job);
-    post_step(job);
 }
 
 void eski_search_in_helper(struct eski_search_job *job, eski_search_step *work,
                            eski_search_step *next) {
     job->work = work;
     job->next = next;
-    job->mail.run = run_work;
-    esk_post(job->partition->shard->options.helpers, &job->mail);
+    eski_job_start(&job->base, job->base.shard->options.helpers, run_work, run_step);
 }
 
 bool eski_read_walk_next(struct eski_read_walk *walk, const struct esk_read *read) {

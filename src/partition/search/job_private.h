@@ -13,7 +13,7 @@ typedef void eski_search_step(struct eski_search_job *job);
 
 /* The common state of a search, and the first member of each kind's own struct. */
 struct eski_search_job {
-    struct esk_mail mail;
+    struct eski_job base;
     struct esk_partition *partition; /* The job holds a reference. */
     struct esk_search *search;
     struct esk_read read;

@@ -74,8 +74,7 @@ static void on_searched(struct esk_search *search, enum esk_err err) {
     esk_list_remove(&times->search);
     shard->is_searching_last_record = false;
     search_next(shard);
-    shard->removing--;
-    eski_shard_step_stop(shard);
+    eski_gate_leave(shard);
 }
 
 /* The records of an open transaction count as unread, so only its end decides. */
@@ -99,7 +98,7 @@ static void search_next(struct esk_log_shard *shard) {
         last->search.done = on_searched;
         last->log_end = last->range_start = last->range_end = partition->next_offset;
         shard->is_searching_last_record = true;
-        shard->removing++;
+        eski_gate_enter(shard);
         eski_search_begin(&last->job, partition, &last->search, read_earlier_range);
         last->job.committed_only = true;
     }

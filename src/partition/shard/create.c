@@ -120,66 +120,61 @@ bool esk_partition_resume_alone(struct esk_partition *partition, uint64_t replic
 
 /* --- Removing partitions and their files --- */
 
-/* Repeats a removal whose folder could be neither removed nor renamed. The removal must not
- * complete before that, because a new replica would then find the old replica's files. */
-struct removal_retry {
-    struct esk_timer timer;
-    struct esk_partition_removal *removal;
+/* A removal is inside the gate from its request until its files are gone. */
+struct removal {
+    struct eski_job job;
+    struct esk_partition_removal *request;
+    /* Repeats a removal whose folder could be neither removed nor renamed. The removal must not
+     * complete before that, because a new replica would then find the old replica's files. */
+    struct esk_timer retry_timer;
+    enum esk_err err;
+    struct esk_error error;
+    struct esk_mail mail;
 };
 
-static void remove_files(struct esk_mail *mail);
-
-static void retry_removal(struct esk_timer *timer) {
-    struct removal_retry *retry = ESK_CONTAINER(timer, struct removal_retry, timer);
-    retry->removal->mail.run = remove_files;
-    esk_post(retry->removal->shard->writer, &retry->removal->mail);
-    free(retry);
-}
-
-static void files_gone(struct esk_mail *mail) {
-    struct esk_partition_removal *removal = ESK_CONTAINER(mail, struct esk_partition_removal, mail);
-    struct esk_log_shard *shard = removal->shard;
+static void files_gone(struct eski_job *job) {
+    struct removal *removal = ESK_CONTAINER(job, struct removal, job);
+    struct esk_log_shard *shard = job->shard;
     if (removal->err != ESK_OK && removal->err != ESK_ERR_IO) {
-        struct removal_retry *retry = esk_alloc(sizeof(*retry));
-        *retry = (struct removal_retry){{.run = retry_removal}, removal};
-        esk_timer_start(shard->loop, &retry->timer,
+        esk_timer_start(shard->loop, &removal->retry_timer,
                         esk_loop_now_ns(shard->loop) + REMOVAL_RETRY_NS);
         return;
     }
-    shard->removing--;
     if (removal->err != ESK_OK) {
         eski_shard_fail(shard, &removal->error);
     } else {
         ESK_REACHED(TOPIC_DELETED);
-        removal->done(removal);
+        removal->request->done(removal->request);
     }
-    eski_shard_step_stop(shard);
+    free(removal);
+    eski_gate_leave(shard);
 }
 
-static void remove_files(struct esk_mail *mail) {
-    struct esk_partition_removal *removal = ESK_CONTAINER(mail, struct esk_partition_removal, mail);
-    struct esk_log_shard *shard = removal->shard;
+static void remove_files(struct eski_job *job) {
+    struct removal *removal = ESK_CONTAINER(job, struct removal, job);
+    struct esk_partition_removal *request = removal->request;
+    struct esk_log_shard *shard = job->shard;
     bool is_retry = removal->err != ESK_OK;
     removal->err = ESK_OK;
-    for (size_t i = 0; i < removal->count && removal->err != ESK_ERR_IO; i++) {
+    for (size_t i = 0; i < request->count && removal->err != ESK_ERR_IO; i++) {
         struct esk_error error;
         if (atomic_load(&shard->files_stay)) {
-            removal->incomplete = true;
+            request->incomplete = true;
             break;
         }
         enum esk_err err = ESK_ERR_NOT_FOUND;
-        if (removal->sets_aside != NULL && removal->sets_aside[i]) {
-            err = esk_raft_group_files_set_aside(shard->options.storage, removal->group_ids[i],
+        if (request->sets_aside != NULL && request->sets_aside[i]) {
+            err = esk_raft_group_files_set_aside(shard->options.storage, request->group_ids[i],
                                                  &error);
         }
         /* Remove the folder even if setting it aside failed, because a new replica needs its
          * name. */
         if (err != ESK_ERR_IO) {
             err =
-                esk_raft_group_files_remove(shard->options.storage, removal->group_ids[i], &error);
+                esk_raft_group_files_remove(shard->options.storage, request->group_ids[i], &error);
         }
         if (err == ESK_OK && shard->options.peers != NULL) {
-            err = esk_incoming_discard(shard->options.storage, removal->group_ids[i], &error);
+            err = esk_incoming_discard(shard->options.storage, request->group_ids[i], &error);
         }
         if (err != ESK_OK) {
             removal->err = err; /* ESK_ERR_IO may be a failed sync, which is fatal. */
@@ -189,27 +184,22 @@ static void remove_files(struct esk_mail *mail) {
             ESK_LOG(shard->options.log, ESK_LOG_WARN, "files-not-removed",
                     "the files of a deleted replica cannot be removed yet; check the disk and "
                     "their permissions",
-                    esk_field_u64("group", removal->group_ids[i]),
+                    esk_field_u64("group", request->group_ids[i]),
                     esk_field_text("detail", error.text));
         }
     }
-    mail->run = files_gone;
-    esk_post(&shard->loop->executor, mail);
 }
 
-/* Continues freeing a removed partition, whose producer state is freed in steps. Releasing the
- * reference frees more producers or, at last, the partition. */
-static void reap_run(struct esk_mail *mail) {
-    struct esk_partition *partition = ESK_CONTAINER(mail, struct esk_partition, reap_mail);
-    struct esk_log_shard *shard = partition->shard;
-    shard->removing--;
-    eski_partition_release(partition);
-    eski_shard_step_stop(shard);
+static void start_job(struct removal *removal) {
+    eski_job_start(&removal->job, removal->job.shard->writer, remove_files, files_gone);
+}
+
+static void retry_removal(struct esk_timer *timer) {
+    start_job(ESK_CONTAINER(timer, struct removal, retry_timer));
 }
 
 static void drop(struct esk_log_shard *shard, struct esk_partition *partition) {
     eski_partition_retain(partition);
-    partition->reap_mail.run = reap_run;
     eski_partition_set_state(partition, ESKI_PARTITION_REMOVED);
     eski_partition_recovery_end(partition);
     esk_u64_map_remove(&shard->partitions, partition->group_id);
@@ -238,27 +228,29 @@ static void drop(struct esk_log_shard *shard, struct esk_partition *partition) {
 /* Starts removing files once no removed partition is flushed concurrently, because such a
  * flush would recreate its folder and file. */
 static void remove_after_flushes(struct esk_mail *mail) {
-    struct esk_partition_removal *removal = ESK_CONTAINER(mail, struct esk_partition_removal, mail);
-    struct esk_log_shard *shard = removal->shard;
+    struct removal *removal = ESK_CONTAINER(mail, struct removal, mail);
+    struct esk_log_shard *shard = removal->job.shard;
     if (shard->segment_writer.out_removed > 0 && !ESK_MUTATED(REMOVAL_BESIDE_RANGE)) {
         ESK_REACHED(REMOVAL_AWAITS_RANGE);
-        mail->run = remove_after_flushes;
         mail->next = shard->segment_writer.removals;
         shard->segment_writer.removals = mail;
         return;
     }
-    mail->run = remove_files;
-    if (!eski_compaction_defers(shard, removal)) {
-        esk_post(shard->writer, mail);
+    if (!eski_compaction_defers(shard, mail)) {
+        start_job(removal);
     }
 }
 
 void esk_log_shard_remove_partitions(struct esk_log_shard *shard,
                                      struct esk_partition_removal *removal) {
     eski_assert_in_loop(shard);
-    removal->shard = shard;
-    removal->err = ESK_OK;
+    struct removal *state = esk_alloc(sizeof(*state));
+    *state = (struct removal){.job = eski_shard_job(shard),
+                              .request = removal,
+                              .retry_timer.run = retry_removal,
+                              .mail.run = remove_after_flushes};
     removal->incomplete = false;
+    eski_gate_enter(shard);
     for (size_t i = 0; i < removal->count; i++) {
         struct esk_partition *partition = esk_log_shard_find(shard, removal->group_ids[i]);
         if (partition != NULL) {
@@ -267,8 +259,7 @@ void esk_log_shard_remove_partitions(struct esk_log_shard *shard,
         }
     }
     eski_waiting_drop_refused(shard);
-    shard->removing++;
-    remove_after_flushes(&removal->mail);
+    remove_after_flushes(&state->mail);
 }
 
 void esk_log_shard_replace_partition(struct esk_log_shard *shard,

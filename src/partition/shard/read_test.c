@@ -77,7 +77,7 @@ static void every_offset_reads_warm_and_cold_alone_and_with_the_rest(void **stat
             expect_read(world, offset, UINT64_MAX, RECORDS - offset);
         }
     }
-    assert_int_equal(world->shard->reads.away, 0);
+    assert_int_equal(world->shard->gate_count, 0);
 }
 
 static void cached_reads_complete_in_the_readers_loop(void **state) {

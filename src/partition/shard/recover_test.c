@@ -221,7 +221,6 @@ static void names_are_durable_before_a_checkpoint_that_writes_nothing_itself(voi
     assert_int_equal(eski_tail_flush_finish(flush, &checkpoint, &group_state, &world->error),
                      ESK_OK);
     eski_tail_flush_destroy(flush);
-    eski_partition_release(partition);
     assert_true(sealed->stored);
     assert_int_equal(partition->segments[open]->written, 0);
     assert_true(fake_disk_dirty(&world->fake.disk, GROUP_FOLDER));
@@ -232,7 +231,6 @@ static void names_are_durable_before_a_checkpoint_that_writes_nothing_itself(voi
     assert_int_equal(eski_tail_flush_finish(flush, &checkpoint, &group_state, &world->error),
                      ESK_OK);
     eski_tail_flush_destroy(flush);
-    eski_partition_release(partition);
     assert_true(checkpoint);
     assert_false(fake_disk_dirty(&world->fake.disk, GROUP_FOLDER));
 }

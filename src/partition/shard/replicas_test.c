@@ -174,7 +174,6 @@ static void a_start_applies_as_far_as_the_windows_of_its_checkpoint(void **state
     assert_true(eski_tail_flush_encode(flush, SIZE_MAX));
     assert_int_equal(eski_tail_flush_execute(flush), ESK_OK);
     assert_int_equal(eski_segment_writer_complete(flush), ESK_OK);
-    eski_partition_release(records_at(1));
     pass_ms(0);
     crash(1);
     assert_int_equal(records_at(1)->checkpoint.next_offset, 1);

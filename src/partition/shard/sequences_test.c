@@ -382,7 +382,6 @@ static void windows_may_be_later_than_their_checkpoint(void **state) {
     assert_true(checkpoint && group_state.checkpoint.snapshot_index > 0);
     assert_true(group_state.checkpoint.next_offset == 300);
     eski_tail_flush_destroy(flush);
-    eski_partition_release(partition);
     struct esk_journal_append append = {.group_id = FIRST_GROUP,
                                         .state = &group_state,
                                         .part = ESK_STATE_CHECKPOINT,

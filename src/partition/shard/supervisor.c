@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Decides what a shard does next when one of its components finishes or fails, and stops the shard.
- * After every event, step_stop rechecks the conditions for stopping: no submit is waiting,
- * everything is checkpointed, and pending file removals are done. It then saves the timelines
- * and closes the journal. With many partitions that could take a minute, and process managers kill
- * a slow process well before that. After TIMEOUT_NS, the remaining work is therefore left to the
- * next start, which recovers from the journal as after a crash. */
+ * A stop waits until everything is checkpointed and the gate (log/job.h) is empty. It then saves
+ * the timelines and closes the journal. With many partitions that could take a minute, and process
+ * managers kill a slow process well before that. After TIMEOUT_NS, the remaining work is therefore
+ * left to the next start, which recovers from the journal as after a crash. */
 #include "partition/shard/supervisor_private.h"
 
 #include "base/mutation.h"
@@ -41,21 +40,26 @@ static bool save_timelines(struct esk_log_shard *shard) {
            esk_u64_map_next(&shard->partitions, &position, NULL, &partition)) {
         eski_timeline_save(partition);
     }
-    return shard->removing > 0;
+    return shard->gate_count > 0;
+}
+
+/* Returns whether the stop waits for a write or a checkpoint that can still succeed in time. */
+static bool awaits_checkpoints(const struct esk_log_shard *shard) {
+    const struct eski_segment_writer *writer = &shard->segment_writer;
+    if (shard->failed || !shard->started || !esk_log_shard_has_space(shard)) {
+        return false;
+    }
+    return !esk_list_empty(&shard->admission.waiting) || writer->checkpoints_out > 0 ||
+           (writer->oldest.count > 0 && !writer->stuck && !shard->flushes_end);
 }
 
 static void step_stop(struct esk_log_shard *shard) {
     if (!shard->stopping || !esk_log_shard_is_open(shard) || shard->closing) {
         return;
     }
-    bool checkpointed =
-        shard->failed || !shard->started || !esk_log_shard_has_space(shard) ||
-        (esk_list_empty(&shard->admission.waiting) && shard->segment_writer.checkpoints_out == 0 &&
-         (eski_segment_writer_is_idle(shard) || shard->segment_writer.stuck || shard->flushes_end));
-    if (!checkpointed || shard->cleaner->runs(shard) || shard->segment_writer.flushing ||
-        shard->segment_writer.syncs_out > 0 || shard->direct_writer.out > 0 ||
-        shard->direct_writer.posted || shard->admission.job.is_running || shard->removing > 0 ||
-        shard->reads.away > 0 || eski_replication_is_busy(shard) || eski_repairs_are_busy(shard)) {
+    /* Other shards post turns_mail, and they cannot enter this shard's gate. */
+    if (shard->gate_count > 0 || awaits_checkpoints(shard) ||
+        atomic_load(&shard->replicas.has_turns)) {
         eski_segment_writer_kick(shard);
         return;
     }

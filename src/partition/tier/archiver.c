@@ -114,8 +114,8 @@ static void end_step(struct eski_archiver *archiver, enum esk_err err) {
     enqueue(archiver, ARCHIVERS_PER_ITERATION);
 }
 
-static void complete_job(struct esk_mail *mail) {
-    struct eski_archiver_job *job = ESK_CONTAINER(mail, struct eski_archiver_job, mail);
+static void complete_job(struct eski_job *base) {
+    struct eski_archiver_job *job = ESK_CONTAINER(base, struct eski_archiver_job, base);
     struct eski_archiver *archiver = job->archiver;
     struct esk_partition *partition = partition_of(archiver);
     enum esk_err err = job->err;
@@ -129,15 +129,13 @@ static void complete_job(struct esk_mail *mail) {
     end_step(archiver, err);
 }
 
-static void run_job(struct esk_mail *mail) {
-    struct eski_archiver_job *job = ESK_CONTAINER(mail, struct eski_archiver_job, mail);
+static void run_job(struct eski_job *base) {
+    struct eski_archiver_job *job = ESK_CONTAINER(base, struct eski_archiver_job, base);
     struct eski_archiver *archiver = job->archiver;
     job->err =
         tasks[archiver->task].writes && !esk_tier_is_writable(archiver->tier)
             ? esk_fail(&job->error, ESK_ERR_UNAVAILABLE, "the claim on the object store was lost")
             : job->work(job);
-    mail->run = complete_job;
-    esk_post(&archiver->tier_scheduler->shard->loop->executor, mail);
 }
 
 void eski_archiver_start_job(struct eski_archiver *archiver, struct eski_archiver_job *job,
@@ -146,9 +144,10 @@ void eski_archiver_start_job(struct eski_archiver *archiver, struct eski_archive
     job->location = (struct esk_remote_location){archiver->tier, archiver->config.owner,
                                                  archiver->tier_scheduler->shard->options.storage,
                                                  archiver->group_id};
-    job->mail.run = run_job;
+    job->base = eski_shard_job(archiver->tier_scheduler->shard);
     begin_step(archiver);
-    esk_post(worker != NULL ? worker : archiver->tier->uploaders, &job->mail);
+    eski_job_start(&job->base, worker != NULL ? worker : archiver->tier->uploaders, run_job,
+                   complete_job);
 }
 
 struct archiver_entry {

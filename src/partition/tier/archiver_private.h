@@ -23,7 +23,7 @@ struct eski_archiver_job {
     void (*complete)(struct eski_archiver_job *job, struct esk_partition *partition);
     enum esk_err err;
     struct esk_error error;
-    struct esk_mail mail;
+    struct eski_job base;
 };
 
 struct eski_archiver {

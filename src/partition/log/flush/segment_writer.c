@@ -59,12 +59,6 @@ void eski_segment_writer_request_checkpoint(struct esk_partition *partition) {
     eski_segment_writer_kick(partition->shard);
 }
 
-bool eski_segment_writer_is_idle(const struct esk_log_shard *shard) {
-    return !shard->segment_writer.flushing && shard->segment_writer.syncs_out == 0 &&
-           shard->segment_writer.checkpoints_out == 0 &&
-           esk_deadlines_min(&shard->segment_writer.oldest) == NULL;
-}
-
 enum esk_err eski_segment_writer_delay(struct esk_log_shard *shard) {
     struct eski_segment_writer *writer = &shard->segment_writer;
     uint64_t now_ns = esk_loop_now_ns(shard->loop);
@@ -148,7 +142,7 @@ static void append_checkpoint(struct esk_partition *partition,
 /* --- Choosing, starting and completing tail flushes --- */
 
 enum esk_err eski_segment_writer_complete(struct eski_tail_flush *flush) {
-    struct esk_partition *partition = eski_tail_flush_partition(flush);
+    struct esk_partition *partition = flush->partition;
     struct esk_log_shard *shard = partition->shard;
     struct esk_raft_group_state state;
     struct esk_error error = {0};
@@ -200,17 +194,15 @@ static void leave_queue(struct eski_tail_flush *flush) {
     esk_deadlines_remove(&partition->shard->segment_writer.oldest, &partition->flush.oldest);
 }
 
-static void flush_done(struct esk_mail *mail) {
-    struct eski_tail_flush *flush = eski_tail_flush_of_mail(mail);
-    struct esk_partition *partition = eski_tail_flush_partition(flush);
-    struct esk_log_shard *shard = partition->shard;
+static void flush_done(struct eski_job *job) {
+    struct eski_tail_flush *flush = ESK_CONTAINER(job, struct eski_tail_flush, job);
+    struct esk_log_shard *shard = job->shard;
     ESK_ASSERT(shard->segment_writer.flushing);
     shard->segment_writer.flushing = false;
     if (eski_segment_writer_complete(flush) == ESK_OK) {
         /* Direct writes do not set this flag, because they bypass the writer's queue (see trim). */
         shard->segment_writer.trim_due = true;
     }
-    eski_partition_release(partition);
     eski_shard_advance(shard);
 }
 
@@ -308,19 +300,18 @@ static struct eski_tail_flush *pick_oldest(struct esk_log_shard *shard) {
     return flush;
 }
 
-static void trim_run(struct esk_mail *mail) {
-    (void)mail;
+static void trim_run(struct eski_job *job) {
+    (void)job;
     esk_memory_trim();
 }
 
 /* Returns free memory to the system, once each time that an idle shard has flushed everything. The
- * mail has left the writer's queue before a later flush can set trim_due again. */
+ * job has returned before a later flush can set trim_due again. */
 static void trim(struct esk_log_shard *shard, bool idle) {
     if (idle && shard->segment_writer.trim_due && !shard->stopping) {
         shard->segment_writer.trim_due = false;
         eski_direct_writer_trim(&shard->direct_writer);
-        shard->segment_writer.trim_mail.run = trim_run;
-        esk_post(shard->writer, &shard->segment_writer.trim_mail);
+        eski_job_start(&shard->segment_writer.trim_job, shard->writer, trim_run, NULL);
     }
 }
 
@@ -464,15 +455,14 @@ void eski_segment_writer_resume_removals(const struct esk_partition *partition) 
     }
 }
 
-static void sync_done(struct esk_mail *mail) {
-    struct eski_tail_flush *flush = eski_tail_flush_of_mail(mail);
+static void sync_done(struct eski_job *job) {
+    struct eski_tail_flush *flush = ESK_CONTAINER(job, struct eski_tail_flush, job);
     struct esk_partition *partition = flush->partition;
     struct esk_log_shard *shard = partition->shard;
     partition->flush.is_concurrent = false;
     shard->segment_writer.syncs_out--;
     eski_segment_writer_resume_removals(partition);
     (void)eski_segment_writer_complete(flush);
-    eski_partition_release(partition);
     eski_shard_advance(shard);
 }
 
@@ -538,5 +528,6 @@ void eski_segment_writer_init(struct esk_log_shard *shard) {
     esk_deadlines_init(&shard->segment_writer.oldest);
     esk_list_init(&shard->segment_writer.full);
     esk_list_init(&shard->segment_writer.checkpoint_requests);
+    shard->segment_writer.trim_job = eski_shard_job(shard);
     shard->segment_writer.timer.run = segment_writer_timer;
 }

@@ -5,7 +5,7 @@
 #define ESK_PARTITION_LOG_FLUSH_SEGMENT_WRITER_H
 
 #include "base/list.h"
-#include "platform/executor.h"
+#include "partition/log/job.h"
 
 /* The most concurrent checkpoints of a shard, besides that of its writer thread. A file system
  * serves their syncs with few commits of its own journal. */
@@ -34,7 +34,7 @@ struct eski_segment_writer {
     uint64_t next_ns;   /* The earliest time for the next checkpoint. */
     uint64_t active_ns; /* When an entry was last persisted. */
     bool trim_due;      /* Tails were freed since memory was last returned to the system. */
-    struct esk_mail trim_mail;
+    struct eski_job trim_job;
 };
 
 #endif

@@ -13,14 +13,6 @@
 /* The most segments in one flush. Each costs several syncs, which a stop or start may wait for. */
 #define SEGMENTS_MAX 64
 
-struct esk_partition *eski_tail_flush_partition(const struct eski_tail_flush *flush) {
-    return flush->partition;
-}
-
-struct eski_tail_flush *eski_tail_flush_of_mail(struct esk_mail *mail) {
-    return ESK_CONTAINER(mail, struct eski_tail_flush, mail);
-}
-
 static uint64_t flushable_index(const struct esk_partition *partition) {
     if (ESK_MUTATED(SEGMENT_TAKES_UNDURABLE)) {
         return partition->applied_index;
@@ -237,7 +229,6 @@ static struct eski_tail_flush *flush_begin(struct esk_partition *partition, bool
                                                            : partition->durable_term;
     esk_buffer_init(&flush->snapshot);
     partition->flush.is_running = true;
-    eski_partition_retain(partition);
     return flush;
 }
 

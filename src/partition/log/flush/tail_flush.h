@@ -17,10 +17,9 @@ struct eski_tail_flush *eski_tail_flush_create(struct esk_partition *partition, 
  * batch. No other flush may be running, and every pending entry up to `last` must have a batch. */
 struct eski_tail_flush *eski_tail_flush_create_range(struct esk_partition *partition,
                                                      const struct eski_pending_entry *last);
-/* Executes the flush on `worker`, and then runs `done` in the shard's loop with the flush's
- * mail. */
+/* Executes the flush as a job on `worker`, and then runs `done` in the shard's loop. */
 void eski_tail_flush_start(struct eski_tail_flush *flush, struct esk_executor *worker,
-                           void (*done)(struct esk_mail *mail));
+                           eski_job_step *done);
 /* Encodes about bytes_max more of the producer state that the flush stores. Returns false if more
  * remains. Called in the shard's loop before the flush is executed. */
 bool eski_tail_flush_encode(struct eski_tail_flush *flush, size_t bytes_max);
@@ -31,8 +30,6 @@ enum esk_err eski_tail_flush_execute(struct eski_tail_flush *flush);
 enum esk_err eski_tail_flush_finish(struct eski_tail_flush *flush, bool *checkpoint,
                                     struct esk_raft_group_state *state, struct esk_error *error);
 void eski_tail_flush_destroy(struct eski_tail_flush *flush);
-struct esk_partition *eski_tail_flush_partition(const struct eski_tail_flush *flush);
-struct eski_tail_flush *eski_tail_flush_of_mail(struct esk_mail *mail);
 /* Returns whether the partition has durable, applied entries after its newest checkpoint. */
 bool eski_partition_dirty(const struct esk_partition *partition);
 

@@ -38,11 +38,11 @@ struct eski_segment_run {
 };
 
 struct eski_tail_flush {
-    struct esk_mail mail;
+    struct eski_job job;
     struct esk_partition *partition;
     const struct esk_storage *storage;
     struct esk_executor *worker;
-    void (*done)(struct esk_mail *mail);
+    eski_job_step *done;
     uint64_t group_id;
     bool sync;
     bool sync_names;

@@ -127,27 +127,27 @@ enum esk_err eski_tail_flush_execute(struct eski_tail_flush *flush) {
     return err;
 }
 
-static void execute_in_worker(struct esk_mail *mail) {
-    struct eski_tail_flush *flush = eski_tail_flush_of_mail(mail);
-    eski_tail_flush_execute(flush);
-    mail->run = flush->done;
-    esk_post(&flush->partition->shard->loop->executor, mail);
+static void execute_in_worker(struct eski_job *job) {
+    eski_tail_flush_execute(ESK_CONTAINER(job, struct eski_tail_flush, job));
 }
 
-/* Encodes the producer state, one step in each loop iteration, and then posts the flush to its
+/* Encodes the producer state, one step in each loop iteration, and then passes the flush to its
  * worker. */
-static void encode_in_loop(struct esk_mail *mail) {
-    struct eski_tail_flush *flush = eski_tail_flush_of_mail(mail);
-    bool done = eski_tail_flush_encode(flush, ENCODE_BYTES);
-    mail->run = done ? execute_in_worker : encode_in_loop;
-    esk_post(done ? flush->worker : &flush->partition->shard->loop->executor, mail);
+static void encode_in_loop(struct eski_job *job) {
+    struct eski_tail_flush *flush = ESK_CONTAINER(job, struct eski_tail_flush, job);
+    if (eski_tail_flush_encode(flush, ENCODE_BYTES)) {
+        eski_job_start(job, flush->worker, execute_in_worker, flush->done);
+    } else {
+        eski_job_defer(job, encode_in_loop);
+    }
 }
 
 void eski_tail_flush_start(struct eski_tail_flush *flush, struct esk_executor *worker,
-                           void (*done)(struct esk_mail *mail)) {
+                           eski_job_step *done) {
+    flush->job = eski_partition_job(flush->partition);
     flush->worker = worker;
     flush->done = done;
-    encode_in_loop(&flush->mail);
+    encode_in_loop(&flush->job);
 }
 
 /* --- Recording a flush's results in the partition --- */

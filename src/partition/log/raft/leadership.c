@@ -23,6 +23,7 @@ void eski_partition_mark_ready(struct esk_partition *partition) {
     }
     if (!shard->replicas.posted) {
         shard->replicas.posted = true;
+        eski_gate_enter(shard);
         esk_post(&shard->loop->executor, &shard->replicas.mail);
     }
 }

@@ -187,7 +187,7 @@ struct eski_replication {
     struct esk_link keeping;
     struct esk_link ready; /* The partitions that `mail` will process. */
     struct esk_mail mail;
-    bool posted;
+    bool posted;           /* `mail` is posted or running, and inside the gate. */
     struct esk_link awake; /* The replicas that `timer` ticks. */
     /* During a tick, marks the end of the part of `awake` that is still to be visited. */
     struct esk_link tick_end;
@@ -204,8 +204,7 @@ struct eski_replication {
 
     struct esk_link offered; /* The replicas that were offered a snapshot and wait to install it. */
     unsigned installs;
-    uint8_t *stage;  /* The staging buffer for large snapshot chunks, while installations run. */
-    size_t jobs_out; /* The running jobs of snapshot senders and snapshot writers. */
+    uint8_t *stage; /* The staging buffer for large snapshot chunks, while installations run. */
     bool has_synced_names; /* Recovery has synced the directory entries. */
 
     bool is_slow;    /* See esk_log_shard_set_slow. */

@@ -169,16 +169,6 @@ static bool take_result(struct eski_segment_read *io) {
     return true;
 }
 
-/* Destroys a segment read that has outlived its read. */
-static void release_orphan(struct eski_segment_read *io) {
-    struct esk_partition *partition = io->partition;
-    struct esk_log_shard *shard = io->shard;
-    eski_segment_read_destroy(io);
-    eski_partition_release(partition);
-    shard->reads.away--;
-    eski_shard_step_stop(shard);
-}
-
 static bool is_better_served_elsewhere(const struct esk_read *read) {
     const struct esk_partition *partition = read->partition;
     return partition->shard->reads.is_impaired && !read->own_copy_only &&
@@ -195,20 +185,18 @@ static void check_helper(struct esk_timer *timer) {
     }
     read->memory.used[io->pool] -= io->block_bytes_max;
     io->read = NULL;
-    eski_partition_retain(io->partition);
-    io->shard->reads.away++;
     eski_read_finish(read, esk_fail(&read->error, ESK_ERR_NOT_LEADER,
                                     "this node's disk does not respond; retry at the leader"));
 }
 
 static void to_helper(struct eski_segment_read *io);
 
-static void io_done(struct esk_mail *mail) {
-    struct eski_segment_read *io = ESK_CONTAINER(mail, struct eski_segment_read, mail);
+static void io_done(struct eski_job *job) {
+    struct eski_segment_read *io = ESK_CONTAINER(job, struct eski_segment_read, job);
     struct esk_read *read = io->read;
     esk_timer_stop(io->shard->loop, &io->timer);
     if (read == NULL) {
-        release_orphan(io);
+        eski_segment_read_destroy(io);
     } else if (io->err == ESK_ERR_AGAIN && io->needed_bytes > io->block_bytes_max) {
         to_helper(io);
     } else if (take_result(io)) {
@@ -216,11 +204,9 @@ static void io_done(struct esk_mail *mail) {
     }
 }
 
-static void io_run(struct esk_mail *mail) {
-    struct eski_segment_read *io = ESK_CONTAINER(mail, struct eski_segment_read, mail);
+static void io_run(struct eski_job *job) {
+    struct eski_segment_read *io = ESK_CONTAINER(job, struct eski_segment_read, job);
     io->err = eski_segment_read_blocking(io);
-    mail->run = io_done;
-    esk_post(&io->shard->loop->executor, mail);
 }
 
 static void to_helper(struct eski_segment_read *io) {
@@ -236,8 +222,8 @@ static void to_helper(struct eski_segment_read *io) {
         esk_timer_start(loop, &io->timer, esk_loop_now_ns(loop) + HELPER_CHECK_NS);
     }
     esk_counter_add(&io->shard->metrics.reads[ESK_READ_PATH_HELPER], 1);
-    io->mail.run = io_run;
-    esk_post(io->shard->options.helpers, &io->mail);
+    io->job = eski_partition_job(io->partition);
+    eski_job_start(&io->job, io->shard->options.helpers, io_run, io_done);
 }
 
 /* Sets the size of the next file read to about as many bytes as the read still needs, but to at
@@ -287,12 +273,17 @@ static void count_away(const struct eski_segment_read *io) {
     esk_counter_add(&io->shard->metrics.reads[ESK_READ_PATH_OTHER_SHARD], io->err != ESK_ERR_AGAIN);
 }
 
+/* Ends a read that has completed in the reader's loop. */
 static void reader_done(struct esk_mail *mail) {
     struct eski_segment_read *io = ESK_CONTAINER(mail, struct eski_segment_read, mail);
+    struct esk_partition *partition = io->partition;
+    struct esk_log_shard *shard = io->shard;
     count_away(io);
-    io->partition->records_out += io->records;
-    io->partition->bytes_out += io->to;
-    release_orphan(io);
+    partition->records_out += io->records;
+    partition->bytes_out += io->to;
+    eski_segment_read_destroy(io);
+    eski_partition_release(partition);
+    eski_gate_leave(shard);
 }
 
 static void reader_returned(struct esk_mail *mail) {
@@ -306,8 +297,7 @@ static void reader_returned(struct esk_mail *mail) {
     } else if (take_result(io)) {
         eski_read_later(&read->partition->shard->reads.queue, read);
     }
-    shard->reads.away--;
-    eski_shard_step_stop(shard);
+    eski_gate_leave(shard);
 }
 
 /* Ends the copying, when `io` yields no more or the read needs no more. Returns true if the read
@@ -368,9 +358,8 @@ static void copy_in_reader(struct esk_mail *mail) {
 }
 
 static void send_to_reader(struct esk_read *read) {
-    struct esk_partition *partition = read->partition;
     read->away = true;
-    partition->shard->reads.away++;
+    eski_gate_enter(read->partition->shard);
     read->io->mail.run = copy_in_reader;
     esk_post(&read->reader->loop->executor, &read->io->mail);
 }

@@ -8,8 +8,7 @@
 
 struct eski_reads {
     struct esk_read_queue queue;
-    bool is_impaired; /* See esk_log_shard_set_impaired. */
-    size_t away; /* The reads that run in other shards' loops, or were abandoned in a helper. */
+    bool is_impaired;      /* See esk_log_shard_set_impaired. */
     struct esk_tier *tier; /* This member and the next are NULL without tiered storage. */
     struct esk_tier_cache *tier_cache;
 };

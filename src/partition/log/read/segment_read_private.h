@@ -15,7 +15,8 @@
 /* One read of a segment file. It is used by one thread at a time: the partition's loop, a helper,
  * or the reader's loop. */
 struct eski_segment_read {
-    struct esk_mail mail;
+    struct eski_job job;  /* The read in a helper. */
+    struct esk_mail mail; /* Moves the read to the reader's loop and back. */
     /* A helper uses neither of these two members. `read` is NULL once it was abandoned. */
     struct esk_read *read;
     struct esk_timer timer;

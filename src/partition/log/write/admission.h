@@ -5,6 +5,7 @@
 #define ESK_PARTITION_LOG_WRITE_ADMISSION_H
 
 #include "base/list.h"
+#include "partition/log/job.h"
 #include "partition/log/write/flow_queue.h"
 #include "platform/platform.h"
 #include "storage/space/account.h"
@@ -35,7 +36,7 @@ struct eski_wanted_space {
 
 /* A job that updates the account of disk space or shrinks the ballast (space.c). */
 struct eski_space_job {
-    struct esk_mail mail;
+    struct eski_job base;
     bool is_running, shrinks;
     struct eski_wanted_space wanted;
     uint64_t next_ns; /* When the next measurement is due; 0 before the first job. */

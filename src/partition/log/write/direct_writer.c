@@ -182,7 +182,7 @@ void eski_direct_writer_trim(struct eski_direct_writer *direct_writer) {
 
 /* --- Starting and completing direct writes --- */
 
-static void serve_queue(struct esk_mail *mail);
+static void serve_queue(struct eski_job *job);
 
 /* Returns the link of the next partition that can go on, or NULL. Sets *turns to the flow queue
  * whose turn it has, or to NULL. */
@@ -214,13 +214,13 @@ static void enqueue(struct esk_partition *partition) {
     if (!direct_writer->posted && direct_writer->holding_count > 0 &&
         next_to_serve(partition->shard, &turns) != NULL) {
         direct_writer->posted = true;
-        direct_writer->mail.run = serve_queue;
-        esk_post(&partition->shard->loop->executor, &direct_writer->mail);
+        direct_writer->job = eski_shard_job(partition->shard);
+        eski_job_defer(&direct_writer->job, serve_queue);
     }
 }
 
-static void range_done(struct esk_mail *mail) {
-    struct eski_tail_flush *flush = eski_tail_flush_of_mail(mail);
+static void range_done(struct eski_job *job) {
+    struct eski_tail_flush *flush = ESK_CONTAINER(job, struct eski_tail_flush, job);
     struct esk_partition *partition = flush->partition;
     struct esk_log_shard *shard = partition->shard;
     uint64_t reference_index = flush->reference_index;
@@ -243,7 +243,6 @@ static void range_done(struct esk_mail *mail) {
         to_journal(pending);
     }
     enqueue(partition);
-    eski_partition_release(partition);
     eski_shard_advance(shard);
 }
 
@@ -361,8 +360,8 @@ static void write_held_entries(struct esk_partition *partition, struct eski_flow
     }
 }
 
-static void serve_queue(struct esk_mail *mail) {
-    struct esk_log_shard *shard = ESK_CONTAINER(mail, struct esk_log_shard, direct_writer.mail);
+static void serve_queue(struct eski_job *job) {
+    struct esk_log_shard *shard = job->shard;
     struct eski_flow_queue *turns;
     struct esk_link *link;
     shard->direct_writer.posted = false;
@@ -372,7 +371,6 @@ static void serve_queue(struct esk_mail *mail) {
                            turns);
     }
     eski_throttle_kick(shard);
-    eski_shard_step_stop(shard);
 }
 
 static bool must_hold(const struct eski_pending_entry *pending) {

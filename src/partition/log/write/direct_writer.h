@@ -6,8 +6,8 @@
 #define ESK_PARTITION_LOG_WRITE_DIRECT_WRITER_H
 
 #include "base/list.h"
+#include "partition/log/job.h"
 #include "partition/log/write/flow_queue.h"
-#include "platform/executor.h"
 
 /* The most concurrent direct writes of a shard. Each has its own thread, so their syncs overlap. */
 #define ESKI_RANGES_OUT_MAX 8
@@ -56,7 +56,7 @@ struct eski_direct_writer {
     unsigned out;                     /* The number of direct writes in progress. */
     uint8_t *stages[ESKI_STAGES_MAX]; /* The staging buffers that are not in use. */
     unsigned stage_count;
-    struct esk_mail mail;
+    struct eski_job job; /* Serves the queues. */
     bool posted;
     struct eski_topic_backlog backlogs[ESKI_BACKLOG_SLOTS]; /* By flow id; topics may share one. */
 };

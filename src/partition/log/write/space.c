@@ -16,8 +16,8 @@ static bool may_gain_by_flushing(const struct esk_log_shard *shard) {
            shard->admission.tail_bytes > shard->replicas.open_bytes;
 }
 
-static void job_done(struct esk_mail *mail) {
-    struct esk_log_shard *shard = ESK_CONTAINER(mail, struct esk_log_shard, admission.job.mail);
+static void job_done(struct eski_job *base) {
+    struct esk_log_shard *shard = base->shard;
     struct eski_space_job *job = &shard->admission.job;
     job->is_running = false;
     bool is_short = job->err == ESK_ERR_NO_SPACE || job->err == ESK_ERR_LIMIT;
@@ -30,29 +30,26 @@ static void job_done(struct esk_mail *mail) {
     } else {
         eski_shard_fail(shard, &job->error);
     }
-    eski_shard_step_stop(shard);
 }
 
-static void run_job(struct esk_mail *mail) {
-    struct esk_log_shard *shard = ESK_CONTAINER(mail, struct esk_log_shard, admission.job.mail);
+static void run_job(struct eski_job *base) {
+    struct esk_log_shard *shard = base->shard;
     const struct esk_storage *storage = shard->options.storage;
     struct eski_space_job *job = &shard->admission.job;
     job->err = job->shrinks ? esk_ballast_shrink(storage->ballast, &job->error)
                             : esk_account_update(storage, job->wanted.batch_bytes,
                                                  job->wanted.files, &job->error);
-    mail->run = job_done;
-    esk_post(&shard->loop->executor, mail);
 }
 
 static void start_job(struct esk_log_shard *shard, bool shrinks, struct eski_wanted_space wanted) {
     struct eski_space_job *job = &shard->admission.job;
     if (!job->is_running && !shard->closing) {
-        *job = (struct eski_space_job){.mail.run = run_job,
+        *job = (struct eski_space_job){.base = eski_shard_job(shard),
                                        .is_running = true,
                                        .shrinks = shrinks,
                                        .wanted = wanted,
                                        .next_ns = esk_loop_now_ns(shard->loop) + MEASURE_NS};
-        esk_post(shard->writer, &job->mail);
+        eski_job_start(&job->base, shard->writer, run_job, job_done);
     }
 }
 
