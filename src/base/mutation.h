@@ -94,6 +94,15 @@
     X(RANGE_GIVEN_UP, "a direct write runs out of space and falls back to the journal")            \
     X(RANGE_DIRECT, "a direct write bypasses the page cache")                                      \
     X(RANGE_CHECKPOINT, "a direct write ends with a checkpoint")                                   \
+    X(JOURNAL_WINDOW_FULL, "an entry waits for room in the journal's window")                      \
+    X(BULK_PRODUCER, "a topic's backlog marks its producers as bulk producers")                    \
+    X(TRANSFER_SPLIT, "the disk scheduler splits a transfer")                                      \
+    X(PERMIT_AWAITED, "a worker waits for the disk scheduler")                                     \
+    X(PERMITS_HUNG, "the disk scheduler stops counting the permits of calls that hang")            \
+    X(CHUNK_DIRECT, "the readahead loads a chunk into a buffer")                                   \
+    X(CHUNK_CACHED, "the readahead loads a chunk into the page cache")                             \
+    X(CHUNK_AWAITED, "a reader waits for a chunk that another thread loads")                       \
+    X(CHUNK_COPIED, "a consumer reads from a buffer of the readahead")                             \
     X(REMOVAL_AWAITS_RANGE, "removal of a deleted topic's files waits for a direct write")         \
     X(REPLAY_MOVES, "replay flushes a memory tail because it is short of memory")                  \
     X(SEGMENT_MENDED, "recovery restores a segment's torn last block from the journal")            \

@@ -148,7 +148,7 @@ static void resolve_resources(struct startup *startup) {
 static enum esk_err make_platform(struct startup *startup, struct esk_error *error) {
     startup->real = esk_runtime_platform_create();
     startup->platform = startup->real;
-    startup->scheduler = esk_disk_scheduler_create(startup->real);
+    startup->scheduler = esk_disk_scheduler_create(startup->real, NULL);
     if (number(startup, ESK_OPTION_EPHEMERAL)) {
         esk_runtime_platform_skip_syncs(startup->real);
         ESK_LOG(startup->log, ESK_LOG_WARN, "ephemeral",

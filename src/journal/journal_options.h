@@ -19,7 +19,7 @@ struct esk_journal_metrics {
 
 struct esk_journal_options {
     struct esk_platform *platform;
-    struct esk_disk_scheduler *scheduler; /* May be NULL. */
+    struct esk_disk_scheduler *scheduler; /* Only a recovery needs none. */
     struct esk_loop *loop;                /* The loop that owns the journal. */
     const char *folder;  /* Exclusive to this journal; esk_journal_open creates it if missing. */
     uint32_t shard;      /* The shard number, for metrics and messages. */

@@ -9,7 +9,8 @@
  * second permit. If no transfer ends for a quarter of a second, the permits in use stop counting,
  * so that a call that hangs holds up no other work.
  *
- * Any thread may call the functions. They accept NULL, which is a scheduler without a bound. */
+ * Any thread may call the functions. A transfer with NULL for its scheduler gets its whole permit
+ * at once, which suits small appends and recovery. The decisions are in disk_queue.c. */
 #ifndef ESK_PLATFORM_DISK_SCHEDULER_H
 #define ESK_PLATFORM_DISK_SCHEDULER_H
 
@@ -22,11 +23,17 @@ enum esk_disk_work {
     ESK_DISK_BACKGROUND_WRITE = 8, /* Most of these free memory, journal files or disk space. */
 };
 
-/* A transfer up to this size always gets a whole permit. */
-#define ESK_DISK_PERMIT_BYTES_MIN (256u << 10)
+#define ESK_DISK_UNIT_BYTES (256u << 10)
+
+/* The sizes from which all thresholds of bulk work derive. Tests and the simulation make them
+ * small. */
+struct esk_disk_sizes {
+    uint32_t unit_bytes;  /* The smallest window. A transfer up to this size is never split. */
+    uint32_t chunk_bytes; /* What the readahead loads at once: whole blocks, up to a huge page. */
+};
 
 struct esk_disk_permit {
-    size_t bytes;    /* The wanted bytes, or a smaller multiple of ESK_DISK_PERMIT_BYTES_MIN. */
+    size_t bytes;    /* The wanted bytes, or a smaller multiple of ESK_FILE_ALIGNMENT. */
     bool is_bounded; /* A buffered write must reach the device before its permit is released. */
     uint64_t generation;
 };
@@ -38,9 +45,12 @@ struct esk_disk_scheduler_stats {
 };
 
 struct esk_disk_scheduler;
-/* Borrows the platform's clock. Waits need real threads, so the simulation has no scheduler. */
-struct esk_disk_scheduler *esk_disk_scheduler_create(struct esk_platform *platform);
+/* Borrows the platform's clock. If `sizes` is NULL, they are ESK_DISK_UNIT_BYTES and a huge page.
+ */
+struct esk_disk_scheduler *esk_disk_scheduler_create(struct esk_platform *platform,
+                                                     const struct esk_disk_sizes *sizes);
 void esk_disk_scheduler_destroy(struct esk_disk_scheduler *scheduler);
+struct esk_disk_sizes esk_disk_sizes(const struct esk_disk_scheduler *scheduler);
 
 /* Blocks until the first part of a transfer may begin. It is for workers only. */
 struct esk_disk_permit esk_disk_acquire(struct esk_disk_scheduler *scheduler,
@@ -63,13 +73,13 @@ void esk_disk_report_flush(struct esk_disk_scheduler *scheduler, uint64_t bytes,
                            uint64_t duration_ns);
 /* Reports that a batch has arrived, and whether its topic has a backlog. It takes no lock. */
 void esk_disk_report_batch(struct esk_disk_scheduler *scheduler, bool is_bulk, uint64_t now_ns);
-/* These two return the windows without taking a lock. The scheduler must not be NULL. */
+/* These two return the windows without taking a lock. */
 uint64_t esk_disk_window_bytes(const struct esk_disk_scheduler *scheduler);
 uint64_t esk_disk_journal_window_bytes(const struct esk_disk_scheduler *scheduler);
-/* Returns whether a batch has arrived in the last ten seconds. The scheduler must not be NULL. */
-bool esk_disk_has_producers(const struct esk_disk_scheduler *scheduler);
+/* Returns whether a batch has arrived in the last ten seconds. */
+bool esk_disk_has_producers(const struct esk_disk_scheduler *scheduler, uint64_t now_ns);
 /* Returns whether bulk work has lately waited nearly all the time, so the disk is the limit. */
-bool esk_disk_is_saturated(const struct esk_disk_scheduler *scheduler);
+bool esk_disk_is_saturated(const struct esk_disk_scheduler *scheduler, uint64_t now_ns);
 struct esk_disk_scheduler_stats esk_disk_scheduler_stats(struct esk_disk_scheduler *scheduler);
 
 #endif

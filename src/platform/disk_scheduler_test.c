@@ -13,7 +13,8 @@
 
 #include <cmocka.h>
 
-#define HALF (ESK_DISK_WINDOW_BYTES_IDLE / 2)
+#define WINDOW (ESK_DISK_WINDOW_UNITS_IDLE * ESK_DISK_UNIT_BYTES)
+#define HALF (WINDOW / 2)
 
 static atomic_uint_fast64_t now_ns;
 static atomic_uint served_count;
@@ -29,7 +30,7 @@ static void begin(struct esk_disk_permit permits[2]) {
     static const struct esk_platform_ops ops = {.monotonic_ns = read_clock};
     static struct esk_platform platform = {.ops = &ops};
     served_count = 0;
-    scheduler = esk_disk_scheduler_create(&platform);
+    scheduler = esk_disk_scheduler_create(&platform, NULL);
     esk_disk_report_flush(scheduler, 4096, ESK_NS_PER_MS);
     for (int i = 0; i < 2; i++) {
         permits[i] = esk_disk_acquire(scheduler, ESK_DISK_READ, 100 * HALF);
@@ -84,10 +85,10 @@ static void a_whole_transfer_is_split_only_if_it_exceeds_the_window(void **state
     begin(permits);
     esk_disk_release(scheduler, permits[0]);
     esk_disk_release(scheduler, permits[1]);
-    permits[0] = esk_disk_acquire_whole(scheduler, ESK_DISK_READ, ESK_DISK_WINDOW_BYTES_IDLE);
-    assert_int_equal(permits[0].bytes, ESK_DISK_WINDOW_BYTES_IDLE);
+    permits[0] = esk_disk_acquire_whole(scheduler, ESK_DISK_READ, WINDOW);
+    assert_int_equal(permits[0].bytes, WINDOW);
     esk_disk_release(scheduler, permits[0]);
-    permits[0] = esk_disk_acquire_whole(scheduler, ESK_DISK_READ, ESK_DISK_WINDOW_BYTES_IDLE + 1);
+    permits[0] = esk_disk_acquire_whole(scheduler, ESK_DISK_READ, WINDOW + 1);
     assert_int_equal(permits[0].bytes, HALF);
     esk_disk_scheduler_destroy(scheduler);
 }

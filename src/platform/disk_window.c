@@ -9,7 +9,6 @@
 
 #define TOLERATED_NS (5 * ESK_NS_PER_MS)
 #define BULK_GOAL_NS (40 * ESK_NS_PER_MS)
-#define JOURNAL_BYTES_MIN (128u << 10)
 #define PEAK_FADING 0.98
 
 static uint64_t bytes_in(double rate, uint64_t ns) {
@@ -28,8 +27,8 @@ static void update_peak(struct esk_disk_window *window, double rate) {
  * the goal, which would allow a longer queue. It follows the lowest of several samples, because a
  * base that a short stall had raised could not fall for as long as bulk work fills the queue. */
 static void update_base(struct esk_disk_window *window, double rate, uint64_t latency_ns) {
-    if (latency_ns < window->base_ns || window->bytes == ESK_DISK_WINDOW_BYTES_MIN ||
-        bytes_in(rate, latency_ns) < ESK_DISK_WINDOW_BYTES_MIN) {
+    if (latency_ns < window->base_ns || window->bytes == window->unit_bytes ||
+        bytes_in(rate, latency_ns) < window->unit_bytes) {
         uint64_t *samples_ns = window->base_samples_ns;
         memmove(samples_ns + 1, samples_ns, (ESK_DISK_BASE_SAMPLES - 1) * sizeof(*samples_ns));
         samples_ns[0] = ESK_MIN(latency_ns, 2 * window->base_ns + TOLERATED_NS);
@@ -38,6 +37,13 @@ static void update_base(struct esk_disk_window *window, double rate, uint64_t la
         }
         window->base_ns = (3 * window->base_ns + latency_ns) / 4;
     }
+}
+
+struct esk_disk_window esk_disk_window_idle(uint64_t unit_bytes) {
+    uint64_t bytes = ESK_DISK_WINDOW_UNITS_IDLE * unit_bytes;
+    return (struct esk_disk_window){.unit_bytes = unit_bytes,
+                                    .bytes = bytes,
+                                    .journal_bytes = bytes / ESK_JOURNAL_WINDOW_DIVISOR};
 }
 
 void esk_disk_window_adapt(struct esk_disk_window *window, const struct esk_disk_period *period) {
@@ -52,13 +58,14 @@ void esk_disk_window_adapt(struct esk_disk_window *window, const struct esk_disk
     uint64_t bytes = latency_ns > goal_ns       ? window->bytes / 4 * 3
                      : latency_ns > goal_ns / 2 ? window->bytes / 8 * 9
                                                 : window->bytes * 2;
-    uint64_t justified = ESK_MAX(bytes_in(rate, 2 * goal_ns), ESK_DISK_WINDOW_BYTES_IDLE);
+    uint64_t justified =
+        ESK_MAX(bytes_in(rate, 2 * goal_ns), ESK_DISK_WINDOW_UNITS_IDLE * window->unit_bytes);
     bytes = ESK_MIN(bytes, justified);
     bytes = ESK_MAX(bytes, bytes_in(window->peak_rate, goal_ns));
-    bytes = ESK_MIN(bytes, ESK_DISK_WINDOW_BYTES_MAX);
-    window->bytes = ESK_MAX(bytes, ESK_DISK_WINDOW_BYTES_MIN);
+    bytes = ESK_MIN(bytes, ESK_DISK_WINDOW_UNITS_MAX * window->unit_bytes);
+    window->bytes = ESK_MAX(bytes, window->unit_bytes);
     /* The higher goal does not widen the journals' queues, because their bytes are written twice.
      */
     bytes = period->has_only_bulk_producers ? bytes * TOLERATED_NS / BULK_GOAL_NS : bytes;
-    window->journal_bytes = ESK_MAX(bytes / ESK_JOURNAL_WINDOW_DIVISOR, JOURNAL_BYTES_MIN);
+    window->journal_bytes = ESK_MAX(bytes / ESK_JOURNAL_WINDOW_DIVISOR, window->unit_bytes / 2);
 }

@@ -11,16 +11,16 @@
  * rate of the last period justifies. Busy processors raise the latency too. So the window does not
  * shrink below what the disk has lately been seen to transfer within the goal.
  *
- * The function is pure. */
+ * The functions are pure. */
 #ifndef ESK_PLATFORM_DISK_WINDOW_H
 #define ESK_PLATFORM_DISK_WINDOW_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#define ESK_DISK_WINDOW_BYTES_MIN (256u << 10)
-#define ESK_DISK_WINDOW_BYTES_IDLE (1u << 20) /* A cloud volume transfers this in 8 ms. */
-#define ESK_DISK_WINDOW_BYTES_MAX (256u << 20)
+/* A window has at least one unit. A cloud volume transfers the idle window's 1 MiB in 8 ms. */
+#define ESK_DISK_WINDOW_UNITS_IDLE 4
+#define ESK_DISK_WINDOW_UNITS_MAX 1024
 #define ESK_JOURNAL_WINDOW_DIVISOR 4
 #define ESK_DISK_BASE_SAMPLES 8
 
@@ -33,6 +33,7 @@ struct esk_disk_period {
 };
 
 struct esk_disk_window {
+    uint64_t unit_bytes; /* See struct esk_disk_sizes. */
     uint64_t bytes;
     uint64_t journal_bytes; /* What each journal may have to write. */
     uint64_t base_ns;       /* The latency of the undisturbed disk; 0 until it is measured. */
@@ -42,6 +43,7 @@ struct esk_disk_window {
     double rates[2], peak_rate;
 };
 
+struct esk_disk_window esk_disk_window_idle(uint64_t unit_bytes);
 void esk_disk_window_adapt(struct esk_disk_window *window, const struct esk_disk_period *period);
 
 #endif

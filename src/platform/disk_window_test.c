@@ -4,6 +4,7 @@
 
 #include "base/min_max.h"
 #include "base/time_units.h"
+#include "platform/disk_scheduler.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -40,7 +41,7 @@ static void the_window_keeps_each_disk_busy_with_a_short_queue(void **state) {
                                  {.bytes_per_ms = 5000000, .latency_ns = MS / 10},
                                  {.bytes_per_ms = 150000, .latency_ns = 20 * MS}};
     for (size_t i = 0; i < 3; i++) {
-        struct esk_disk_window window = {.bytes = ESK_DISK_WINDOW_BYTES_IDLE};
+        struct esk_disk_window window = esk_disk_window_idle(ESK_DISK_UNIT_BYTES);
         (void)run(&window, disks[i], 200);
         for (int k = 0; k < 1000; k++) {
             assert_in_range(run(&window, disks[i], 1), disks[i].latency_ns + 1,
@@ -51,16 +52,16 @@ static void the_window_keeps_each_disk_busy_with_a_short_queue(void **state) {
 
 static void an_idle_disk_does_not_widen_the_window(void **state) {
     (void)state;
-    struct esk_disk_window window = {.bytes = ESK_DISK_WINDOW_BYTES_IDLE};
+    struct esk_disk_window window = esk_disk_window_idle(ESK_DISK_UNIT_BYTES);
     for (int i = 0; i < 100; i++) {
         esk_disk_window_adapt(&window, &(struct esk_disk_period){100 * MS, 200000, 1, MS, false});
     }
-    assert_int_equal(window.bytes, ESK_DISK_WINDOW_BYTES_IDLE);
+    assert_int_equal(window.bytes, 1u << 20);
 }
 
 static void a_stall_before_bulk_work_does_not_lengthen_the_queue(void **state) {
     (void)state;
-    struct esk_disk_window window = {.bytes = ESK_DISK_WINDOW_BYTES_IDLE};
+    struct esk_disk_window window = esk_disk_window_idle(ESK_DISK_UNIT_BYTES);
     for (int i = 0; i < 33; i++) {
         const struct esk_disk_period period = {100 * MS, 200000, 1, i < 30 ? 2 * MS : 30 * MS,
                                                false};
@@ -74,7 +75,7 @@ static void a_stall_before_bulk_work_does_not_lengthen_the_queue(void **state) {
 
 static void busy_processors_do_not_close_the_window(void **state) {
     (void)state;
-    struct esk_disk_window window = {.bytes = ESK_DISK_WINDOW_BYTES_IDLE};
+    struct esk_disk_window window = esk_disk_window_idle(ESK_DISK_UNIT_BYTES);
     struct disk fast = {.bytes_per_ms = 1000000, .latency_ns = MS};
     (void)run(&window, fast, 20);
     fast.cpu_ns = 8 * MS;
@@ -85,7 +86,7 @@ static void busy_processors_do_not_close_the_window(void **state) {
 
 static void bulk_producers_get_a_wide_window_until_a_service_writes(void **state) {
     (void)state;
-    struct esk_disk_window window = {.bytes = ESK_DISK_WINDOW_BYTES_IDLE};
+    struct esk_disk_window window = esk_disk_window_idle(ESK_DISK_UNIT_BYTES);
     struct disk bulk = cloud;
     bulk.has_only_bulk_producers = true;
     assert_true(run(&window, bulk, 20) > 30 * MS);

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "model/record_batch.h"
+#include "platform/disk_scheduler.h"
 #include "runtime/loop.h"
 #include "runtime/platform.h"
 #include "server/connection/server.h"
@@ -29,6 +30,7 @@
 static struct {
     char folder[32];
     struct esk_platform *platform;
+    struct esk_disk_scheduler *scheduler;
     struct esk_loop *loop;
     struct esk_broker *broker;
     struct esk_kafka *kafka;
@@ -88,6 +90,7 @@ static void start_world(void) {
     ESK_ASSERT(esk_loop_launch("shard 0", &world.loop, &error) == ESK_OK);
     esk_broker_options_init(&options);
     options.platform = world.platform;
+    options.scheduler = world.scheduler = esk_disk_scheduler_create(world.platform, NULL);
     options.loops = &world.loop;
     options.shard_count = 1;
     options.data_folder = world.folder;
@@ -113,6 +116,7 @@ static void end_world(void) {
     esk_loop_stop(world.loop);
     esk_loop_join(world.loop);
     esk_loop_destroy(world.loop);
+    esk_disk_scheduler_destroy(world.scheduler);
     esk_runtime_platform_destroy(world.platform);
     ESK_ASSERT(nftw(world.folder, remove_entry, 8, FTW_DEPTH | FTW_PHYS) == 0);
 }

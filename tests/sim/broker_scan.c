@@ -327,7 +327,8 @@ static void scan_step(struct broker_sim *broker_sim) {
             .topic = esk_slice_text(model->names[broker_sim->scan_name]->name),
             .partition = broker_sim->scan_partition,
             .offset = broker_sim->scan_offset,
-            .records_max = 1000,
+            /* Short reads let the readahead go ahead of them. */
+            .records_max = sim_one_in(&broker_sim->run->random, 2) ? 1000 : 8,
             .bytes_max = 1u << 20,
             .done = scan_read,
         };

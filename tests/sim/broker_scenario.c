@@ -205,6 +205,8 @@ static void draw_options(struct broker_run *broker_run) {
     }
     esk_broker_options_init(&broker_sim->options);
     broker_sim->options.platform = &broker_sim->run->world.platform;
+    broker_sim->options.scheduler =
+        sim_run_create_scheduler(broker_sim->run, &broker_sim->run->world);
     broker_sim->options.loops = broker_sim->loops;
     broker_sim->options.shard_count = shards;
     broker_sim->options.journals_max =

@@ -131,6 +131,7 @@ static void start_node(struct cluster_node *node) {
     cluster_trace(cluster, "STARTS", node, host->loop_count);
     esk_broker_options_init(options);
     options->platform = &host->world.platform;
+    options->scheduler = sim_run_create_scheduler(cluster->run, &host->world);
     options->loops = host->loops;
     options->shard_count = host->loop_count;
     options->data_folder = "data";

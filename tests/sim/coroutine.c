@@ -151,8 +151,8 @@ void sim_coroutine_yield(void) {
     switch_end(self->fake_stack, &scheduler_stack, &scheduler_stack_bytes);
 }
 
-bool sim_coroutine_inside(void) {
-    return current != NULL;
+struct sim_coroutine *sim_coroutine_current(void) {
+    return current;
 }
 
 void sim_coroutine_abandon(struct sim_coroutine *coroutine) {

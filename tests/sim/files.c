@@ -26,6 +26,13 @@ static struct sim_file *of(const struct esk_file *file) {
     return (struct sim_file *)(uintptr_t)file;
 }
 
+struct sim_inode *simi_file_inode(const struct esk_file *file) {
+    while (file->inner != NULL) {
+        file = file->inner;
+    }
+    return of(file)->inode;
+}
+
 void simi_take_time(struct sim_world *world) {
     struct sim_random *random = &world->random;
     while (world->now_ns < world->disk_held_ns) {

@@ -478,6 +478,7 @@ static void run_journal(struct journal_sim *journal_sim, bool fault_free) {
     journal_sim->loop = sim_loop_create(&run->world, "loop");
     journal_sim->options = (struct esk_journal_options){
         .platform = esk_descriptors_guard_create(&run->world.platform, nothing_to_close, NULL),
+        .scheduler = sim_run_create_scheduler(run, &run->world),
         .loop = journal_sim->loop,
         .folder = FOLDER,
         .file_bytes = 32768 << sim_below(random, 2),

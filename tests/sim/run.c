@@ -7,6 +7,7 @@
 #include "base/min_max.h"
 #include "base/time_units.h"
 #include "heap.h"
+#include "platform/disk_scheduler.h"
 
 #include <signal.h>
 #include <stdarg.h>
@@ -144,6 +145,13 @@ void sim_run_seeds(sim_scenario scenario, uint64_t first, uint64_t count, unsign
         }
         ended++;
     }
+}
+
+struct esk_disk_scheduler *sim_run_create_scheduler(struct sim_run *run, struct sim_world *world) {
+    struct esk_disk_sizes sizes;
+    sizes.unit_bytes = 256u << sim_below(&run->random, 5);
+    sizes.chunk_bytes = SIM_PAGE * (uint32_t)sim_scaled(&run->random, 3);
+    return esk_disk_scheduler_create(&world->platform, sim_one_in(&run->random, 4) ? NULL : &sizes);
 }
 
 void sim_run_plan_faults(struct sim_run *run, struct sim_world *world) {

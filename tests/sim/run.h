@@ -46,6 +46,8 @@ void sim_run_seeds(sim_scenario scenario, uint64_t first, uint64_t count, unsign
 
 /* Chooses a few random faults, possibly none, for the next process. */
 void sim_run_plan_faults(struct sim_run *run, struct sim_world *world);
+/* Creates the disk scheduler for the world's next process, usually with tiny windows and chunks. */
+struct esk_disk_scheduler *sim_run_create_scheduler(struct sim_run *run, struct sim_world *world);
 struct esk_log sim_log_of(struct sim_world *world); /* Returns a log that writes to the trace. */
 
 /* The scenarios. */

@@ -245,6 +245,7 @@ static void draw_options(struct scenario *scenario) {
     struct esk_broker_options *options = &scenario->options;
     esk_broker_options_init(options);
     options->platform = &run->world.platform;
+    options->scheduler = sim_run_create_scheduler(run, &run->world);
     options->loops = scenario->loops;
     options->shard_count = (uint32_t)sim_between(&run->random, 1, 2);
     for (uint32_t i = 0; i < options->shard_count; i++) {

@@ -192,6 +192,7 @@ static void draw_options(struct tx *tx) {
         tx->loops[i] = sim_loop_create(&tx->run->world, "loop");
     }
     options->platform = &tx->run->world.platform;
+    options->scheduler = sim_run_create_scheduler(tx->run, &tx->run->world);
     options->loops = tx->loops;
     options->data_folder = "data";
     options->helper_threads = 1;

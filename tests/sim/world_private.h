@@ -17,6 +17,7 @@ struct simi_clock {
 struct sim_thread {
     uint64_t due_ns; /* When the thread can run; 0 if it is runnable regardless of its timers. */
     bool is_idle;    /* The thread waits for a mail or a timer of its executor. */
+    const void *condition; /* The condition variable for which the thread waits, or NULL. */
     struct sim_world *world;
     struct sim_executor *executor; /* NULL for a thread from sim_thread_start. */
     const char *name;
@@ -78,6 +79,8 @@ void simi_sync_end(struct sim_inode *inode, uint64_t size);
 enum esk_err simi_sync_fault(struct sim_world *world);
 enum esk_err simi_file_open(struct esk_platform *platform, const char *path, unsigned flags,
                             struct esk_file **result, struct esk_error *error);
+/* Returns the inode of a simulated file, or of a wrapper around one. */
+struct sim_inode *simi_file_inode(const struct esk_file *file);
 void simi_files_forget(struct sim_world *world);
 
 /* folders.c */

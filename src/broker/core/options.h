@@ -30,7 +30,7 @@ struct esk_broker_options {
      * full, fails and stores their number here. A start with that many shards then succeeds. */
     uint32_t *journals_kept;
     const char *data_folder;
-    /* See platform/disk_scheduler.h. If NULL, bulk work is unbounded and has no readahead. */
+    /* See platform/disk_scheduler.h. Borrowed; must not be NULL. */
     struct esk_disk_scheduler *scheduler;
     const struct esk_tier_options *tier; /* See tier/tier.h; NULL without tiered storage. */
     unsigned helper_threads;

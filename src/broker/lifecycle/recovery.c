@@ -555,10 +555,8 @@ static enum esk_err open_storage(struct esk_broker *broker, struct esk_error *er
     broker->storage.folder = broker->groups_folder;
     broker->storage.log = options->log;
     broker->storage.scheduler = options->scheduler;
-    if (options->scheduler != NULL) {
-        broker->storage.readahead =
-            esk_readahead_create(&broker->storage, eski_budgets_divide(options, 1).readahead_bytes);
-    }
+    broker->storage.readahead =
+        esk_readahead_create(&broker->storage, eski_budgets_divide(options, 1).readahead_bytes);
     broker->storage.feature_level = &broker->feature_level;
     broker->storage.account = esk_account_create(options->probe);
     broker->storage.reclaim = options->backups != NULL ? end_backup : NULL;

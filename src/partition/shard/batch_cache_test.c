@@ -3,12 +3,17 @@
  * memory is given back. */
 #include "support/partition/shard_fixture.h"
 
+#include "platform/disk_scheduler.h"
+
 #define VALUE_BYTES 2000
 
 static int setup_with(void **state, uint64_t range_bytes_min) {
     struct world *world = *state = world_create(false);
     world->segment_bytes = 1u << 20;
     world->options.range_bytes_min = range_bytes_min;
+    const struct esk_disk_sizes sizes = {.unit_bytes = 16u << 10, .chunk_bytes = 8192};
+    esk_disk_scheduler_destroy(world->storage.scheduler);
+    world->storage.scheduler = esk_disk_scheduler_create(world->storage.platform, &sizes);
     assert_int_equal(world_start(world), ESK_OK);
     return 0;
 }
@@ -129,12 +134,17 @@ static void writes_use_the_page_cache_only_while_a_consumer_lags(void **state) {
     assert_false(read_is_from_memory(world, 0));
     uint64_t before = uncached_writes(world);
     write_numbers(world, 20);
+    assert_true(uncached_writes(world) > before); /* The consumer would get direct reads. */
+    world->fake.disk.uncached = true;
+    expect_numbers(world, 0, 0, 40); /* Short reads use up the readahead's only buffer. */
+    before = uncached_writes(world);
+    write_numbers(world, 20);
     assert_int_equal(uncached_writes(world), before);
-    assert_true(read_is_from_memory(world, 20));
+    assert_true(read_is_from_memory(world, 40));
     advance(world, ESK_NS_PER_S);
     write_numbers(world, 20);
     assert_true(uncached_writes(world) > before);
-    expect_numbers(world, 0, 0, 60);
+    expect_numbers(world, 0, 0, 80);
 }
 
 #define TEST_FLUSHED(name) cmocka_unit_test_setup_teardown(name, setup_flushed, teardown)

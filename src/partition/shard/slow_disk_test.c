@@ -2,6 +2,8 @@
 /* Tests who waits when batches arrive faster than the disk takes them. */
 #include "support/partition/replicas_fixture.h"
 
+#include "platform/disk_scheduler.h"
+
 #define RANGE_BYTES 8000
 #define VALUE_BYTES 4000
 #define FLOOD 100 /* These batches are six times the disk's window. */
@@ -137,7 +139,6 @@ static void batches_of_other_leaders_do_not_hold_back_a_producer(void **state) {
     assert_true(esk_partition_transfer_leadership(on_node(1)->partitions[2], 2));
     pass_ms(100);
     assert_int_equal(leader_of(2), 2);
-    slow->shard->options.journal.frame_bytes_max = 100; /* This is the disk's window. */
     write_begin(on_node(1), RECORDS, &followed, 1, 1000);
     do {
         run_all(on_node(1));
@@ -145,7 +146,12 @@ static void batches_of_other_leaders_do_not_hold_back_a_producer(void **state) {
     } while (deliver_one());
     assert_true(records_at(2)->direct_write.held_bytes > 1000);
     slow->shard->admission.throttled.allowance_bytes = 0;
+    struct esk_disk_scheduler *usual = slow->storage.scheduler;
+    const struct esk_disk_sizes sizes = {.unit_bytes = 25}; /* The window has 100 bytes. */
+    slow->storage.scheduler = esk_disk_scheduler_create(slow->storage.platform, &sizes);
     write_begin(slow, 2, &own, 0, 100);
+    esk_disk_scheduler_destroy(slow->storage.scheduler);
+    slow->storage.scheduler = usual;
     assert_int_equal(slow->partitions[2]->submit.offset, 1);
     assert_int_equal(outcome_of(&own), ESK_OK);
     assert_int_equal(outcome_of(&followed), ESK_OK);

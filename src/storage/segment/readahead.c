@@ -1,148 +1,51 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements readahead.h. One mutex protects all chunks. Event loops take it too, so files are read
- * and bytes are copied outside of it, by a thread that has a reference to the chunk. */
+/* Implements readahead.h with a mutex, threads and files around the decisions of readahead_plan.c.
+ * Event loops take the mutex too, so files are read and bytes are copied outside of it, by a thread
+ * that has a reference to the chunk. */
 #include "storage/segment/readahead.h"
 
 #include "base/checked.h"
 #include "base/min_max.h"
-#include "base/time_units.h"
+#include "base/mutation.h"
+#include "platform/condition.h"
 #include "platform/disk_scheduler.h"
 #include "platform/huge_page.h"
 #include "platform/page_cache.h"
-#include "storage/segment/segment_private.h"
+#include "storage/segment/readahead_plan_private.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#define CHUNK_BYTES ((uint64_t)ESK_HUGE_PAGE_BYTES)
 #define THREADS 4
-/* A smaller read neither waits for the disk scheduler nor starts a readahead. */
-#define BULK_BYTES_MIN (16u << 10)
-/* A read of this size starts a readahead even if it continues no other read. */
-#define LARGE_BYTES (512u << 10)
-/* A Fetch reads a batch again that did not fit, so a chunk stays until its reader is this far on.
- */
-#define REREAD_BYTES (CHUNK_BYTES * 3 / 4)
-/* Limits the chunks in the page cache, which would otherwise evict each other unread. */
-#define CHUNKS_PER_BUFFER 4
+#define READS_PER_CHUNK_MAX 32
 #define SCRATCH_BYTES (1u << 20)
-#define UNUSED_NS (3 * ESK_NS_PER_S)
-/* For this long after a reason for the page cache, a Raft group's chunks go there. */
-#define SHARED_NS (30 * ESK_NS_PER_S)
-#define SHARED_SLOTS 1024
-
-enum chunk_state { QUEUED, LOADING, LOADED };
-
-struct chunk {
-    struct esk_mail mail;
-    struct esk_segment *segment; /* The mail holds a reference. */
-    struct esk_link link;        /* In the segment's list, until the chunk is dropped. */
-    struct esk_link recent;
-    unsigned references; /* The lists, the mail and the readers. */
-    enum chunk_state state;
-    bool is_last;        /* The load failed or was not needed, so the readahead ends here. */
-    uint64_t start, end; /* Positions in the segment. The start is aligned for O_DIRECT. */
-    uint64_t used_ns;
-    uint8_t *buffer; /* NULL if the bytes are in the page cache. */
-};
 
 struct esk_readahead {
     const struct esk_storage *storage;
-    pthread_mutex_t mutex;
+    pthread_mutex_t mutex; /* Protects the members that follow, and all chunks. */
     pthread_cond_t loaded;
     struct esk_executor *workers; /* Created for the first chunk. */
-    struct esk_link recent;       /* All chunks, the least recently used first. */
-    size_t chunk_count, buffer_count, buffer_count_max, spare_count;
-    uint8_t **spares;
-    uint64_t direct_bytes, page_cache_bytes;
-    uint64_t shared_until_ns[SHARED_SLOTS]; /* By Raft group. A collision only costs CPU. */
+    struct eski_readahead_plan plan;
 };
 
+/* Returns NULL for the handles of a copy of the storage, such as that of incoming snapshots. */
 static struct esk_readahead *readahead_of(const struct esk_segment *segment) {
     struct esk_readahead *readahead = segment->storage->readahead;
     return readahead != NULL && readahead->storage == segment->storage ? readahead : NULL;
 }
 
-static uint64_t now_ns(const struct esk_readahead *readahead) {
-    return esk_monotonic_ns(readahead->storage->platform);
-}
-
-/* --- Keeping chunks and buffers, with the mutex held --- */
-
-static void return_buffer(struct esk_readahead *readahead, struct chunk *chunk) {
-    if (chunk->buffer != NULL) {
-        readahead->spares[readahead->spare_count++] = chunk->buffer;
-        chunk->buffer = NULL;
-    }
-}
-
-static void release(struct esk_readahead *readahead, struct chunk *chunk) {
-    if (--chunk->references == 0) {
-        return_buffer(readahead, chunk);
-        readahead->chunk_count--;
-        free(chunk);
-    }
-}
-
-static void drop(struct esk_readahead *readahead, struct chunk *chunk) {
-    esk_list_remove(&chunk->link);
-    esk_list_remove(&chunk->recent);
-    release(readahead, chunk);
-}
-
-static void drop_unused(struct esk_readahead *readahead) {
-    uint64_t now = now_ns(readahead);
-    for (struct esk_link *link = readahead->recent.next, *next;
-         link != &readahead->recent &&
-         ESK_CONTAINER(link, struct chunk, recent)->used_ns + UNUSED_NS <= now;
-         link = next) {
-        next = link->next;
-        drop(readahead, ESK_CONTAINER(link, struct chunk, recent));
-    }
-}
-
-static struct chunk *find(const struct esk_segment *segment, uint64_t position) {
-    for (struct esk_link *link = segment->chunks.next; link != &segment->chunks;
-         link = link->next) {
-        struct chunk *chunk = ESK_CONTAINER(link, struct chunk, link);
-        if (chunk->start <= position && position < chunk->end) {
-            return chunk;
-        }
-    }
-    return NULL;
-}
-
-static void touch(struct esk_readahead *readahead, struct chunk *chunk) {
-    chunk->used_ns = now_ns(readahead);
-    esk_list_remove(&chunk->recent);
-    esk_list_append(&readahead->recent, &chunk->recent);
-}
-
-static void prefer_page_cache(struct esk_readahead *readahead, uint64_t group_id) {
-    readahead->shared_until_ns[group_id % SHARED_SLOTS] = now_ns(readahead) + SHARED_NS;
-}
-
-static bool is_direct(const struct esk_readahead *readahead, uint64_t group_id) {
-    return now_ns(readahead) >= readahead->shared_until_ns[group_id % SHARED_SLOTS] &&
-           !esk_disk_is_saturated(readahead->storage->scheduler);
-}
-
-static uint8_t *take_buffer(struct esk_readahead *readahead, uint64_t group_id) {
-    uint8_t *buffer = NULL;
-    if (readahead->spare_count > 0) {
-        buffer = readahead->spares[--readahead->spare_count];
-    } else if (readahead->buffer_count < readahead->buffer_count_max) {
-        buffer = esk_huge_page_create();
-        readahead->buffer_count += buffer != NULL;
-    } else {
-        prefer_page_cache(readahead, group_id);
-    }
-    return buffer;
+/* Takes the mutex, and tells the plan the time and the state of the disk. */
+static void lock(struct esk_readahead *readahead) {
+    struct eski_readahead_plan *plan = &readahead->plan;
+    uint64_t now_ns = esk_monotonic_ns(readahead->storage->platform);
+    pthread_mutex_lock(&readahead->mutex);
+    plan->now_ns = ESK_MAX(plan->now_ns, now_ns);
+    plan->is_disk_saturated = esk_disk_is_saturated(readahead->storage->scheduler, plan->now_ns);
 }
 
 /* --- Loading a chunk --- */
 
-static enum esk_err read_directly(const struct chunk *chunk) {
+static enum esk_err read_directly(const struct eski_chunk *chunk) {
     const struct esk_storage *storage = chunk->segment->storage;
     size_t size = chunk->end - chunk->start, got = 0;
     struct esk_file *file = NULL;
@@ -159,7 +62,7 @@ static enum esk_err read_directly(const struct chunk *chunk) {
 
 /* POSIX_FADV_WILLNEED would save a copy, but does not tell when the permit can be released. */
 static enum esk_err read_and_discard(struct esk_file *file, uint64_t position, size_t size) {
-    uint8_t *scratch = esk_alloc(SCRATCH_BYTES);
+    uint8_t *scratch = esk_alloc(ESK_MIN(size, SCRATCH_BYTES));
     enum esk_err err = ESK_OK;
     for (size_t at = 0, got = 0; err == ESK_OK && at < size; at += got) {
         err = esk_file_read(file, scratch, ESK_MIN(size - at, SCRATCH_BYTES), position + at, 0,
@@ -170,12 +73,12 @@ static enum esk_err read_and_discard(struct esk_file *file, uint64_t position, s
     return err;
 }
 
-static enum esk_err read_to_page_cache(const struct chunk *chunk, struct esk_file *file) {
+static enum esk_err read_to_page_cache(const struct eski_chunk *chunk, struct esk_file *file) {
     struct esk_disk_scheduler *scheduler = chunk->segment->storage->scheduler;
     enum esk_err err = ESK_OK;
     for (uint64_t at = chunk->start; err == ESK_OK && at < chunk->end;) {
         uint64_t size = chunk->end - at, position = ESK_SEGMENT_HEADER_BYTES + at;
-        bool is_huge = size == CHUNK_BYTES && esk_page_cache_can_load_huge(file);
+        bool is_huge = size == ESK_HUGE_PAGE_BYTES && esk_page_cache_can_load_huge(file);
         const struct esk_disk_permit permit =
             is_huge ? esk_disk_acquire_whole(scheduler, ESK_DISK_READ, size)
                     : esk_disk_acquire(scheduler, ESK_DISK_READ, size);
@@ -189,7 +92,7 @@ static enum esk_err read_to_page_cache(const struct chunk *chunk, struct esk_fil
 }
 
 /* Returns ESK_ERR_AGAIN if the page cache has the bytes already. */
-static enum esk_err read_chunk(const struct chunk *chunk) {
+static enum esk_err read_chunk(const struct eski_chunk *chunk) {
     struct esk_file *file;
     enum esk_err err = eski_segment_use(chunk->segment, 0, &file, NULL);
     if (err == ESK_OK) {
@@ -204,93 +107,53 @@ static enum esk_err read_chunk(const struct chunk *chunk) {
 }
 
 /* Loads a queued chunk, and releases the mutex meanwhile. */
-static void load(struct esk_readahead *readahead, struct chunk *chunk) {
-    chunk->state = LOADING;
+static void load(struct esk_readahead *readahead, struct eski_chunk *chunk) {
+    chunk->state = ESKI_CHUNK_LOADING;
     pthread_mutex_unlock(&readahead->mutex);
     enum esk_err err = read_chunk(chunk);
-    pthread_mutex_lock(&readahead->mutex);
-    if (err == ESK_OK) {
-        *(chunk->buffer != NULL ? &readahead->direct_bytes : &readahead->page_cache_bytes) +=
-            chunk->end - chunk->start;
-    } else {
-        chunk->is_last = true;
-        return_buffer(readahead, chunk);
-    }
-    if (err == ESK_ERR_UNSUPPORTED) {
-        prefer_page_cache(readahead, chunk->segment->group_id);
-    }
-    chunk->state = LOADED;
-    pthread_cond_broadcast(&readahead->loaded);
+    lock(readahead);
+    eski_readahead_plan_end_load(&readahead->plan, chunk, err);
+    esk_condition_wake(&readahead->loaded);
 }
 
 static void load_in_worker(struct esk_mail *mail) {
-    struct chunk *chunk = ESK_CONTAINER(mail, struct chunk, mail);
+    struct eski_chunk *chunk = ESK_CONTAINER(mail, struct eski_chunk, mail);
     struct esk_segment *segment = chunk->segment;
     struct esk_readahead *readahead = segment->storage->readahead;
     pthread_mutex_lock(&readahead->mutex);
-    if (chunk->state == QUEUED && !esk_list_empty(&chunk->link)) {
+    if (chunk->state == ESKI_CHUNK_QUEUED && !esk_list_empty(&chunk->link)) {
         load(readahead, chunk);
     }
-    release(readahead, chunk);
+    eski_readahead_plan_release(&readahead->plan, chunk);
     pthread_mutex_unlock(&readahead->mutex);
     esk_segment_release(segment);
 }
 
-/* Queues the chunk that holds `position`, unless it exists or there are too many. */
-static void request(struct esk_readahead *readahead, const struct eski_segment_reading *reading,
-                    uint64_t position) {
-    struct esk_segment *segment = reading->segment;
-    if (position >= reading->bytes_end || find(segment, position) != NULL) {
+/* Passes a new chunk, which may be NULL, to a worker, and releases the mutex meanwhile. */
+static void post_load(struct esk_readahead *readahead, struct eski_chunk *chunk) {
+    if (chunk == NULL) {
         return;
     }
-    drop_unused(readahead);
-    if (readahead->chunk_count >= readahead->buffer_count_max * CHUNKS_PER_BUFFER) {
-        prefer_page_cache(readahead, segment->group_id);
-        return;
-    }
-    uint64_t start = position - position % ESK_FILE_ALIGNMENT;
-    struct chunk *chunk = esk_alloc(sizeof(*chunk));
-    *chunk = (struct chunk){.mail.run = load_in_worker,
-                            .segment = esk_segment_retain(segment),
-                            .references = 2,
-                            .start = start,
-                            .end = ESK_MIN(start + CHUNK_BYTES, reading->bytes_end)};
-    if ((reading->flags & ESK_READ_ONCE) && is_direct(readahead, segment->group_id)) {
-        chunk->buffer = take_buffer(readahead, segment->group_id);
-    }
-    if (chunk->buffer == NULL) { /* The following chunks are then whole huge pages of the file. */
-        uint64_t skipped = (ESK_SEGMENT_HEADER_BYTES + start) % CHUNK_BYTES;
-        chunk->end = ESK_MIN(chunk->end, start + CHUNK_BYTES - skipped);
-    }
-    readahead->chunk_count++;
-    esk_list_append(&segment->chunks, &chunk->link);
-    esk_list_init(&chunk->recent);
-    touch(readahead, chunk);
-    if (readahead->workers == NULL) {
+    if (readahead->workers == NULL) { /* The simulation switches no thread in this call. */
         readahead->workers = esk_worker_create(readahead->storage->platform, "readahead", THREADS);
     }
+    (void)esk_segment_retain(chunk->segment);
+    chunk->mail.run = load_in_worker;
+    pthread_mutex_unlock(&readahead->mutex);
     esk_post(readahead->workers, &chunk->mail);
+    pthread_mutex_lock(&readahead->mutex);
 }
 
 /* --- Reading --- */
 
-/* Follows a reader that has reached `position` in the chunk. */
-static void advance(struct esk_readahead *readahead, const struct eski_segment_reading *reading,
-                    struct chunk *chunk, uint64_t position) {
-    struct esk_segment *segment = reading->segment;
-    touch(readahead, chunk);
-    for (struct esk_link *link = segment->chunks.next, *next; link != &segment->chunks;
-         link = next) {
-        struct chunk *passed = ESK_CONTAINER(link, struct chunk, link);
-        next = link->next;
-        /* Chunks further behind belong to other readers. */
-        if (passed->end + REREAD_BYTES <= position &&
-            position < passed->end + REREAD_BYTES + CHUNK_BYTES) {
-            drop(readahead, passed);
-        }
+static void await_load(struct esk_readahead *readahead, struct eski_chunk *chunk) {
+    if (chunk->state ==
+        ESKI_CHUNK_QUEUED) { /* A worker must not wait for another worker's queue. */
+        load(readahead, chunk);
     }
-    if (!chunk->is_last) {
-        request(readahead, reading, chunk->end);
+    while (chunk->state != ESKI_CHUNK_LOADED) {
+        ESK_REACHED(CHUNK_AWAITED);
+        esk_condition_wait(&readahead->loaded, &readahead->mutex, ESK_WAIT_FOREVER);
     }
 }
 
@@ -299,70 +162,53 @@ static void advance(struct esk_readahead *readahead, const struct eski_segment_r
 static bool copy_chunk(struct esk_readahead *readahead, const struct eski_segment_reading *reading,
                        uint8_t *to, uint64_t position, size_t *size) {
     bool is_done = false;
-    pthread_mutex_lock(&readahead->mutex);
-    struct chunk *chunk = find(reading->segment, position);
+    lock(readahead);
+    struct eski_chunk *chunk = eski_readahead_plan_find(reading->segment, position);
     if (chunk != NULL) {
         chunk->references++;
-        advance(readahead, reading, chunk, position);
-        while (chunk->state != LOADED && !(reading->flags & ESK_READ_NOWAIT)) {
-            if (chunk->state == QUEUED) { /* A worker must not wait for another worker's queue. */
-                load(readahead, chunk);
-            } else {
-                pthread_cond_wait(&readahead->loaded, &readahead->mutex);
-            }
+        post_load(readahead,
+                  eski_readahead_plan_follow(&readahead->plan, reading, chunk, position));
+        if (!(reading->flags & ESK_READ_NOWAIT)) {
+            await_load(readahead, chunk);
         }
-        *size = chunk->state == LOADED ? ESK_MIN(*size, chunk->end - position) : 0;
+        *size = chunk->state == ESKI_CHUNK_LOADED ? ESK_MIN(*size, chunk->end - position) : 0;
         is_done = *size == 0 || (chunk->buffer != NULL && (reading->flags & ESK_READ_ONCE));
         if (is_done && *size > 0) {
+            ESK_REACHED(CHUNK_COPIED);
             reading->segment->copied_end = ESK_MAX(reading->segment->copied_end, position);
             pthread_mutex_unlock(&readahead->mutex);
             memcpy(to, chunk->buffer + (position - chunk->start), *size);
             pthread_mutex_lock(&readahead->mutex);
         }
-        release(readahead, chunk);
+        eski_readahead_plan_release(&readahead->plan, chunk);
     }
     pthread_mutex_unlock(&readahead->mutex);
     return is_done;
 }
 
-/* Starts a readahead after a read that misses the page cache, if more such reads are likely. */
-static void note_miss(struct esk_readahead *readahead, const struct eski_segment_reading *reading,
-                      uint64_t position, size_t size) {
-    struct esk_segment *segment = reading->segment;
-    pthread_mutex_lock(&readahead->mutex);
-    bool is_sequential = position > segment->missed_position &&
-                         position <= segment->missed_end + 2 * size && segment->missed_end > 0;
-    if (is_sequential || size >= LARGE_BYTES) {
-        if (position + REREAD_BYTES + size < segment->copied_end) {
-            prefer_page_cache(readahead, segment->group_id);
-        }
-        request(readahead, reading, position + size);
-    }
-    segment->missed_position = position;
-    segment->missed_end = position + size;
-    pthread_mutex_unlock(&readahead->mutex);
-}
-
 static enum esk_err read_file(const struct eski_segment_reading *reading, uint8_t *to,
                               uint64_t position, size_t size, size_t *got,
                               struct esk_error *error) {
+    const struct esk_storage *storage = reading->segment->storage;
     struct esk_readahead *readahead = readahead_of(reading->segment);
     uint64_t at = ESK_SEGMENT_HEADER_BYTES + position;
     unsigned flags = reading->flags & ~ESK_READ_ONCE;
-    if (readahead == NULL || (flags & ESK_READ_NOWAIT) || size < BULK_BYTES_MIN ||
+    if (readahead == NULL || (flags & ESK_READ_NOWAIT) ||
+        !eski_readahead_plan_is_bulk(&readahead->plan, size) ||
         esk_page_cache_bytes(reading->file, at, size) == size) {
         return esk_file_read(reading->file, to, size, at, flags, got, error);
     }
     if (!(reading->flags & ESK_READ_ONCE) &&
-        !esk_disk_has_producers(readahead->storage->scheduler)) {
+        !esk_disk_has_producers(storage->scheduler, esk_monotonic_ns(storage->platform))) {
         esk_page_cache_set_readahead(reading->file, true);
         enum esk_err err = esk_file_read(reading->file, to, size, at, flags, got, error);
         esk_page_cache_set_readahead(reading->file, false);
         return err;
     }
-    note_miss(readahead, reading, position, size);
-    return esk_disk_read(readahead->storage->scheduler, reading->file, to, size, at, flags, got,
-                         error);
+    lock(readahead);
+    post_load(readahead, eski_readahead_plan_note_miss(&readahead->plan, reading, position, size));
+    pthread_mutex_unlock(&readahead->mutex);
+    return esk_disk_read(storage->scheduler, reading->file, to, size, at, flags, got, error);
 }
 
 enum esk_err eski_readahead_read(const struct eski_segment_reading *reading, uint8_t *buffer,
@@ -395,26 +241,26 @@ void eski_readahead_adopt(const struct esk_segment *segment, const struct esk_fi
 
 /* --- Queries and the life cycle --- */
 
+uint64_t esk_readahead_read_bytes_min(const struct esk_storage *storage) {
+    return esk_disk_sizes(storage->scheduler).chunk_bytes / READS_PER_CHUNK_MAX;
+}
+
 bool esk_readahead_holds(struct esk_segment *segment, uint64_t position) {
     struct esk_readahead *readahead = readahead_of(segment);
     if (readahead == NULL) {
         return false;
     }
     pthread_mutex_lock(&readahead->mutex);
-    const struct chunk *chunk = find(segment, position);
-    bool holds = chunk != NULL && (chunk->buffer != NULL || chunk->state != LOADED);
+    const struct eski_chunk *chunk = eski_readahead_plan_find(segment, position);
+    bool holds = chunk != NULL && (chunk->buffer != NULL || chunk->state != ESKI_CHUNK_LOADED);
     pthread_mutex_unlock(&readahead->mutex);
     return holds;
 }
 
 bool esk_readahead_is_direct(const struct esk_storage *storage, uint64_t group_id) {
-    struct esk_readahead *readahead = storage->readahead;
-    if (readahead == NULL) {
-        return false;
-    }
-    pthread_mutex_lock(&readahead->mutex);
-    bool result = is_direct(readahead, group_id);
-    pthread_mutex_unlock(&readahead->mutex);
+    lock(storage->readahead);
+    bool result = eski_readahead_plan_is_direct(&storage->readahead->plan, group_id);
+    pthread_mutex_unlock(&storage->readahead->mutex);
     return result;
 }
 
@@ -422,11 +268,7 @@ void esk_readahead_forget(struct esk_segment *segment) {
     struct esk_readahead *readahead = readahead_of(segment);
     if (readahead != NULL) {
         pthread_mutex_lock(&readahead->mutex);
-        for (struct esk_link *link = segment->chunks.next, *next; link != &segment->chunks;
-             link = next) {
-            next = link->next;
-            drop(readahead, ESK_CONTAINER(link, struct chunk, link));
-        }
+        eski_readahead_plan_drop_segment(&readahead->plan, segment);
         pthread_mutex_unlock(&readahead->mutex);
     }
 }
@@ -435,34 +277,25 @@ struct esk_readahead *esk_readahead_create(const struct esk_storage *storage,
                                            uint64_t memory_bytes) {
     struct esk_readahead *readahead = esk_alloc_zeroed(1, sizeof(*readahead));
     readahead->storage = storage;
-    readahead->buffer_count_max = ESK_MAX(memory_bytes / CHUNK_BYTES, 1);
-    readahead->spares = esk_alloc_zeroed(readahead->buffer_count_max, sizeof(uint8_t *));
     pthread_mutex_init(&readahead->mutex, NULL);
     pthread_cond_init(&readahead->loaded, NULL);
-    esk_list_init(&readahead->recent);
+    eski_readahead_plan_init(&readahead->plan, esk_disk_sizes(storage->scheduler).chunk_bytes,
+                             memory_bytes);
     return readahead;
 }
 
 void esk_readahead_trim(struct esk_readahead *readahead) {
-    if (readahead != NULL) {
-        pthread_mutex_lock(&readahead->mutex);
-        drop_unused(readahead);
-        while (readahead->spare_count > readahead->chunk_count) {
-            esk_huge_page_destroy(readahead->spares[--readahead->spare_count]);
-            readahead->buffer_count--;
-        }
-        pthread_mutex_unlock(&readahead->mutex);
-    }
+    lock(readahead);
+    eski_readahead_plan_trim(&readahead->plan);
+    pthread_mutex_unlock(&readahead->mutex);
 }
 
 struct esk_readahead_stats esk_readahead_stats(struct esk_readahead *readahead) {
-    struct esk_readahead_stats stats = {0};
-    if (readahead != NULL) {
-        pthread_mutex_lock(&readahead->mutex);
-        stats = (struct esk_readahead_stats){readahead->direct_bytes, readahead->page_cache_bytes,
-                                             readahead->buffer_count * CHUNK_BYTES};
-        pthread_mutex_unlock(&readahead->mutex);
-    }
+    const struct eski_readahead_plan *plan = &readahead->plan;
+    pthread_mutex_lock(&readahead->mutex);
+    const struct esk_readahead_stats stats = {plan->direct_bytes, plan->page_cache_bytes,
+                                              plan->buffer_count * plan->chunk_bytes};
+    pthread_mutex_unlock(&readahead->mutex);
     return stats;
 }
 
@@ -471,18 +304,13 @@ void esk_readahead_destroy(struct esk_readahead *readahead) {
         return;
     }
     pthread_mutex_lock(&readahead->mutex);
-    for (struct esk_link *link = readahead->recent.next, *next; link != &readahead->recent;
-         link = next) {
-        next = link->next;
-        drop(readahead, ESK_CONTAINER(link, struct chunk, recent));
-    }
+    eski_readahead_plan_drop_all(&readahead->plan);
     pthread_mutex_unlock(&readahead->mutex);
     if (readahead->workers != NULL) {
         esk_worker_destroy(readahead->storage->platform, readahead->workers);
     }
-    esk_readahead_trim(readahead);
+    eski_readahead_plan_fini(&readahead->plan);
     pthread_cond_destroy(&readahead->loaded);
     pthread_mutex_destroy(&readahead->mutex);
-    free(readahead->spares);
     free(readahead);
 }

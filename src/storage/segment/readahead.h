@@ -27,15 +27,17 @@ struct esk_readahead_stats {
     uint64_t memory_bytes;
 };
 
-/* Serves the handles of this storage, which needs real files, and not those of its copies. */
+/* Serves the handles of this storage, and not those of its copies. */
 struct esk_readahead *esk_readahead_create(const struct esk_storage *storage,
                                            uint64_t memory_bytes);
-/* The next three functions accept NULL. Destroy it after the last reader, and before the pool. */
+/* Accepts NULL. Destroy it after the last reader, and before the pool. */
 void esk_readahead_destroy(struct esk_readahead *readahead);
 /* Frees the memory of readers that have stopped. Call it every few seconds. */
 void esk_readahead_trim(struct esk_readahead *readahead);
 struct esk_readahead_stats esk_readahead_stats(struct esk_readahead *readahead);
 
+/* Returns the least that a consumer's first read should ask for: 64 KiB with the usual chunks. */
+uint64_t esk_readahead_read_bytes_min(const struct esk_storage *storage);
 /* Returns whether a consumer should read this position from a buffer, or must wait for its load. */
 bool esk_readahead_holds(struct esk_segment *segment, uint64_t position);
 /* Returns whether a consumer of this Raft group would now get direct reads. */

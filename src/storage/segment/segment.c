@@ -18,8 +18,9 @@
 
 /* The most bytes of an append that are queued at the device while no window bounds them. */
 #define QUEUED_BYTES_MAX (4u << 20)
-/* A smaller append needs no permit, and reaches the device with the next sync. */
-#define BULK_BYTES_MIN (32u << 10)
+/* An append below this fraction of the disk scheduler's unit (32 KiB) needs no permit, and reaches
+ * the device with the next sync. */
+#define BULK_DIVISOR 8
 /* The slices per write. They take 4 KiB of stack, and 500-byte batches fill a whole write. */
 #define PART_SLICES 255
 
@@ -302,11 +303,12 @@ static enum esk_err append_permitted(struct esk_segment *segment, struct esk_fil
 static enum esk_err append(struct esk_segment *segment, struct esk_file *file,
                            struct cursor *cursor, enum esk_disk_work work,
                            struct esk_error *error) {
+    uint64_t bulk_bytes_min = esk_disk_sizes(segment->storage->scheduler).unit_bytes / BULK_DIVISOR;
     enum esk_err err;
     do {
         uint64_t left = ESK_SEGMENT_HEADER_BYTES + segment->end_bytes - cursor->position;
         struct esk_disk_scheduler *scheduler =
-            left >= BULK_BYTES_MIN ? segment->storage->scheduler : NULL;
+            left >= bulk_bytes_min ? segment->storage->scheduler : NULL;
         const struct esk_disk_permit permit = esk_disk_acquire(scheduler, work, left);
         err = append_permitted(segment, file, cursor, permit, error);
         esk_disk_release(scheduler, permit);

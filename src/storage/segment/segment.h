@@ -43,8 +43,8 @@ struct esk_storage {
      * It is called on a worker before produces are refused, and may be NULL. */
     bool (*reclaim)(void *context);
     void *reclaim_context;
-    struct esk_disk_scheduler *scheduler; /* May be NULL. */
-    struct esk_readahead *readahead;      /* May be NULL. */
+    struct esk_disk_scheduler *scheduler; /* See platform/disk_scheduler.h. */
+    struct esk_readahead *readahead;      /* See readahead.h. */
     const struct esk_log *log;            /* May be NULL. */
     const atomic_uint *feature_level;     /* Limits the formats written; NULL allows all. */
     bool is_incoming;                     /* Paths lead to the incoming folders (incoming.h). */

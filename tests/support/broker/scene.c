@@ -2,6 +2,8 @@
 /* Configures, starts and stops the broker of a scene. */
 #include "support/broker/scene.h"
 
+#include "platform/disk_scheduler.h"
+
 void pause_and_run(struct esk_platform *platform, uint64_t ns) {
     fake_advance((struct fake_platform *)platform, ns);
 }
@@ -21,6 +23,7 @@ struct scene *scene_create(void) {
     }
     esk_broker_options_init(&scene->options);
     scene->options.platform = &world->fake.disk.platform;
+    scene->options.scheduler = esk_disk_scheduler_create(scene->options.platform, NULL);
     scene->options.loops = scene->loops;
     scene->options.shard_count = 2;
     scene->options.journals_max = 3;
@@ -58,6 +61,7 @@ int teardown(void **state) {
     if (scene->broker != NULL) {
         stop(scene);
     }
+    esk_disk_scheduler_destroy(scene->options.scheduler);
     world_destroy(scene->world);
     free(scene);
     return 0;

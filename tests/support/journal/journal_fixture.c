@@ -2,6 +2,8 @@
 /* Opens, crashes and recovers a journal, and inspects and damages its files. */
 #include "support/journal/journal_fixture.h"
 
+#include "platform/disk_scheduler.h"
+
 static void on_failed(void *context, const struct esk_error *error) {
     struct fixture *f = context;
     assert_int_equal(f->failed, ESK_OK);
@@ -80,6 +82,7 @@ void fixture_init(struct fixture *f) {
     esk_list_init(&f->entries);
     f->options = (struct esk_journal_options){
         .platform = &f->fake.disk.platform,
+        .scheduler = esk_disk_scheduler_create(&f->fake.disk.platform, NULL),
         .loop = &f->fake.loop.loop,
         .folder = FOLDER,
         .file_bytes = FILE_BYTES,
@@ -216,6 +219,7 @@ void fixture_fini(struct fixture *f) {
         free(entry);
     }
     esk_buffer_fini(&f->replayed);
+    esk_disk_scheduler_destroy(f->options.scheduler);
     fake_platform_fini(&f->fake);
 }
 

@@ -5,6 +5,7 @@
 #include "partition/links.h"
 
 #include "base/min_max.h"
+#include "storage/segment/readahead.h"
 
 void run_all(struct world *world) {
     fake_run_all(&world->fake);
@@ -131,6 +132,8 @@ enum esk_err world_recover(struct world *world) {
 }
 
 enum esk_err world_start(struct world *world) {
+    esk_readahead_destroy(world->storage.readahead); /* Its worker ends with the others. */
+    world->storage.readahead = esk_readahead_create(&world->storage, 0);
     world->fake.worker_count = 0;
     world->started = world->stopped = world->failed = 0;
     world->numbers = (struct numbers){.machine = {&numbers_ops, ESK_ENTRY_CATALOGUE}};
@@ -183,6 +186,8 @@ void world_destroy(struct world *world) {
     if (world->shard != NULL) {
         world_stop(world);
     }
+    esk_readahead_destroy(world->storage.readahead);
+    world->storage.readahead = NULL;
     storage_stop(&world->storage);
     fake_platform_fini(&world->fake);
     esk_node_links_destroy(world->options.links);

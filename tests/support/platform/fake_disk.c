@@ -273,7 +273,13 @@ static void fake_random(struct esk_platform *platform, void *bytes, size_t size)
     memset(bytes, ((struct fake_disk *)platform)->random_byte, size);
 }
 
+static uint64_t fixed_monotonic_ns(struct esk_platform *platform) {
+    (void)platform;
+    return 0;
+}
+
 static const struct esk_platform_ops fake_ops = {
+    .monotonic_ns = fixed_monotonic_ns,
     .random_bytes = fake_random,
     .wall_ms = fixed_wall_ms,
     .pause = fake_pause,

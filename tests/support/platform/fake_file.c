@@ -124,7 +124,8 @@ static enum esk_err fake_write_back(struct esk_file *file, uint64_t position, ui
     if (err != ESK_OK) {
         return err;
     }
-    ESK_ASSERT(position + size <= f->node->size);
+    /* To wait for its last bytes, an append names the range that would follow them. */
+    ESK_ASSERT(position + (lag == size ? 0 : size) <= f->node->size);
     f->disk->written_back += size;
     f->disk->lag = lag;
     return fake_done(f->disk, ESK_OK);
@@ -212,6 +213,12 @@ static enum esk_err fake_drop_cache(struct esk_file *file, struct esk_error *err
     return fake_done(f->disk, ESK_OK);
 }
 
+/* Without a descriptor, platform/page_cache.h finds none of the file in the page cache. */
+static int fake_descriptor(const struct esk_file *file) {
+    (void)file;
+    return -1;
+}
+
 static const struct esk_file_ops fake_file_ops = {
     .read = fake_read,
     .write = fake_write,
@@ -223,6 +230,7 @@ static const struct esk_file_ops fake_file_ops = {
     .drop_cache = fake_drop_cache,
     .lock = fake_lock,
     .close = fake_close,
+    .descriptor = fake_descriptor,
 };
 
 struct esk_file *fake_file_create(struct fake_disk *disk, struct fake_node *node, unsigned flags) {

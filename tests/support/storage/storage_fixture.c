@@ -2,15 +2,19 @@
 /* Sets up a storage on the fake disk, and makes batches for it. */
 #include "support/storage/storage_fixture.h"
 
+#include "platform/disk_scheduler.h"
+#include "platform/huge_page.h"
 #include "storage/space/account.h"
 
 void storage_start(struct esk_storage *storage, struct fake_disk *disk, uint64_t pool_bytes) {
+    static const struct esk_disk_sizes sizes = {16u << 10, ESK_HUGE_PAGE_BYTES};
     struct esk_error error;
     *storage = (struct esk_storage){
         .platform = &disk->platform,
         .folder = "/data/groups",
         .ballast = esk_ballast_create(&disk->platform, "/data/reserve", 64, 1024),
         .account = esk_account_create(NULL),
+        .scheduler = esk_disk_scheduler_create(&disk->platform, &sizes),
     };
     enum esk_err err =
         esk_pool_create(&disk->platform, "/data/pool", pool_bytes, &storage->pool, &error);
@@ -21,6 +25,7 @@ void storage_stop(struct esk_storage *storage) {
     esk_pool_destroy(storage->pool);
     esk_ballast_destroy(storage->ballast);
     esk_account_destroy(storage->account);
+    esk_disk_scheduler_destroy(storage->scheduler);
 }
 
 struct fixture *fixture_create(uint64_t pool_bytes) {

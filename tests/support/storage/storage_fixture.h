@@ -15,7 +15,8 @@ struct fixture {
     struct esk_error error;
 };
 
-/* Creates the ballast and the pool of a storage whose groups are in /data/groups. */
+/* Creates the ballast, the pool and the disk scheduler of a storage whose groups are in
+ * /data/groups. The idle window has 64 KiB. A readahead needs workers, so the caller adds it. */
 void storage_start(struct esk_storage *storage, struct fake_disk *disk, uint64_t pool_bytes);
 
 void storage_stop(struct esk_storage *storage);

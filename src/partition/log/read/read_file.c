@@ -257,7 +257,7 @@ static struct eski_segment_read *io_create(struct esk_read *read, struct eski_se
     io->file = segment->file == NULL ? NULL : esk_segment_retain(segment->file);
     io->load_index = !eski_segment_begin_read(segment, read->next_offset);
     io->record_bytes = segment->bytes / (segment->end_offset - segment->base_offset + 1) + 1;
-    set_size(io, ESKI_SEGMENT_READ_BYTES_MIN);
+    set_size(io, esk_readahead_read_bytes_min(io->storage));
     if (!io->load_index) {
         seek(io, segment);
     }

@@ -255,7 +255,7 @@ static enum esk_err read_batches(struct eski_segment_read *io, unsigned flags) {
 
 enum esk_err eski_segment_read_bytes(struct eski_segment_read *io, unsigned flags) {
     enum esk_err err = read_batches(io, flags);
-    if (err == ESK_ERR_CORRUPT && (flags & ESK_READ_ONCE) && io->storage->readahead != NULL) {
+    if (err == ESK_ERR_CORRUPT && (flags & ESK_READ_ONCE)) {
         esk_readahead_forget(io->file); /* A buffer may be older than a repair of the file. */
         err = read_batches(io, flags & ~ESK_READ_ONCE);
     }

@@ -40,8 +40,9 @@
 /* Direct writes are used only if a segment can hold this many times range_bytes_min, because a
  * segment roll costs several syncs that producers wait for. */
 #define SEGMENT_RANGES_MIN 4
-/* A topic with a larger backlog in one shard has bulk producers, for the next second. */
-#define BULK_BACKLOG_BYTES (3u << 19)
+/* A topic whose backlog in one shard exceeds this many of the disk scheduler's units (1.5 MiB) has
+ * bulk producers, for the next second. */
+#define BULK_BACKLOG_UNITS 6
 
 void eski_direct_writer_init(struct eski_direct_writer *direct_writer, uint64_t allowance_bytes) {
     esk_list_init(&direct_writer->queue);
@@ -56,9 +57,7 @@ void eski_direct_writer_fini(struct eski_direct_writer *direct_writer) {
 }
 
 uint64_t eski_disk_window_bytes(const struct esk_log_shard *shard) {
-    const struct esk_disk_scheduler *scheduler = shard->options.storage->scheduler;
-    return scheduler != NULL ? esk_disk_window_bytes(scheduler)
-                             : shard->options.journal.frame_bytes_max;
+    return esk_disk_window_bytes(shard->options.storage->scheduler);
 }
 
 uint64_t eski_topic_flow(struct esk_partition *partition) {
@@ -89,7 +88,7 @@ static struct eski_pending_entry *next_pending(const struct eski_pending_entry *
 /* With relaxed flushing, entries become durable too late to say anything about the disk. */
 static bool journal_has_room(const struct esk_log_shard *shard) {
     const struct esk_disk_scheduler *scheduler = shard->options.storage->scheduler;
-    uint64_t most = scheduler != NULL && shard->options.range_bytes_min > 0
+    uint64_t most = shard->options.range_bytes_min > 0
                         ? esk_disk_journal_window_bytes(scheduler)
                         : eski_disk_window_bytes(shard) / ESK_JOURNAL_WINDOW_DIVISOR;
     return shard->direct_writer.journal_bytes < most ||
@@ -351,6 +350,7 @@ static void write_held_entries(struct esk_partition *partition, struct eski_flow
         }
         while (first_held(partition) != next_pending(last)) {
             if (!try_enter_journal(first_held(partition), turns != NULL)) {
+                ESK_REACHED(JOURNAL_WINDOW_FULL);
                 eski_flow_wait(&direct_writer->journal_turns, eski_topic_flow(partition),
                                &direct_write->queue_link);
                 return;
@@ -388,14 +388,15 @@ static bool must_hold(const struct eski_pending_entry *pending) {
 
 static void report_batch(const struct eski_pending_entry *pending) {
     const struct esk_log_shard *shard = pending->partition->shard;
+    struct esk_disk_scheduler *scheduler = shard->options.storage->scheduler;
     struct eski_topic_backlog *backlog = backlog_of(pending->partition);
     uint64_t now_ns = esk_loop_now_ns(shard->loop);
     backlog->bytes += pending->batch_bytes;
-    if (backlog->bytes > BULK_BACKLOG_BYTES) {
+    if (backlog->bytes > BULK_BACKLOG_UNITS * (uint64_t)esk_disk_sizes(scheduler).unit_bytes) {
+        ESK_REACHED(BULK_PRODUCER);
         backlog->bulk_until_ns = now_ns + ESK_NS_PER_S;
     }
-    esk_disk_report_batch(shard->options.storage->scheduler, now_ns < backlog->bulk_until_ns,
-                          now_ns);
+    esk_disk_report_batch(scheduler, now_ns < backlog->bulk_until_ns, now_ns);
 }
 
 void eski_direct_writer_take(struct eski_pending_entry *pending) {

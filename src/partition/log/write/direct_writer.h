@@ -63,7 +63,7 @@ struct eski_direct_writer {
 
 void eski_direct_writer_init(struct eski_direct_writer *direct_writer, uint64_t allowance_bytes);
 void eski_direct_writer_fini(struct eski_direct_writer *direct_writer);
-/* Returns the disk scheduler's window, or the size of a journal frame if there is no scheduler. */
+/* Returns the disk scheduler's window. */
 uint64_t eski_disk_window_bytes(const struct esk_log_shard *shard);
 /* Returns a flow id that the partitions of a topic share, and that never changes. */
 uint64_t eski_topic_flow(struct esk_partition *partition);

@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The decisions of the readahead (readahead.h): when it starts, which chunk is loaded next, whether
+ * that chunk gets a buffer, and when a chunk is dropped. The functions change only memory: they
+ * read no clock, take no lock, use no file and never wait. */
+#ifndef ESK_STORAGE_SEGMENT_READAHEAD_PLAN_PRIVATE_H
+#define ESK_STORAGE_SEGMENT_READAHEAD_PLAN_PRIVATE_H
+
+#include "storage/segment/readahead.h"
+#include "storage/segment/segment_private.h"
+
+#define ESKI_SHARED_SLOTS 1024
+
+enum eski_chunk_state { ESKI_CHUNK_QUEUED, ESKI_CHUNK_LOADING, ESKI_CHUNK_LOADED };
+
+struct eski_chunk {
+    struct esk_mail mail;
+    struct esk_segment *segment;
+    struct esk_link link; /* In the segment's list, until the chunk is dropped. */
+    struct esk_link recent;
+    unsigned references; /* The lists, the mail and the readers. */
+    enum eski_chunk_state state;
+    bool is_last;        /* The load failed or was not needed, so the readahead ends here. */
+    uint64_t start, end; /* Positions in the segment. The start is aligned for O_DIRECT. */
+    uint64_t used_ns;
+    uint8_t *buffer; /* NULL if the bytes are in the page cache. */
+};
+
+struct eski_readahead_plan {
+    /* The caller keeps these two up to date. The time never decreases. */
+    uint64_t now_ns;
+    bool is_disk_saturated;
+
+    uint64_t chunk_bytes;
+    struct esk_link recent; /* All chunks, the least recently used first. */
+    size_t chunk_count, buffer_count, buffer_count_max, spare_count;
+    uint8_t **spares;
+    uint64_t direct_bytes, page_cache_bytes;
+    uint64_t shared_until_ns[ESKI_SHARED_SLOTS]; /* By Raft group. A collision only costs CPU. */
+};
+
+void eski_readahead_plan_init(struct eski_readahead_plan *plan, uint64_t chunk_bytes,
+                              uint64_t memory_bytes);
+/* All chunks must have been dropped and released. */
+void eski_readahead_plan_fini(struct eski_readahead_plan *plan);
+
+/* Returns the segment's chunk that holds `position`, or NULL. */
+struct eski_chunk *eski_readahead_plan_find(const struct esk_segment *segment, uint64_t position);
+/* Returns whether a read of this size waits for the disk scheduler and can start a readahead. */
+bool eski_readahead_plan_is_bulk(const struct eski_readahead_plan *plan, size_t size);
+/* Returns whether a consumer of this Raft group would now get buffers. */
+bool eski_readahead_plan_is_direct(const struct eski_readahead_plan *plan, uint64_t group_id);
+
+/* The next two functions return NULL, or a new chunk with a reference for the mail that loads it.
+ * The first notes a read that misses the page cache. */
+struct eski_chunk *eski_readahead_plan_note_miss(struct eski_readahead_plan *plan,
+                                                 const struct eski_segment_reading *reading,
+                                                 uint64_t position, size_t size);
+/* Follows a reader that has reached `position` in the chunk. */
+struct eski_chunk *eski_readahead_plan_follow(struct eski_readahead_plan *plan,
+                                              const struct eski_segment_reading *reading,
+                                              struct eski_chunk *chunk, uint64_t position);
+/* Notes the result of a load. ESK_ERR_AGAIN means that the page cache had the bytes already. */
+void eski_readahead_plan_end_load(struct eski_readahead_plan *plan, struct eski_chunk *chunk,
+                                  enum esk_err err);
+/* Releases a reference. The last one frees the chunk, and keeps its buffer as a spare. */
+void eski_readahead_plan_release(struct eski_readahead_plan *plan, struct eski_chunk *chunk);
+
+void eski_readahead_plan_drop_segment(struct eski_readahead_plan *plan,
+                                      struct esk_segment *segment);
+void eski_readahead_plan_drop_all(struct eski_readahead_plan *plan);
+/* Drops the chunks of readers that have stopped, and frees the buffers that are left over. */
+void eski_readahead_plan_trim(struct eski_readahead_plan *plan);
+
+#endif
