@@ -25,11 +25,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (is_entry) {
         eski_producer_state_apply(&first, &header, &trailer, 1);
     }
-    if (is_entry || eski_windows_decode(&first, esk_slice(data, size), NULL) == ESK_OK) {
-        eski_windows_begin(&first, &again);
-        ESK_ASSERT(eski_windows_encode(&first, &again, SIZE_MAX));
+    if (is_entry || eski_producers_decode(&first, esk_slice(data, size), NULL) == ESK_OK) {
+        eski_producers_begin_snapshot(&first, &again);
+        ESK_ASSERT(eski_producers_encode(&first, &again, SIZE_MAX));
         ESK_ASSERT(again.size == 0 ||
-                   eski_windows_decode(&second, esk_buffer_slice(&again), NULL) == ESK_OK);
+                   eski_producers_decode(&second, esk_buffer_slice(&again), NULL) == ESK_OK);
     }
     const struct esk_entry entry = {.index = UINT64_MAX, .payload = esk_slice(data, size)};
     (void)eski_mirrored_apply_batch(&first, &entry, ESK_BATCH_HEADER_BYTES, NULL);

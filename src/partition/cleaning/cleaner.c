@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Creates a shard's cleaning state, and forwards the log's callbacks to retention, compaction and
- * the tier scheduler. */
+ * the tier scheduler. The terms are defined in cleaning.h. */
 #include "partition/cleaning/pass_private.h"
 
 #include <stdlib.h>

@@ -35,14 +35,8 @@ void eski_cleaning_destroy(struct eski_cleaning *cleaning, struct esk_platform *
 /* Resumes a retention pass that waits for this partition's checkpoint. Also called when the
  * partition is removed. */
 void eski_retention_on_checkpoint(struct esk_partition *partition);
-/* Returns true if a compaction job is using a removed partition's files. The removal is then
- * queued, and continues after the job. */
-bool eski_compaction_defers(struct esk_log_shard *shard, struct esk_mail *removal);
-/* Updates the partition's part of the shard's compaction backlog. Also called when the partition is
- * removed. */
-void eski_compaction_count_backlog(struct esk_partition *partition);
-/* Returns whether a compaction pass is working on this partition. */
-bool eski_compaction_holds(const struct esk_partition *partition);
+/* Makes the compaction of a removed partition end soon. The caller retains the partition. */
+void eski_compaction_on_removal(struct esk_partition *partition);
 /* Replaces `count` segments in memory, starting at partition->segments[first], with a rewritten
  * segment. Takes the result's file and index. */
 struct eski_segment *eski_segments_adopt(struct esk_partition *partition, size_t first,

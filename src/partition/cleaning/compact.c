@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A compaction pass visits the shard's partitions and compacts one at a time. A pass with
- * `everything` set first waits for the checkpoint of each partition's sealed segments.
+ * `everything` set first waits for the checkpoint of each partition's sealed segments. The terms
+ * are defined in pass_private.h and compact_private.h.
  *
  * A stop, or the removal of the current partition, ends the work on it soon. A removed partition's
- * files are deleted after the running job returns.
+ * files are deleted after that.
  *
  * A compaction begins within three passes of becoming due, unless other partitions keep the thread
  * busy. Removing a tombstone takes a few more passes, which ignore min_cleanable_dirty_ratio. */
@@ -26,30 +27,6 @@ static struct eski_compaction *running(const struct esk_log_shard *shard) {
 
 /* --- Beginning and ending the compaction of one partition --- */
 
-void eski_compact_post_removals(struct eski_compaction *compaction) {
-    while (compaction->removals != NULL) {
-        struct esk_mail *mail = compaction->removals;
-        compaction->removals = mail->next;
-        esk_post(&compaction->pass.shard->loop->executor, mail);
-    }
-}
-
-bool eski_compaction_defers(struct esk_log_shard *shard, struct esk_mail *removal) {
-    struct eski_compaction *compaction = running(shard);
-    if (compaction == NULL || !compaction->working || !eski_is_removed(compaction->partition)) {
-        return false;
-    }
-    atomic_store_explicit(&compaction->progress.stop, true, memory_order_relaxed);
-    removal->next = compaction->removals;
-    compaction->removals = removal;
-    return true;
-}
-
-bool eski_compaction_holds(const struct esk_partition *partition) {
-    const struct eski_compaction *compaction = running(partition->shard);
-    return compaction != NULL && compaction->partition == partition;
-}
-
 void eski_compact_partition_done(struct eski_compaction *compaction) {
     struct esk_partition *partition = compaction->partition;
     if (partition->replica != NULL &&
@@ -62,7 +39,7 @@ void eski_compact_partition_done(struct eski_compaction *compaction) {
     }
     compaction->partition = NULL;
     compaction->waiting = false;
-    eski_compact_post_removals(compaction);
+    eski_file_lock_release(partition, ESKI_USE_COMPACTION);
     eski_partition_release(partition);
     eski_pass_walk_on(&compaction->pass);
 }
@@ -99,6 +76,7 @@ static bool needs_checkpoint(const struct esk_partition *partition) {
 static void begin_partition(struct eski_compaction *compaction, struct esk_partition *partition) {
     struct esk_log_shard *shard = compaction->pass.shard;
     eski_partition_retain(partition);
+    eski_file_lock_acquire(partition, ESKI_USE_COMPACTION);
     compaction->partition = partition;
     for (size_t i = 0; i < partition->segment_count; i++) {
         partition->segments[i]->compacted = false;
@@ -133,6 +111,14 @@ void eski_compaction_on_checkpoint(struct esk_partition *partition) {
     } else {
         wait_over(compaction);
     }
+}
+
+void eski_compaction_on_removal(struct esk_partition *partition) {
+    if (eski_file_lock_has(partition, ESKI_USE_COMPACTION)) {
+        atomic_store_explicit(&running(partition->shard)->progress.stop, true,
+                              memory_order_relaxed);
+    }
+    eski_compaction_on_checkpoint(partition); /* This ends a wait for a checkpoint. */
 }
 
 /* --- Starting and stopping a compaction pass --- */
@@ -202,7 +188,8 @@ static bool must_roll_for_space(const struct esk_partition *partition) {
 static bool visit(struct eski_pass *pass, struct esk_partition *partition) {
     eski_summaries_update(partition); /* For an idle partition after a rise of the feature level. */
     eski_compaction_count_backlog(partition);
-    if (partition->machine != NULL || !eski_is_serving(partition) || partition->is_repairing ||
+    if (partition->machine != NULL || !eski_is_serving(partition) ||
+        !eski_file_lock_allows(partition, ESKI_USE_COMPACTION) ||
         (partition->settings.cleanup_policy & ESK_CLEANUP_COMPACT) == 0 ||
         waits_for_senders(partition)) {
         return true;

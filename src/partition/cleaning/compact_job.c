@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The I/O of compaction. It runs on a thread of its own, so that tail flushes and checkpoints never
- * wait for it. */
+ * wait for it. The terms are defined in compact_private.h. */
 #include "partition/cleaning/compact_private.h"
 
 #include "base/min_max.h"
@@ -122,9 +122,7 @@ static enum esk_err run_step(struct eski_compaction *compaction) {
 }
 
 static void step_done(struct eski_job *job) {
-    struct eski_compaction *compaction = ESK_CONTAINER(job, struct eski_compaction, job);
-    compaction->working = false;
-    eski_compact_done(compaction);
+    eski_compact_done(ESK_CONTAINER(job, struct eski_compaction, job));
 }
 
 static void work(struct eski_job *job) {
@@ -139,7 +137,6 @@ void eski_compact_work(struct eski_compaction *compaction, enum eski_compact_ste
         shard->cleaning->compactor = esk_worker_create(shard->platform, "cleaner", 1);
     }
     compaction->step = step;
-    compaction->working = true;
     compaction->job = eski_partition_job(compaction->partition);
     eski_job_start(&compaction->job, shard->cleaning->compactor, work, step_done);
 }

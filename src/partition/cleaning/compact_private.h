@@ -26,7 +26,6 @@ struct eski_compact_file {
 struct eski_compaction {
     struct eski_pass pass; /* Its timer reports the I/O and ends the wait for a checkpoint. */
     struct esk_compaction_progress progress;
-    struct esk_mail *removals; /* The partition removals that wait for the running job. */
 
     /* The state for the current partition. */
     struct esk_partition *partition; /* The pass holds a reference; NULL between two partitions. */
@@ -60,7 +59,6 @@ struct eski_compaction {
 
     /* The state of the current job. */
     struct eski_job job;
-    bool working;
     enum eski_compact_step step;
     bool mapped; /* `map` and `filter` are initialized. */
     struct esk_key_map map;
@@ -85,12 +83,13 @@ struct eski_compaction {
 
 /* Releases the current partition and continues with the next. */
 void eski_compact_partition_done(struct eski_compaction *compaction);
-void eski_compact_post_removals(struct eski_compaction *compaction);
 
 /* --- compact_round.c: compacting one partition in rounds --- */
 
 /* Returns whether produces lack disk space, even if only another shard has refused one. */
 bool eski_compaction_is_urgent(const struct esk_log_shard *shard);
+/* Updates the partition's part of the shard's compaction backlog. */
+void eski_compaction_count_backlog(struct esk_partition *partition);
 /* Begins the partition's next round, or finishes the partition if there is nothing to do. */
 void eski_compact_plan(struct eski_compaction *compaction);
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Compacts one partition in rounds. A round maps as many keys of the uncompacted part as fit in the
  * key map. It then rewrites the segments up to that point, a few at a time, each durable before the
- * next, and finally stores the cleaned offset.
+ * next, and finally stores the cleaned offset. The terms are defined in compact_private.h and
+ * log/segment_state.h.
  *
  * Invariants (storage/compaction/compaction.h explains why they suffice):
  * - Only checkpointed segments are changed: sealed, stored, and wholly below the last durable
@@ -433,9 +434,7 @@ void eski_compact_done(struct eski_compaction *compaction) {
     }
     notify(compaction, compaction->remove_err, &compaction->remove_error);
     compaction->remove_err = ESK_OK;
-    if (eski_is_removed(partition)) {
-        eski_compact_post_removals(compaction);
-    } else if (eski_is_damage(compaction->err)) {
+    if (!eski_is_removed(partition) && eski_is_damage(compaction->err)) {
         report_damage(compaction);
     }
     switch (compaction->step) {

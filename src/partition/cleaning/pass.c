@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Queues requests for cleaning passes, and iterates over a shard's partitions in bounded steps. */
+/* Queues requests for cleaning passes, and iterates over a shard's partitions in bounded steps. The
+ * terms are defined in pass_private.h. */
 #include "partition/cleaning/pass_private.h"
 
 #include <stdlib.h>

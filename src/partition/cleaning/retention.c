@@ -3,7 +3,8 @@
  * submits a log start entry where sealed segments have expired. The segments are dropped when that
  * entry is applied, so replicas agree, and the writer thread then deletes their files. The active
  * segment is never dropped: when it is old enough, a pass seals it with a roll entry, and a later
- * pass drops it. With seal_expired, the same pass waits for the checkpoint and drops it.
+ * pass drops it. With seal_expired, the same pass waits for the checkpoint and drops it. The terms
+ * are defined in pass_private.h and log/segment_state.h.
  *
  * Ages are measured on the partition's clock (log/clock.c).
  *
@@ -50,7 +51,7 @@ struct dropped {
 };
 
 /* A job for the writer thread that deletes the files of dropped segments. */
-struct removal {
+struct deletion {
     struct eski_job job;
     struct dropped *files;
     size_t count;
@@ -85,36 +86,36 @@ static void finish_if_done(struct eski_retention *retention) {
     }
 }
 
-static void removed(struct eski_job *job) {
-    struct removal *removal = ESK_CONTAINER(job, struct removal, job);
+static void files_deleted(struct eski_job *job) {
+    struct deletion *deletion = ESK_CONTAINER(job, struct deletion, job);
     struct esk_log_shard *shard = job->shard;
     ESK_REACHED(RETENTION);
     /* This may be a failed sync, which can have lost other writes too. */
-    if (removal->err == ESK_ERR_IO) {
-        eski_shard_fail(shard, &removal->error);
-    } else if (removal->err != ESK_OK) { /* The next pass tries again (leftovers.c). */
+    if (deletion->err == ESK_ERR_IO) {
+        eski_shard_fail(shard, &deletion->error);
+    } else if (deletion->err != ESK_OK) { /* The next pass tries again (leftovers.c). */
         ESK_LOG(shard->options.log, ESK_LOG_WARN, "segment-not-removed",
                 "a segment beyond retention could not be removed; check the disk and the file's "
                 "permissions",
-                esk_field_text("detail", removal->error.text));
+                esk_field_text("detail", deletion->error.text));
     }
-    bool counted = removal->counted;
-    free(removal->files);
-    free(removal);
+    bool counted = deletion->counted;
+    free(deletion->files);
+    free(deletion);
     if (counted) {
         end_wait(running(shard));
         finish_if_done(running(shard));
     }
 }
 
-static void remove_files(struct eski_job *job) {
-    struct removal *removal = ESK_CONTAINER(job, struct removal, job);
+static void delete_files(struct eski_job *job) {
+    struct deletion *deletion = ESK_CONTAINER(job, struct deletion, job);
     for (size_t i = 0;
-         i < removal->count && removal->err == ESK_OK && !atomic_load(&job->shard->files_stay);
+         i < deletion->count && deletion->err == ESK_OK && !atomic_load(&job->shard->files_stay);
          i++) {
-        removal->err = esk_segment_remove(job->shard->options.storage, job->partition->group_id,
-                                          removal->files[i].base_offset, removal->files[i].revision,
-                                          &removal->error);
+        deletion->err = esk_segment_remove(job->shard->options.storage, job->partition->group_id,
+                                           deletion->files[i].base_offset,
+                                           deletion->files[i].revision, &deletion->error);
     }
 }
 
@@ -184,20 +185,21 @@ void eski_log_start_applied(struct esk_partition *partition) {
     struct esk_log_shard *shard = partition->shard;
     size_t count = droppable(partition);
     count -= held_for_senders(partition, count);
-    if (count == 0 || shard->journal == NULL || partition->is_repairing) {
+    if (count == 0 || shard->journal == NULL ||
+        !eski_file_lock_allows(partition, ESKI_USE_RETENTION)) {
         /* Recovery deletes leftover files itself, and a repair calls this function again when it
          * ends. */
         return;
     }
-    struct removal *removal = esk_alloc_zeroed(1, sizeof(*removal));
-    removal->job = eski_partition_job(partition);
-    removal->files = esk_alloc(count * sizeof(struct dropped));
-    removal->count = count;
+    struct deletion *deletion = esk_alloc_zeroed(1, sizeof(*deletion));
+    deletion->job = eski_partition_job(partition);
+    deletion->files = esk_alloc(count * sizeof(struct dropped));
+    deletion->count = count;
     uint64_t bytes = 0;
     for (size_t i = 0; i < count; i++) {
         const struct eski_segment *segment = partition->segments[i];
         check_deletable(partition, segment);
-        removal->files[i] = (struct dropped){segment->base_offset, segment->revision};
+        deletion->files[i] = (struct dropped){segment->base_offset, segment->revision};
         bytes += segment->bytes;
         esk_counter_add(&shard->metrics.cleanup_records,
                         segment->end_offset <= partition->log_start && !eski_segment_is_gap(segment)
@@ -209,12 +211,12 @@ void eski_log_start_applied(struct esk_partition *partition) {
     esk_counter_add(&shard->metrics.cleanup_bytes, bytes);
     struct eski_retention *retention = running(shard);
     if (retention != NULL) {
-        removal->counted = true;
+        deletion->counted = true;
         retention->waiting++;
         retention->segments_deleted += count;
         retention->bytes_freed += bytes;
     }
-    eski_job_start(&removal->job, shard->writer, remove_files, removed);
+    eski_job_start(&deletion->job, shard->writer, delete_files, files_deleted);
 }
 
 static bool is_old(const struct esk_partition *partition, const struct eski_segment *segment,

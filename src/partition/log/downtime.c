@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Carries a partition's clock (clock.c) across a reboot in a cluster.
+/* Carries a partition's clock (clock.c) across a reboot in a cluster. The terms are defined in
+ * downtime.h.
  *
  * The monotonic clock cannot measure downtime, and this node's wall clock may be wrong. So the
  * partition's clock resumes at the time of its last mark, and later moves forward by the downtime
@@ -146,7 +147,7 @@ static void mark_durable(struct esk_journal_append *append) {
 }
 
 void eski_downtime_store_mark(struct esk_partition *partition) {
-    if (partition->flush.is_checkpointing || eski_is_removed(partition) ||
+    if (eski_file_lock_has(partition, ESKI_USE_CHECKPOINT) || eski_is_removed(partition) ||
         (partition->replica != NULL && partition->replica->install != NULL)) {
         return; /* A newer checkpoint is being stored, and the old one must not overwrite it. */
     }

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Counts and limits the memory of a shard's segment indexes.
+/* Counts and limits the memory of a shard's segment indexes. The terms are defined in
+ * segment_state.h.
  *
  * The index of a `stored` segment can be loaded again from its file, so the least recently used
  * ones are dropped. The index of any other segment could only be rebuilt by reading the whole
  * segment. It is thinned out instead, and reads then scan further from an entry.
  *
  * A replay of many partitions always needs the least recently used index next. A dropped index
- * therefore leaves a window, which holds the entries that follow the latest read. */
+ * therefore leaves an excerpt, which holds the entries that follow the latest read. */
 #include "partition/log/log.h"
 
 #include "base/min_max.h"
@@ -14,14 +15,14 @@
 
 /* An index of this size is never thinned out. */
 #define THIN_BYTES_MIN 1024
-/* An index has at most 1/200 of its segment's size, so loading it once for each window adds at most
- * 8 % to the bytes that a replay reads. */
-#define WINDOWS_PER_INDEX 16
-#define WINDOW_ENTRIES_MIN 4
+/* An index has at most 1/200 of its segment's size, so loading it once for each excerpt adds at
+ * most 8 % to the bytes that a replay reads. */
+#define EXCERPTS_PER_INDEX 16
+#define EXCERPT_ENTRIES_MIN 4
 
 static uint64_t *total_of(struct esk_log_shard *shard, const struct eski_segment *segment) {
-    if (segment->window_end != 0) {
-        return &shard->indexes.window_bytes;
+    if (segment->excerpt_end != 0) {
+        return &shard->indexes.excerpt_bytes;
     }
     return esk_list_empty(&segment->loaded) ? &shard->indexes.growing_bytes
                                             : &shard->indexes.loaded_bytes;
@@ -34,12 +35,12 @@ static void count_index(struct esk_log_shard *shard, struct eski_segment *segmen
     esk_list_remove(&segment->loaded);
     segment->counted_bytes = esk_index_bytes(&segment->index);
     if (segment->stored && segment->counted_bytes > 0) {
-        esk_list_append(segment->window_end != 0 ? &indexes->windows : &indexes->loaded,
+        esk_list_append(segment->excerpt_end != 0 ? &indexes->excerpts : &indexes->loaded,
                         &segment->loaded);
     }
     *total_of(shard, segment) += segment->counted_bytes;
     esk_counter_set(&shard->metrics.index_bytes,
-                    indexes->loaded_bytes + indexes->window_bytes + indexes->growing_bytes);
+                    indexes->loaded_bytes + indexes->excerpt_bytes + indexes->growing_bytes);
 }
 
 /* Every partition may have an equal share of the limit, so that a new segment is not left without
@@ -50,24 +51,24 @@ static bool is_too_dense(const struct esk_log_shard *shard, const struct eski_se
            segment->counted_bytes * shard->partitions.count > limit;
 }
 
-static void reduce_to_window(struct esk_log_shard *shard, struct eski_segment *segment) {
+static void reduce_to_excerpt(struct esk_log_shard *shard, struct eski_segment *segment) {
     const struct esk_index *index = &segment->index;
-    size_t count = index->count / WINDOWS_PER_INDEX;
-    if (!segment->was_read || count < WINDOW_ENTRIES_MIN) {
+    size_t count = index->count / EXCERPTS_PER_INDEX;
+    if (!segment->was_read || count < EXCERPT_ENTRIES_MIN) {
         eski_segment_drop_index(shard, segment);
         return;
     }
     size_t first = esk_index_count_up_to(index, segment->read_offset - segment->base_offset);
     first -= first > 0;
     bool reaches_end = first + count >= index->count;
-    struct esk_index window;
-    esk_index_init(&window);
-    esk_index_copy_part(index, first, ESK_MIN(count + 1, index->count - first), &window);
+    struct esk_index excerpt;
+    esk_index_init(&excerpt);
+    esk_index_copy_part(index, first, ESK_MIN(count + 1, index->count - first), &excerpt);
     eski_segment_drop_index(shard, segment);
-    segment->index = window;
-    segment->window_first = segment->base_offset + window.entries[0].offset_delta;
-    segment->window_end =
-        reaches_end ? UINT64_MAX : segment->base_offset + window.entries[count].offset_delta;
+    segment->index = excerpt;
+    segment->excerpt_first = segment->base_offset + excerpt.entries[0].offset_delta;
+    segment->excerpt_end =
+        reaches_end ? UINT64_MAX : segment->base_offset + excerpt.entries[count].offset_delta;
     count_index(shard, segment);
 }
 
@@ -81,15 +82,15 @@ static void enforce_limit(struct esk_log_shard *shard, struct eski_segment *segm
     while (!segment->stored && is_too_dense(shard, segment) && esk_index_thin(&segment->index)) {
         count_index(shard, segment);
     }
-    /* The most recently used index stays, however large it is, and so do the windows that fit into
+    /* The most recently used index stays, however large it is, and so do the excerpts that fit into
      * half of the limit. */
-    while (indexes->loaded_bytes + indexes->window_bytes > shard->options.index_bytes_max) {
-        if (indexes->window_bytes > shard->options.index_bytes_max / 2) {
+    while (indexes->loaded_bytes + indexes->excerpt_bytes > shard->options.index_bytes_max) {
+        if (indexes->excerpt_bytes > shard->options.index_bytes_max / 2) {
             eski_segment_drop_index(
-                shard, ESK_CONTAINER(indexes->windows.next, struct eski_segment, loaded));
+                shard, ESK_CONTAINER(indexes->excerpts.next, struct eski_segment, loaded));
         } else if (indexes->loaded.next != indexes->loaded.previous) {
-            reduce_to_window(shard,
-                             ESK_CONTAINER(indexes->loaded.next, struct eski_segment, loaded));
+            reduce_to_excerpt(shard,
+                              ESK_CONTAINER(indexes->loaded.next, struct eski_segment, loaded));
         } else {
             break;
         }
@@ -123,14 +124,14 @@ void eski_segment_drop_index(struct esk_log_shard *shard, struct eski_segment *s
     esk_index_fini(&segment->index);
     segment->index_ready = false;
     count_index(shard, segment);
-    segment->window_end = 0;
+    segment->excerpt_end = 0;
 }
 
 bool eski_segment_begin_read(struct eski_segment *segment, uint64_t offset) {
     segment->read_offset = offset;
     segment->was_read = true;
     return segment->index_ready ||
-           (offset >= segment->window_first && offset < segment->window_end);
+           (offset >= segment->excerpt_first && offset < segment->excerpt_end);
 }
 
 void eski_segment_touch_index(struct esk_log_shard *shard, struct eski_segment *segment) {

@@ -44,12 +44,6 @@ static inline bool eski_partition_is_sending_snapshot(const struct esk_partition
     return partition->replica != NULL && !esk_list_empty(&partition->replica->snapshot_senders);
 }
 
-/* Returns whether a thread other than the shard's writer is writing the partition's files. Jobs of
- * the writer thread are not ordered with such a flush, so a repair or a removal waits for it. */
-static inline bool eski_is_flushed_concurrently(const struct esk_partition *partition) {
-    return partition->direct_write.out || partition->flush.is_concurrent;
-}
-
 /* --- partition.c: creating partitions and maintaining their segment lists --- */
 
 struct esk_partition *eski_partition_create(struct esk_log_shard *shard,
@@ -176,8 +170,6 @@ void eski_segment_writer_init(struct esk_log_shard *shard);
 void eski_segment_writer_kick(struct esk_log_shard *shard);
 /* Finishes and destroys an executed tail flush. Stores its checkpoint or handles its error. */
 enum esk_err eski_segment_writer_complete(struct eski_tail_flush *flush);
-/* Lets removals continue that waited for the concurrent flush that has just ended. */
-void eski_segment_writer_resume_removals(const struct esk_partition *partition);
 /* Records that a write must wait until checkpoints free memory or journal space. Returns
  * ESK_ERR_AGAIN. */
 enum esk_err eski_segment_writer_delay(struct esk_log_shard *shard);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Creates and frees partitions, maintains their segment lists, and reports their statistics. */
+/* Creates and frees partitions, maintains their segment lists, and reports their statistics. The
+ * terms are defined in state.h and segment_state.h. */
 #include "partition/log/gaps.h"
 #include "partition/log/raft/raft.h"
 
@@ -25,6 +26,7 @@ struct esk_partition *eski_partition_create(struct esk_log_shard *shard,
     partition->is_restarted = spec->restart_epoch > 0;
     esk_list_init(&partition->leadership.ready);
     esk_list_init(&partition->pending);
+    esk_list_init(&partition->file_lock.waiters);
     esk_list_init(&partition->flush.full);
     esk_list_init(&partition->throttled);
     esk_list_init(&partition->direct_write.queue_link);
@@ -141,7 +143,10 @@ void eski_batch_mark_written(struct esk_partition *partition, struct eski_segmen
 
 void eski_tail_drop_direct_writes(struct esk_partition *partition) {
     size_t count = 0;
-    for (; !partition->flush.is_running && count < partition->tail.count; count++) {
+    if (eski_file_lock_has(partition, ESKI_USE_ANY_FLUSH)) {
+        return;
+    }
+    for (; count < partition->tail.count; count++) {
         const struct esk_tail_batch *batch = esk_tail_at(&partition->tail, count);
         struct eski_segment *segment = eski_segment_at(partition, batch->base_offset);
         if (batch->segment_position >= segment->direct_end ||
@@ -185,6 +190,7 @@ static void free_job(struct eski_job *job) {
 /* Frees a removed partition, over several loop iterations if it has many producers. The release of
  * the job's reference calls this function again. */
 static void reap(struct esk_partition *partition) {
+    ESK_ASSERT(!eski_file_lock_has(partition, ~(unsigned)ESKI_USE_REMOVAL));
     if (eski_producers_reap(&partition->producers, REAPED_PER_ITERATION)) {
         eski_partition_destroy(partition);
         return;
@@ -199,6 +205,8 @@ void eski_partition_release(struct esk_partition *partition) {
     partition->references--;
     if (partition->references == 0 && eski_is_removed(partition)) {
         reap(partition);
+    } else if (partition->references == 1 && partition->file_lock.awaited != 0) {
+        eski_file_lock_wake(partition);
     }
 }
 

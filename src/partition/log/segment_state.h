@@ -40,9 +40,9 @@ struct eski_segment {
      * ESK_HORIZON_NONE. */
     int64_t horizon_ms;
     struct esk_index index; /* Changed only through index_memory.c. */
-    /* If window_end is not 0, index_ready is false and `index` is a window: only the entries for
-     * these offsets. A last entry marks window_end, unless that is UINT64_MAX. */
-    uint64_t window_first, window_end;
+    /* If excerpt_end is not 0, index_ready is false and `index` is an excerpt: only the entries for
+     * these offsets. A last entry marks excerpt_end, unless that is UINT64_MAX. */
+    uint64_t excerpt_first, excerpt_end;
     uint64_t read_offset; /* Where the latest read of the file began, if was_read. */
     bool was_read;
     /* The index's memory as the shard has counted it, and the link in the shard's list of indexes

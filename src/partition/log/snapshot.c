@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A partition's applied state in the form that recovery and snapshot installation load: a
  * checkpoint, segments that are durable in their files, and a snapshot of either the state machine
- * or the producer state. */
+ * or the producer state. The terms are defined in state.h. */
 #include "partition/log/log.h"
 
 struct esk_raft_group_state eski_first_state(const struct esk_log_shard *shard,
@@ -76,8 +76,8 @@ void eski_applied_encode(struct esk_partition *partition, struct esk_buffer *buf
     /* Save the cursors, because a tail flush may be partway through encoding the producers. */
     struct esk_link *cursor = producers->cursor;
     struct esk_link *state_cursor = producers->state_cursor;
-    eski_windows_begin(producers, buffer);
-    ESK_ASSERT(eski_windows_encode(producers, buffer, SIZE_MAX));
+    eski_producers_begin_snapshot(producers, buffer);
+    ESK_ASSERT(eski_producers_encode(producers, buffer, SIZE_MAX));
     producers->cursor = cursor;
     producers->state_cursor = state_cursor;
 }
@@ -87,7 +87,7 @@ enum esk_err eski_applied_decode(struct esk_partition *partition, uint64_t index
     struct esk_state_machine *machine = partition->machine;
     struct esk_reader reader = esk_reader(bytes);
     enum esk_err err =
-        machine == NULL ? eski_windows_decode(&partition->producers, bytes, error) : ESK_OK;
+        machine == NULL ? eski_producers_decode(&partition->producers, bytes, error) : ESK_OK;
     while (machine != NULL && err == ESK_OK && esk_reader_left(&reader) > 0) {
         struct esk_entry entry = {.index = index, .kind = machine->entry_kind};
         entry.payload = esk_read_bytes(&reader, esk_read_u32(&reader));

@@ -6,6 +6,7 @@
 
 #include "base/map.h"
 #include "partition/log/downtime.h"
+#include "partition/log/file_lock.h"
 #include "partition/log/flush/segment_writer.h"
 #include "partition/log/job.h"
 #include "partition/log/raft/pending_entry.h"
@@ -55,11 +56,8 @@ struct eski_submit_state {
 
 /* What the segment writer is doing with the partition (flush/segment_writer.c). */
 struct eski_flush_state {
-    uint64_t offset;       /* The records below this offset are in their segment files. */
-    bool names_dirty;      /* The partition's folder needs a sync. */
-    bool is_running;       /* A tail flush is in progress. */
-    bool is_concurrent;    /* That flush is a concurrent checkpoint. */
-    bool is_checkpointing; /* A checkpoint is being appended to the journal. */
+    uint64_t offset;  /* The records below this offset are in their segment files. */
+    bool names_dirty; /* The partition's folder needs a sync. */
     /* The node in the segment writer's `oldest` queue, keyed by the journal position of the oldest
      * entry that is not checkpointed. */
     struct esk_deadline oldest;
@@ -135,8 +133,7 @@ struct esk_partition {
     size_t queued;          /* The number of produces that wait for a producer lock. */
 
     struct eski_cleaned_state cleaned;
-    /* A repair owns the files, so no compaction, deletion or concurrent flush may begin. */
-    bool is_repairing;
+    struct eski_file_lock file_lock;
 
     struct eski_partition_claims claims;
     struct eski_flush_state flush;

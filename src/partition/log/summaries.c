@@ -2,7 +2,7 @@
 /* Keeps a partition's `summaries` file (storage/index/summaries.h) nearly complete. Only
  * checkpointed segments enter it, because recovery may truncate any other segment and write it
  * again under the same name. The writer thread stores the file, which orders it with a removal of
- * the partition and with a snapshot installation.
+ * the partition and with a snapshot installation. The terms are defined in segment_state.h.
  *
  * A start trusts a summary if it finds the index file and exactly one segment file, which has the
  * listed revision. The first read or the scrubber then verifies the index. A start removes the file

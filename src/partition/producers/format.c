@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Encodes the windows of named producers, both in the trailer after a sequenced entry's batch and
  * in a partition's snapshot. docs/internals/format-journal.md and
- * docs/internals/format-data-folder.md describe the bytes, and tests/golden has examples. */
+ * docs/internals/format-data-folder.md describe the bytes, and tests/golden has examples. The terms
+ * are defined in windows.h. */
 #include "partition/producers/producer_state.h"
 
 #include "base/assert.h"
@@ -95,7 +96,7 @@ void eski_window_encode(struct esk_buffer *buffer, const struct eski_producer *p
     }
 }
 
-void eski_windows_begin(struct eski_producers *producers, struct esk_buffer *buffer) {
+void eski_producers_begin_snapshot(struct eski_producers *producers, struct esk_buffer *buffer) {
     producers->cursor = producers->list.next;
     producers->state_cursor = producers->states.next;
     eski_transactions_encode(&producers->transactions, buffer);
@@ -109,7 +110,8 @@ void eski_windows_begin(struct eski_producers *producers, struct esk_buffer *buf
     }
 }
 
-bool eski_windows_encode(struct eski_producers *producers, struct esk_buffer *buffer, size_t size) {
+bool eski_producers_encode(struct eski_producers *producers, struct esk_buffer *buffer,
+                           size_t size) {
     while (producers->cursor != NULL) {
         if (producers->cursor == &producers->list) {
             producers->cursor = NULL;
@@ -207,8 +209,8 @@ static enum esk_err part_decode(struct eski_producers *producers, struct esk_sli
     return ESK_OK;
 }
 
-enum esk_err eski_windows_decode(struct eski_producers *producers, struct esk_slice payload,
-                                 struct esk_error *error) {
+enum esk_err eski_producers_decode(struct eski_producers *producers, struct esk_slice payload,
+                                   struct esk_error *error) {
     struct esk_reader reader = esk_reader(payload);
     enum esk_err err = ESK_OK;
     while (err == ESK_OK && esk_reader_left(&reader) > 0) {

@@ -133,7 +133,7 @@ enum esk_err eski_producer_state_entry_read(struct esk_slice payload, size_t bat
                                             struct esk_batch_header *header,
                                             struct eski_producer_state_trailer *trailer,
                                             struct esk_error *error);
-/* Continues a snapshot with the producer states, like eski_windows_encode. */
+/* Continues a snapshot with the producer states, like eski_producers_encode. */
 bool eski_producer_state_encode(struct eski_producers *producers, struct esk_buffer *buffer,
                                 size_t size);
 enum esk_err eski_producer_state_decode(struct eski_producers *producers, struct esk_slice bytes,

@@ -188,13 +188,14 @@ enum esk_err eski_sequence_trailer_read(struct esk_slice payload, size_t batch_b
                                         struct eski_sequence_trailer *trailer,
                                         struct esk_error *error);
 void eski_window_encode(struct esk_buffer *buffer, const struct eski_producer *producer);
-/* Begins a snapshot in `buffer`, which eski_windows_encode continues. */
-void eski_windows_begin(struct eski_producers *producers, struct esk_buffer *buffer);
+/* Begins a snapshot in `buffer`, which eski_producers_encode continues. */
+void eski_producers_begin_snapshot(struct eski_producers *producers, struct esk_buffer *buffer);
 /* Continues the snapshot from producers->cursor until `buffer` holds about `size` bytes. Returns
  * false if more remains. */
-bool eski_windows_encode(struct eski_producers *producers, struct esk_buffer *buffer, size_t size);
+bool eski_producers_encode(struct eski_producers *producers, struct esk_buffer *buffer,
+                           size_t size);
 /* Loads a snapshot's payload into a partition without producers. */
-enum esk_err eski_windows_decode(struct eski_producers *producers, struct esk_slice payload,
-                                 struct esk_error *error);
+enum esk_err eski_producers_decode(struct eski_producers *producers, struct esk_slice payload,
+                                   struct esk_error *error);
 
 #endif

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Replays the journal's entries above the checkpoints. Entries known to be committed are applied by
  * the same code as live entries; later entries stay pending. Memory tails that exceed their limit
- * are flushed along the way. Blocks, and runs before anything is served. */
+ * are flushed along the way. Blocks, and runs before anything is served. The terms are defined in
+ * recovery.h. */
 #include "partition/recovery/recovery.h"
 #include "tier/manifest.h"
 

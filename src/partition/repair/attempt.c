@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Runs one attempt to repair a file, and repairs segments in place.
+/* Runs one attempt to repair a file, and repairs segments in place. The terms are defined in
+ * repair_private.h.
  *
  * Until compaction rewrites it, a segment has the same bytes on every replica. The attempt reads
  * the segment batch by batch. At each damaged batch it gets the original from another copy, writes
@@ -13,14 +14,12 @@
 
 #include "base/min_max.h"
 #include "base/mutation.h"
-#include "base/time_units.h"
 #include "model/record_batch.h"
 #include "partition/follower_reads.h"
 #include "storage/repair/patch.h"
 
 #include <stdlib.h>
 
-#define DIRECT_WRITE_POLL_NS (2 * ESK_NS_PER_MS)
 /* The attempt ends after this many damaged places in the segment that no copy can supply, since the
  * rest is probably damaged too. */
 #define UNREPAIRED_PLACES_MAX 16
@@ -81,7 +80,7 @@ static void forget_damaged_state(struct eski_repair_attempt *attempt) {
     eski_segment_forget_file(partition->shard, segment);
     partition->log_version = 0;
     if ((attempt->outcome == ESKI_REPAIR_DONE || attempt->adds_checksums) &&
-        !partition->flush.is_running) {
+        !eski_file_lock_has(partition, ESKI_USE_ANY_FLUSH)) {
         eski_segment_drop_index(partition->shard, segment);
     }
 }
@@ -93,7 +92,7 @@ static void destroy_attempt(struct eski_repair_attempt *attempt) {
         attempt->adds_checksums) {
         forget_damaged_state(attempt);
     }
-    partition->is_repairing = false;
+    eski_file_lock_release(partition, ESKI_USE_REPAIR);
     shard->repairs->attempt = NULL;
     eski_damage_complete(shard, attempt->damage, attempt->outcome, attempt->error.text);
     if (partition->machine == NULL && eski_is_serving(partition) &&
@@ -361,15 +360,13 @@ static void opened(struct eski_repair_attempt *attempt) {
     eski_attempt_run(attempt, verify, verified);
 }
 
-/* Waits for a direct write or a concurrent checkpoint, then starts the repair. Neither starts while
- * is_repairing is set. */
-static void await_direct_write(struct esk_timer *timer) {
-    struct eski_repair_attempt *attempt = ESK_CONTAINER(timer, struct eski_repair_attempt, timer);
+static void begin_with_files(struct eski_file_waiter *waiter) {
+    struct eski_repair_attempt *attempt = ESK_CONTAINER(waiter, struct eski_repair_attempt, waiter);
     struct esk_partition *partition = attempt->partition;
-    if (eski_is_flushed_concurrently(partition)) {
-        esk_timer_start(partition->shard->loop, timer,
-                        eski_now_ns(partition) + DIRECT_WRITE_POLL_NS);
-    } else if (attempt->file.is_snapshot) {
+    if (!eski_file_lock_take(waiter)) {
+        return;
+    }
+    if (attempt->file.is_snapshot) {
         eski_snapshot_repair(attempt);
     } else {
         attempt->is_stored = eski_segment_at(partition, attempt->file.number)->stored;
@@ -384,11 +381,11 @@ void eski_attempt_begin(struct esk_partition *partition, struct eski_damage *dam
     attempt->damage = damage;
     attempt->file = damage->file;
     attempt->storage = partition->shard->options.storage;
-    attempt->timer.run = await_direct_write;
     attempt->job = eski_partition_job(partition);
     eski_gate_enter(partition->shard);
     eski_partition_retain(partition);
-    partition->is_repairing = true;
     partition->shard->repairs->attempt = attempt;
-    await_direct_write(&attempt->timer);
+    eski_file_lock_wait(&attempt->waiter, partition, ESKI_USE_REPAIR, begin_with_files);
+    /* During an installation, the attempt must fail before the segments are replaced. */
+    begin_with_files(&attempt->waiter);
 }

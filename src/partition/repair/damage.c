@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Keeps the list of suspect and damaged files, and schedules the attempts to repair them.
+/* Keeps the list of suspect and damaged files, and schedules the attempts to repair them. The terms
+ * are defined in repair_private.h.
  *
  * A report is only a suspicion, because a reader or the scrubber may have raced with retention or
  * compaction. An attempt excludes both from the partition's files, so its finding is reliable. The
@@ -163,7 +164,8 @@ static void begin_due(struct esk_timer *timer) {
             eski_damage_complete(shard, damage, ESKI_REPAIR_NOT_NEEDED, NULL);
             return;
         }
-        if (damage->due_ns <= now_ns && eski_compaction_holds(partition)) {
+        /* An attempt that waited for a compaction would hold up those of other partitions. */
+        if (damage->due_ns <= now_ns && eski_file_lock_has(partition, ESKI_USE_COMPACTION)) {
             damage->due_ns = now_ns + BUSY_RETRY_NS;
         } else if (damage->due_ns <= now_ns && is_hopeless(partition, damage)) {
             damage->due_ns = now_ns + 2 * RETRY_NS;

@@ -125,11 +125,11 @@ bool eski_file_has_retained_records(const struct esk_partition *partition,
 /* One attempt to repair a file. The loop must not touch it while a job runs on the writer
  * thread. */
 struct eski_repair_attempt {
-    struct esk_partition *partition; /* Retained by the attempt, which sets its is_repairing. */
+    struct esk_partition *partition; /* Retained by the attempt. */
     struct eski_damage *damage;
     struct eski_file_name file;
     const struct esk_storage *storage;
-    struct esk_timer timer;
+    struct eski_file_waiter waiter; /* The wait for ESKI_USE_REPAIR. */
     struct eski_job job;
     enum esk_err (*work)(struct eski_repair_attempt *attempt);
     void (*then)(struct eski_repair_attempt *attempt);

@@ -2,7 +2,8 @@
 /* Reads batches from another copy of the log. Live replicas are asked one at a time, and tiered
  * storage last. The next source is asked after a refusal or one second without a response, and the
  * first valid response is used. Replicas serve only applied data, so their batches are committed
- * whatever their role or term. Every batch is verified again here. */
+ * whatever their role or term. Every batch is verified again here. The terms are defined in
+ * repair_private.h. */
 #include "partition/log/tier.h"
 #include "partition/repair/repair_private.h"
 

@@ -2,7 +2,7 @@
 /* Repairs a segment that this replica or the source replica has compacted. Replicas compact
  * independently, so their bytes differ. The segment is therefore written as its next revision, from
  * this replica's intact batches and the source's batches for the rest. If neither has some offset,
- * the attempt fails and the old file stays.
+ * the attempt fails and the old file stays. The terms are defined in repair_private.h.
  *
  * Mixing two compaction states must not resurrect a deleted key. Take a value V at offset 5 and its
  * tombstone T at offset 90:
@@ -182,7 +182,7 @@ static void begin_segment(struct eski_repair_attempt *attempt, uint64_t offset) 
         eski_attempt_end(attempt, ESKI_REPAIR_NOT_NEEDED);
         return;
     }
-    ESK_ASSERT(partition->is_repairing);
+    ESK_ASSERT(partition->file_lock.held & ESKI_USE_REPAIR);
     ESK_ASSERT(segment->sealed);
     attempt->input = (struct esk_compaction_input){.base_offset = segment->base_offset,
                                                    .end_offset = segment->end_offset,

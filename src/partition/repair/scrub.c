@@ -2,7 +2,7 @@
 /* The scrubber: a pass over a shard's partitions that reads each snapshot, index and segment with
  * the checks of an ordinary read. It hands a file that fails them to the repair, waits for one
  * attempt, and continues with the next file. A segment that an older release compacted takes the
- * same way, to get checksums for its batch headers.
+ * same way, to get checksums for its batch headers. The terms are defined in repair_private.h.
  *
  * The scrubber holds no reference to a partition, so retention, compaction and deletion never wait
  * for it. It reads one chunk at a time on a helper thread, and pauses between chunks to limit its

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Answers another replica's repair read with an ordinary read of this replica's log. Every batch is
- * therefore verified, and damage found here starts a local repair too. */
+ * therefore verified, and damage found here starts a local repair too. The terms are defined in
+ * repair_private.h. */
 #include "partition/log/tier.h"
 #include "partition/repair/repair_private.h"
 

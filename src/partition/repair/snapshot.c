@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Repairs a snapshot file from the state in memory. If that state is unchanged since the snapshot,
- * the file is written again. Otherwise the next checkpoint replaces the file. */
+ * the file is written again. Otherwise the next checkpoint replaces the file. The terms are defined
+ * in repair_private.h. */
 #include "partition/repair/repair_private.h"
 
 #include "storage/repair/unopenable.h"
@@ -53,7 +54,7 @@ static void file_verified(struct eski_repair_attempt *attempt) {
     eski_damage_confirm(partition->shard, attempt->damage, attempt->error.text);
     bool has_changed =
         partition->machine != NULL ? partition->machine_changed : partition->producers.changed;
-    if (has_changed || partition->flush.is_running || partition->flush.is_checkpointing) {
+    if (has_changed || eski_file_lock_has(partition, ESKI_USE_ANY_FLUSH | ESKI_USE_CHECKPOINT)) {
         eski_segment_writer_request_checkpoint(partition);
         eski_attempt_fail(attempt, "the next checkpoint replaces the snapshot");
         return;

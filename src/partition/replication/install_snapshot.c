@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The follower's side of snapshot installation (InstallSnapshot; Raft thesis, 5), for a follower
- * that needs entries that its leader no longer has in memory.
+ * that needs entries that its leader no longer has in memory. The terms are defined in
+ * snapshot_writer_private.h and log/file_lock.h.
  *
  * The follower stops applying, checkpoints, and waits until nothing else uses the partition. It
  * then pulls the snapshot (snapshot_puller.c), and writes what has arrived while more is on its
@@ -27,7 +28,6 @@
  * full disk they would never finish, and the waiting installation would keep old segments from
  * being deleted. */
 #define QUIESCE_NS (30000 * ESK_NS_PER_MS)
-#define QUIESCE_POLL_NS (2 * ESK_NS_PER_MS)
 /* Needing another snapshot within this time of the last installation means that producers outran
  * it. The next installation is then urgent: it goes first, and is not paced. */
 #define ROUND_NS (5000 * ESK_NS_PER_MS)
@@ -38,11 +38,11 @@
 #define REFUSAL_NS (500 * ESK_NS_PER_MS)
 #define REFUSALS_MAX 3
 
-enum stage { QUIESCING, PULLING, WRITING, DISCARDING, RECORDING, SWITCHING, STAGES };
+enum phase { QUIESCING, PULLING, WRITING, DISCARDING, RECORDING, SWITCHING, PHASES };
 
-/* The legal changes of stage, as [from][to]. An installation begins in QUIESCING. RECORDING leads
+/* The legal changes of phase, as [from][to]. An installation begins in QUIESCING. RECORDING leads
  * to DISCARDING only if the record discarded old segments instead of committing the snapshot. */
-static const bool stage_may_follow[STAGES][STAGES] = {
+static const bool phase_may_follow[PHASES][PHASES] = {
     [QUIESCING] = {[PULLING] = true},
     [PULLING] = {[WRITING] = true, [DISCARDING] = true},
     [WRITING] = {[PULLING] = true, [WRITING] = true, [DISCARDING] = true, [RECORDING] = true},
@@ -51,12 +51,13 @@ static const bool stage_may_follow[STAGES][STAGES] = {
 
 struct eski_install_snapshot {
     struct esk_partition *partition; /* The installation holds a reference. */
-    enum stage stage;
+    enum phase phase;
     uint64_t leader, term;
     uint64_t snapshot; /* The leader's id for this transfer. */
-    bool has_relocated, cannot_relocate;
-    uint64_t begun_ns;
-    struct esk_timer timer; /* Runs while the stage is QUIESCING. */
+    bool has_ended_reads, has_relocated;
+    /* While the phase is QUIESCING, the wait for the files and its timeout. */
+    struct eski_file_waiter waiter;
+    struct esk_timer timer;
     struct eski_snapshot_puller puller;
     struct esk_buffer description;
     /* The batches that were taken from the puller, and how many of their bytes are written. */
@@ -76,9 +77,9 @@ struct eski_install_snapshot {
 
 static void begin_offered(struct esk_log_shard *shard);
 
-static void set_stage(struct eski_install_snapshot *install, enum stage stage) {
-    ESK_ASSERT(stage_may_follow[install->stage][stage]);
-    install->stage = stage;
+static void set_phase(struct eski_install_snapshot *install, enum phase phase) {
+    ESK_ASSERT(phase_may_follow[install->phase][phase]);
+    install->phase = phase;
 }
 
 /* --- Ending a snapshot installation --- */
@@ -102,6 +103,11 @@ void eski_install_snapshot_destroy(struct eski_install_snapshot *install) {
 static void end_install_snapshot(struct eski_install_snapshot *install) {
     struct esk_partition *partition = install->partition;
     struct esk_log_shard *shard = partition->shard;
+    if (install->phase == QUIESCING) {
+        eski_file_lock_cancel(&install->waiter);
+    } else {
+        eski_file_lock_release(partition, ESKI_USE_INSTALLATION);
+    }
     eski_install_snapshot_destroy(install);
     if (!eski_is_removed(partition)) {
         eski_partition_set_state(partition, ESKI_PARTITION_FOLLOWING);
@@ -114,7 +120,7 @@ static void end_install_snapshot(struct eski_install_snapshot *install) {
 
 static void job_returns(struct eski_job *job) {
     struct eski_install_snapshot *install = ESK_CONTAINER(job, struct eski_install_snapshot, job);
-    if (install->err == ESK_ERR_IO || (install->err != ESK_OK && install->stage == SWITCHING)) {
+    if (install->err == ESK_ERR_IO || (install->err != ESK_OK && install->phase == SWITCHING)) {
         eski_shard_fail(job->shard, &install->error);
     }
     install->job_done(install);
@@ -127,11 +133,11 @@ static void run_job(struct eski_job *job) {
 
 /* Runs `work` on the shard's writer thread, which orders it with all other changes to the
  * partition's files, and then runs `done` in the loop. */
-static void start_job(struct eski_install_snapshot *install, enum stage stage,
+static void start_job(struct eski_install_snapshot *install, enum phase phase,
                       enum esk_err (*work)(struct eski_snapshot_writer *writer,
                                            struct esk_error *error),
                       void (*done)(struct eski_install_snapshot *install)) {
-    set_stage(install, stage);
+    set_phase(install, phase);
     install->work = work;
     install->job_done = done;
     install->job = eski_partition_job(install->partition);
@@ -164,7 +170,7 @@ static void abort_install(struct eski_install_snapshot *install) {
 
 void eski_install_snapshot_abort_if_stale(struct esk_partition *partition) {
     struct eski_install_snapshot *install = partition->replica->install;
-    if (install != NULL && install->stage <= PULLING && is_outdated(install)) {
+    if (install != NULL && install->phase <= PULLING && is_outdated(install)) {
         abort_install(install);
     }
 }
@@ -228,7 +234,7 @@ static void record_durable(struct esk_journal_append *append) {
 static void record_install(struct eski_install_snapshot *install) {
     struct esk_partition *partition = install->partition;
     const struct esk_raft_snapshot_metadata *metadata = &install->writer.snapshot.metadata;
-    set_stage(install, RECORDING);
+    set_phase(install, RECORDING);
     /* The snapshot replaces the log, so it must include every committed entry. */
     ESK_ASSERT(metadata->index >= partition->commit_index);
     eski_pending_cut(partition, partition->applied_index + 1);
@@ -325,7 +331,7 @@ static void discard_segments(struct eski_install_snapshot *install) {
             "a follower has no room for its leader's files beside its own, and discards its own",
             esk_field_text("topic", name.topic), esk_field_u64("partition", name.partition),
             esk_field_u64("group", partition->group_id));
-    set_stage(install, RECORDING);
+    set_phase(install, RECORDING);
     partition->recovered.install_index = ESK_SNAPSHOT_AWAITED;
     eski_partition_state(partition, &install->state);
     install->state.checkpoint.log_start_offset = partition->checkpoint.segment_offset;
@@ -417,7 +423,7 @@ static void continue_copy(struct eski_install_snapshot *install) {
         install->written_bytes += install->writer.chunk.size;
         eski_puller_advance(&install->puller, install->writer.chunk.size);
     }
-    set_stage(install, PULLING);
+    set_phase(install, PULLING);
     write_arrived(install);
 }
 
@@ -513,7 +519,7 @@ static void take_description(struct eski_install_snapshot *install, uint64_t siz
 
 static void take_chunk(struct eski_install_snapshot *install,
                        const struct eski_replica_message *chunk) {
-    if (!eski_puller_receive(&install->puller, chunk) || install->stage != PULLING) {
+    if (!eski_puller_receive(&install->puller, chunk) || install->phase != PULLING) {
         return;
     }
     install->snapshot = chunk->snapshot;
@@ -528,50 +534,62 @@ static void take_chunk(struct eski_install_snapshot *install,
 static void pull_failed(struct eski_snapshot_puller *puller) {
     struct eski_install_snapshot *install =
         ESK_CONTAINER(puller, struct eski_install_snapshot, puller);
-    if (install->stage == PULLING) {
+    if (install->phase == PULLING) {
         abort_install(install);
     }
 }
 
-/* Takes one step towards quiescing the partition, and returns true once the installation has
- * exclusive use of its files. The snapshot will overwrite directly written batches that are not yet
- * applied but that this replica has acknowledged. Those batches are therefore first copied to the
- * journal in full, followed by a state that keeps the partition busy until both are durable. */
-static bool quiesce_partition(struct eski_install_snapshot *install) {
+/* Takes one step towards exclusive use of the partition, and then begins to pull. Each step that
+ * must wait ends with the release of a use or of a reference, which calls this function again.
+ *
+ * The snapshot will overwrite directly written batches that are not yet applied but that this
+ * replica has acknowledged. Those batches are therefore first copied to the journal in full,
+ * followed by a state that keeps the partition busy until both are durable. */
+static void quiesce_partition(struct eski_file_waiter *waiter) {
+    struct eski_install_snapshot *install =
+        ESK_CONTAINER(waiter, struct eski_install_snapshot, waiter);
     struct esk_partition *partition = install->partition;
-    eski_reads_end(partition, ESK_OK);
+    if (is_outdated(install)) {
+        abort_install(install);
+        return;
+    }
+    if (!install->has_ended_reads) { /* From now on, no read begins to wait. */
+        install->has_ended_reads = true;
+        eski_reads_end(partition, ESK_OK);
+    }
     if (partition->applied_index > partition->checkpoint.applied_index) {
         eski_segment_writer_request_checkpoint(partition);
-        return false;
+        return;
     }
-    if (partition->references > 1 || partition->machine != NULL) {
-        return partition->references == 1;
+    if (partition->references > 1) {
+        return;
     }
-    struct eski_segment *open = eski_active_segment(partition);
-    if (open->direct_end <= open->bytes || install->has_relocated ||
-        ESK_MUTATED(INSTALL_OVER_RANGE)) {
-        open->direct_end = open->bytes;
-        return true;
+    struct eski_segment *active =
+        partition->machine == NULL ? eski_active_segment(partition) : NULL;
+    if (active != NULL && active->direct_end > active->bytes && !install->has_relocated &&
+        !ESK_MUTATED(INSTALL_OVER_RANGE)) {
+        install->has_relocated = eski_pending_relocate(partition);
+        eski_commit_store(partition, UINT64_MAX);
+        if (!install->has_relocated) {
+            abort_install(install);
+        }
+    } else if (eski_file_lock_take(waiter)) {
+        if (active != NULL) {
+            active->direct_end = active->bytes;
+        }
+        esk_timer_stop(partition->shard->loop, &install->timer);
+        set_phase(install, PULLING);
+        eski_puller_request_description(&install->puller);
     }
-    install->has_relocated = eski_pending_relocate(partition);
-    install->cannot_relocate = !install->has_relocated;
-    eski_commit_store(partition, UINT64_MAX);
-    return false;
 }
 
-static void install_is_due(struct esk_timer *timer) {
+static void quiesce_timed_out(struct esk_timer *timer) {
     struct eski_install_snapshot *install =
         ESK_CONTAINER(timer, struct eski_install_snapshot, timer);
-    struct esk_partition *partition = install->partition;
-    if (is_outdated(install) || install->cannot_relocate) {
+    if (is_outdated(install)) {
         abort_install(install);
-    } else if (quiesce_partition(install)) {
-        set_stage(install, PULLING);
-        eski_puller_request_description(&install->puller);
-    } else if (eski_now_ns(partition) >= install->begun_ns + QUIESCE_NS) {
-        fail_install_snapshot(install, "operations on its own files did not finish");
     } else {
-        esk_timer_start(partition->shard->loop, timer, eski_now_ns(partition) + QUIESCE_POLL_NS);
+        fail_install_snapshot(install, "operations on its own files did not finish");
     }
 }
 
@@ -589,7 +607,6 @@ static void begin_install_snapshot(struct esk_partition *partition) {
     install->partition = partition;
     install->leader = leader;
     install->term = esk_raft_group_term(partition->group);
-    install->begun_ns = now_ns;
     install->puller = (struct eski_snapshot_puller){
         .partition = partition,
         .leader = leader,
@@ -597,7 +614,7 @@ static void begin_install_snapshot(struct esk_partition *partition) {
         .is_urgent = replica->installed_ns != 0 && now_ns < replica->installed_ns + ROUND_NS,
         .timed_out = pull_failed,
     };
-    install->timer.run = install_is_due;
+    install->timer.run = quiesce_timed_out;
     ESK_ASSERT(replica->install == NULL);
     replica->install = install;
     eski_follower_reads_interrupt(partition);
@@ -605,7 +622,8 @@ static void begin_install_snapshot(struct esk_partition *partition) {
     eski_direct_writer_drain(partition);
     shard->replicas.installs += partition->machine == NULL;
     eski_partition_retain(partition);
-    esk_timer_start(shard->loop, &install->timer, now_ns);
+    esk_timer_start(shard->loop, &install->timer, now_ns + QUIESCE_NS);
+    eski_file_lock_wait(&install->waiter, partition, ESKI_USE_INSTALLATION, quiesce_partition);
 }
 
 static void begin_offered(struct esk_log_shard *shard) {
@@ -646,7 +664,7 @@ void eski_install_snapshot_receive(struct esk_partition *partition,
     }
     if (message->kind == ESKI_REPLICA_SNAPSHOT_OFFER) {
         take_offer(partition, message);
-    } else if (install == NULL || (install->stage != PULLING && install->stage != WRITING) ||
+    } else if (install == NULL || (install->phase != PULLING && install->phase != WRITING) ||
                message->session != install->puller.session) {
         return;
     } else if (message->kind != ESKI_REPLICA_SNAPSHOT_CHUNK ||

@@ -65,8 +65,7 @@ void esk_partition_step_down(struct esk_partition *partition) {
 }
 
 bool esk_partition_is_idle(const struct esk_partition *partition) {
-    return partition->references == 0 && !partition->flush.is_checkpointing &&
-           partition->unapplied == NULL;
+    return partition->references == 0 && partition->unapplied == NULL;
 }
 
 bool esk_log_shard_has_stored_losses(const struct esk_log_shard *shard) {

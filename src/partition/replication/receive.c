@@ -36,7 +36,7 @@ static enum esk_err admit_entries(struct esk_partition *partition, struct esk_ra
     }
     /* The direct write in progress may contain entries that this append would truncate. */
     if (i < raft->count && entries[i].index <= esk_raft_group_last_index(partition->group) &&
-        partition->direct_write.out) {
+        eski_file_lock_has(partition, ESKI_USE_DIRECT_WRITE)) {
         raft->count = 0;
         return ESK_ERR_AGAIN;
     }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Schedules the work of a shard's replicas. One mail per event loop iteration processes the
  * partitions that were marked ready, so the submits of an iteration share their messages. One timer
- * ticks the replicas that are awake. An idle group is in neither list and costs only its memory. */
+ * ticks the replicas that are awake. An idle group is in neither list and costs only its memory.
+ * The terms are defined in log/raft/replica.h. */
 #include "partition/replication/replication_private.h"
 #include "partition/salvage.h"
 

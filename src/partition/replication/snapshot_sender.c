@@ -4,7 +4,8 @@
  * producer state matches the snapshot's index exactly. Batches are read from files or the memory
  * tail as they are pulled. That works because applied data changes only through retention and
  * compaction, and both wait for the transfer, up to a bound. If a segment changes anyway, the
- * session ends and the follower starts a new one. */
+ * session ends and the follower starts a new one. The terms are defined in replica_message.h and
+ * snapshot_plan.h. */
 #include "partition/replication/snapshot_plan.h"
 
 #include "base/min_max.h"

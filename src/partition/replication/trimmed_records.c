@@ -35,8 +35,9 @@ static void on_durable(struct esk_journal_append *append) {
 /* The state has the partition's checkpoint, so no newer one may be on its way. */
 static bool is_at_rest(const struct esk_partition *partition) {
     return eski_is_serving(partition) && partition->replica->install == NULL &&
-           esk_list_empty(&partition->pending) && !partition->flush.is_running &&
-           !partition->flush.is_checkpointing && !partition->is_repairing &&
+           esk_list_empty(&partition->pending) &&
+           eski_file_lock_allows(partition, ESKI_USE_CHECKPOINT) &&
+           !eski_file_lock_has(partition, ESKI_USE_REPAIR) &&
            partition->applied_index == esk_raft_group_last_index(partition->group);
 }
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Runs the steps of a search: in the shard's loop, as reads, and in helpers. */
+/* Runs the steps of a search: in the shard's loop, as reads, and in helpers. The terms are defined
+ * in job_private.h. */
 #include "partition/search/job_private.h"
 
 #include <stdlib.h>

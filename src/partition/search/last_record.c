@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Serves a partition's backlog, and finds the last record that a consumer can get when the timeline
  * is unsure of it. The result stays in the timeline, so the log is read once and not for every
- * report of lag. A shard runs one such search at a time.
+ * report of lag. A shard runs one such search at a time. The terms are defined in job_private.h and
+ * model/timeline.h.
  *
  * A log can only be read forwards. The search reads the last offsets first, and then ever longer
  * ranges further back, until a range has a record. */

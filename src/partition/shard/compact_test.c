@@ -549,7 +549,7 @@ static void a_removed_partitions_files_are_deleted_after_the_job(void **state) {
     run_others(world);
     assert_int_equal(removal.count, 1);
     assert_true(fake_disk_has(&world->fake.disk, "/data/groups/0000000000000064"));
-    run_all(world);
+    advance(world, 0);
     assert_int_equal(removal.count, 0);
     assert_int_equal(pass.done, 1);
     assert_false(fake_disk_has(&world->fake.disk, "/data/groups/0000000000000064"));

@@ -78,7 +78,7 @@ static void a_removal_waits_for_the_checkpoint_that_creates_its_files(void **sta
         fake_run_loop(&world->fake);
     }
     assert_non_null(removal.done);
-    run_all(world);
+    advance(world, 0);
     assert_null(removal.done);
     assert_false(fake_disk_has(&world->fake.disk, "/data/groups/0000000000000064"));
 }

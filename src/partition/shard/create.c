@@ -2,7 +2,8 @@
 /* Creates and removes partitions while the shard runs. A new partition exists once its first state
  * is durable; its first tail flush creates its folder and files. A removed partition leaves the
  * shard's map at once. Its memory is freed when the last operation on it ends, and its files are
- * removed after all jobs that are already queued. */
+ * removed after all jobs that are already queued. The terms are defined in log/state.h and
+ * log/file_lock.h. */
 #include "partition/cleaning/cleaning.h"
 
 #include "base/assert.h"
@@ -88,7 +89,7 @@ void esk_log_shard_create_partitions(struct esk_log_shard *shard,
 /* Only a whole state includes the replica id. A whole state would also overwrite a newer
  * checkpoint, so no checkpoint may be in progress. */
 void esk_partition_rename(struct esk_partition *partition, uint64_t replica) {
-    ESK_ASSERT(!partition->flush.is_checkpointing);
+    ESK_ASSERT(!eski_file_lock_has(partition, ESKI_USE_CHECKPOINT));
     struct bootstrap *bootstrap = esk_alloc_zeroed(1, sizeof(*bootstrap));
     esk_raft_group_rename(partition->group, replica);
     partition->recovered.replica = partition->replica->id = replica;
@@ -129,7 +130,13 @@ struct removal {
     struct esk_timer retry_timer;
     enum esk_err err;
     struct esk_error error;
-    struct esk_mail mail;
+    size_t waiting; /* The partitions whose files are still in use. */
+};
+
+/* A removal's wait for the files of one partition, which it retains meanwhile. */
+struct removal_wait {
+    struct eski_file_waiter waiter;
+    struct removal *removal;
 };
 
 static void files_gone(struct eski_job *job) {
@@ -207,10 +214,9 @@ static void drop(struct esk_log_shard *shard, struct esk_partition *partition) {
     esk_list_remove(&partition->flush.full);
     esk_list_remove(&partition->flush.checkpoint_requests);
     eski_retention_on_checkpoint(partition);
-    eski_compaction_count_backlog(partition);
+    eski_compaction_on_removal(partition);
     /* No entry may follow the group's forget record in the journal. */
     eski_direct_writer_drain(partition);
-    shard->segment_writer.out_removed += eski_is_flushed_concurrently(partition);
     eski_replication_end(partition);
     esk_journal_forget(shard->journal, partition->group_id);
     eski_reads_end(partition, ESK_ERR_NOT_FOUND);
@@ -225,41 +231,57 @@ static void drop(struct esk_log_shard *shard, struct esk_partition *partition) {
     eski_partition_release(partition);
 }
 
-/* Starts removing files once no removed partition is flushed concurrently, because such a
- * flush would recreate its folder and file. */
-static void remove_after_flushes(struct esk_mail *mail) {
-    struct removal *removal = ESK_CONTAINER(mail, struct removal, mail);
-    struct esk_log_shard *shard = removal->job.shard;
-    if (shard->segment_writer.out_removed > 0 && !ESK_MUTATED(REMOVAL_BESIDE_RANGE)) {
-        ESK_REACHED(REMOVAL_AWAITS_RANGE);
-        mail->next = shard->segment_writer.removals;
-        shard->segment_writer.removals = mail;
+static void take_files(struct eski_file_waiter *waiter) {
+    struct removal_wait *wait = ESK_CONTAINER(waiter, struct removal_wait, waiter);
+    struct removal *removal = wait->removal;
+    if (!eski_file_lock_take(waiter)) {
         return;
     }
-    if (!eski_compaction_defers(shard, mail)) {
+    eski_partition_release(waiter->partition);
+    free(wait);
+    if (--removal->waiting == 0) {
         start_job(removal);
     }
+    eski_shard_advance(removal->job.shard); /* The release may have freed the memory tail. */
+}
+
+static void drop_for_removal(struct removal *removal, struct esk_partition *partition) {
+    eski_partition_retain(partition);
+    eski_throttle_drop(partition, ESK_ERR_NOT_FOUND);
+    drop(partition->shard, partition);
+    if (eski_file_lock_allows(partition, ESKI_USE_REMOVAL)) {
+        eski_file_lock_acquire(partition, ESKI_USE_REMOVAL);
+    } else if (!ESK_MUTATED(REMOVAL_BESIDE_RANGE)) {
+        if (eski_file_lock_has(partition, ESKI_USE_DIRECT_WRITE)) {
+            ESK_REACHED(REMOVAL_AWAITS_RANGE);
+        }
+        struct removal_wait *wait = esk_alloc(sizeof(*wait));
+        wait->removal = removal;
+        removal->waiting++;
+        eski_file_lock_wait(&wait->waiter, partition, ESKI_USE_REMOVAL, take_files);
+        return;
+    }
+    eski_partition_release(partition);
 }
 
 void esk_log_shard_remove_partitions(struct esk_log_shard *shard,
                                      struct esk_partition_removal *removal) {
     eski_assert_in_loop(shard);
     struct removal *state = esk_alloc(sizeof(*state));
-    *state = (struct removal){.job = eski_shard_job(shard),
-                              .request = removal,
-                              .retry_timer.run = retry_removal,
-                              .mail.run = remove_after_flushes};
+    *state = (struct removal){
+        .job = eski_shard_job(shard), .request = removal, .retry_timer.run = retry_removal};
     removal->incomplete = false;
     eski_gate_enter(shard);
     for (size_t i = 0; i < removal->count; i++) {
         struct esk_partition *partition = esk_log_shard_find(shard, removal->group_ids[i]);
         if (partition != NULL) {
-            eski_throttle_drop(partition, ESK_ERR_NOT_FOUND);
-            drop(shard, partition);
+            drop_for_removal(state, partition);
         }
     }
     eski_waiting_drop_refused(shard);
-    remove_after_flushes(&state->mail);
+    if (state->waiting == 0) {
+        start_job(state);
+    }
 }
 
 void esk_log_shard_replace_partition(struct esk_log_shard *shard,

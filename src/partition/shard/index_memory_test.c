@@ -135,7 +135,7 @@ static void check_replay(bool is_compacted) {
         advance(world, ESK_NS_PER_S);
     }
     assert_true(pass.done == NULL);
-    world->options.index_bytes_max = 7000; /* One index, and a few windows. */
+    world->options.index_bytes_max = 7000; /* One index, and a few excerpts. */
     world_stop(world);
     assert_int_equal(world_start(world), ESK_OK);
     unsigned loads = 0;
@@ -144,19 +144,19 @@ static void check_replay(bool is_compacted) {
         assert_in_range(esk_counter_get(&world->shard->metrics.index_bytes), 1, 7000 + 512);
     }
     assert_in_range(loads, READERS * 10, READERS * 20);
-    /* These reads begin before or within a window, and end beyond it. */
+    /* These reads begin before or within an excerpt, and end beyond it. */
     for (uint64_t i = 0; i < 60; i++) {
         (void)read_loads_index(world, i % READERS * SEGMENT_RECORDS + i, i % 2 ? 1 : 200000);
     }
     world_destroy(world);
 }
 
-static void a_replay_loads_an_index_once_for_each_window(void **state) {
+static void a_replay_loads_an_index_once_for_each_excerpt(void **state) {
     (void)state;
     check_replay(false);
 }
 
-static void a_window_of_a_compacted_segment_keeps_its_checksums(void **state) {
+static void an_excerpt_of_a_compacted_segment_keeps_its_checksums(void **state) {
     (void)state;
     check_replay(true);
 }
@@ -166,8 +166,8 @@ int main(void) {
         cmocka_unit_test(the_indexes_of_sealed_segments_are_dropped),
         cmocka_unit_test(the_index_of_an_active_segment_is_thinned_out),
         cmocka_unit_test(a_thinned_index_is_stored_and_loaded),
-        cmocka_unit_test(a_replay_loads_an_index_once_for_each_window),
-        cmocka_unit_test(a_window_of_a_compacted_segment_keeps_its_checksums),
+        cmocka_unit_test(a_replay_loads_an_index_once_for_each_excerpt),
+        cmocka_unit_test(an_excerpt_of_a_compacted_segment_keeps_its_checksums),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -291,7 +291,7 @@ static void the_entries_and_the_snapshot_have_their_golden_bytes(void **state) {
     eski_mirrored_encode(applied.copy, &snapshot);
     assert_int_equal(snapshot.size, esk_reader_left(&reader));
     assert_memory_equal(snapshot.data, reader.at, snapshot.size);
-    assert_int_equal(eski_windows_decode(&loaded, esk_buffer_slice(&snapshot), NULL), ESK_OK);
+    assert_int_equal(eski_producers_decode(&loaded, esk_buffer_slice(&snapshot), NULL), ESK_OK);
     assert_int_equal(loaded.copy->state.end_offset, 102);
     assert_int_equal(loaded.copy->state.last.source_epoch, 6);
     assert_int_equal(eski_mirrored_stable_offset(loaded.copy, 102), 100);

@@ -249,8 +249,8 @@ static void trailers_and_snapshots_have_the_golden_bytes(void **state) {
     bench.producers.empty_stays_from = 77;
     bench_apply(&bench, 1004, 10);
     bench_apply(&bench, 1004, 12);
-    eski_windows_begin(&bench.producers, &bench.bytes);
-    assert_true(eski_windows_encode(&bench.producers, &bench.bytes, SIZE_MAX));
+    eski_producers_begin_snapshot(&bench.producers, &bench.bytes);
+    assert_true(eski_producers_encode(&bench.producers, &bench.bytes, SIZE_MAX));
     expect_golden("tests/golden/numbered-windows-v1.bin", bench.bytes.data, bench.bytes.size);
     bench_fini(&bench);
 }
@@ -264,13 +264,13 @@ static void a_snapshot_misses_no_window_that_is_used_meanwhile(void **state) {
         for (int64_t id = 0; id < 3; id++) {
             bench_apply(&bench, id, 0);
         }
-        eski_windows_begin(&bench.producers, &bench.bytes);
+        eski_producers_begin_snapshot(&bench.producers, &bench.bytes);
         /* The budget covers two producers. */
-        assert_false(eski_windows_encode(&bench.producers, &bench.bytes, 100));
+        assert_false(eski_producers_encode(&bench.producers, &bench.bytes, 100));
         bench_apply(&bench, used, 2);
-        assert_true(eski_windows_encode(&bench.producers, &bench.bytes, SIZE_MAX));
+        assert_true(eski_producers_encode(&bench.producers, &bench.bytes, SIZE_MAX));
         assert_int_equal(
-            eski_windows_decode(&loaded.producers, esk_buffer_slice(&bench.bytes), NULL), ESK_OK);
+            eski_producers_decode(&loaded.producers, esk_buffer_slice(&bench.bytes), NULL), ESK_OK);
         assert_int_equal(loaded.index.state_count, 3);
         assert_int_equal(eski_producer_state_use(&loaded.producers, (uint64_t)used)->applied.count,
                          2);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Creates a shard from its journal, opens it, starts it in its event loop, and destroys it. */
+/* Creates a shard from its journal, opens it, starts it in its event loop, and destroys it. The
+ * terms are defined in log/state.h. */
 #include "partition/cleaning/cleaning.h"
 #include "partition/recovery/recovery.h"
 #include "partition/repair/repair.h"
@@ -60,7 +61,7 @@ static struct esk_log_shard *create(const struct esk_log_shard_options *options)
     esk_list_init(&made->files.recent);
     esk_list_init(&made->last_record_searches);
     esk_list_init(&made->indexes.loaded);
-    esk_list_init(&made->indexes.windows);
+    esk_list_init(&made->indexes.excerpts);
     eski_segment_writer_init(made);
     eski_replication_init(made);
     return made;

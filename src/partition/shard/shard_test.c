@@ -118,7 +118,7 @@ static void a_removed_partition_gives_back_all_that_it_admitted(void **state) {
     struct esk_partition_removal removal = {.group_ids = &id, .count = 1, .done = removed};
     esk_log_shard_remove_partitions(world->shard, &removal);
     world->shard->options.tail_bytes_max = 64u << 10;
-    run_all(world);
+    advance(world, 0);
     for (unsigned i = 0; i < 8; i++) {
         assert_int_equal(writes[i].done, 1);
         assert_int_equal(writes[i].err, ESK_ERR_NOT_FOUND);

@@ -155,7 +155,8 @@ static void trailer_and_snapshot_have_their_golden_bytes(void **state) {
     esk_block_release(block);
     size = golden(GOLDEN_1, "windows", bytes);
     assert_int_equal(
-        eski_windows_decode(&partition->producers, esk_slice(bytes, size), &world->error), ESK_OK);
+        eski_producers_decode(&partition->producers, esk_slice(bytes, size), &world->error),
+        ESK_OK);
     uint64_t offset;
     struct eski_producer *producer = eski_producer_find(&partition->producers, 1004);
     assert_int_equal(producer->next, 44);
@@ -196,7 +197,8 @@ static void long_windows_have_their_golden_bytes(void **state) {
     assert_memory_equal(&read, &trailer, sizeof(read));
     size = golden(GOLDEN_2, "windows", bytes);
     assert_int_equal(
-        eski_windows_decode(&partition->producers, esk_slice(bytes, size), &world->error), ESK_OK);
+        eski_producers_decode(&partition->producers, esk_slice(bytes, size), &world->error),
+        ESK_OK);
     const struct eski_producer *producer = eski_producer_find(&partition->producers, 1004);
     assert_int_equal(producer->next, 600);
     assert_int_equal(producer->low, 300);
@@ -218,8 +220,9 @@ static void malformed_bytes_are_refused(void **state) {
     for (size_t shorter = 1; shorter < size; shorter++) {
         struct esk_block *copy = esk_block_copy(esk_slice(bytes, shorter));
         bool whole = shorter == 66; /* This prefix holds exactly the first window. */
-        assert_int_equal(eski_windows_decode(&partition->producers, esk_slice(copy->data, shorter),
-                                             &world->error) == ESK_OK,
+        assert_int_equal(eski_producers_decode(&partition->producers,
+                                               esk_slice(copy->data, shorter),
+                                               &world->error) == ESK_OK,
                          whole);
         forget_all(partition);
         esk_block_release(copy);
@@ -229,7 +232,8 @@ static void malformed_bytes_are_refused(void **state) {
         for (unsigned value = 0; value < 256; value += 15) {
             uint8_t before = bytes[i];
             bytes[i] = (uint8_t)value;
-            (void)eski_windows_decode(&partition->producers, esk_slice(bytes, size), &world->error);
+            (void)eski_producers_decode(&partition->producers, esk_slice(bytes, size),
+                                        &world->error);
             forget_all(partition);
             bytes[i] = before;
         }
@@ -265,7 +269,7 @@ static void malformed_bytes_are_refused(void **state) {
     size = golden(GOLDEN_2, "windows", bytes);
     bytes[5] = 1; /* The window is too long for version 1. */
     assert_int_equal(
-        eski_windows_decode(&partition->producers, esk_slice(bytes, size), &world->error),
+        eski_producers_decode(&partition->producers, esk_slice(bytes, size), &world->error),
         ESK_ERR_CORRUPT);
     forget_all(partition);
 }

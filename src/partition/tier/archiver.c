@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The tier scheduler: chooses which of a shard's archivers runs next, and completes their tasks. A
- * failed task is retried with exponential backoff while the other tasks continue. */
+ * failed task is retried with exponential backoff while the other tasks continue. The terms are
+ * defined in archiver_private.h. */
 #include "partition/tier/archiver_private.h"
 
 #include "base/mutation.h"

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Chooses the next job for the shard's writer thread. While the shard keeps up, only one tail
- * flush runs at a time, so checkpoints never come in bursts.
+/* Chooses the next job for the shard's writer thread. While the shard keeps up, only one tail flush
+ * runs at a time, so checkpoints never come in bursts. The terms are defined in segment_writer.h,
+ * tail_flush_private.h and log/file_lock.h.
  *
  * Large tails are written to their segments at once. Checkpoints, which need a sync, become more
  * frequent as the journal fills, and go first to the partition with the oldest entry that is not
@@ -89,7 +90,7 @@ static void checkpoint_durable(struct esk_journal_append *append) {
         partition->log_start = partition->checkpoint.log_start_offset;
         eski_removed_records_report(partition, old_start);
     }
-    partition->flush.is_checkpointing = false;
+    eski_file_lock_release(partition, ESKI_USE_CHECKPOINT);
     ESK_ASSERT(shard->segment_writer.checkpoints_out > 0);
     shard->segment_writer.checkpoints_out--;
     ESK_ASSERT(shard->admission.in_journal > 0);
@@ -128,7 +129,7 @@ static void append_checkpoint(struct esk_partition *partition,
     checkpoint->append.strict = true;
     checkpoint->append.persisted = checkpoint_persisted;
     checkpoint->append.durable = checkpoint_durable;
-    partition->flush.is_checkpointing = true;
+    eski_file_lock_acquire(partition, ESKI_USE_CHECKPOINT);
     partition->shard->segment_writer.checkpoints_out++;
     esk_deadlines_remove(&partition->shard->segment_writer.oldest, &partition->flush.oldest);
     /* Store the commit index first, because the checkpoint's producer state may include later
@@ -224,7 +225,8 @@ static struct eski_tail_flush *pick_full(struct esk_log_shard *shard) {
  * entries can be flushed, and with relaxed flushing the next sync could be far away. */
 static void make_durable(struct esk_partition *partition) {
     struct esk_log_shard *shard = partition->shard;
-    if (shard->options.journal.flush_every_records != 1 && !partition->flush.is_checkpointing &&
+    if (shard->options.journal.flush_every_records != 1 &&
+        eski_file_lock_allows(partition, ESKI_USE_CHECKPOINT) &&
         partition->durable_index < partition->applied_index) {
         const struct esk_raft_group_state state =
             *esk_journal_state(shard->journal, partition->group_id);
@@ -242,7 +244,7 @@ void eski_segment_writer_mark_clock(struct esk_partition *partition) {
         if (eski_downtime_mark_is_stale(partition, &stored->clock)) {
             eski_downtime_store_mark(partition);
         }
-    } else if (!partition->flush.is_running && !partition->flush.is_checkpointing &&
+    } else if (eski_file_lock_allows(partition, ESKI_USE_CHECKPOINT) &&
                eski_clock_was_set(partition, &stored->clock)) {
         struct esk_raft_group_state state = *stored;
         state.clock = eski_clock_mark(partition, &state.checkpoint);
@@ -267,7 +269,7 @@ void eski_segment_writer_raise_log_start(struct esk_partition *partition, uint64
     uint64_t checkpointed_offset = partition->checkpoint.segment_offset;
     offset = ESK_MIN(offset, checkpointed_offset);
     if (offset > partition->log_start && eski_is_serving(partition) &&
-        !partition->flush.is_running && !partition->flush.is_checkpointing) {
+        eski_file_lock_allows(partition, ESKI_USE_CHECKPOINT)) {
         struct esk_raft_group_state state;
         eski_partition_state(partition, &state);
         state.checkpoint.log_start_offset = offset;
@@ -281,14 +283,14 @@ static struct eski_tail_flush *pick_oldest(struct esk_log_shard *shard) {
         return NULL;
     }
     struct esk_partition *partition = ESK_CONTAINER(first, struct esk_partition, flush.oldest);
-    if (eski_is_flushed_concurrently(partition)) {
+    if (eski_file_lock_has(partition, ESKI_USE_ANY_FLUSH)) {
         /* The checkpoint stays due for when that flush ends. */
         shard->segment_writer.next_ns = 0;
         return NULL;
     }
     struct eski_tail_flush *flush =
         eski_tail_flush_create(partition, ESKI_TAIL_FLUSH_BYTES_MAX, true);
-    if (flush == NULL && !partition->flush.is_running && !partition->flush.is_checkpointing &&
+    if (flush == NULL && eski_file_lock_allows(partition, ESKI_USE_CHECKPOINT) &&
         partition->applied_index == partition->checkpoint.applied_index) {
         /* Nothing was applied since the partition's checkpoint. */
         esk_deadlines_remove(&shard->segment_writer.oldest, first);
@@ -340,7 +342,7 @@ static struct eski_tail_flush *pick_requested(struct esk_log_shard *shard) {
     while ((link = esk_list_first(&shard->segment_writer.checkpoint_requests)) != NULL) {
         struct esk_partition *partition =
             ESK_CONTAINER(link, struct esk_partition, flush.checkpoint_requests);
-        if (partition->flush.is_running || partition->flush.is_checkpointing) {
+        if (!eski_file_lock_allows(partition, ESKI_USE_FLUSH)) {
             return NULL; /* Retry when that work is done. */
         }
         if (partition->durable_index < partition->applied_index) {
@@ -445,24 +447,10 @@ static void start_flush(struct esk_log_shard *shard) {
 
 /* --- Running checkpoints concurrently --- */
 
-void eski_segment_writer_resume_removals(const struct esk_partition *partition) {
-    struct eski_segment_writer *writer = &partition->shard->segment_writer;
-    writer->out_removed -= eski_is_removed(partition);
-    while (writer->out_removed == 0 && writer->removals != NULL) {
-        struct esk_mail *removal = writer->removals;
-        writer->removals = removal->next;
-        esk_post(&partition->shard->loop->executor, removal);
-    }
-}
-
 static void sync_done(struct eski_job *job) {
-    struct eski_tail_flush *flush = ESK_CONTAINER(job, struct eski_tail_flush, job);
-    struct esk_partition *partition = flush->partition;
-    struct esk_log_shard *shard = partition->shard;
-    partition->flush.is_concurrent = false;
+    struct esk_log_shard *shard = job->shard;
     shard->segment_writer.syncs_out--;
-    eski_segment_writer_resume_removals(partition);
-    (void)eski_segment_writer_complete(flush);
+    (void)eski_segment_writer_complete(ESK_CONTAINER(job, struct eski_tail_flush, job));
     eski_shard_advance(shard);
 }
 
@@ -478,10 +466,10 @@ static bool needs_concurrency(const struct esk_log_shard *shard) {
 static bool try_start_sync(struct esk_partition *partition) {
     struct esk_log_shard *shard = partition->shard;
     struct eski_segment_writer *writer = &shard->segment_writer;
-    bool is_suitable = partition->machine == NULL && !partition->is_repairing &&
-                       partition->tail.bytes < shard->options.tail_flush_bytes;
+    bool is_suitable =
+        partition->machine == NULL && partition->tail.bytes < shard->options.tail_flush_bytes;
     struct eski_tail_flush *flush =
-        is_suitable ? eski_tail_flush_create(partition, ESKI_TAIL_FLUSH_BYTES_MAX, true) : NULL;
+        is_suitable ? eski_tail_flush_create_concurrent(partition) : NULL;
     if (flush == NULL) {
         return false;
     }
@@ -489,7 +477,6 @@ static bool try_start_sync(struct esk_partition *partition) {
         writer->syncers = esk_worker_create(shard->platform, "syncer", ESKI_SYNCS_OUT_MAX);
     }
     leave_queue(flush);
-    partition->flush.is_concurrent = true;
     writer->syncs_out++;
     eski_tail_flush_start(flush, writer->syncers, sync_done);
     return true;

@@ -24,10 +24,6 @@ struct eski_segment_writer {
     bool stuck;             /* The disk is full, so only the timer starts another tail flush. */
     uint64_t logged_ns;     /* The earliest time for the next warning about a full disk. */
     size_t checkpoints_out; /* The checkpoints appended to the journal but not yet durable. */
-    /* The removed partitions that are still flushed concurrently, and the file removals that are
-     * posted to the loop when there are none. */
-    unsigned out_removed;
-    struct esk_mail *removals;
     /* Since when writes have waited for checkpoints, or 0, and when one last did. */
     uint64_t waits_since_ns, waited_ns;
     struct esk_timer timer;

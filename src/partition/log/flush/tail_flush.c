@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Plans a tail flush: the batches up to the last durable applied entry, the segments to seal or the
- * state machine's snapshot, and the checkpoint that may be stored afterwards. */
+ * state machine's snapshot, and the checkpoint that may be stored afterwards. The terms are defined
+ * in tail_flush_private.h and log/segment_state.h. */
 #include "partition/log/flush/tail_flush_private.h"
 
 #include "base/assert.h"
@@ -198,13 +199,13 @@ static void set_snapshot(struct eski_tail_flush *flush) {
 /* Begins a snapshot of the producer state, if it changed. The state is encoded in steps while
  * entries continue to be applied. So each producer's state records its own index, which is never
  * below the checkpoint's, and a replay applies only the entries above that index. */
-static void set_windows(struct eski_tail_flush *flush) {
+static void set_producer_snapshot(struct eski_tail_flush *flush) {
     struct esk_partition *partition = flush->partition;
     if (!flush->sync || !partition->producers.changed || ESK_MUTATED(PRODUCERS_NOT_IN_CHECKPOINT)) {
         return;
     }
     partition->producers.changed = false;
-    eski_windows_begin(&partition->producers, &flush->snapshot);
+    eski_producers_begin_snapshot(&partition->producers, &flush->snapshot);
     flush->store_snapshot = true;
     flush->keep_snapshot = kept_snapshot(partition);
     flush->snapshot_index = partition->producers.applied_index;
@@ -215,10 +216,11 @@ static void set_windows(struct eski_tail_flush *flush) {
 bool eski_tail_flush_encode(struct eski_tail_flush *flush, size_t bytes_max) {
     size_t end =
         bytes_max < SIZE_MAX - flush->snapshot.size ? flush->snapshot.size + bytes_max : SIZE_MAX;
-    return eski_windows_encode(&flush->partition->producers, &flush->snapshot, end);
+    return eski_producers_encode(&flush->partition->producers, &flush->snapshot, end);
 }
 
-static struct eski_tail_flush *flush_begin(struct esk_partition *partition, bool sync) {
+static struct eski_tail_flush *flush_begin(struct esk_partition *partition, enum eski_file_use use,
+                                           bool sync) {
     struct eski_tail_flush *flush = esk_alloc_zeroed(1, sizeof(*flush));
     flush->partition = partition;
     flush->storage = partition->shard->options.storage;
@@ -228,7 +230,8 @@ static struct eski_tail_flush *flush_begin(struct esk_partition *partition, bool
     flush->term = flush->index == partition->applied_index ? partition->applied_term
                                                            : partition->durable_term;
     esk_buffer_init(&flush->snapshot);
-    partition->flush.is_running = true;
+    flush->use = use;
+    eski_file_lock_acquire(partition, use);
     return flush;
 }
 
@@ -247,14 +250,14 @@ static void add_tail(struct eski_tail_flush *flush, size_t count, size_t more) {
         flush->term = term;
     }
     set_checkpoint(flush);
-    set_windows(flush);
+    set_producer_snapshot(flush);
     flush->sync_names = partition->flush.names_dirty;
 }
 
-struct eski_tail_flush *eski_tail_flush_create(struct esk_partition *partition, uint64_t bytes_max,
-                                               bool sync) {
-    if (partition->flush.is_running || partition->flush.is_checkpointing ||
-        eski_is_removed(partition) || !eski_partition_dirty(partition)) {
+static struct eski_tail_flush *create(struct esk_partition *partition, enum eski_file_use use,
+                                      uint64_t bytes_max, bool sync) {
+    if (!eski_file_lock_allows(partition, use) || eski_is_removed(partition) ||
+        !eski_partition_dirty(partition)) {
         return NULL;
     }
     if (partition->machine != NULL && flushable_index(partition) < partition->applied_index) {
@@ -269,13 +272,22 @@ struct eski_tail_flush *eski_tail_flush_create(struct esk_partition *partition, 
     if (!sync && count == 0) {
         return NULL;
     }
-    struct eski_tail_flush *flush = flush_begin(partition, sync || many);
+    struct eski_tail_flush *flush = flush_begin(partition, use, sync || many);
     if (partition->machine != NULL) {
         set_snapshot(flush);
     } else {
         add_tail(flush, count, 0);
     }
     return flush;
+}
+
+struct eski_tail_flush *eski_tail_flush_create(struct esk_partition *partition, uint64_t bytes_max,
+                                               bool sync) {
+    return create(partition, ESKI_USE_FLUSH, bytes_max, sync);
+}
+
+struct eski_tail_flush *eski_tail_flush_create_concurrent(struct esk_partition *partition) {
+    return create(partition, ESKI_USE_CONCURRENT_FLUSH, ESKI_TAIL_FLUSH_BYTES_MAX, true);
 }
 
 /* --- Creating the flush for a direct write --- */
@@ -313,7 +325,7 @@ static void add_ahead(struct eski_tail_flush *flush, const struct eski_pending_e
 /* Returns whether a direct write, which syncs anyway, should end in a checkpoint. It should if that
  * makes a sealed segment available to cleaning. */
 static bool range_checkpoints(const struct esk_partition *partition) {
-    return !partition->flush.is_checkpointing && eski_partition_dirty(partition) &&
+    return !eski_file_lock_has(partition, ESKI_USE_CHECKPOINT) && eski_partition_dirty(partition) &&
            partition->checkpoint.segment_offset < eski_active_segment(partition)->base_offset;
 }
 
@@ -322,7 +334,8 @@ struct eski_tail_flush *eski_tail_flush_create_range(struct esk_partition *parti
     eski_tail_drop_direct_writes(partition);
     bool many = false;
     size_t count = count_batches(partition, ESKI_TAIL_FLUSH_BYTES_MAX, &many);
-    struct eski_tail_flush *flush = flush_begin(partition, range_checkpoints(partition));
+    struct eski_tail_flush *flush =
+        flush_begin(partition, ESKI_USE_DIRECT_WRITE, range_checkpoints(partition));
     if (flush->sync) {
         ESK_REACHED(RANGE_CHECKPOINT);
     }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A tail flush is a job that writes a partition's applied state to files (tail_flush.c,
- * tail_flush_run.c). */
+ * tail_flush_run.c). It holds the lock on the files (file_lock.h) from its creation until it is
+ * finished. */
 #ifndef ESK_PARTITION_LOG_FLUSH_TAIL_FLUSH_H
 #define ESK_PARTITION_LOG_FLUSH_TAIL_FLUSH_H
 
@@ -12,9 +13,12 @@ struct eski_tail_flush;
  * now. */
 struct eski_tail_flush *eski_tail_flush_create(struct esk_partition *partition, uint64_t bytes_max,
                                                bool sync);
+/* Like eski_tail_flush_create with `sync`, for another worker than the shard's writer thread. */
+struct eski_tail_flush *eski_tail_flush_create_concurrent(struct esk_partition *partition);
 /* Creates a direct write: a flush that durably writes the tail and the pending batches up to and
  * including `last`. If the tail is very long, the flush writes only part of it and no pending
- * batch. No other flush may be running, and every pending entry up to `last` must have a batch. */
+ * batch. The files must allow a direct write, and every pending entry up to `last` must have a
+ * batch. */
 struct eski_tail_flush *eski_tail_flush_create_range(struct esk_partition *partition,
                                                      const struct eski_pending_entry *last);
 /* Executes the flush as a job on `worker`, and then runs `done` in the shard's loop. */

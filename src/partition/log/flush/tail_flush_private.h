@@ -43,6 +43,7 @@ struct eski_tail_flush {
     const struct esk_storage *storage;
     struct esk_executor *worker;
     eski_job_step *done;
+    enum eski_file_use use;
     uint64_t group_id;
     bool sync;
     bool sync_names;

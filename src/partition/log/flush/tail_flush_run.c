@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Executes a tail flush in a worker, and records its results in the shard's loop.
+/* Executes a tail flush in a worker, and records its results in the shard's loop. The terms are
+ * defined in tail_flush_private.h.
  *
  * Failures: after ESK_ERR_NO_SPACE, nothing is recorded and the flush may be retried. The same
  * holds for ESK_ERR_AGAIN, which means that a stop has run out of time. A node of a cluster
@@ -200,7 +201,7 @@ enum esk_err eski_tail_flush_finish(struct eski_tail_flush *flush, bool *checkpo
                                     struct esk_raft_group_state *state, struct esk_error *error) {
     struct esk_partition *partition = flush->partition;
     *checkpoint = false;
-    partition->flush.is_running = false;
+    eski_file_lock_release(partition, flush->use);
     for (size_t i = 0; i < flush->run_count; i++) {
         finish_run(flush, &flush->runs[i]);
     }

@@ -3,7 +3,7 @@
  * log is applied, so that offsets, the active segment's size and producer state follow from applied
  * state alone. The replica resigns when it is deposed or has waited too long for a majority. It
  * then discards its in-flight producer state, and its pending entries are later applied or
- * truncated like those of any other leader. */
+ * truncated like those of any other leader. The terms are defined in replica.h and log/state.h. */
 #include "partition/log/raft/raft.h"
 
 #include "base/mutation.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads whole batches from a partition: by reference from the memory tail or the batch cache, or
  * from segment files through read_file.c. A read at the log end waits in the partition's list of
- * reads. */
+ * reads. The terms are defined in partition/read.h. */
 #include "partition/log/read/segment_read_private.h"
 
 #include "base/time_units.h"
@@ -65,7 +65,9 @@ static bool step(struct esk_read *read) {
     eski_read_update_bounds(read);
     if (read->next_offset >= read->high_watermark) {
         read->next_offset = read->high_watermark;
-        if (read->part_count == 0 && read->wait_ms > 0 && !partition->shard->no_waits) {
+        /* A snapshot installation cannot begin while a read waits. */
+        if (read->part_count == 0 && read->wait_ms > 0 && !partition->shard->no_waits &&
+            partition->state != ESKI_PARTITION_INSTALLING) {
             read->offset = read->high_watermark; /* Wait for the next records that arrive. */
             wait_for_records(read);
         } else {

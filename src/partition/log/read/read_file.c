@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads from segment files. Data is copied from the page cache in the reader's loop, or by a helper
- * if it is not cached or the file is not open.
+ * if it is not cached or the file is not open. The terms are defined in partition/read.h and
+ * segment_read_private.h.
  *
  * A large read whose reader is another shard moves to that shard's loop, and the partition's loop
  * does not touch the read until it returns. A read that finds enough data completes in the reader's
@@ -46,7 +47,7 @@ static void keep_opened(struct eski_segment_read *io) {
     }
     /* The index of an active segment is complete only if nothing was written in the meantime. */
     if (io->indexed && !segment->index_ready && segment->written == io->bytes_end &&
-        (segment->stored || !partition->flush.is_running)) {
+        (segment->stored || !eski_file_lock_has(partition, ESKI_USE_ANY_FLUSH))) {
         eski_segment_take_index(partition->shard, segment, &io->index);
     }
 }
@@ -237,13 +238,13 @@ static void set_size(struct eski_segment_read *io, uint64_t least) {
     io->size = ESK_MAX(size, least);
 }
 
-/* A read that verifies headers must end where the checksums of a window end. */
+/* A read that verifies headers must end where the checksums of an excerpt end. */
 static void seek(struct eski_segment_read *io, const struct eski_segment *segment) {
     struct esk_index index = segment->index;
-    if (!segment->index_ready && index.head_count > 0 && segment->window_end != UINT64_MAX) {
+    if (!segment->index_ready && index.head_count > 0 && segment->excerpt_end != UINT64_MAX) {
         index.head_count = --index.count;
         io->bytes_end = index.entries[index.count].position;
-        io->end_offset = segment->window_end;
+        io->end_offset = segment->excerpt_end;
     }
     eski_segment_read_seek(io, &index);
 }

@@ -23,9 +23,9 @@ struct eski_kept_indexes {
     /* The `stored` segments that have their index, the least recently used first. */
     struct esk_link loaded;
     uint64_t loaded_bytes;
-    /* Those that have only a window of their index, in the same order. */
-    struct esk_link windows;
-    uint64_t window_bytes;
+    /* Those that have only an excerpt of their index, in the same order. */
+    struct esk_link excerpts;
+    uint64_t excerpt_bytes;
     uint64_t growing_bytes; /* The indexes of all other segments. */
 };
 

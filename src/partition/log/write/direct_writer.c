@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes large batches once instead of twice. The entries of a partition that receives many bytes
  * are held back. A worker writes their batches to the active segment as one range and syncs it.
- * Only then does the journal get the entries, each with a reference in place of its batch.
+ * Only then does the journal get the entries, each with a reference in place of its batch. The
+ * terms are defined in direct_writer.h.
  *
  * The journal writes in order, so its queue has a window too. While that is full, the topics that
  * receive the most hold their entries and take turns (flow_queue.h). A partition that gathers
@@ -205,7 +206,7 @@ static struct esk_link *next_to_serve(struct esk_log_shard *shard, struct eski_f
 static void enqueue(struct esk_partition *partition) {
     struct eski_direct_writer *direct_writer = &partition->shard->direct_writer;
     struct eski_direct_write_state *direct_write = &partition->direct_write;
-    if (direct_write->held != NULL && !direct_write->out &&
+    if (direct_write->held != NULL && !eski_file_lock_has(partition, ESKI_USE_DIRECT_WRITE) &&
         esk_list_empty(&direct_write->queue_link)) {
         esk_list_append(&direct_writer->queue, &direct_write->queue_link);
     }
@@ -223,10 +224,7 @@ static void range_done(struct eski_job *job) {
     struct esk_partition *partition = flush->partition;
     struct esk_log_shard *shard = partition->shard;
     uint64_t reference_index = flush->reference_index;
-    ESK_ASSERT(partition->direct_write.out);
-    partition->direct_write.out = false;
     shard->direct_writer.out--;
-    eski_segment_writer_resume_removals(partition);
     if (ESK_MUTATED(RANGE_WITHOUT_ROOM_COUNTS) && flush->err == ESK_ERR_NO_SPACE) {
         flush->err = ESK_OK;
     }
@@ -251,7 +249,6 @@ static void start_range(struct esk_partition *partition, const struct eski_pendi
         shard->direct_writer.workers =
             esk_worker_create(shard->platform, "direct writer", ESKI_RANGES_OUT_MAX);
     }
-    partition->direct_write.out = true;
     shard->direct_writer.out++;
     struct eski_tail_flush *flush = eski_tail_flush_create_range(partition, last);
     flush->is_large = true;
@@ -329,10 +326,12 @@ static void write_held_entries(struct esk_partition *partition, struct eski_flow
             return; /* More batches are likely to arrive while the journal is writing. */
         }
         bool is_wanted = bytes >= least && allows_ranges(partition) &&
-                         !partition->shard->segment_writer.stuck && !partition->is_repairing;
+                         !partition->shard->segment_writer.stuck &&
+                         !eski_file_lock_has(partition, ESKI_USE_REPAIR);
         direct_write->needs_index = is_wanted && !eski_partition_is_indexed(partition);
         if (is_wanted && !direct_write->needs_index &&
-            (!partition->flush.is_running || ESK_MUTATED(RANGE_BESIDE_MOVE))) {
+            (eski_file_lock_allows(partition, ESKI_USE_DIRECT_WRITE) ||
+             ESK_MUTATED(RANGE_BESIDE_MOVE))) {
             if (turns != &direct_writer->range_turns) {
                 eski_flow_wait(&direct_writer->range_turns, eski_topic_flow(partition),
                                &direct_write->queue_link);
@@ -344,7 +343,8 @@ static void write_held_entries(struct esk_partition *partition, struct eski_flow
             }
             /* With several replicas, do not wait: committing the earlier entries may need the held
              * ones. */
-            if (direct_write->out || partition->replica == NULL) {
+            if (eski_file_lock_has(partition, ESKI_USE_DIRECT_WRITE) ||
+                partition->replica == NULL) {
                 return;
             }
         }
@@ -439,7 +439,7 @@ void eski_direct_writer_on_durable(struct eski_pending_entry *pending) {
 }
 
 void eski_direct_writer_cut(struct esk_partition *partition, uint64_t index) {
-    ESK_ASSERT(!partition->direct_write.out || eski_is_removed(partition));
+    ESK_ASSERT(!eski_file_lock_has(partition, ESKI_USE_DIRECT_WRITE) || eski_is_removed(partition));
     const struct eski_pending_entry *pending = pending_at(partition, partition->unapplied);
     eski_direct_writer_drain(partition);
     while (pending != NULL && pending->batch_bytes > 0 && pending->entry.entry.index < index) {

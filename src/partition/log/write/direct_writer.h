@@ -29,7 +29,6 @@ struct eski_direct_write_state {
     /* The first index that the last Raft log truncation removed. No direct write begins until the
      * new entry at this index is durable. */
     uint64_t cut_index;
-    bool out;         /* A direct write is in progress. */
     bool needs_index; /* A direct write was left out, because the index was not in memory. */
 };
 
