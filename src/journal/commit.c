@@ -214,6 +214,8 @@ static uint8_t *put_append(struct esk_journal *journal, struct eski_write_slot *
         for (struct esk_reader rest = esk_reader(payload); esk_reader_left(&rest) > 0; ++*records) {
             (void)eski_relocated_enter(journal, &rest);
         }
+        journal->relocating_bytes -= payload.size;
+        journal->rotation.current->copied_bytes += payload.size;
         memcpy(at, payload.data, payload.size);
         return at + payload.size;
     }

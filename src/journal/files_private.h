@@ -31,6 +31,7 @@ struct eski_file {
     uint64_t prepared_bytes; /* The size written in advance; 0 if the file grows with each frame. */
     uint64_t reserved_bytes; /* The space that a growing file has from the start (start_room.h). */
     uint64_t last_sequence;  /* The sequence number of the last frame. */
+    uint64_t copied_bytes;   /* The size of the relocated entries in the file. */
     uint32_t excess_bytes;   /* By how much the largest frame exceeds ESK_ENTRY_BYTES_MAX. */
     /* The file's release waits until the frame with this sequence number is durable. */
     uint64_t release_sequence;

@@ -145,13 +145,17 @@ const struct esk_raft_group_state *esk_journal_state(const struct esk_journal *j
 void eski_room_update(struct esk_journal *journal) {
     enum esk_err err;
     bool room = esk_journal_has_room(journal, &err);
-    bool back = room && !journal->had_room;
     if (!room && journal->had_room && err == ESK_ERR_AGAIN) {
         ESK_REACHED(JOURNAL_FULL);
     }
+    bool back = room && !journal->had_room;
+    bool has_failed_again = journal->no_room_told != journal->no_room_count;
     journal->had_room = room;
+    journal->no_room_told = journal->no_room_count;
     if (back && journal->options.room) {
         journal->options.room(journal->options.context);
+    } else if (has_failed_again && journal->options.no_room) {
+        journal->options.no_room(journal->options.context);
     }
 }
 

@@ -55,7 +55,8 @@ struct esk_journal_options {
     /* The following callbacks run in the loop. */
     /* Called once after a fatal error; the broker must then exit. */
     void (*failed)(void *context, const struct esk_error *error);
-    void (*room)(void *context); /* Called when esk_journal_has_room becomes true again. */
+    void (*room)(void *context);    /* Called when esk_journal_has_room becomes true again. */
+    void (*no_room)(void *context); /* Called when esk_journal_no_room_count has risen. */
     void *context;
 };
 

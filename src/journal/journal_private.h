@@ -178,7 +178,9 @@ struct esk_journal {
     uint64_t retry_at_ns;  /* When to retry after the disk was full; 0 if no retry is scheduled. */
     atomic_uint_fast64_t unfinished_since_ns;
     uint64_t no_room_count; /* File preparations and writes that found the disk full. */
+    uint64_t no_room_told;  /* That count at the last call of `no_room`. */
     uint64_t held_bytes;
+    uint64_t relocating_bytes; /* The copies of entries that are not in a frame yet. */
     bool had_room;
     void (*done)(void *context);
     void *done_context;

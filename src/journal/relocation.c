@@ -2,7 +2,10 @@
 /* Rewrites uncommitted entries, which no checkpoint can cover, from an old file or from another
  * journal. The copies are ordinary records, so the first copy replaces all entries from its index
  * on. No entry can be lost that way, because the copies become valid atomically: they share one
- * frame, or the head of a new file. */
+ * frame, or the head of a new file.
+ *
+ * A copy has no claim of disk space, and borrows that of its batch, which cannot be written to a
+ * segment yet. Only the oldest file is therefore emptied, so that few entries exist three times. */
 #include "journal/journal_private.h"
 
 #include "base/assert.h"
@@ -10,6 +13,9 @@
 #include "model/feature_level.h"
 
 #include <stdlib.h>
+
+/* If the disk or the journal is nearly full, copies may be this many times the other records. */
+#define SHORT_COPIES_FACTOR 16
 
 struct relocation {
     struct esk_journal_append append; /* Must be first: the journal frees the struct through it. */
@@ -40,6 +46,37 @@ static bool may_stay(const struct esk_journal *journal, const struct eski_file *
            journal->held_bytes < journal->options.held_bytes_max / 4 * 3;
 }
 
+/* Returns whether `file` is the oldest that a group needs, and whether enough was written since the
+ * last copies. Entries that fill several files would otherwise be copied without end. */
+static bool is_worth_emptying(const struct esk_journal *journal, const struct eski_file *file) {
+    const struct esk_link *files = &journal->rotation.files;
+    uint64_t copied_bytes = 0, other_bytes = 0;
+    bool has_passed = false;
+    for (const struct esk_link *link = files->next; link != files; link = link->next) {
+        const struct eski_file *each = ESK_CONTAINER(link, struct eski_file, link);
+        has_passed |= each == file;
+        if (!has_passed && each->held > 0) {
+            return false;
+        }
+        copied_bytes += has_passed ? each->copied_bytes : 0;
+        other_bytes += has_passed ? each->position - each->copied_bytes : 0;
+    }
+    const uint64_t held_max = journal->options.held_bytes_max;
+    bool is_short = journal->rotation.is_short_of_space || journal->held_bytes >= held_max / 4 * 3;
+    return copied_bytes <= (is_short ? SHORT_COPIES_FACTOR : 1) * other_bytes || file->stale ||
+           journal->rotation.prepare_no_space || journal->held_bytes > held_max;
+}
+
+/* Many copies at once would make the current file grow into one that must itself be copied whole.
+ */
+static bool has_room_for_copies(const struct esk_journal *journal) {
+    const struct eski_journal_rotation *rotation = &journal->rotation;
+    uint64_t end = rotation->current->prepared_bytes;
+    end += rotation->next != NULL ? rotation->next->prepared_bytes : 0;
+    return journal->relocating_bytes == 0 ||
+           rotation->current->position + journal->relocating_bytes < end;
+}
+
 static size_t relocated_bytes_max(const struct esk_journal *journal) {
     const atomic_uint *level = journal->options.feature_level;
     bool allows_large = level != NULL && atomic_load(level) >= ESK_LEVEL_LARGE_BATCHES;
@@ -55,7 +92,8 @@ bool esk_journal_should_relocate(const struct esk_journal *journal, uint64_t gro
         hold = hold->next;
     }
     return hold && !may_stay(journal, hold->file) &&
-           (hold->file != journal->rotation.current || is_overgrown(journal));
+           (hold->file != journal->rotation.current || is_overgrown(journal)) &&
+           is_worth_emptying(journal, hold->file) && has_room_for_copies(journal);
 }
 
 bool esk_journal_relocate(struct esk_journal *journal, uint64_t group_id,
@@ -77,6 +115,7 @@ bool esk_journal_relocate(struct esk_journal *journal, uint64_t group_id,
     relocation->append = (struct esk_journal_append){
         .group_id = group_id, .entry.payload = esk_slice(relocation->records, size)};
     eski_journal_group_obtain(&journal->groups, group_id)->relocating = true;
+    journal->relocating_bytes += size;
     eski_append_own(journal, &relocation->append);
     return true;
 }

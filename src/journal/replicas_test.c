@@ -123,6 +123,29 @@ static void relocation_rolls_a_file_that_outgrew_the_bound(void **unused) {
     assert_true(esk_journal_has_room(f.journal, &err));
 }
 
+/* Seven groups have uncommitted entries that fill more than a file. */
+static void entries_that_fill_several_files_are_not_copied_without_end(void **unused) {
+    (void)unused;
+    static const uint8_t payload[FILE_BYTES / 8];
+    const struct esk_entry entry = {1, 1, ESK_ENTRY_BATCH, esk_slice(payload, sizeof(payload))};
+    unsigned copies = 0;
+    append_part(ESK_STATE_CHECKPOINT, 1, 3);
+    for (uint64_t group_id = 10; group_id < 17; group_id++) {
+        append_bytes(&f, group_id, 1, entry.payload);
+        fake_advance(&f.fake, 100000000);
+    }
+    for (int tick = 0; tick < 100; tick++) {
+        for (uint64_t group_id = 10; group_id < 17; group_id++) {
+            if (esk_journal_should_relocate(f.journal, group_id, 1)) {
+                copies += esk_journal_relocate(f.journal, group_id, &entry, 1);
+            }
+        }
+        fake_advance(&f.fake, 50000000);
+    }
+    assert_in_range(copies, 1, 28);
+    assert_null(numbered_file(&f, 1));
+}
+
 static void entries_of_another_journal_are_there_after_the_open(void **unused) {
     (void)unused;
     static const uint8_t large[300000] = "large";
@@ -158,6 +181,7 @@ int main(void) {
         TEST(a_forgotten_group_comes_back_empty),
         TEST(relocated_entries_release_old_files),
         TEST(relocation_rolls_a_file_that_outgrew_the_bound),
+        TEST(entries_that_fill_several_files_are_not_copied_without_end),
         TEST(entries_of_another_journal_are_there_after_the_open),
         TEST(a_write_that_hangs_is_seen),
     };

@@ -130,15 +130,14 @@ struct esk_submit {
     /* If not NULL, this callback replaces the call of `done` with ESK_ERR_AGAIN. `done` is then
      * called later with the final result. */
     void (*late)(struct esk_submit *submit);
-    uint64_t base_offset;      /* Output: the offset of the batch's first record. */
-    struct esk_link throttled; /* Internal. */
-    struct esk_mail mail;      /* Internal: delivers `err` to `done` later. */
+    uint64_t base_offset;           /* Output: the offset of the batch's first record. */
+    struct esk_link partition_link; /* Internal. */
+    struct esk_mail mail;           /* Internal: delivers `err` to `done` later. */
     enum esk_err err;
     uint64_t refuse_deadline_ns; /* Internal: on a full disk, the deadline for waiting for space. */
     /* Internal: the wait for space also ends when the shard's count of failed disk allocations
      * reaches this value. */
     uint64_t refused_after;
-    bool awaits_proposal; /* Internal: the submit counts as a proposal while it waits for room. */
 };
 
 /* Submits an entry, in the call order of its connection. The submit waits in a queue while the

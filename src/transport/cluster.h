@@ -44,6 +44,9 @@ struct esk_heartbeat_stats {
      * is not 0. */
     uint64_t total_bytes;       /* The size of the node's disk. */
     uint64_t unallocated_bytes; /* What its journals and ballast will take once it gets writes. */
+    /* From ESK_LEVEL_WRITE_GRANTS on, and sent only if it is not 0: see
+     * storage/space/room_grants.h. */
+    uint64_t granted_bytes;
 };
 
 /* Each callback runs in a shard's loop, and never inside a call into this folder. `shard` is the
@@ -66,6 +69,8 @@ struct esk_cluster_events {
     void (*other_cluster_called)(void *shard, struct esk_uuid cluster, const char *caller);
     /* Another node reports that a different process has this node's identity. */
     void (*duplicated)(void *shard);
+    /* A heartbeat's ack has brought the node's grant, or 0 if it has none. */
+    void (*granted)(void *shard, uint32_t node, uint64_t bytes);
 };
 
 struct esk_cluster_options {

@@ -176,6 +176,10 @@ static void ignore_caller(void *shard, struct esk_uuid cluster, const char *call
     (void)shard, (void)cluster, (void)caller;
 }
 
+static void ignore_grant(void *shard, uint32_t node, uint64_t bytes) {
+    (void)shard, (void)node, (void)bytes;
+}
+
 static int setup(void **state) {
     static const struct esk_executor_ops executor = {post_mail, is_current};
     static const struct esk_loop_ops timers = {frozen_time, ignore_start, ignore_timer};
@@ -184,7 +188,8 @@ static int setup(void **state) {
                                                NULL,          retransmissions_on, NULL};
     static const struct esk_cluster_events events = {
         count_message,   ignore_node, count_disconnection, ignore_node,   no_stats,
-        count_expulsion, never,       has_majority,        ignore_caller, count_expulsion};
+        count_expulsion, never,       has_majority,        ignore_caller, count_expulsion,
+        ignore_grant};
     static struct esk_loop loop = {{&executor}, &timers}, *loops = &loop;
     static struct esk_network network = {&ops};
     memset(&world, 0, sizeof(world));

@@ -91,22 +91,48 @@ def test_a_leader_proposes_at_most_a_quarter_of_its_reserve(add_distant):
     cluster.settle()
 
 
-@pytest.mark.root
-@needs_speed
-def test_followers_store_no_more_of_a_burst_than_they_have_claimed(make_disk, add_distant):
-    disks = [make_disk(mib) for mib in (1000, 300, 300)]
+@pytest.fixture
+def small_cluster(make_disk, add_distant):
+    """Returns three nodes with small disks and a topic of 180 partitions, and the disks."""
+    disks = [make_disk(mib) for mib in (300, 1000, 1000)]
     for disk in disks:
         cluster = add_distant("--memory", "1GiB", data_dir=disk.data_dir)
-    leader = cluster.settle()[1]
-    client = leader.client()
-    client.create_topic("burst", 180)
-    cluster.settle()
+    cluster.settle()[1].client().create_topic("burst", 180)
+    return cluster.settle(), disks
+
+
+def fill_followers(cluster, disks):
     for node in 2, 3:
         watermark = cluster.get(cluster[node], "/status")["disk"]["refuses_below_bytes"]
         disks[node - 1].leave(watermark + 6 * MIB)
+
+
+@pytest.mark.root
+def test_a_leader_proposes_no_more_of_a_burst_than_its_followers_have_granted(small_cluster):
+    cluster, disks = small_cluster
+    leader = cluster[1]
+    fill_followers(cluster, disks)
+    # The acknowledgement that reports a node's free space has its grant too.
+    until(lambda: all(node["disk_used_percent"] > 90
+                      for node in leader.client().get("/cluster").json["nodes"][1:]))
+    clients = begin_burst(leader)
+    for _ in attempts("a full follower"):
+        assert count_uncommitted(leader, "burst") <= 6
+        if any("produce_no_space" in cluster[node].log_text() for node in (2, 3)):
+            break
+    for kafka in clients:
+        kafka.close()
+
+
+@pytest.mark.root
+@needs_speed
+def test_a_burst_that_full_followers_block_fills_no_disk(small_cluster):
+    cluster, disks = small_cluster
+    leader, client = cluster[1], cluster[1].client()
     limit_links(cluster, 1e6)
     clients = begin_burst(leader)
     until(lambda: count_uncommitted(leader, "burst") >= 45)
+    fill_followers(cluster, disks)
     limit_links(cluster, 1e12)
     for node in 2, 3:
         cluster[node].wait_for_event("produce_no_space")

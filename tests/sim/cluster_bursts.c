@@ -14,6 +14,7 @@
 #define NODES 3
 #define PARTITIONS_MAX 72 /* One large record for each that a node leads exceeds its ballast. */
 #define LARGE_BYTES 15000
+#define JOURNAL_CLAIM_BYTES (4u << 20)
 #define RECOVERY_NS (30 * ESK_NS_PER_S)
 
 struct loader {
@@ -160,16 +161,27 @@ static void burst_from_all(struct cluster *cluster, struct loader *loader) {
     require(loader, produce, "a write to every partition after a burst");
 }
 
-static void burst_to_full_followers(struct cluster *cluster) {
-    for (size_t i = 1; i < NODES; i++) {
-        leave_room(&cluster->nodes[i], sim_between(cluster->random, 0, 2 * LARGE_BYTES));
+/* A real journal's claim holds four of its smallest files, and so must a simulated one's. If every
+ * disk fills, many elections write frames of the real size, so the claim has its real size too. */
+static void burst_to_full_disks(struct cluster *cluster) {
+    bool fills_leader = sim_one_in(cluster->random, 3);
+    for (size_t i = fills_leader ? 0 : 1; i < NODES; i++) {
+        const struct esk_broker *broker = cluster->nodes[i].broker;
+        uint64_t bytes =
+            fills_leader ? JOURNAL_CLAIM_BYTES : 4 * broker->options.journal_file_bytes;
+        uint64_t batch_count = i == 0 ? PARTITIONS_MAX : 2;
+        esk_account_claim(broker->storage.account, (struct esk_space){bytes, 0});
+        leave_room(&cluster->nodes[i], sim_between(cluster->random, 0, batch_count * LARGE_BYTES));
+    }
+    if (sim_one_in(cluster->random, 2)) { /* Otherwise the leader's grants are out of date. */
+        cluster_pass_time(cluster, 2 * ESK_NS_PER_S);
     }
     burst_over_slow_links(cluster, 1);
     for (int left = 100; left > 0 && !cluster->run->failed; left--) {
         cluster_pass_time(cluster, 100 * ESK_NS_PER_MS);
-        for (size_t i = 1; i < NODES; i++) {
+        for (size_t i = 0; i < NODES; i++) {
             if (sim_disk_room(&cluster->nodes[i].host->world.disk) == 0) {
-                sim_run_fail(cluster->run, "a burst has filled the disk of a follower");
+                sim_run_fail(cluster->run, "a burst has filled the disk of a node");
             }
         }
     }
@@ -218,7 +230,7 @@ void cluster_burst(struct cluster *cluster) {
     if (kind == 0) {
         burst_from_all(cluster, loader);
     } else if (kind == 1) {
-        burst_to_full_followers(cluster);
+        burst_to_full_disks(cluster);
     } else {
         trim_beside_full_follower(cluster, loader);
     }

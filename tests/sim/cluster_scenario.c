@@ -145,10 +145,13 @@ static void stop_faults(struct cluster *cluster) {
     pause_clients(cluster, true);
     cluster_await_direct_routes(cluster);
     cluster_audit(cluster);
-    /* A stalled disk would be a second failure in the next phase. */
+    /* A disk that stalls or still counts as full would be a second failure in the next phase. */
     CLUSTER_EACH_NODE(cluster, node) {
         while (node->is_member && node->host->world.stalls > 0 && !cluster->run->failed) {
             cluster_pass_time(cluster, 10 * ESK_NS_PER_MS);
+        }
+        if (node->is_member && node->serves && !esk_broker_has_room(node->broker)) {
+            cluster_pass_time(cluster, 3 * ESK_NS_PER_S);
         }
     }
     cluster->may_relax = cluster->log_count == CLUSTER_SINGLE_LOG;

@@ -19,6 +19,7 @@
 #include "catalogue/nodes/node_security.h"
 #include "partition/replicas.h"
 #include "platform/probe.h"
+#include "storage/space/account.h"
 
 #include <stdlib.h>
 
@@ -51,6 +52,10 @@ struct esk_heartbeat_stats eski_own_heartbeat_stats(const struct esk_broker_shar
                            ? atomic_load(&broker->registration->total_bytes)
                            : 0,
         .unallocated_bytes = atomic_load(&broker->registration->unallocated_bytes),
+        .granted_bytes =
+            esk_broker_has_level(broker, ESK_LEVEL_WRITE_GRANTS)
+                ? esk_account_grant_bytes(&broker->storage, shard0->catalogue.nodes.count - 1)
+                : 0,
         .has_delays = esk_broker_has_level(broker, ESK_LEVEL_LINK_DELAYS),
         .can_lead =
             atomic_load(&broker->can_lead) && !atomic_load(&broker->registration->is_leaving),
@@ -88,6 +93,7 @@ static void measure_space(struct esk_mail *mail) {
     const struct esk_broker *broker = registration->shard0->broker;
     uint64_t free_bytes, total_bytes;
     struct esk_error error;
+    (void)esk_account_measure(&broker->storage); /* An idle node's grants must be current too. */
     if (esk_path_space(broker->options.platform, broker->data_folder, &free_bytes, &total_bytes,
                        &error) == ESK_OK) {
         atomic_store(&registration->unallocated_bytes, unallocated_bytes(broker));

@@ -13,6 +13,7 @@
 #include "broker/lifecycle/start_private.h"
 #include "broker/metadata/leaders_private.h"
 #include "broker/rpc/rpc.h"
+#include "storage/space/account.h"
 
 #define POLL_MS 2
 #define REMINDER_MS 10000
@@ -102,6 +103,13 @@ static void node_duplicated(void *context) {
     eski_broker_fail(shard0->broker, "node-duplicate", &error);
 }
 
+static void node_granted(void *context, uint32_t node, uint64_t bytes) {
+    const struct esk_broker_shard *shard0 = context;
+    struct esk_account *account = shard0->broker->storage.account;
+    esk_room_grants_renew(esk_account_grants(account), node, bytes);
+    esk_waiters_wake(esk_account_waiters(account));
+}
+
 static bool may_relay(void *context) {
     const struct esk_broker_shard *shard0 = context;
     return esk_broker_has_level(shard0->broker, ESK_LEVEL_REPAIR);
@@ -113,9 +121,9 @@ static bool has_majority(void *shard0) {
 
 void eski_node_create(struct esk_broker *broker) {
     static const struct esk_cluster_events events = {
-        message_received,          node_connected, node_disconnected, node_changed,
-        get_heartbeat_stats,       node_expelled,  may_relay,         has_majority,
-        eski_other_cluster_called, node_duplicated};
+        message_received,          node_connected,  node_disconnected, node_changed,
+        get_heartbeat_stats,       node_expelled,   may_relay,         has_majority,
+        eski_other_cluster_called, node_duplicated, node_granted};
     broker->registration = esk_alloc_zeroed(1, sizeof(*broker->registration));
     broker->cluster = esk_cluster_create(&(struct esk_cluster_options){
         .network = broker->options.network,

@@ -28,7 +28,7 @@ struct esk_partition *eski_partition_create(struct esk_log_shard *shard,
     esk_list_init(&partition->pending);
     esk_list_init(&partition->file_lock.waiters);
     esk_list_init(&partition->flush.full);
-    esk_list_init(&partition->throttled);
+    esk_list_init(&partition->waiting);
     esk_list_init(&partition->direct_write.queue_link);
     esk_list_init(&partition->flush.checkpoint_requests);
     esk_list_init(&partition->retention_wait);
@@ -171,12 +171,16 @@ bool eski_partition_is_indexed(const struct esk_partition *partition) {
 
 void eski_tail_bytes_release(struct esk_log_shard *shard, uint64_t bytes) {
     ESK_ASSERT(bytes <= shard->admission.tail_bytes);
+    eski_admission_credit(shard, bytes);
     shard->admission.tail_bytes -= bytes;
     esk_counter_set(&shard->metrics.tail_bytes, shard->admission.tail_bytes);
     uint64_t reserved = ESK_MIN(bytes, shard->admission.reserved_bytes);
     shard->admission.reserved_bytes -= reserved;
     esk_ballast_give(shard->options.storage->ballast, reserved);
     esk_account_release(shard->options.storage->account, (struct esk_space){bytes, 0});
+    if (bytes > 0) {
+        eski_admission_wake(shard);
+    }
 }
 
 void eski_partition_retain(struct esk_partition *partition) {

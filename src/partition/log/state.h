@@ -109,7 +109,7 @@ struct esk_partition {
     struct eski_submit_state submit;
     struct esk_link pending;
     struct esk_link *unapplied; /* The first unapplied entry in `pending`; NULL if none. */
-    struct esk_link throttled;  /* The submits that wait in throttle.c. */
+    struct esk_link waiting; /* The submits that wait in the shard's queue (write/admission.h). */
     struct eski_direct_write_state direct_write;
 
     /* The following members describe the log as of the last applied entry. */

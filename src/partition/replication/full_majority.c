@@ -3,7 +3,7 @@
  * before it learned that the disks were full. They block every later entry, including the trims and
  * membership changes that would free those disks.
  *
- * The leader refuses further batches by then (log/write/admission.c), and asks the full voters to
+ * The leader refuses further batches by then (log/write/room.c), and asks the full voters to
  * store the blocked entries below their watermarks. A voter stores only as much as its watermark
  * has room for. The other groups stay blocked until space is freed, so that the catalogue and the
  * commits can always be written.

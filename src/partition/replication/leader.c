@@ -191,7 +191,7 @@ bool eski_leader_tick(struct esk_partition *partition) {
         eski_leadership_end(partition, ESK_ERR_NO_QUORUM);
     }
     if (!esk_list_empty(&replica->queue)) {
-        /* Other groups may have freed space for the queued submits. */
+        /* The group may wait behind another, which needs the grants of other nodes. */
         eski_partition_mark_ready(partition);
     }
     return is_owed;

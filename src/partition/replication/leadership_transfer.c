@@ -115,8 +115,7 @@ void eski_leadership_transfer_advance(struct esk_partition *partition) {
         }
     } else if (is_stalled(partition) || has_drained_too_long(partition)) {
         esk_raft_group_transfer_leadership(partition->group, replica->transferee);
-    } else if (partition->unapplied == NULL && partition->leadership.waiting_bytes == 0 &&
-               esk_raft_group_can_submit(partition->group)) {
+    } else if (partition->unapplied == NULL && esk_raft_group_can_submit(partition->group)) {
         ESK_REACHED(HAND_OVER);
         esk_raft_group_transfer_leadership(partition->group, replica->transferee);
     }

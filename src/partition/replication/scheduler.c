@@ -95,7 +95,7 @@ static void notify_cluster(struct esk_partition *partition) {
 }
 
 static void process_replica(struct esk_partition *partition) {
-    eski_submit_queue_kick(partition);
+    eski_admission_serve_group(partition);
     if (eski_is_elected(partition)) {
         eski_leader_process_ready(partition);
         (void)eski_in_sync_waits_poll(partition);
@@ -334,7 +334,6 @@ void eski_replication_init(struct esk_log_shard *shard) {
     esk_list_init(&replicas->ready);
     esk_list_init(&replicas->awake);
     esk_list_init(&replicas->offered);
-    esk_list_init(&replicas->proposers);
     esk_list_init(&replicas->pacer.queue);
     replicas->mail.run = process_ready;
     replicas->timer.run = tick_awake_replicas;

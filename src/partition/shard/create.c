@@ -112,6 +112,7 @@ bool esk_partition_resume_alone(struct esk_partition *partition, uint64_t replic
     state->install_index = state->install_index == ESK_SNAPSHOT_AWAITED ? 0 : state->install_index;
     partition->is_contradicted = false;
     eski_replication_end(partition);
+    eski_admission_drop(partition, eski_leadership_refusal(partition));
     eski_replica_destroy(partition);
     esk_raft_group_destroy(partition->group);
     eski_partition_create_raft_group(partition, &bootstrap->state);
@@ -247,7 +248,7 @@ static void take_files(struct eski_file_waiter *waiter) {
 
 static void drop_for_removal(struct removal *removal, struct esk_partition *partition) {
     eski_partition_retain(partition);
-    eski_throttle_drop(partition, ESK_ERR_NOT_FOUND);
+    eski_admission_drop(partition, ESK_ERR_NOT_FOUND);
     drop(partition->shard, partition);
     if (eski_file_lock_allows(partition, ESKI_USE_REMOVAL)) {
         eski_file_lock_acquire(partition, ESKI_USE_REMOVAL);
@@ -278,7 +279,6 @@ void esk_log_shard_remove_partitions(struct esk_log_shard *shard,
             drop_for_removal(state, partition);
         }
     }
-    eski_waiting_drop_refused(shard);
     if (state->waiting == 0) {
         start_job(state);
     }

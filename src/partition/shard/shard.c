@@ -12,11 +12,7 @@
 #include <stdlib.h>
 
 static void room(void *context) {
-    eski_waiting_kick(context);
-}
-
-static void room_timer(struct esk_timer *timer) {
-    eski_shard_advance(ESK_CONTAINER(timer, struct esk_log_shard, admission.room_timer));
+    eski_admission_serve(context);
 }
 
 static void journal_failed(void *context, const struct esk_error *error) {
@@ -42,22 +38,19 @@ static struct esk_log_shard *create(const struct esk_log_shard_options *options)
     made->options.journal.metrics = &made->metrics.journal;
     made->options.journal.feature_level = options->feature_level;
     made->options.journal.failed = journal_failed;
-    made->options.journal.room = room;
+    made->options.journal.room = made->options.journal.no_room = room;
     made->options.journal.context = made;
-    made->admission.room_timer.run = room_timer;
-    made->admission.full_timer.run = eski_room_poll;
     made->admission.stall_timer.run = eski_stall_check;
     esk_u64_map_init(&made->partitions);
     eski_producer_index_init(&made->producers, options->producer_bytes_max,
                              &made->metrics.producer_bytes);
     made->producers.time_ms = producers_time_ms;
-    esk_list_init(&made->admission.waiting);
     esk_read_queue_init(&made->reads.queue, options->loop);
     eski_batch_cache_init(&made->batch_cache);
     /* A burst of 128 KiB, with the usual frames, does not make a producer or a topic wait. */
     uint64_t allowance_bytes = options->journal.frame_bytes_max / 8;
     eski_direct_writer_init(&made->direct_writer, allowance_bytes);
-    eski_flow_queue_init(&made->admission.throttled, allowance_bytes);
+    eski_admission_init(made, allowance_bytes);
     esk_list_init(&made->files.recent);
     esk_list_init(&made->last_record_searches);
     esk_list_init(&made->indexes.loaded);
@@ -93,6 +86,7 @@ struct esk_journal_recovery *esk_log_shard_journal_recovery(const struct esk_log
 }
 
 void esk_log_shard_destroy(struct esk_log_shard *shard) {
+    eski_admission_fini(shard);
     eski_repairs_fini(shard);
     eski_replication_fini(shard);
     size_t position = 0;
@@ -110,7 +104,6 @@ void esk_log_shard_destroy(struct esk_log_shard *shard) {
         esk_worker_destroy(shard->platform, shard->direct_writer.workers);
     }
     eski_direct_writer_fini(&shard->direct_writer);
-    eski_flow_queue_fini(&shard->admission.throttled);
     if (shard->segment_writer.syncers != NULL) {
         esk_worker_destroy(shard->platform, shard->segment_writer.syncers);
     }

@@ -41,7 +41,7 @@ static void begin_flood(struct world *world) {
     }
     world->connection_id = 2;
     fake_run_loop(&world->fake);
-    assert_true(world->shard->admission.throttled_count > FLOOD / 3);
+    assert_true(world->shard->admission.waiting_count > FLOOD / 3);
 }
 
 static void end_flood(struct world *world) {
@@ -89,13 +89,16 @@ static void a_flood_leaves_memory_to_other_producers(void **state) {
     end_flood(world);
 }
 
-static void a_disk_without_progress_is_left_to_the_admission(void **state) {
+static void batches_wait_for_a_disk_without_progress_and_need_no_timer_to_go_on(void **state) {
     (void)state;
-    struct world *world = start(0, 1u << 20);
+    struct world *world = start(0, 120000);
     begin_flood(world);
+    const size_t waiting_count = world->shard->admission.waiting_count;
     world->fake.now_ns += 2 * ESK_NS_PER_S;
     eski_shard_advance(world->shard);
-    assert_int_equal(world->shard->admission.throttled_count, 0);
+    assert_int_equal(world->shard->admission.waiting_count, waiting_count);
+    run_all(world);
+    assert_int_equal(flood[FLOOD - 1].done, 1);
     end_flood(world);
 }
 
@@ -145,7 +148,7 @@ static void batches_of_other_leaders_do_not_hold_back_a_producer(void **state) {
         fake_run_loop(&slow->fake);
     } while (deliver_one());
     assert_true(records_at(2)->direct_write.held_bytes > 1000);
-    slow->shard->admission.throttled.allowance_bytes = 0;
+    slow->shard->admission.batches.allowance_bytes = 0;
     struct esk_disk_scheduler *usual = slow->storage.scheduler;
     const struct esk_disk_sizes sizes = {.unit_bytes = 25}; /* The window has 100 bytes. */
     slow->storage.scheduler = esk_disk_scheduler_create(slow->storage.platform, &sizes);
@@ -163,7 +166,7 @@ int main(void) {
         cmocka_unit_test(another_topic_overtakes_a_flood_on_the_way_to_the_journal),
         cmocka_unit_test(another_connection_overtakes_a_flood_of_its_partition),
         cmocka_unit_test(a_flood_leaves_memory_to_other_producers),
-        cmocka_unit_test(a_disk_without_progress_is_left_to_the_admission),
+        cmocka_unit_test(batches_wait_for_a_disk_without_progress_and_need_no_timer_to_go_on),
         cmocka_unit_test(a_removal_fails_the_throttled_batches),
         cmocka_unit_test(small_batches_that_wait_for_the_journal_are_written_once),
         cmocka_unit_test(batches_of_other_leaders_do_not_hold_back_a_producer),

@@ -21,7 +21,7 @@ static void fail_shard(struct esk_log_shard *shard, const struct esk_error *erro
         shard->options.failed(shard->options.context, error);
         shard->cleaner->stop(shard);
         eski_repairs_stop(shard);
-        eski_waiting_kick(shard);
+        eski_admission_serve(shard);
     }
 }
 
@@ -43,13 +43,13 @@ static bool save_timelines(struct esk_log_shard *shard) {
     return shard->gate_count > 0;
 }
 
-/* Returns whether the stop waits for a write or a checkpoint that can still succeed in time. */
+/* Returns whether the stop waits for a checkpoint that can still succeed in time. */
 static bool awaits_checkpoints(const struct esk_log_shard *shard) {
     const struct eski_segment_writer *writer = &shard->segment_writer;
     if (shard->failed || !shard->started || !esk_log_shard_has_space(shard)) {
         return false;
     }
-    return !esk_list_empty(&shard->admission.waiting) || writer->checkpoints_out > 0 ||
+    return writer->checkpoints_out > 0 ||
            (writer->oldest.count > 0 && !writer->stuck && !shard->flushes_end);
 }
 
@@ -67,8 +67,6 @@ static void step_stop(struct esk_log_shard *shard) {
         return;
     }
     shard->closing = true;
-    esk_timer_stop(shard->loop, &shard->admission.room_timer);
-    esk_timer_stop(shard->loop, &shard->admission.full_timer);
     esk_timer_stop(shard->loop, &shard->segment_writer.timer);
     esk_timer_stop(shard->loop, &shard->batch_cache.timer);
     esk_timer_stop(shard->loop, &shard->stop_timer);
@@ -76,13 +74,13 @@ static void step_stop(struct esk_log_shard *shard) {
 }
 
 static void advance_shard(struct esk_log_shard *shard) {
-    eski_waiting_kick(shard);
+    eski_admission_serve(shard);
     eski_segment_writer_kick(shard);
     step_stop(shard);
 }
 
 const struct eski_supervisor eski_supervisor = {
-    .room = eski_waiting_kick,
+    .room = eski_admission_serve,
     .advance = advance_shard,
     .step_stop = step_stop,
     .fail = fail_shard,
@@ -121,12 +119,12 @@ void esk_log_shard_stop(struct esk_log_shard *shard, void (*done)(void *context)
     shard->stopping = true;
     atomic_store(&shard->flushes_end, atomic_load(&shard->files_stay));
     esk_log_shard_end_waits(shard);
-    eski_throttle_kick(shard);
     eski_replication_stop(shard);
     size_t position = 0;
     void *partition;
     while (esk_u64_map_next(&shard->partitions, &position, NULL, &partition)) {
         eski_direct_writer_drain(partition);
     }
+    eski_admission_stop(shard);
     step_stop(shard);
 }

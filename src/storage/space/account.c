@@ -22,6 +22,9 @@
 /* After a refusal, this share of the ballast's step (1 MiB) must be free above the watermark, so
  * that produces do not stop and resume with every block. */
 #define RESUME_SHARE 16
+/* Other nodes are granted this share of the space above the watermark. A batch also takes room in
+ * the ballast and the journal, and this node's own producers need room too. */
+#define GRANTED_SHARE 4
 
 struct resource {
     atomic_uint_fast64_t claimed, released;
@@ -33,6 +36,8 @@ struct esk_account {
     struct resource bytes, inodes;
     atomic_uint_fast64_t stale_bytes; /* The value of bytes.claimed at which to measure again. */
     atomic_bool is_short;
+    struct esk_room_grants grants;
+    struct esk_waiters waiters;
 };
 
 struct esk_account *esk_account_create(const struct esk_probe *probe) {
@@ -40,11 +45,23 @@ struct esk_account *esk_account_create(const struct esk_probe *probe) {
     account->probe = probe;
     atomic_init(&account->bytes.limit, UNLIMITED);
     atomic_init(&account->inodes.limit, UNLIMITED);
+    esk_waiters_init(&account->waiters);
     return account;
 }
 
 void esk_account_destroy(struct esk_account *account) {
-    free(account);
+    if (account != NULL) {
+        esk_waiters_fini(&account->waiters);
+        free(account);
+    }
+}
+
+struct esk_room_grants *esk_account_grants(struct esk_account *account) {
+    return &account->grants;
+}
+
+struct esk_waiters *esk_account_waiters(struct esk_account *account) {
+    return &account->waiters;
 }
 
 static uint64_t excess(uint64_t amount, uint64_t bound) {
@@ -98,6 +115,13 @@ bool esk_account_is_short(struct esk_account *account) {
 
 bool esk_account_is_stale(struct esk_account *account) {
     return atomic_load(&account->bytes.claimed) > atomic_load(&account->stale_bytes);
+}
+
+uint64_t esk_account_grant_bytes(const struct esk_storage *storage, uint32_t leader_count) {
+    struct resource *bytes = &storage->account->bytes;
+    uint64_t room = excess(atomic_load(&bytes->limit), atomic_load(&bytes->claimed));
+    uint64_t blocked = esk_ballast_step_bytes(storage->ballast) / ESK_BLOCKED_SHARE;
+    return (room / GRANTED_SHARE + blocked) / ESK_MAX(leader_count, 1u) + 1;
 }
 
 /* --- Measuring the disk --- */

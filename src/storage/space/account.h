@@ -12,6 +12,12 @@
 
 #include "platform/probe.h"
 #include "storage/segment/segment.h"
+#include "storage/space/room_grants.h"
+#include "storage/space/waiters.h"
+
+/* Each journal claims at least this share of the ballast's step, which is 1 MiB, for the batches
+ * that leaders send before they learn that the disk is full. */
+#define ESK_BLOCKED_SHARE 16
 
 /* An amount of disk space. */
 struct esk_space {
@@ -37,6 +43,11 @@ void esk_account_release(struct esk_account *account, struct esk_space space);
 bool esk_account_is_short(struct esk_account *account);
 /* Returns whether so much was claimed since the last measurement that another one is due. */
 bool esk_account_is_stale(struct esk_account *account);
+/* Returns the bytes of batches that each of `leader_count` other nodes may send. It is not 0. */
+uint64_t esk_account_grant_bytes(const struct esk_storage *storage, uint32_t leader_count);
+/* These two functions return further state that all shards of the node share. */
+struct esk_room_grants *esk_account_grants(struct esk_account *account);
+struct esk_waiters *esk_account_waiters(struct esk_account *account);
 
 /* --- Calls that block, and run on a worker --- */
 

@@ -80,12 +80,11 @@ void esk_ballast_give(struct esk_ballast *ballast, uint64_t bytes) {
 }
 
 void esk_ballast_count_proposed(struct esk_ballast *ballast, int64_t bytes) {
-    atomic_fetch_add_explicit(&ballast->proposed, bytes, memory_order_relaxed);
+    atomic_fetch_add(&ballast->proposed, bytes);
 }
 
 uint64_t esk_ballast_proposed_eighths(struct esk_ballast *ballast) {
-    return (uint64_t)atomic_load_explicit(&ballast->proposed, memory_order_relaxed) * 8 /
-           ballast->bytes_max;
+    return (uint64_t)atomic_load(&ballast->proposed) * 8 / ballast->bytes_max;
 }
 
 uint64_t esk_ballast_unclaimed(struct esk_ballast *ballast) {

@@ -28,8 +28,10 @@
 /* With this many partitions to checkpoint, concurrent checkpoints begin at CHECKPOINT_FULLNESS
  * instead of URGENT_FULLNESS. One thread would need many seconds for them. */
 #define MANY_PARTITIONS 8192
-/* Writes that wait this long for checkpoints degrade the node's health, for as long again: 1 s. */
+/* Writes that wait this long for checkpoints degrade the node's health: 1 s. */
 #define LONG_WAIT_NS ESK_NS_PER_S
+/* A waiting write is retried at least each second, so a wait has ended after 1.5 s of silence. */
+#define WAIT_END_NS (1500 * ESK_NS_PER_MS)
 /* The pause between checkpoints at CHECKPOINT_FULLNESS: 20 ms. */
 #define CHECKPOINT_PAUSE_NS UINT64_C(20000000)
 #define IDLE_NS UINT64_C(2000000000) /* A shard is idle after 2 s without an entry. */
@@ -63,12 +65,12 @@ void eski_segment_writer_request_checkpoint(struct esk_partition *partition) {
 enum esk_err eski_segment_writer_delay(struct esk_log_shard *shard) {
     struct eski_segment_writer *writer = &shard->segment_writer;
     uint64_t now_ns = esk_loop_now_ns(shard->loop);
-    if (writer->waits_since_ns == 0 || now_ns > writer->waited_ns + LONG_WAIT_NS) {
+    if (writer->waits_since_ns == 0 || now_ns > writer->waited_ns + WAIT_END_NS) {
         writer->waits_since_ns = now_ns;
     }
     writer->waited_ns = now_ns;
     if (now_ns >= writer->waits_since_ns + LONG_WAIT_NS) {
-        esk_counter_set(&shard->metrics.checkpoints_late_until_ns, now_ns + LONG_WAIT_NS);
+        esk_counter_set(&shard->metrics.checkpoints_late_until_ns, now_ns + WAIT_END_NS);
     }
     return ESK_ERR_AGAIN;
 }
@@ -294,6 +296,7 @@ static struct eski_tail_flush *pick_oldest(struct esk_log_shard *shard) {
         partition->applied_index == partition->checkpoint.applied_index) {
         /* Nothing was applied since the partition's checkpoint. */
         esk_deadlines_remove(&shard->segment_writer.oldest, first);
+        eski_admission_wake(shard); /* A waiting write needs the next partition's checkpoint. */
     } else if (flush == NULL) {
         make_durable(partition);
     } else {
@@ -370,7 +373,7 @@ static double slack(const struct esk_log_shard *shard) {
  * was recently refused and will be resent. */
 static bool is_room_awaited(const struct esk_log_shard *shard) {
     uint64_t refused_ns = shard->admission.refused_leader_ns;
-    return !esk_list_empty(&shard->admission.waiting) || eski_throttle_awaits_room(shard) ||
+    return eski_admission_awaits_room(shard) ||
            (refused_ns != 0 && esk_loop_now_ns(shard->loop) < refused_ns + REFUSED_NS);
 }
 

@@ -40,6 +40,7 @@ void eski_replica_peers_update(struct esk_partition *partition) {
         peers[i].votes_in_old = esk_configuration_has_voter(&old, members.replicas[i]);
         peers[i].votes_in_new = esk_configuration_has_voter(&next, members.replicas[i]);
     }
+    eski_proposals_close_grants(replica, UINT64_MAX);
     free(replica->peers);
     replica->peers = peers;
     replica->peer_count = members.count;
@@ -55,7 +56,7 @@ void eski_replica_create(struct esk_partition *partition) {
     esk_list_init(&replica->backlog.keeping);
     esk_list_init(&replica->awake);
     esk_list_init(&replica->queue);
-    esk_list_init(&replica->proposer);
+    esk_list_init(&replica->wait_link);
     esk_list_init(&replica->read_barriers);
     esk_list_init(&replica->in_sync_waits);
     esk_list_init(&replica->snapshot_senders);
@@ -75,7 +76,7 @@ void eski_replica_destroy(struct esk_partition *partition) {
     eski_backlog_restart(replica, 0);
     esk_list_remove(&replica->awake);
     esk_list_remove(&replica->offered);
-    esk_list_remove(&replica->proposer);
+    esk_list_remove(&replica->wait_link);
     free(replica->peers);
     free(replica);
     partition->replica = NULL;
@@ -120,7 +121,7 @@ void eski_backlog_add(struct eski_replica *replica, const struct eski_entry *ent
             esk_entry_has_batch(entry->entry.kind) && eski_is_leading(replica->partition),
     };
     if (added.is_proposed) {
-        eski_proposals_add(replica->partition->shard, added.size);
+        eski_proposals_add(replica, added.size);
     }
     if (backlog->head + backlog->count == backlog->capacity) {
         make_place(backlog);
@@ -135,7 +136,7 @@ static void close_entry(struct eski_replica *replica, const struct eski_backlog_
     replica->backlog.open_bytes -= entry->size;
     replica->partition->shard->replicas.open_bytes -= entry->size;
     if (entry->is_proposed) {
-        eski_proposals_remove(replica->partition->shard, entry->size);
+        eski_proposals_remove(replica, entry->size);
     }
 }
 

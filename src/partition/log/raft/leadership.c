@@ -211,17 +211,9 @@ void eski_leadership_end(struct esk_partition *partition, enum esk_err why) {
     partition->submit.keeps_empty_values = false;
     eski_partition_mark_ready(partition);
     abandon_in_flight(partition);
-    if (partition->leadership.waiting_bytes > 0) {
-        eski_waiting_drop_refused(partition->shard);
-    }
+    eski_proposals_close_grants(replica, UINT64_MAX);
     /* A submit of this period of leadership must not become an entry of the next. */
-    ESK_ASSERT(partition->leadership.waiting_bytes == 0);
-    esk_list_remove(&replica->proposer);
-    while ((link = esk_list_first(&replica->queue)) != NULL) {
-        esk_list_remove(link);
-        eski_submit_fail(ESK_CONTAINER(link, struct esk_submit, link), why);
-    }
-    eski_throttle_drop(partition, why);
+    eski_admission_drop(partition, why);
     while ((link = esk_list_first(&replica->in_sync_waits)) != NULL) {
         eski_read_barrier_complete(partition, ESK_CONTAINER(link, struct esk_read_barrier, link),
                                    ESK_ERR_OUTCOME_UNKNOWN);

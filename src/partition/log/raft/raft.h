@@ -128,13 +128,11 @@ void eski_backlog_favour(struct eski_replica *replica);
 /* Empties the backlog. The next entry will have index + 1. */
 void eski_backlog_restart(struct eski_replica *replica, uint64_t index);
 
-/* --- write/admission.c: admitting the entries of a replicated group --- */
+/* --- write/room.c: admitting the entries of another leader --- */
 
 /* Admits an entry received from the leader. Returns an error instead of waiting for space. */
 enum esk_err eski_admit_arrived(const struct eski_pending_entry *pending);
 /* Makes room for a leader's batch of `size` bytes. Returns false while that is in progress. */
 bool eski_admission_prepare(struct esk_log_shard *shard, uint64_t size);
-/* Passes submits from the group's queue to the shard's admission while the group has room. */
-void eski_submit_queue_kick(struct esk_partition *partition);
 
 #endif

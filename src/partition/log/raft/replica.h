@@ -10,8 +10,6 @@
 /* The leadership state, which every partition has. */
 struct eski_leader_state {
     uint64_t term; /* The last term in which this replica was leader. */
-    /* The bytes of the partition's submits in the shard's admission queue. */
-    uint64_t waiting_bytes;
     struct esk_link ready;
     /* The target membership, owned; NULL keeps the current members. */
     struct esk_configuration *wanted;
@@ -115,8 +113,11 @@ struct eski_replica {
     uint64_t all_cleaned_offset;
 
     /* Leader state. */
-    struct esk_link queue;    /* The submits that the group cannot accept yet. */
-    struct esk_link proposer; /* In the shard's `proposers`. */
+    struct esk_link queue; /* The submits that the group cannot accept yet. */
+    /* In the admission's `groups` if lacks_room is set, and otherwise in its `proposers`. */
+    struct esk_link wait_link;
+    bool lacks_room;
+    uint64_t granted_bytes; /* The uncommitted batches that count against the peers' grants. */
     struct esk_link read_barriers;
     struct esk_link in_sync_waits;    /* A list of struct esk_in_sync_wait. */
     struct esk_link snapshot_senders; /* The snapshots that are being sent to followers. */
@@ -179,10 +180,7 @@ struct eski_replication {
     size_t node_count;
     /* The bytes of unapplied and of applied entries in all backlogs. */
     uint64_t open_bytes, kept_bytes;
-    /* The part of open_bytes that this node has proposed, with the submits that wait to join it,
-     * and the replicas that wait for it to fall (write/proposals.c). */
-    uint64_t proposed_bytes;
-    struct esk_link proposers;
+    uint64_t proposed_bytes; /* The batches in open_bytes that this node has proposed. */
     /* The backlogs that hold applied entries, the longest without progress first. */
     struct esk_link keeping;
     struct esk_link ready; /* The partitions that `mail` will process. */

@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A shard's state for write admission (admission.c, submit.c): waiting submits, claims of space,
- * and the detection of a full disk. */
+/* A shard's state for write admission: waiting submits, claims of space, and the detection of a
+ * full disk.
+ *
+ * A submit first waits in its shard's queue, for its turn at a busy disk or for room. If its
+ * replicated group cannot take it then, it moves to the group's queue, so that a stalled group
+ * blocks no other. A group whose first submit needs more than the group's own progress waits in one
+ * of the shard's two lists of groups. */
 #ifndef ESK_PARTITION_LOG_WRITE_ADMISSION_H
 #define ESK_PARTITION_LOG_WRITE_ADMISSION_H
 
@@ -45,12 +50,23 @@ struct eski_space_job {
 };
 
 struct eski_write_admission {
-    struct eski_flow_queue throttled; /* The submits that wait in throttle.c. */
-    size_t throttled_count;
-    uint64_t released_ns; /* When one of them last went on, or when the first began to wait. */
-    struct esk_timer throttle_timer;
+    /* The shard's queue: the entries without a batch and the markers, and then the batches. */
+    struct esk_link urgent;
+    struct eski_flow_queue batches;
+    size_t waiting_count;
+    bool lacks_room; /* The first of them has its turn. */
+    /* The batches that may go on although the shard is nearly full: half of the bytes that left its
+     * tails meanwhile. Other leaders' entries could otherwise keep the queue waiting for good. */
+    uint64_t credit_bytes;
+    /* The replicas that wait for the shard's room, and for the limits of proposals.c. */
+    struct esk_link groups, proposers;
+    struct esk_waiter waiter;
+    bool is_awaiting; /* `waiter` is in the node's list, or its mail is posted. That holds the gate.
+                       */
+    /* Runs each second while a submit waits or the disk is full. */
+    struct esk_timer timer;
+    bool is_watching;
 
-    struct esk_link waiting; /* The submits that wait for space. */
     uint64_t tail_bytes;     /* The bytes that are admitted but not yet in segments. */
     uint64_t reserved_bytes; /* The part of tail_bytes that is reserved in the ballast. */
     /* When a follower on this shard last refused an entry for lack of space. */
@@ -68,9 +84,7 @@ struct eski_write_admission {
     struct eski_shard_claims claims;
     struct eski_space_job job;
     struct eski_wanted_space refused; /* What the last batch that found no room needed. */
-    struct esk_timer room_timer;
-    struct esk_timer full_timer;
-    uint64_t no_room_count; /* The updates and flushes that failed for lack of space. */
+    uint64_t no_room_count;           /* The updates and flushes that failed for lack of space. */
     /* The count of such failures, including the journal's, at the last poll. */
     uint64_t no_room_seen;
     uint64_t no_space_logged_ns; /* The earliest time for the next warning about a full disk. */

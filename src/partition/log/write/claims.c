@@ -19,8 +19,6 @@
 #define INDEX_SHARE 128  /* An index is smaller than this share of its segment. */
 /* A partition's uncommitted entries are taken to be at most this share of its records. */
 #define REPLICATED_SHARE 8
-/* Even empty partitions have this share of the ballast's step for such entries, which is 1 MiB. */
-#define BLOCKED_SHARE 16
 #define SEGMENTS_VISITED_MAX 64
 
 /* A folder, and a segment file with its header and its last, partly filled block. */
@@ -71,7 +69,7 @@ static struct esk_space files_to_write(const struct esk_partition *partition) {
 
 /* Returns the claim for entries that leaders appended before they learned of the full disk. */
 static uint64_t blocked_bytes_max(const struct esk_log_shard *shard) {
-    uint64_t least = esk_ballast_step_bytes(shard->options.storage->ballast) / BLOCKED_SHARE;
+    uint64_t least = esk_ballast_step_bytes(shard->options.storage->ballast) / ESK_BLOCKED_SHARE;
     uint64_t bytes =
         ESK_MIN(shard->admission.claims.replicated_bytes, eski_shard_open_bytes_max(shard));
     return shard->options.peers != NULL ? ESK_MAX(bytes, least) : bytes;

@@ -118,6 +118,7 @@ static void to_journal(struct eski_pending_entry *pending) {
         direct_write->held_bytes -= pending->batch_bytes;
         direct_writer->own_held_bytes -= pending->is_own ? pending->batch_bytes : 0;
         direct_writer->holding_count -= direct_write->held == NULL;
+        eski_admission_wake(pending->partition->shard);
     }
     direct_write->journal_bytes += pending->batch_bytes;
     direct_writer->journal_bytes += pending->append.entry.payload.size;
@@ -370,7 +371,6 @@ static void serve_queue(struct eski_job *job) {
         write_held_entries(ESK_CONTAINER(link, struct esk_partition, direct_write.queue_link),
                            turns);
     }
-    eski_throttle_kick(shard);
 }
 
 static bool must_hold(const struct eski_pending_entry *pending) {

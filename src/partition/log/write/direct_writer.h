@@ -48,8 +48,8 @@ struct eski_direct_writer {
     /* The partitions that wait for room in the journal's window, and for a thread, by topic. */
     struct eski_flow_queue journal_turns, range_turns;
     uint64_t journal_bytes; /* What the journal has yet to write of the entries. */
-    /* The held batches that this node accepted as a leader. throttle.c cannot slow down the others,
-     * which could therefore keep it busy for good. */
+    /* The held batches that this node accepted as a leader. admission.c cannot slow down the
+     * others, which could therefore keep it busy for good. */
     uint64_t own_held_bytes;
     size_t holding_count;             /* The partitions with held entries. */
     unsigned out;                     /* The number of direct writes in progress. */

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Limits the batches that this node has proposed and that are not committed yet. Only other nodes
+/* Limits the entries that this node has proposed and that are not committed yet. Only other nodes
  * can free their room in the ballast and the journal, and those nodes need room here for their own
  * proposals. If every node filled that room with its own entries, no entry would ever commit.
  *
- * Proposals may therefore take a quarter of the ballast and of each journal, and exceed that by one
- * batch. Small batches may take half, so that a burst does not delay a service. Entries without a
- * batch and markers never wait here. admission.c defines the queues. */
+ * Proposed batches may therefore take a quarter of the ballast and of each journal, and exceed that
+ * by one batch. Small batches may take half, so that a burst does not delay a service. A batch also
+ * needs the grants of a majority (storage/space/room_grants.h), because a batch that the followers
+ * have no room for would block its group. Entries without a batch and markers wait only for the
+ * size of their group's and their shard's uncommitted entries. admission.h defines the queues. */
 #include "partition/log/raft/raft.h"
 
 #include "base/min_max.h"
@@ -15,42 +17,85 @@
 #define SMALL_BATCH_BYTES_MAX (64u << 10)
 #define BALLAST_EIGHTHS 2
 
-bool eski_proposal_fits(struct esk_partition *partition, uint64_t bytes) {
-    struct esk_log_shard *shard = partition->shard;
+static struct esk_room_grants *grants_of(const struct esk_partition *partition) {
+    return esk_account_grants(partition->shard->options.storage->account);
+}
+
+uint64_t eski_shard_open_bytes_max(const struct esk_log_shard *shard) {
+    return ESK_MIN(shard->options.journal.held_bytes_max / 4, shard->options.tail_bytes_max / 2);
+}
+
+static bool has_granted(const struct esk_partition *partition, uint64_t replica) {
+    const struct esk_node_health health = eski_replica_health(partition->shard, replica);
+    return replica == partition->replica->id ||
+           (health.is_alive && !health.is_full &&
+            esk_room_grants_allow(grants_of(partition), esk_replica_node(replica)));
+}
+
+static bool may_propose_batch(const struct esk_partition *partition, uint64_t bytes) {
+    const struct esk_log_shard *shard = partition->shard;
     const uint64_t factor = bytes <= SMALL_BATCH_BYTES_MAX ? 2 : 1;
-    bool fits =
-        shard->replicas.proposed_bytes < factor * (shard->options.journal.held_bytes_max / 4) &&
-        esk_ballast_proposed_eighths(shard->options.storage->ballast) < factor * BALLAST_EIGHTHS;
-    fits |= ESK_MUTATED(OPEN_ENTRIES_UNBOUNDED);
-    fits |= ESK_MUTATED(PROPOSALS_UNBOUNDED);
-    if (fits || ESK_MUTATED(FOLLOWER_OVERDRAWS)) {
+    if (ESK_MUTATED(PROPOSALS_UNBOUNDED) || ESK_MUTATED(FOLLOWER_OVERDRAWS)) {
         return true;
     }
-    if (esk_list_empty(&partition->replica->proposer)) {
-        esk_list_append(&shard->replicas.proposers, &partition->replica->proposer);
+    return shard->replicas.proposed_bytes < factor * (shard->options.journal.held_bytes_max / 4) &&
+           esk_ballast_proposed_eighths(shard->options.storage->ballast) <
+               factor * BALLAST_EIGHTHS &&
+           eski_majority_passes(partition, has_granted);
+}
+
+enum eski_proposal_verdict eski_proposal_check(const struct esk_submit *submit) {
+    const struct esk_partition *partition = submit->partition;
+    const struct esk_log_shard *shard = partition->shard;
+    const uint64_t shard_max = eski_shard_open_bytes_max(shard);
+    const uint64_t open_bytes = partition->replica->backlog.open_bytes;
+    const uint64_t bytes = submit->block != NULL ? submit->block->size : 0;
+    if (partition->replica->transferee != 0 || !eski_majority_lives(partition)) {
+        return ESKI_PROPOSAL_AWAITS_GROUP;
     }
-    return false;
+    /* A batch that will be refused does not wait for its turn. */
+    if (eski_majority_cannot_store(submit) || ESK_MUTATED(OPEN_ENTRIES_UNBOUNDED)) {
+        return ESKI_PROPOSAL_FITS;
+    }
+    /* A group without uncommitted entries may always propose one. */
+    if (open_bytes > 0 && (open_bytes + bytes >= ESK_MIN(shard_max / 4, ESKI_OPEN_BYTES_MAX) ||
+                           shard->replicas.open_bytes >= shard_max)) {
+        return ESKI_PROPOSAL_AWAITS_GROUP;
+    }
+    bool is_limited = esk_entry_has_batch(submit->kind) && !eski_submit_is_marker(submit);
+    return !is_limited || may_propose_batch(partition, bytes) ? ESKI_PROPOSAL_FITS
+                                                              : ESKI_PROPOSAL_AWAITS_NODE;
 }
 
-void eski_proposals_add(struct esk_log_shard *shard, uint64_t bytes) {
-    shard->replicas.proposed_bytes += bytes;
-    esk_ballast_count_proposed(shard->options.storage->ballast, (int64_t)bytes);
-}
-
-/* Groups that wait for the proposals of other shards go on at their next tick. */
-void eski_proposals_remove(struct esk_log_shard *shard, uint64_t bytes) {
-    struct esk_link *link;
-    shard->replicas.proposed_bytes -= bytes;
-    esk_ballast_count_proposed(shard->options.storage->ballast, -(int64_t)bytes);
-    while (bytes > 0 && (link = esk_list_first(&shard->replicas.proposers)) != NULL) {
-        struct eski_replica *replica = ESK_CONTAINER(link, struct eski_replica, proposer);
-        const struct esk_link *first = esk_list_first(&replica->queue);
-        const struct esk_block *block =
-            first != NULL ? ESK_CONTAINER(first, struct esk_submit, link)->block : NULL;
-        esk_list_remove(link);
-        if (block != NULL) {
-            bytes -= ESK_MIN(bytes, block->size);
-            eski_partition_mark_ready(replica->partition);
+static void count_for_peers(const struct eski_replica *replica, uint64_t bytes,
+                            void (*count)(struct esk_room_grants *grants, uint32_t node,
+                                          uint64_t bytes)) {
+    for (uint32_t i = 0; i < replica->peer_count && bytes > 0; i++) {
+        if (replica->peers[i].replica != replica->id) {
+            count(grants_of(replica->partition), esk_replica_node(replica->peers[i].replica),
+                  bytes);
         }
     }
+}
+
+void eski_proposals_add(struct eski_replica *replica, uint64_t bytes) {
+    struct esk_log_shard *shard = replica->partition->shard;
+    shard->replicas.proposed_bytes += bytes;
+    esk_ballast_count_proposed(shard->options.storage->ballast, (int64_t)bytes);
+    replica->granted_bytes += bytes;
+    count_for_peers(replica, bytes, esk_room_grants_open);
+}
+
+void eski_proposals_remove(struct eski_replica *replica, uint64_t bytes) {
+    struct esk_log_shard *shard = replica->partition->shard;
+    shard->replicas.proposed_bytes -= bytes;
+    esk_ballast_count_proposed(shard->options.storage->ballast, -(int64_t)bytes);
+    eski_proposals_close_grants(replica, bytes);
+    eski_admission_wake(shard);
+}
+
+void eski_proposals_close_grants(struct eski_replica *replica, uint64_t bytes_max) {
+    uint64_t bytes = ESK_MIN(bytes_max, replica->granted_bytes);
+    replica->granted_bytes -= bytes;
+    count_for_peers(replica, bytes, esk_room_grants_close);
 }

@@ -220,15 +220,10 @@ void eski_submit_now(struct esk_submit *submit) {
     append(pending, trailer_bytes);
 }
 
-bool eski_submit_refuse_mirrored(struct esk_submit *submit) {
-    const struct esk_partition *partition = submit->partition;
-    if (!esk_partition_is_mirrored(partition)) {
-        return false;
-    }
-    /* After the promotion, the client retries until the leader has ended the copy. */
+/* After the promotion, the client retries until the leader has ended the copy. */
+enum esk_err eski_mirrored_refusal(const struct esk_partition *partition) {
     bool is_promoted = partition->settings.mirror_phase != ESK_MIRROR_FOLLOWING;
-    eski_submit_fail(submit, is_promoted ? eski_leadership_refusal(partition) : ESK_ERR_POLICY);
-    return true;
+    return is_promoted ? eski_leadership_refusal(partition) : ESK_ERR_POLICY;
 }
 
 void eski_submit_log_start(struct esk_partition *partition, uint64_t offset,
@@ -266,7 +261,8 @@ void esk_partition_trim(struct esk_partition *partition, uint64_t offset,
         eski_submit_fail(submit, eski_leadership_refusal(partition));
         return;
     }
-    if (eski_submit_refuse_mirrored(submit)) {
+    if (esk_partition_is_mirrored(partition)) {
+        eski_submit_fail(submit, eski_mirrored_refusal(partition));
         return;
     }
     /* A caller whose offset is beyond the log end has awaited a read barrier. */

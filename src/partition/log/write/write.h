@@ -35,8 +35,8 @@ void eski_submit_log_start(struct esk_partition *partition, uint64_t offset,
 bool eski_is_blocked_leader(const struct esk_partition *partition);
 /* Notes a log start that such a leader may adopt without an entry (replication/full_majority.c). */
 void eski_log_start_want(struct esk_partition *partition, uint64_t offset);
-/* Fails a client's submit and returns true if the partition is mirrored. */
-bool eski_submit_refuse_mirrored(struct esk_submit *submit);
+/* Returns the error for a client's submit to a mirrored partition. */
+enum esk_err eski_mirrored_refusal(const struct esk_partition *partition);
 /* These two functions complete a submit by calling `done` from a mail. eski_submit_fail first
  * releases the submit's block and producer lock. */
 void eski_submit_end(struct esk_submit *submit, enum esk_err err);
@@ -53,32 +53,59 @@ bool eski_partition_takes_entries(const struct esk_partition *partition);
  * submit's block and producer lock, and calls `done` once that end of the log is confirmed. */
 void eski_condition_refuse(struct esk_submit *submit);
 
-/* --- throttle.c: batches that wait for a busy disk --- */
+/* --- admission.c: the order in which submits become entries --- */
 
-void eski_throttle_kick(struct esk_log_shard *shard);
+/* A flow that sends no more than allowance_bytes at once does not wait for its turn. */
+void eski_admission_init(struct esk_log_shard *shard, uint64_t allowance_bytes);
+/* Fails the waiting submits of a stopping shard. */
+void eski_admission_stop(struct esk_log_shard *shard);
+void eski_admission_fini(struct esk_log_shard *shard);
+/* These two functions admit what can go on, from all queues or from a replicated group's. */
+void eski_admission_serve(struct esk_log_shard *shard);
+void eski_admission_serve_group(struct esk_partition *partition);
+/* Makes each waiting shard of the node serve its queues, from a mail. Call it when room is freed.
+ */
+void eski_admission_wake(const struct esk_log_shard *shard);
+/* Called before bytes leave the tails. */
+void eski_admission_credit(struct esk_log_shard *shard, uint64_t freed_bytes);
+/* Starts the timer that polls a full disk. */
+void eski_admission_watch(struct esk_log_shard *shard);
 /* Fails the waiting submits of a partition that was removed or no longer leads. */
-void eski_throttle_drop(struct esk_partition *partition, enum esk_err why);
+void eski_admission_drop(struct esk_partition *partition, enum esk_err why);
 /* Returns whether submits wait for tail flushes or checkpoints. */
-bool eski_throttle_awaits_room(const struct esk_log_shard *shard);
+bool eski_admission_awaits_room(const struct esk_log_shard *shard);
 
-/* --- admission.c: submits that wait for space --- */
+/* --- room.c: the journal, the memory for tails, the ballast and the disk --- */
 
-void eski_admission_enter(struct esk_submit *submit);
-void eski_waiting_kick(struct esk_log_shard *shard);
-/* Polls for disk space after a write was refused on a full disk, until space is available. */
-void eski_room_poll(struct esk_timer *timer);
-/* Fails the waiting submits of partitions that were removed or no longer lead. */
-void eski_waiting_drop_refused(struct esk_log_shard *shard);
+/* Takes the room for a submit. Returns ESK_ERR_AGAIN if it must wait. The caller passes any other
+ * error to eski_room_refuse, which completes the submit. */
+enum esk_err eski_room_take(struct esk_submit *submit);
+void eski_room_refuse(struct esk_submit *submit, enum esk_err err);
+/* Looks for space on a disk that counts as full. */
+void eski_room_poll(struct esk_log_shard *shard);
+bool eski_submit_is_marker(const struct esk_submit *submit);
+/* Returns whether the submit is refused because too many voters' disks are full. */
+bool eski_majority_cannot_store(const struct esk_submit *submit);
+
+/* --- proposals.c: the uncommitted entries of the groups that this node leads --- */
+
+enum eski_proposal_verdict {
+    ESKI_PROPOSAL_FITS,
+    /* The group must first commit, find a majority, or end a transfer of its leadership. */
+    ESKI_PROPOSAL_AWAITS_GROUP,
+    /* Other groups must first commit, or the followers must grant more room. */
+    ESKI_PROPOSAL_AWAITS_NODE,
+};
+
+/* Returns whether the submit's replicated partition may propose it. */
+enum eski_proposal_verdict eski_proposal_check(const struct esk_submit *submit);
 /* Returns the most uncommitted bytes of all groups of the shard. */
 uint64_t eski_shard_open_bytes_max(const struct esk_log_shard *shard);
-
-/* --- proposals.c: the uncommitted batches of the groups that this node leads --- */
-
-/* Returns whether the replicated partition may propose a batch. If not, the partition is marked
- * ready when other proposals have committed. */
-bool eski_proposal_fits(struct esk_partition *partition, uint64_t bytes);
-void eski_proposals_add(struct esk_log_shard *shard, uint64_t bytes);
-void eski_proposals_remove(struct esk_log_shard *shard, uint64_t bytes);
+void eski_proposals_add(struct eski_replica *replica, uint64_t bytes);
+void eski_proposals_remove(struct eski_replica *replica, uint64_t bytes);
+/* Stops counting the group's batches against the followers' next grants. Call it with UINT64_MAX
+ * before the peers change, and when the leadership ends. */
+void eski_proposals_close_grants(struct eski_replica *replica, uint64_t bytes_max);
 
 /* --- claims.c: what the partitions add to the watermark --- */
 

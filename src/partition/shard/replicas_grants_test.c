@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests what a leader proposes when its followers have granted little room. */
+#include "support/partition/replicas_fixture.h"
+
+#include "partition/transactions.h"
+
+#define VALUE_BYTES 400
+
+static struct write writes[3];
+
+/* Does what the acknowledgement of a heartbeat does. */
+static void grant(uint32_t node, uint64_t bytes) {
+    struct esk_account *account = on_node(1)->storage.account;
+    esk_room_grants_renew(esk_account_grants(account), node, bytes);
+    esk_waiters_wake(esk_account_waiters(account));
+    pass_ms(0);
+}
+
+/* Leaves record 1 committed, and two further records waiting for a grant. */
+static void use_up_the_grants(void) {
+    write_numbers(0, 1);
+    pass_ms(1000);
+    grant(2, VALUE_BYTES);
+    grant(3, VALUE_BYTES);
+    for (unsigned i = 0; i < 3; i++) {
+        write_begin(on_node(1), RECORDS, &writes[i], 1 + i, VALUE_BYTES);
+    }
+    pass_ms(500);
+    assert_int_equal(writes[0].done, 1);
+    assert_int_equal(records_at(1)->submit.offset, 2);
+}
+
+static void the_grant_of_one_follower_wakes_the_waiting_batches(void **state) {
+    (void)state;
+    use_up_the_grants();
+    grant(2, VALUE_BYTES);
+    assert_int_equal(records_at(1)->submit.offset, 3);
+    grant(3, 100 * VALUE_BYTES);
+    assert_int_equal(records_at(1)->submit.offset, 4);
+    assert_int_equal(outcome_of(&writes[2]), ESK_OK);
+    expect_everywhere(0, 4);
+}
+
+static void uncommitted_batches_count_against_the_next_grant(void **state) {
+    (void)state;
+    use_up_the_grants();
+    net.is_mute[2] = net.is_mute[3] = true;
+    grant(2, VALUE_BYTES);
+    grant(2, VALUE_BYTES);
+    assert_int_equal(records_at(1)->submit.offset, 3);
+    net.is_mute[2] = net.is_mute[3] = false;
+    assert_int_equal(outcome_of(&writes[1]), ESK_OK);
+    grant(2, VALUE_BYTES);
+    assert_int_equal(outcome_of(&writes[2]), ESK_OK);
+}
+
+static void the_grant_of_a_dead_node_does_not_count(void **state) {
+    (void)state;
+    use_up_the_grants();
+    set_dead(3, true);
+    grant(3, 0);
+    assert_int_equal(records_at(1)->submit.offset, 2);
+    grant(2, 0);
+    assert_int_equal(outcome_of(&writes[2]), ESK_OK);
+}
+
+static void markers_and_trims_need_no_grant(void **state) {
+    (void)state;
+    static struct write marker;
+    use_up_the_grants();
+    marker = (struct write){.submit.done = write_done};
+    esk_partition_write_marker(records_at(1), &(struct esk_marker){.serial = 1}, &marker.submit);
+    assert_int_equal(outcome_of(&marker), ESK_OK);
+    trim_to(2);
+    assert_int_equal(records_at(1)->log_start, 2);
+    assert_int_equal(writes[1].done, 0);
+    grant(2, 0);
+    assert_int_equal(outcome_of(&writes[2]), ESK_OK);
+}
+
+static void batches_that_wait_for_a_grant_are_refused_when_the_followers_are_full(void **state) {
+    (void)state;
+    use_up_the_grants();
+    net.is_full[2] = net.is_full[3] = true;
+    notify_health();
+    assert_int_equal(outcome_of(&writes[2]), ESK_ERR_NO_SPACE);
+}
+
+#define ON_THREE(test) cmocka_unit_test_setup_teardown(test, start_three, stop_nodes)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        ON_THREE(the_grant_of_one_follower_wakes_the_waiting_batches),
+        ON_THREE(uncommitted_batches_count_against_the_next_grant),
+        ON_THREE(the_grant_of_a_dead_node_does_not_count),
+        ON_THREE(markers_and_trims_need_no_grant),
+        ON_THREE(batches_that_wait_for_a_grant_are_refused_when_the_followers_are_full),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
