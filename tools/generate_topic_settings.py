@@ -9,6 +9,7 @@ import tomllib
 
 LARGEST = 2**63 - 1
 NUMBERS = ("duration", "size", "integer")
+PRODUCE_PATHS = ("kafka", "http", "es01", "dead_letters", "mirror")
 C_TYPES = {**dict.fromkeys(NUMBERS, "int64_t"), "choice": "uint8_t", "set": "uint8_t",
            "flag": "bool", "ratio": "double", "replicas": ""}
 NOTE = """/* SPDX-License-Identifier: Apache-2.0 */
@@ -93,6 +94,7 @@ class Setting:
     type: str
     default: int | float | str
     about: str
+    binds: list[str] | None = None
     min: int = 0
     max: int = LARGEST
     accepted: list[int] = dataclasses.field(default_factory=list)
@@ -121,6 +123,9 @@ class Setting:
         self.c_type = self.c_type or C_TYPES[self.type]
         if not (self.kafka if self.kept else self.c_type):
             raise ValueError(f"{self.name}: lists are only kept, and what is kept is Kafka's")
+        if (self.binds is None) != self.kept or not set(self.binds or ()) <= set(PRODUCE_PATHS):
+            raise ValueError(f"{self.name}: unless it is `kept`, a setting needs `binds`, a list "
+                             f"of any of {', '.join(PRODUCE_PATHS)}")
         if self.type in NUMBERS and not (
                 self.accepted[0] <= self.min <= int(self.default) <= self.max <= self.accepted[1]):
             raise ValueError(f"{self.name}: default and bounds are out of order")

@@ -9,7 +9,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).parents[1]))
 from generate import outputs_of
 
 ROW = ('[[setting]]\nname = "nap_ms"\nlevel = 1\nmirrored = "never"\ntype = "duration"\n'
-       'default = 5\nabout = "A rest."\n')
+       'binds = []\ndefault = 5\nabout = "A rest."\n')
 
 
 def generate(root, text):
