@@ -12,6 +12,10 @@ class Disk:
         device = pathlib.Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}").resolve()
         self.device = device.parent if (device / "partition").exists() else device
 
+    def writes(self) -> int:
+        """The write requests that the device has completed."""
+        return int((self.device / "stat").read_text(encoding="ascii").split()[4])
+
     def transferred_bytes(self) -> tuple[int, int]:
         """Read and written, by all processes; zeros where the folder has no block device."""
         if not (self.device / "stat").exists():

@@ -7,6 +7,7 @@ Every benchmark takes
   --seconds N    how long each measurement is
   --rounds N     how often it is repeated; medians are reported
   --warmup-seconds N   the length of one period of Kafka's warm-up; see peers/warmup.py
+  --repeats N    how often a round is repeated at most if the host takes its cores; see lib/host.py
 The folder for data is made below $BENCH_DIR, else below build/bench of the tree, and is removed.
 The programs come from $ESKER_BUILD, else build/release. The exit code is 1 after a wrong result or
 a regression (see lib/regression.py). A missed goal is only reported.
@@ -30,7 +31,7 @@ os.environ.setdefault("ESK_BINARY", str(BUILD / "esk"))
 sys.path.insert(0, str(ROOT / "tests"))
 from harness.broker import Broker
 
-from lib import regression, report
+from lib import host, regression, report
 from lib.process import Process
 
 WARMUP_PERIOD_SECONDS = 10
@@ -63,6 +64,7 @@ class Run:
         parser.add_argument("--seconds", type=int)
         parser.add_argument("--rounds", type=int)
         parser.add_argument("--warmup-seconds", type=int, default=WARMUP_PERIOD_SECONDS)
+        parser.add_argument("--repeats", type=int, default=host.REPEATS_MAX)
         if add_options:
             add_options(parser)
         arguments = self.arguments = parser.parse_args()
@@ -75,6 +77,7 @@ class Run:
         self.seconds = arguments.seconds or (quick_seconds if self.quick else seconds)
         self.rounds = arguments.rounds or (1 if self.quick else rounds)
         self.warmup_seconds = 0 if self.quick else arguments.warmup_seconds
+        self.keeper = host.RoundKeeper(0 if self.quick else arguments.repeats, self.say)
         self.code = 0
         self.results = []  # lines, and
         self.headlines = []  # figures for the record, see lib/report.py
@@ -166,7 +169,8 @@ class Run:
             capture_output=True, text=True, check=False).stdout.strip()
         date = datetime.datetime.now(datetime.timezone.utc).strftime("%Y-%m-%d %H:%M")
         return {"date": date, "commit": commit or "?", "machine": self.found,
-                "headlines": self.headlines, "results": self.results}
+                "headlines": self.headlines, "results": self.results,
+                "round_counts": self.keeper.counts}
 
     # What is started
 

@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Disks with ext4, which need root and loop devices. The cloud volume also needs libfuse3-dev.
+"""Disks with a file system, which need root and loop devices. The cloud volume also needs libfuse3-dev.
 
 Its limits are below the block device, so they also apply to the writeback of the page cache. Like a
 real network volume, the device has no write cache: a write is durable when it completes.
 """
 import contextlib
+import dataclasses
 import pathlib
+import signal
 import subprocess
 import time
 from collections.abc import Iterator
@@ -18,12 +20,48 @@ BYTES_PER_SECOND = 125 * 10**6
 LATENCY_SECONDS = 0.002
 
 
+@dataclasses.dataclass(frozen=True)
+class FileSystem:
+    name: str
+    make: tuple[str, ...]
+    mount_options: str
+
+
+FILE_SYSTEMS = {
+    "ext4": FileSystem("ext4", ("mkfs.ext4", "-q", "-E",
+                                "nodiscard,lazy_itable_init,lazy_journal_init"), "noinit_itable"),
+    "xfs": FileSystem("XFS", ("mkfs.xfs", "-q", "-K"), "defaults"),
+}
+
+
+@dataclasses.dataclass(frozen=True)
+class Volume:
+    mount: pathlib.Path
+    server: subprocess.Popen[bytes]
+
+    def pause(self, seconds: float) -> None:
+        """No read or write completes meanwhile."""
+        try:
+            self.server.send_signal(signal.SIGSTOP)
+            time.sleep(seconds)
+        finally:
+            self.server.send_signal(signal.SIGCONT)
+
+
 def output(*command: object) -> str:
     return subprocess.check_output([str(word) for word in command], text=True).strip()
 
 
 @contextlib.contextmanager
 def cloud_volume(folder: pathlib.Path) -> Iterator[pathlib.Path]:
+    """Yields the mount point of a simulated volume with ext4 and the usual bandwidth."""
+    with simulated_volume(folder, BYTES_PER_SECOND, "ext4") as volume:
+        yield volume.mount
+
+
+@contextlib.contextmanager
+def simulated_volume(folder: pathlib.Path, bytes_per_second: int,
+                     file_system: str) -> Iterator[Volume]:
     """Mounts a new volume below the folder. Its users must have ended before the block ends."""
     program, image, mount = folder / "slow_file", folder / "volume.img", folder / "volume"
     output("cc", "-O2", "-D_GNU_SOURCE", SOURCE, "-o", program, "-lm",
@@ -34,7 +72,7 @@ def cloud_volume(folder: pathlib.Path) -> Iterator[pathlib.Path]:
         # In its own process group, the server outlasts a Ctrl-C until the volume is unmounted.
         server = stack.enter_context(subprocess.Popen(
             [str(word) for word in (program, image, VOLUME_BYTES, OPERATIONS_PER_SECOND,
-                                    BYTES_PER_SECOND, LATENCY_SECONDS)], process_group=0))
+                                    bytes_per_second, LATENCY_SECONDS)], process_group=0))
         stack.callback(server.terminate)
         while image.stat().st_size == 0:
             if server.poll() is not None:
@@ -46,10 +84,10 @@ def cloud_volume(folder: pathlib.Path) -> Iterator[pathlib.Path]:
         for name, value in ("write_cache", "write through"), ("max_sectors_kb", OPERATION_KIB_MAX):
             stack.callback((queue / name).write_bytes, (queue / name).read_bytes())
             (queue / name).write_text(str(value), encoding="ascii")
-        output("mkfs.ext4", "-q", "-E", "nodiscard,lazy_itable_init,lazy_journal_init", device)
-        output("mount", "-o", "noinit_itable", device, mount)
+        output(*FILE_SYSTEMS[file_system].make, device)
+        output("mount", "-o", FILE_SYSTEMS[file_system].mount_options, device, mount)
         stack.callback(output, "umount", mount)
-        yield mount
+        yield Volume(mount, server)
 
 
 class LoopDisk:

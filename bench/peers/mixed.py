@@ -18,6 +18,7 @@ from typing import Any, TypeVar
 
 from lib import report
 from lib.disk import Disk
+from lib.host import CoreTime
 from lib.run import ROOT
 from peers.pair import FULL_SPEED_SECONDS, Figures
 from peers.peers import Kafka
@@ -98,14 +99,14 @@ def builds(run: Any) -> list[Build]:
     return found
 
 
-def get_tools(run: Any) -> None:
+def get_tools(run: Any, needs_kafka: bool = True) -> None:
     if run.record and (run.arguments.without or run.arguments.other
                        or any(build.options for build in builds(run))):
         raise SystemExit("--record needs the comparison with Kafka, and Esker's default options.")
     subprocess.run([ROOT / "bench" / "peers" / "get.sh", TOOLS], check=True)
     if not (TOOLS / "peerload").exists():
         raise SystemExit("The load generator could not be built. It needs Go.")
-    if has_kafka(run) and not Kafka.is_there(TOOLS):
+    if needs_kafka and has_kafka(run) and not Kafka.is_there(TOOLS):
         raise SystemExit("Kafka could not be downloaded. `--without kafka` runs only Esker.")
 
 
@@ -143,25 +144,45 @@ def seconds_of(run: Any, load: Load) -> int:
     return int(run.seconds) if is_given else FULL_SPEED_SECONDS
 
 
-def turn(run: Any, target: Target, load: Load, **more: object) -> Figures:
-    """Runs the load once, on a new topic. A failed check of the records ends the benchmark."""
+def run_load(run: Any, target: Target, load: Load, meanwhile: Callable[[], None] | None = None,
+             **more: object) -> Figures:
+    """Runs the load once, on a new topic, and calls `meanwhile` when its measurement begins.
+    A failed check of the records ends the benchmark."""
     device = Disk(run.folder).device / "stat"
     options: dict[str, object] = {
         "topic": f"mixed{next(TOPIC_NUMBERS)}", "parts": load.partitions, "conns": CLIENTS,
         "size": load.record_bytes, "rate": load.rate, "keyed": load.keyed, "reads": load.reads,
         "codec": load.codec, "secs": seconds_of(run, load), "warmup": 0.2 if run.quick else 1,
-        "behind": load.behind_seconds,
+        "behind": load.behind_seconds, "announce": True,
         "pids": ",".join(map(str, target.pids)), "device": device if device.exists() else ""}
-    result = subprocess.run(peerload_command("mixed", options | target.options | more),
-                            capture_output=True, text=True, check=False)
-    if result.returncode != 0:
-        raise SystemExit(f"FAIL  {load.title}, {target.name}: {result.stderr.strip()}")
+    with contextlib.ExitStack() as stack:
+        process = stack.enter_context(subprocess.Popen(
+            peerload_command("mixed", options | target.options | more), stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT, text=True))
+        stack.callback(process.kill)
+        output, cores, shares = "", CoreTime(), {}
+        for line in process.stdout or ():
+            if line == "begin\n":
+                cores = CoreTime()
+                if meanwhile:
+                    meanwhile()
+            elif line == "end\n":
+                shares = cores.shares()
+            else:
+                output += line
+        if process.wait() != 0:
+            raise SystemExit(f"FAIL  {load.title}, {target.name}: {output.strip()}")
+    return dict(json.loads(output)) | shares
+
+
+def turn(run: Any, target: Target, load: Load, **more: object) -> Figures:
+    found = run_load(run, target, load, None, **more)
     # The next turn must not pay for this one's deletion, checkpoints or unwritten pages.
     deadline = time.monotonic() + (0 if run.quick else 10)
     while time.monotonic() < deadline and is_writing(target):
         pass
     os.sync()
-    return dict(json.loads(result.stdout))
+    return found
 
 
 def is_writing(target: Target) -> bool:

@@ -40,7 +40,8 @@ type mixedOptions struct {
 	keyed, keep, draining           bool
 	warmup, behind                  float64
 	codec, authority, pids, configs string
-	device                          string
+	device, traceFile               string
+	announcing                      bool
 }
 
 func (o *mixedOptions) declare(flags *flag.FlagSet) {
@@ -57,6 +58,8 @@ func (o *mixedOptions) declare(flags *flag.FlagSet) {
 	flags.StringVar(&o.authority, "ca", "", "mixed: use TLS, and trust the authority in this PEM file")
 	flags.StringVar(&o.pids, "pids", "", "mixed: the brokers' processes, separated by commas")
 	flags.StringVar(&o.device, "device", "", "mixed: the stat file of the brokers' disk, in /sys")
+	flags.StringVar(&o.traceFile, "trace", "", "mixed: with -rate, write each record's latency to this file")
+	flags.BoolVar(&o.announcing, "announce", false, "mixed: print a line when the measurement begins and ends")
 	flags.StringVar(&o.configs, "configs", "", "mixed: the topic's NAME=VALUE, separated by commas")
 }
 
@@ -66,6 +69,8 @@ type mixedReport struct {
 	RecordsPerSecond float64 `json:"records_per_second"`
 	P50              float64 `json:"p50_ms"`
 	P99              float64 `json:"p99_ms"`
+	P999             float64 `json:"p999_ms"`
+	Longest          float64 `json:"max_ms"`
 	BrokerCPU        float64 `json:"cpu_us"` // for each produced or drained record
 	ClientCPU        float64 `json:"client_cpu_us"`
 	ProduceP99       float64 `json:"produce_p99_ms"` // until the acknowledgement; only at a fixed rate
@@ -78,6 +83,7 @@ type mixedProducer struct {
 	client    *kgo.Client
 	sent      atomic.Uint64
 	latencies histogram // franz-go calls the promises of a client one at a time
+	trace     trace
 }
 
 type mixedConsumer struct {
@@ -132,7 +138,11 @@ func (m *mixedRun) produce(number int, start, end time.Duration) {
 		fail(err)
 		if m.rate > 0 && m.measuring.Load() {
 			id, _ := m.bodies.parse(record.Value)
-			producer.latencies.add(time.Since(m.began) - id.due)
+			wait := time.Since(m.began) - id.due
+			producer.latencies.add(wait)
+			if m.traceFile != "" {
+				producer.trace.add(id.due-start, wait)
+			}
 		}
 		unused.Put(record)
 	}
@@ -236,8 +246,10 @@ func (m *mixedRun) measure() (found mixedReport, sent uint64) {
 			m.drained.Store(true)
 		})
 	}
+	m.announce("begin")
 	sent = m.phase(m.duration)
 	draining.Wait()
+	m.announce("end")
 	found.Records = sent - before
 	records := float64(found.Records)
 	if !m.draining {
@@ -305,5 +317,9 @@ func (l load) mixed(options mixedOptions) mixedReport {
 		m.deleteTopic(admin)
 	}
 	found.P50, found.P99 = latencies.quantile(.5), latencies.quantile(.99)
+	found.P999, found.Longest = latencies.quantile(.999), latencies.quantile(1)
+	if m.traceFile != "" {
+		m.writeTrace()
+	}
 	return found
 }
