@@ -91,13 +91,14 @@ static void write_ended(struct esk_mail *mail) {
 }
 
 /* Submits a small frame as an asynchronous write from the loop. Returns false if the flusher must
- * do the work instead. That includes writes beyond the file's prepared size, which may block in the
+ * do the work instead. That includes writes beyond the file's filled part, which may block in the
  * file system. */
 static bool begin_write(struct eski_write_slot *slot) {
     struct esk_journal *journal = slot->journal;
     const struct eski_file *file = slot->files[0];
     if (slot->syncing || journal->mode != ESKI_MODE_DIRECT || slot->copy_count > 0 ||
-        slot->size > ESKI_BEGIN_BYTES_MAX || slot->position + slot->size > file->prepared_bytes) {
+        slot->size > ESKI_BEGIN_BYTES_MAX ||
+        slot->position + slot->size > ESK_MIN(file->filled_bytes, file->prepared_bytes)) {
         return false;
     }
     eski_frame_seal(slot->buffer, slot->size);
@@ -202,6 +203,9 @@ static uint8_t *put_entry(struct esk_journal *journal, struct eski_write_slot *s
         eski_journal_group_obtain(&journal->groups, append->group_id);
     (void)eski_journal_group_enter(&journal->groups, group, append->entry.index,
                                    journal->rotation.current);
+    if (payload->size > 0) {
+        eski_journal_group_note_payload(group, journal->rotation.current);
+    }
     uint64_t before = append->entry.index - 1;
     eski_journal_group_commit(group, ESK_MIN(append->commit_index, before));
     return at + payload->size;
@@ -223,6 +227,7 @@ static uint8_t *put_append(struct esk_journal *journal, struct eski_write_slot *
     if (eski_is_own(append)) {
         struct eski_journal_group *group =
             eski_journal_group_find(&journal->groups, append->group_id);
+        eski_erasure_schedule(journal, group ? group->payload_files : (struct eski_file_set){0});
         if (group) {
             eski_journal_group_remove(&journal->groups, group);
         }

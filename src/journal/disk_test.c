@@ -77,7 +77,26 @@ static void the_next_file_is_made_in_time_for_the_pace(void **unused) {
     assert_null(f.journal->rotation.next);
     fill(&index, bytes / 8 * 3, 1000000);
     assert_non_null(f.journal->rotation.next); /* At this pace, preparation starts early. */
-    assert_int_equal(f.journal->rotation.fill_pause_ns, 0);
+}
+
+static void a_heavy_load_gets_allocated_files_without_zeros(void **unused) {
+    (void)unused;
+    uint64_t index = 2;
+    f.options.file_bytes = 16 * FILE_BYTES;
+    f.options.held_bytes_max = 4 * f.options.file_bytes;
+    start();
+    append_many(1, 1);
+    fill(&index, f.options.file_bytes / 2, 1000);
+    assert_int_equal(f.journal->rotation.current->filled_bytes, f.options.file_bytes);
+    assert_int_equal(f.journal->rotation.next->prepared_bytes, f.options.file_bytes);
+    assert_int_equal(f.journal->rotation.next->filled_bytes, 0);
+    for (uint64_t number = f.journal->rotation.current->number;
+         f.journal->rotation.current->number == number; index++) {
+        append_many(index, index);
+    }
+    fixture_crash(&f);
+    fixture_recover(&f);
+    assert_range(1, index - 1);
 }
 
 static void a_light_load_gets_small_files_that_are_filled_slowly(void **unused) {
@@ -264,12 +283,71 @@ static void a_forgotten_groups_data_is_erased(void **unused) {
     assert_null(esk_journal_recovery_find(f.recovery, 8));
 }
 
+/* Appends entries of group 7 up to `last`, each with the checkpoint of the one before. */
+static void append_and_checkpoint(uint64_t *index, uint64_t last) {
+    for (; *index <= last; ++*index) {
+        append_many(*index, *index);
+        append_state(&f, 7, 1, *index);
+        fake_advance(&f.fake, 1000000);
+    }
+}
+
+static size_t count_all_files(void) {
+    return count_files(&f, ".journal") + count_files(&f, ".spare");
+}
+
+static void an_erasure_removes_only_the_file_that_has_the_groups_data(void **unused) {
+    (void)unused;
+    f.options.erase_interval_ms = 6000;
+    start();
+    append_state(&f, 7, 1, 0);
+    append_state(&f, 8, 1, 0);
+    append_many(1, 24);
+    append(&f, 8, 1, "find me");
+    append_many(25, 50);
+    esk_journal_forget(f.journal, 8);
+    append_state(&f, 7, 1, 50);
+    fake_advance(&f.fake, 500000000);
+    const uint64_t current = f.journal->rotation.current->number;
+    const size_t count = count_all_files();
+    assert_true(is_anywhere("find me"));
+    fake_advance(&f.fake, 3000000000);
+    assert_false(is_anywhere("find me"));
+    assert_int_equal(count_all_files(), count - 1);
+    assert_int_equal(f.journal->rotation.current->number, current);
+}
+
+/* The data lies at each place of a file in turn, and each run deletes it at another stage of that
+ * file's reuse. */
+static void data_is_erased_wherever_the_reuse_of_its_file_has_left_it(void **unused) {
+    for (uint64_t before = 10; before < 26; before++) {
+        for (uint64_t after = 0; after < 60; after += 3) {
+            uint64_t index = 1;
+            f.options.erase_interval_ms = 6000;
+            start();
+            append_state(&f, 7, 1, 0);
+            append_state(&f, 8, 1, 0);
+            append_and_checkpoint(&index, before);
+            append(&f, 8, 1, "find me");
+            append_state(&f, 8, 1, 1);
+            append_and_checkpoint(&index, before + after);
+            esk_journal_forget(f.journal, 8);
+            for (int i = 0; i < 30; i++) {
+                fake_advance(&f.fake, 100000000);
+            }
+            assert_false(is_anywhere("find me"));
+            teardown(unused);
+            setup(unused);
+        }
+    }
+}
+
 static void no_file_is_prepared_after_a_failed_release(void **unused) {
     (void)unused;
     uint64_t last = 0;
     start();
     append_state(&f, 7, 1, 0);
-    while (f.journal->rotation.next == NULL || !f.journal->rotation.next->reused) {
+    while (f.journal->rotation.next == NULL || f.journal->rotation.next->previous_number == 0) {
         last++;
         append_many(last, last);
         append_state(&f, 7, 1, last - 1);
@@ -277,7 +355,7 @@ static void no_file_is_prepared_after_a_failed_release(void **unused) {
         fake_advance(&f.fake, 20000000);
     }
     f.fake.disk.spare_result = ESK_ERR_IO;
-    eski_files_erase(f.journal);
+    eski_files_replace(f.journal);
     eski_journal_advance(f.journal);
     /* Runs the helper's jobs before the loop sees any result. */
     while (run_one(&f.fake.workers[f.fake.worker_count - 1])) {
@@ -505,6 +583,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(the_first_file_is_prepared_after_the_first_response),
         TEST(the_next_file_is_made_in_time_for_the_pace),
+        TEST(a_heavy_load_gets_allocated_files_without_zeros),
         TEST(a_light_load_gets_small_files_that_are_filled_slowly),
         TEST(files_are_recycled_once_checkpoints_pass),
         TEST(without_room_for_a_spares_name_the_file_goes),
@@ -513,6 +592,8 @@ int main(void) {
         TEST(a_full_disk_stalls_appends_until_there_is_room),
         TEST(truncation_frees_space_on_a_copy_on_write_disk),
         TEST(a_forgotten_groups_data_is_erased),
+        TEST(an_erasure_removes_only_the_file_that_has_the_groups_data),
+        TEST(data_is_erased_wherever_the_reuse_of_its_file_has_left_it),
         TEST(no_file_is_prepared_after_a_failed_release),
         TEST(without_descriptors_it_goes_on_in_the_file_it_has),
         TEST(a_stop_on_a_full_disk_ends),

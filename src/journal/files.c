@@ -7,11 +7,10 @@
  * A file grows during use only if it is the first after a start, if the next file is not ready in
  * time, or if a single frame is larger than the file.
  *
- * To erase a forgotten group, the journal removes the spares, and the next file if it was made from
- * a spare. It continues in a new file of zeros, even if the current file is not full, and expedites
- * checkpoints until it can remove all older files. By default, this begins 5 s after a deletion,
- * and runs at most every 30 s. If the broker stops first, the next start erases the files, provided
- * that the disk has room. */
+ * To erase a forgotten group, the journal removes the files that may have its payloads. It leaves
+ * the current file early if that is one of them, and expedites checkpoints until all are released.
+ * By default, this begins 5 s after a deletion, and runs at most every 30 s. If the broker stops
+ * first, the next start erases the files, provided that the disk has room. */
 #include "journal/journal_private.h"
 
 #include "base/assert.h"
@@ -26,15 +25,13 @@
 #define PACE_STEPS 16 /* The fill rate is measured over steps of 1/16 of a file. */
 /* On a full disk, one truncation of the current file frees 1/16 of a file. */
 #define CUT_STEPS 16
-/* An upper estimate of the time to prepare a file at the throttled rate (0.7 s plus syncs). If the
- * current file will be full sooner, the next file is prepared without throttling. */
-#define LEISURE_NS 1e9
+/* The next file is prepared at the latest when the current one will be full in this time: 1 s. */
+#define LEAD_NS 1e9
+#define FILL_LEFT_NS_MAX 1e15
 #define FILE_LIFE_NS 4e9 /* A new file is large enough for 4 s at the present rate. */
 /* A light load's files double until they have this fraction of held_bytes_max. A round of
  * checkpoints would release more smaller files than can be kept as spares. */
 #define SETTLED_FILES 8
-/* The least pause after a slice of zeros limits filling to about 100 MB/s, or 0.7 s per file. */
-#define FILL_PAUSE_NS_MIN 1e6
 #define FILL_PAUSE_NS_MAX 20e6
 
 struct eski_file *eski_file_create(struct esk_journal *journal, uint64_t number) {
@@ -129,8 +126,8 @@ static double time_until_full_ns(const struct esk_journal *journal) {
     return time_to_write_ns(journal, end - ESK_MIN(end, current->position));
 }
 
-/* Returns the size for the next file. Every byte of a new file is first written as a zero, so a
- * light load gets smaller files. */
+/* Returns the size for the next file. A light load's new files are first filled with zeros, so
+ * it gets smaller ones. */
 static uint64_t next_file_bytes(const struct esk_journal *journal) {
     const struct esk_journal_options *options = &journal->options;
     uint64_t grown = ESK_MIN(2 * journal->rotation.current->prepared_bytes,
@@ -144,18 +141,14 @@ static uint64_t next_file_bytes(const struct esk_journal *journal) {
 }
 
 /* Returns the pause after each slice of zeros, such that the next file is ready well before it is
- * needed. Returns 0 if even the least pause is too long. */
-static uint64_t fill_pause_ns(const struct esk_journal *journal) {
+ * needed in left_ns. */
+static uint64_t fill_pause_ns(const struct esk_journal *journal, double left_ns) {
     const struct eski_journal_rotation *rotation = &journal->rotation;
-    double left_ns = time_until_full_ns(journal);
-    if (left_ns < LEISURE_NS) {
-        return 0;
-    }
     bool is_awaited = rotation->current->prepared_bytes == 0 || rotation->current->stale ||
                       journal->helper_jobs > 1;
     double slices = (double)next_file_bytes(journal) / ESKI_FILL_SLICE_BYTES;
     double pause_ns = is_awaited ? 0 : ESK_MIN(left_ns / 2 / slices, FILL_PAUSE_NS_MAX);
-    return (uint64_t)ESK_MAX(pause_ns, FILL_PAUSE_NS_MIN);
+    return (uint64_t)ESK_MAX(pause_ns, (double)ESKI_FILL_PAUSE_NS_MIN);
 }
 
 static void drop_next(struct eski_file *file);
@@ -168,7 +161,7 @@ static void prepared(struct esk_mail *mail) {
     if (prepare->result != ESK_OK) {
         eski_file_destroy(prepare->file);
     }
-    if (prepare->result == ESK_OK && prepare->file->stale && prepare->file->reused) {
+    if (prepare->result == ESK_OK && prepare->file->stale && prepare->file->previous_number != 0) {
         journal->rotation.number_next++;
         drop_next(prepare->file);
     } else if (prepare->result == ESK_OK) {
@@ -208,13 +201,14 @@ static void prepare_in_helper(struct esk_mail *mail) {
 void eski_files_prepare(struct esk_journal *journal) {
     struct eski_file *current = journal->rotation.current;
     record_pace(journal, esk_loop_now_ns(journal->options.loop));
-    uint64_t pause_ns = fill_pause_ns(journal);
-    bool rushed = pause_ns == 0;
-    bool wanted =
-        current->stale ||
-        (current->prepared_bytes == 0 ? journal->commit.durable_position > 0
-                                      : rushed || current->position > current->prepared_bytes / 2);
-    atomic_store_explicit(&journal->rotation.fill_pause_ns, pause_ns, memory_order_relaxed);
+    double left_ns = ESK_MIN(time_until_full_ns(journal), FILL_LEFT_NS_MAX);
+    bool wanted = current->stale ||
+                  (current->prepared_bytes == 0
+                       ? journal->commit.durable_position > 0
+                       : left_ns < LEAD_NS || current->position > current->prepared_bytes / 2);
+    atomic_store_explicit(&journal->rotation.fill_pause_ns, fill_pause_ns(journal, left_ns),
+                          memory_order_relaxed);
+    atomic_store_explicit(&journal->rotation.fill_left_ns, (uint64_t)left_ns, memory_order_relaxed);
     if (!wanted || journal->rotation.next || journal->rotation.preparing ||
         journal->state != ESKI_JOURNAL_RUNNING ||
         (journal->rotation.prepare_no_space && journal->retry_at_ns != 0)) {
@@ -229,6 +223,7 @@ void eski_files_prepare(struct esk_journal *journal) {
     prepare->file = eski_file_create(journal, journal->rotation.number_next);
     prepare->file->generation = journal->rotation.header.generation;
     prepare->fill_bytes = next_file_bytes(journal);
+    prepare->spare.frames_number = ESKI_ANY_FILE; /* An interrupted preparation may leave a file. */
     if (journal->rotation.spare_count > 0) {
         prepare->spare = journal->rotation.spares[0];
         journal->rotation.spare_count--;
@@ -262,7 +257,7 @@ bool eski_files_roll(struct esk_journal *journal, size_t frame_bytes) {
         return false;
     }
     ESK_REACHED(JOURNAL_ROLL);
-    if (!eski_relocation_file(journal)) {
+    if (!eski_relocation_file(journal) || current->stale) {
         journal->rotation.relocate_below = journal->rotation.next->number;
     }
     journal->rotation.current = journal->rotation.next;
@@ -306,14 +301,15 @@ void eski_files_spare(struct eski_file *file) {
         post_helper(file, discard_in_helper);
         return;
     }
-    journal->rotation.spares[journal->rotation.spare_count++] = file->number;
+    journal->rotation.spares[journal->rotation.spare_count++] =
+        (struct eski_spare){file->number, file->has_old_frames ? ESKI_ANY_FILE : file->number};
     esk_list_remove(&file->link);
     eski_file_destroy(file);
 }
 
 static void give_spare(struct esk_journal *journal) {
     if (journal->rotation.spare_count > 0) {
-        uint64_t number = journal->rotation.spares[--journal->rotation.spare_count];
+        uint64_t number = journal->rotation.spares[--journal->rotation.spare_count].number;
         post_helper(eski_file_create(journal, number), discard_in_helper);
     }
 }
@@ -348,7 +344,7 @@ static void release_in_helper(struct esk_mail *mail) {
     file->result = journal->rotation.release_failed
                        ? esk_fail(&file->error, ESK_ERR_IO,
                                   "an earlier file was not released by the journal; check the disk")
-                       : eski_release_run(journal, file->number, &file->gone, &file->error);
+                       : eski_release_run(file);
     journal->rotation.release_failed = file->result != ESK_OK;
     mail->run = released;
     esk_post(&journal->options.loop->executor, mail);
@@ -444,9 +440,14 @@ static void drop_next(struct eski_file *file) {
     post_helper(file, release_in_helper);
 }
 
-static void mark_stale(struct esk_link *files) {
+static bool is_erased(struct eski_file_set set, uint64_t number) {
+    return number != 0 && (number == ESKI_ANY_FILE || eski_file_set_has(set, number));
+}
+
+static void mark_stale(struct esk_link *files, struct eski_file_set set) {
     for (struct esk_link *link = files->next; link != files; link = link->next) {
-        ESK_CONTAINER(link, struct eski_file, link)->stale = true;
+        struct eski_file *file = ESK_CONTAINER(link, struct eski_file, link);
+        file->stale |= is_erased(set, file->number) || is_erased(set, file->previous_number);
     }
 }
 
@@ -457,20 +458,26 @@ static void withdraw_next(struct esk_journal *journal) {
     drop_next(next);
 }
 
-void eski_files_erase(struct esk_journal *journal) {
+void eski_files_erase(struct esk_journal *journal, struct eski_file_set set) {
+    struct eski_journal_rotation *rotation = &journal->rotation;
     ESK_REACHED(JOURNAL_ERASE);
-    mark_stale(&journal->rotation.files);
-    mark_stale(&journal->rotation.retiring);
-    mark_stale(&journal->rotation.releasing);
-    while (journal->rotation.spare_count > 0) {
-        give_spare(journal);
+    mark_stale(&rotation->files, set);
+    mark_stale(&rotation->retiring, set);
+    mark_stale(&rotation->releasing, set);
+    rotation->relocate_below = rotation->current->number; /* No state may keep those files. */
+    size_t kept_count = 0;
+    for (size_t i = 0; i < rotation->spare_count; i++) {
+        if (is_erased(set, rotation->spares[i].frames_number)) {
+            post_helper(eski_file_create(journal, rotation->spares[i].number), discard_in_helper);
+        } else {
+            rotation->spares[kept_count++] = rotation->spares[i];
+        }
     }
-    if (journal->rotation.preparing) {
-        /* The file in preparation holds old data only if it is made from a spare; otherwise this
-         * flag has no effect. */
-        journal->rotation.prepare.file->stale = true;
+    rotation->spare_count = kept_count;
+    if (rotation->preparing && is_erased(set, rotation->prepare.spare.frames_number)) {
+        rotation->prepare.file->stale = true; /* This has no effect if the file is a new one. */
     }
-    if (journal->rotation.next && journal->rotation.next->reused) {
+    if (rotation->next && is_erased(set, rotation->next->previous_number)) {
         withdraw_next(journal);
     }
 }
@@ -479,7 +486,7 @@ void eski_files_replace(struct esk_journal *journal) {
     if (journal->rotation.next) {
         withdraw_next(journal);
     }
-    eski_files_erase(journal);
+    eski_files_erase(journal, (struct eski_file_set){journal->rotation.number_next, UINT64_MAX});
 }
 
 bool eski_files_should_leave(const struct esk_journal *journal) {

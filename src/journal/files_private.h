@@ -5,18 +5,23 @@
 #define ESK_JOURNAL_FILES_PRIVATE_H
 
 #include "base/map.h"
+#include "journal/file_set_private.h"
 #include "journal/format_private.h"
 #include "journal/journal.h"
 
 /* The most concurrent journal writes; more were not faster on any disk measured. */
 #define ESKI_WRITES_MAX 8
 /* Released files kept for reuse; further files are deleted. With fewer, a load that resumes after a
- * pause needs a new file, and filling that with zeros takes half of a cloud volume's bandwidth. */
+ * pause needs a new file, whose first use costs zeros or more operations. */
 #define ESKI_SPARES_MAX 3
 /* The bytes of zeros per write while a new file is filled. This size halves the journal's p99
  * latency compared with 1 MiB. */
 #define ESKI_FILL_SLICE_BYTES (128u << 10)
+/* The least pause after a slice limits filling to about 100 MB/s. */
+#define ESKI_FILL_PAUSE_NS_MIN 1000000
 #define ESKI_NEXT_NAME "next.tmp"
+/* As a file's previous_number: its old frames may belong to any file. */
+#define ESKI_ANY_FILE UINT64_MAX
 
 /* --- files.c: creating, releasing and recycling journal files --- */
 
@@ -27,8 +32,10 @@ struct eski_file {
     struct esk_journal *journal;
     uint64_t number;
     uint64_t generation;
-    uint64_t position;       /* The byte position after the last frame. */
-    uint64_t prepared_bytes; /* The size written in advance; 0 if the file grows with each frame. */
+    uint64_t position; /* The byte position after the last frame. */
+    uint64_t
+        prepared_bytes;    /* The size allocated in advance; 0 if the file grows with each frame. */
+    uint64_t filled_bytes; /* The part of it that has zeros or old frames. See prepare.c. */
     uint64_t reserved_bytes; /* The space that a growing file has from the start (start_room.h). */
     uint64_t last_sequence;  /* The sequence number of the last frame. */
     uint64_t copied_bytes;   /* The size of the relocated entries in the file. */
@@ -36,7 +43,8 @@ struct eski_file {
     /* The file's release waits until the frame with this sequence number is durable. */
     uint64_t release_sequence;
     bool is_release_durable; /* A durable frame records that the file is no longer needed. */
-    bool reused;             /* Made from a spare, so an older file's frames follow its own. */
+    /* The number that the file had in its last use, whose frames follow its own; 0 if it is new. */
+    uint64_t previous_number;
     /* The file may hold a deleted Raft group's data, so it is removed instead of recycled. */
     bool stale;
     /* The number of groups that have entries above their checkpoints in this file. */
@@ -44,7 +52,8 @@ struct eski_file {
     struct esk_link states; /* The groups whose newest whole state is in this file. */
     struct esk_file *descriptors[ESKI_WRITES_MAX]; /* One descriptor per flusher thread. */
     enum esk_err result;                           /* The result of the release. */
-    bool gone; /* The release removed the file and left no spare. */
+    bool gone;           /* The release removed the file and left no spare. */
+    bool has_old_frames; /* The release left frames of an earlier use in the spare. */
     struct esk_error error;
 };
 
@@ -66,17 +75,23 @@ enum eski_write_mode {
     ESKI_MODE_RELAXED, /* Writes are buffered, and syncs are scheduled separately. */
 };
 
+/* A released file that waits for reuse. */
+struct eski_spare {
+    uint64_t number;
+    uint64_t frames_number; /* The file to which its frames belong: `number` or ESKI_ANY_FILE. */
+};
+
 /* A job that creates the next journal file on a worker thread. */
 struct eski_prepare {
     struct esk_mail mail;
     struct esk_journal *journal;
     struct eski_file_header header;
-    uint64_t spare;         /* The number of the spare to reuse; 0 to create a new file. */
-    uint64_t fill_bytes;    /* Extend the file to this size with zeros; may be 0. */
-    bool fresh;             /* Discard whatever an interrupted preparation left. */
-    uint64_t claimed_bytes; /* The result of claim_room. */
-    struct esk_slice head;  /* The first frames to write, in block-aligned memory. */
-    struct eski_file *file; /* The resulting file; it has no descriptors after a failure. */
+    struct eski_spare spare; /* The spare to reuse; its number is 0 to create a new file. */
+    uint64_t fill_bytes;     /* Extend the file to this size; may be 0. */
+    bool fresh;              /* Discard whatever an interrupted preparation left. */
+    uint64_t claimed_bytes;  /* The result of claim_room. */
+    struct esk_slice head;   /* The first frames to write, in block-aligned memory. */
+    struct eski_file *file;  /* The resulting file; it has no descriptors after a failure. */
     enum esk_err result;
     struct esk_error error;
 };
@@ -98,9 +113,9 @@ enum esk_err eski_names_sync(struct esk_platform *platform, const char *folder,
 /* Durably renames a numbered file to a spare. Blocks, as do the next two functions. */
 enum esk_err eski_to_spare(struct esk_platform *platform, const char *folder, uint64_t number,
                            struct esk_error *error);
-/* Turns a numbered file into a spare of at most the usual size, or removes it and sets *gone. */
-enum esk_err eski_release_run(struct esk_journal *journal, uint64_t number, bool *gone,
-                              struct esk_error *error);
+/* Turns a numbered file into a spare of at most the usual size, or removes it and sets `gone`. Sets
+ * has_old_frames unless only the file's own frames remain in the spare. */
+enum esk_err eski_release_run(struct eski_file *file);
 /* Deletes a spare, shrinking it in small steps first. */
 void eski_discard_run(struct esk_journal *journal, uint64_t number);
 /* Truncates a numbered file to `bytes`. No frame may have been written beyond that position. */
@@ -116,10 +131,10 @@ void eski_files_release(struct esk_journal *journal); /* Releases files that no 
 void eski_files_spare(struct eski_file *file);
 /* Frees disk space by truncating the current file's unused end, or else by deleting a spare. */
 void eski_files_make_room(struct esk_journal *journal);
-/* Starts erasing the data of deleted Raft groups from the journal: marks all existing files as
- * `stale`, so that the journal rolls to a new file and removes them. */
-void eski_files_erase(struct esk_journal *journal);
-/* Works like eski_files_erase, but replaces the prepared next file in any case. */
+/* Marks the files that may have frames of the files in `set` as `stale`, so that the journal stops
+ * using and removes them. */
+void eski_files_erase(struct esk_journal *journal, struct eski_file_set set);
+/* Replaces all files, including the prepared next one. */
 void eski_files_replace(struct esk_journal *journal);
 /* Returns true if the current file may hold a deleted Raft group's data (`stale`) and the journal
  * can roll to the next file now. */
@@ -144,6 +159,7 @@ struct eski_journal_group {
     /* In recovery, the index of the group's last batch reference; see
      * esk_journal_recovery_reference_index. */
     uint64_t reference_index;
+    struct eski_file_set payload_files; /* The files to which this run wrote its payloads. */
     bool has_state;
     bool relocating; /* A relocation of the group's entries is queued but not yet in a frame. */
 };
@@ -168,6 +184,11 @@ void eski_journal_group_store(struct eski_journal_groups *groups,
                               const struct esk_raft_group_state *state, enum esk_state_part part,
                               struct eski_file *file);
 void eski_journal_group_commit(struct eski_journal_group *group, uint64_t commit_index);
+static inline void eski_journal_group_note_payload(struct eski_journal_group *group,
+                                                   const struct eski_file *file) {
+    group->payload_files =
+        eski_file_set_union(group->payload_files, (struct eski_file_set){file->number, 1});
+}
 /* Records that the group's entry `index` is in `file`. Returns true if it replaces earlier
  * entries. */
 bool eski_journal_group_enter(struct eski_journal_groups *groups, struct eski_journal_group *group,

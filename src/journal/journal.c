@@ -72,6 +72,10 @@ void esk_journal_forget(struct esk_journal *journal, uint64_t group_id) {
     struct esk_journal_append *append = esk_alloc_zeroed(1, sizeof(*append));
     append->group_id = group_id;
     eski_append_own(journal, append);
+}
+
+void eski_erasure_schedule(struct esk_journal *journal, struct eski_file_set files) {
+    journal->erasure.files = eski_file_set_union(journal->erasure.files, files);
     uint64_t interval_ns = journal->options.erase_interval_ms * ESK_NS_PER_MS;
     if (interval_ns > 0 && journal->erasure.due_ns == 0) {
         uint64_t soon = esk_loop_now_ns(journal->options.loop) + interval_ns / ERASE_SOON;
@@ -119,9 +123,13 @@ uint64_t esk_journal_unfinished_since_ns(const struct esk_journal *journal) {
 }
 
 bool esk_journal_is_erasing(const struct esk_journal *journal) {
-    const struct eski_file *oldest =
-        ESK_CONTAINER(journal->rotation.files.next, struct eski_file, link);
-    return oldest->stale && oldest != journal->rotation.current && !journal->erasure.renewed;
+    for (const struct esk_link *link = journal->rotation.files.next;
+         link != &journal->rotation.current->link; link = link->next) {
+        if (ESK_CONTAINER(link, struct eski_file, link)->stale) {
+            return !journal->erasure.renewed;
+        }
+    }
+    return false;
 }
 
 double esk_journal_fullness(const struct esk_journal *journal) {
@@ -283,7 +291,8 @@ static void handle_time(struct esk_journal *journal) {
         journal->erasure.due_ns = 0;
         journal->erasure.begun_ns = now;
         journal->erasure.renewed = false;
-        eski_files_erase(journal);
+        eski_files_erase(journal, journal->erasure.files);
+        journal->erasure.files = (struct eski_file_set){0};
     }
     if (!is_idle(journal)) {
         return;
@@ -381,6 +390,7 @@ void eski_start_in_loop(struct esk_mail *mail) {
     for (size_t i = 0; i < recovery->spare_count; i++) {
         struct eski_file *spare = eski_file_create(journal, recovery->spares[i]);
         spare->stale = journal->erasure.renewed;
+        spare->has_old_frames = true;
         eski_files_spare(spare);
     }
     esk_journal_recovery_destroy(recovery);

@@ -90,12 +90,12 @@ struct eski_journal_rotation {
     bool preparing;
     bool prepare_no_space;
     bool is_short_of_space; /* The last prepared file is smaller than was asked for. */
-    uint64_t spares[ESKI_SPARES_MAX];
+    struct eski_spare spares[ESKI_SPARES_MAX];
     size_t spare_count;
     uint64_t number_next;
     struct eski_file_header header; /* The header fields common to this generation's files. */
-    /* The helper's pause after each slice of zeros, or 0 if the next file is needed soon. */
-    atomic_uint_fast64_t fill_pause_ns;
+    /* The helper's pause after each slice of zeros, and the time until its file is needed. */
+    atomic_uint_fast64_t fill_pause_ns, fill_left_ns;
     /* When the journal began to fill the current step, which is 1/PACE_STEPS of a file. */
     uint64_t pace_since_ns;
     uint64_t pace_position; /* The file position at which the current step began. */
@@ -104,9 +104,10 @@ struct eski_journal_rotation {
 
 /* The erasure of deleted Raft groups' data from the journal's files. */
 struct eski_journal_erasure {
-    uint64_t due_ns;   /* When the next erasure starts; 0 if none is scheduled. */
-    uint64_t begun_ns; /* When the last erasure started; 0 if none has. */
-    bool renewed;      /* Files from earlier runs are removed instead of recycled. */
+    uint64_t due_ns;            /* When the next erasure starts; 0 if none is scheduled. */
+    uint64_t begun_ns;          /* When the last erasure started; 0 if none has. */
+    struct eski_file_set files; /* What the next erasure must remove. */
+    bool renewed;               /* Files from earlier runs are removed instead of recycled. */
 };
 
 /* A truncation of the current file, which frees space on a full disk. */
@@ -223,6 +224,8 @@ struct esk_slice eski_relocated_enter(struct esk_journal *journal, struct esk_re
  * group; otherwise the payload holds encoded records to relocate. */
 void eski_append_own(struct esk_journal *journal, struct esk_journal_append *append);
 bool eski_is_own(const struct esk_journal_append *append);
+/* Schedules the erasure of a forgotten group's payloads, which this run has written to `files`. */
+void eski_erasure_schedule(struct esk_journal *journal, struct eski_file_set files);
 void eski_journal_set_state(struct esk_journal *journal, enum eski_journal_state state);
 void eski_journal_fail(struct esk_journal *journal, const struct esk_error *error);
 /* Runs follow-up work after any completion. May free the journal. */

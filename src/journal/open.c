@@ -102,6 +102,7 @@ static void adopt_files(struct esk_journal *journal, struct esk_journal_recovery
     for (size_t i = 0; i < recovery->discarded_count; i++) {
         struct eski_file *file = eski_file_create(journal, recovery->discarded_files[i]);
         file->stale = journal->erasure.renewed;
+        file->previous_number = ESKI_ANY_FILE;
         esk_list_append(&journal->rotation.retiring, &file->link);
     }
     recovery->discarded_count = 0;
@@ -110,6 +111,7 @@ static void adopt_files(struct esk_journal *journal, struct esk_journal_recovery
         struct eski_file *file = recovery->files[i];
         file->journal = journal;
         file->stale = journal->erasure.renewed;
+        file->previous_number = ESKI_ANY_FILE;
         needed = needed || file->held > 0;
         esk_list_append(needed ? &journal->rotation.files : &journal->rotation.retiring,
                         &file->link);
@@ -180,7 +182,7 @@ static enum esk_err make_file(struct esk_journal *journal, const struct head *he
                               struct esk_error *error) {
     struct eski_prepare prepare = {
         .header = journal->rotation.header,
-        .spare = spare,
+        .spare = {spare, ESKI_ANY_FILE},
         .fresh = journal->erasure.renewed && journal->rotation.current->reserved_bytes == 0,
         .head = esk_slice(head->bytes, head->size),
         .file = journal->rotation.current,
@@ -193,7 +195,8 @@ static enum esk_err make_file(struct esk_journal *journal, const struct head *he
                 "the file system does not support O_DIRECT, so buffered writes and syncs are used",
                 esk_field_text("folder", journal->folder));
         journal->mode = ESKI_MODE_SYNC;
-        prepare.spare = 0; /* The first attempt already renamed the spare to ESKI_NEXT_NAME. */
+        prepare.spare.number =
+            0; /* The first attempt already renamed the spare to ESKI_NEXT_NAME. */
         err = eski_prepare_run(journal, &prepare, error);
     }
     const struct esk_journal_options *options = &journal->options;
@@ -252,6 +255,7 @@ static struct esk_journal *create(const struct esk_journal_options *options,
     esk_list_init(&journal->commit.queue);
     esk_list_init(&journal->commit.pending);
     atomic_init(&journal->rotation.fill_pause_ns, 0);
+    atomic_init(&journal->rotation.fill_left_ns, 0);
     journal->rotation.pace_ns = UINT64_MAX;
     atomic_init(&journal->abandon, false);
     journal->rotation.number_next = recovery->number_max + 2;

@@ -5,7 +5,10 @@
  *
  * A file is created as ESKI_NEXT_NAME and gets its numbered name only after its header is synced,
  * so a numbered file without an intact header is damaged. A reused spare's old frames carry the old
- * file number, so recovery ignores them. */
+ * file number, so recovery ignores them.
+ *
+ * A durable write to a block that is only allocated also commits the file system's own journal. New
+ * blocks are therefore filled with zeros, but only while the disk has bandwidth to spare. */
 #include "journal/journal_private.h"
 
 #include "base/assert.h"
@@ -17,8 +20,11 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* The bytes of zeros per write when the file is needed soon. */
-#define FILL_URGENT_BYTES (1u << 20)
+/* Filling ends if it would keep the disk busy for more than this share of the time that is left. */
+#define FILL_SHARE 8
+#define FIRST_SLICES UINT64_C(4) /* One slow slice among the first does not end it. */
+/* The most bytes after a released file's last frame that are overwritten with zeros. */
+#define CLEARED_BYTES_MAX (1u << 20)
 /* The least size of a new file on a nearly full disk; a smaller file is not worth a roll. */
 #define FILE_BYTES_LEAST (1u << 20)
 #define SYNC_BYTES (1u << 20)     /* In the buffered modes, the bytes filled between syncs. */
@@ -143,8 +149,27 @@ static enum esk_err remove_instead(struct esk_journal *journal, uint64_t number,
     return err;
 }
 
-enum esk_err eski_release_run(struct esk_journal *journal, uint64_t number, bool *gone,
-                              struct esk_error *error) {
+/* Overwrites the frames that earlier uses left after the file's last frame, if they are few. A
+ * deletion then need not erase the spare on their account. */
+static bool clear_end(const struct eski_file *released, struct esk_file *file) {
+    const uint64_t end = released->prepared_bytes;
+    if (released->position >= end || end - released->position > CLEARED_BYTES_MAX) {
+        return end > 0 && released->position >= end;
+    }
+    const size_t size = (size_t)(end - released->position);
+    uint8_t *zeros = esk_alloc_zeroed(1, size);
+    const struct esk_slice bytes = esk_slice(zeros, size);
+    enum esk_err err = esk_file_write(file, &bytes, 1, released->position, NULL);
+    free(zeros);
+    return err == ESK_OK && esk_file_sync(file, NULL) == ESK_OK;
+}
+
+enum esk_err eski_release_run(struct eski_file *released) {
+    struct esk_journal *journal = released->journal;
+    const uint64_t number = released->number;
+    bool *gone = &released->gone;
+    struct esk_error *error = &released->error;
+    released->has_old_frames = released->previous_number != 0;
     struct esk_platform *platform = journal->options.platform;
     struct esk_file *file;
     enum esk_err err = rename_to_spare(platform, journal->folder, number, error);
@@ -163,6 +188,7 @@ enum esk_err eski_release_run(struct esk_journal *journal, uint64_t number, bool
         char *path = eski_path(journal->folder, number, "spare");
         err = esk_file_open(platform, path, ESK_FILE_WRITE, &file, error);
         if (err == ESK_OK) {
+            released->has_old_frames = released->has_old_frames && !clear_end(released, file);
             err = shrink(journal, file, journal->options.file_bytes, error);
             esk_file_close(file);
         } else if (err == ESK_ERR_LIMIT) {
@@ -211,32 +237,48 @@ static enum esk_err plan_size(struct esk_journal *journal, struct eski_prepare *
     return ESK_OK;
 }
 
-/* Writes zeros to the byte range [from, until) in slices, with pauses unless the file is needed
- * soon. */
-static enum esk_err fill(struct esk_journal *journal, struct esk_file *file, uint64_t from,
-                         uint64_t until, struct esk_error *error) {
-    size_t zero_bytes =
-        until - from < FILL_URGENT_BYTES ? (size_t)(until - from) : FILL_URGENT_BYTES;
-    uint8_t *zeros = memset(eski_aligned_alloc(zero_bytes), 0, zero_bytes);
-    enum esk_err err = ESK_OK;
-    while (err == ESK_OK && from < until) {
+/* Returns whether `bytes` more can be filled with spare bandwidth before the file is needed, if a
+ * slice takes slice_ns. */
+static bool has_time_to_fill(struct esk_journal *journal, uint64_t bytes, uint64_t slice_ns) {
+    const struct eski_journal_rotation *rotation = &journal->rotation;
+    uint64_t each_ns = ESK_MAX(FILL_SHARE * slice_ns, slice_ns + ESKI_FILL_PAUSE_NS_MIN);
+    return (bytes + ESKI_FILL_SLICE_BYTES - 1) / ESKI_FILL_SLICE_BYTES * each_ns <=
+           atomic_load_explicit(&rotation->fill_left_ns, memory_order_relaxed);
+}
+
+/* Extends the file from *filled_bytes to `until`, and advances *filled_bytes by the zeros that it
+ * writes. Where the file system cannot allocate blocks, only zeros reserve the space. */
+static enum esk_err extend(struct esk_journal *journal, struct esk_file *file,
+                           uint64_t *filled_bytes, uint64_t until, struct esk_error *error) {
+    struct esk_platform *platform = journal->options.platform;
+    enum esk_err err = esk_file_allocate(file, *filled_bytes, until - *filled_bytes, error);
+    const bool needs_zeros = err == ESK_ERR_UNSUPPORTED;
+    uint8_t *zeros = memset(eski_aligned_alloc(ESKI_FILL_SLICE_BYTES), 0, ESKI_FILL_SLICE_BYTES);
+    uint64_t busy_ns = 0;
+    err = needs_zeros ? ESK_OK : err;
+    for (uint64_t count = 0; err == ESK_OK && *filled_bytes < until; count++) {
+        const uint64_t left = until - *filled_bytes;
+        const bool has_time =
+            has_time_to_fill(journal, left, busy_ns / ESK_MAX(count, FIRST_SLICES));
         if (atomic_load_explicit(&journal->abandon, memory_order_relaxed)) {
             err = esk_fail(error, ESK_ERR_AGAIN, "the journal is closing");
+        }
+        if (err != ESK_OK || (!has_time && !needs_zeros)) {
             break;
         }
-        uint64_t pause_ns =
-            atomic_load_explicit(&journal->rotation.fill_pause_ns, memory_order_relaxed);
-        size_t slice = pause_ns == 0 ? FILL_URGENT_BYTES : ESKI_FILL_SLICE_BYTES;
-        size_t size = until - from < slice ? (size_t)(until - from) : slice;
-        struct esk_slice part = esk_slice(zeros, size);
+        const struct esk_slice part =
+            esk_slice(zeros, (size_t)ESK_MIN(left, ESKI_FILL_SLICE_BYTES));
+        const uint64_t begun_ns = esk_monotonic_ns(platform);
         err = esk_disk_write(journal->options.scheduler, ESK_DISK_BACKGROUND_WRITE, file, part,
-                             from, error);
-        from += size;
-        if (err == ESK_OK && journal->mode != ESKI_MODE_DIRECT && from % SYNC_BYTES == 0) {
+                             *filled_bytes, error);
+        *filled_bytes += part.size;
+        if (err == ESK_OK && journal->mode != ESKI_MODE_DIRECT && *filled_bytes % SYNC_BYTES == 0) {
             err = final_error(esk_file_sync(file, error)); /* Avoids one large sync at the end. */
         }
-        if (err == ESK_OK && pause_ns > 0) {
-            esk_pause(journal->options.platform, pause_ns);
+        busy_ns += esk_monotonic_ns(platform) - begun_ns;
+        if (err == ESK_OK && has_time) {
+            esk_pause(platform,
+                      atomic_load_explicit(&journal->rotation.fill_pause_ns, memory_order_relaxed));
         }
     }
     free(zeros);
@@ -260,16 +302,17 @@ static enum esk_err write_next(struct esk_journal *journal, struct eski_prepare 
     if (err == ESK_OK) {
         err = esk_file_size(file, &bytes, error);
     }
-    prepare->file->reused = bytes > 0;
+    prepare->file->previous_number = bytes > 0 ? prepare->spare.frames_number : 0;
     if (err == ESK_OK && bytes > journal->options.file_bytes) {
         bytes = journal->options.file_bytes;
         err = shrink(journal, file, bytes, error);
     }
     bytes = bytes / ESKI_BLOCK_BYTES * ESKI_BLOCK_BYTES;
+    prepare->file->filled_bytes = bytes;
     if (err == ESK_OK && prepare->fill_bytes > 0) {
         err = plan_size(journal, prepare, bytes, &target, error);
         if (err == ESK_OK && target > bytes) {
-            err = fill(journal, file, bytes, target, error);
+            err = extend(journal, file, &prepare->file->filled_bytes, target, error);
             /* Give the disk's last free space back to other writers. */
             if (err == ESK_ERR_NO_SPACE) {
                 (void)esk_file_truncate(file, bytes, NULL);
@@ -318,8 +361,8 @@ enum esk_err eski_prepare_run(struct esk_journal *journal, struct eski_prepare *
     struct eski_file *file = prepare->file;
     enum esk_err err = ESK_OK;
     file->generation = prepare->header.generation;
-    if (prepare->spare != 0) {
-        char *spare = eski_path(journal->folder, prepare->spare, "spare");
+    if (prepare->spare.number != 0) {
+        char *spare = eski_path(journal->folder, prepare->spare.number, "spare");
         err = esk_path_rename(platform, spare, next, error);
         /* If the spare is gone, create a new file. */
         err = err == ESK_ERR_NOT_FOUND ? ESK_OK : err;

@@ -42,7 +42,7 @@ static bool is_overgrown(const struct esk_journal *journal) {
 /* A large batch fills a file on its own, so its copy would be in an old file again at once. It is
  * therefore copied only if its file must go. */
 static bool may_stay(const struct esk_journal *journal, const struct eski_file *file) {
-    return file->excess_bytes > 0 && !file->stale &&
+    return file->excess_bytes > 0 && !file->stale && !esk_journal_is_erasing(journal) &&
            journal->held_bytes < journal->options.held_bytes_max / 4 * 3;
 }
 
@@ -64,7 +64,8 @@ static bool is_worth_emptying(const struct esk_journal *journal, const struct es
     const uint64_t held_max = journal->options.held_bytes_max;
     bool is_short = journal->rotation.is_short_of_space || journal->held_bytes >= held_max / 4 * 3;
     return copied_bytes <= (is_short ? SHORT_COPIES_FACTOR : 1) * other_bytes || file->stale ||
-           journal->rotation.prepare_no_space || journal->held_bytes > held_max;
+           esk_journal_is_erasing(journal) || journal->rotation.prepare_no_space ||
+           journal->held_bytes > held_max;
 }
 
 /* Many copies at once would make the current file grow into one that must itself be copied whole.
@@ -133,6 +134,7 @@ struct esk_slice eski_relocated_enter(struct esk_journal *journal, struct esk_re
     ESK_ASSERT(eski_record_decode(records, &record, NULL) == ESK_OK);
     struct eski_journal_group *group = eski_journal_group_obtain(&journal->groups, record.group_id);
     group->relocating = false;
+    eski_journal_group_note_payload(group, journal->rotation.current);
     (void)eski_journal_group_enter(&journal->groups, group, record.entry.index,
                                    journal->rotation.current);
     return esk_slice(start, (size_t)(records->at - start));

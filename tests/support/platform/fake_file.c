@@ -170,7 +170,7 @@ static enum esk_err fake_allocate(struct esk_file *file, uint64_t position, uint
     uint64_t more = position + size > f->node->size ? position + size - f->node->size : 0;
     if (f->disk->no_allocate) {
         err = esk_fail(error, ESK_ERR_UNSUPPORTED, "no fallocate here");
-    } else if (more > f->disk->capacity - f->disk->used) {
+    } else if (more > f->disk->capacity - f->disk->used || (more > 0 && f->disk->refuses_growth)) {
         err = esk_fail(error, ESK_ERR_NO_SPACE, "%s: the disk is full", f->node->path);
     } else if (more > 0) {
         fake_resize(f->disk, f->node, position + size);
