@@ -3,8 +3,7 @@
 
 Each of three nodes is behind a proxy with 50 MB/s and a round trip of 2 or 30 ms. The rate of the
 catch-up is compared with a plain copy through such a proxy into a synced file, and the producers'
-p99 with that just before the node's return. One stall of the machine can decide a p99, so a round
-whose p99 before the return is over twice the lowest is repeated, up to once for each round.
+p99 with that just before the node's return.
 A last case copies 60 MB at 10 MB/s and 30 ms, most of it as entries from the leaders' memory. A
 quick run has only that link.
 """
@@ -14,11 +13,11 @@ import os
 import socket
 import sys
 import time
-from collections.abc import Callable
 from statistics import median
 from typing import Any
 
 from lib import Run
+from lib.host import CoreTime
 from lib.link import Link, in_background
 
 # isort: split
@@ -28,8 +27,6 @@ from harness.waiting import until
 
 MB = 10**6
 RECORD_BYTES = 100_000
-DISTURBED_FACTOR = 2
-Round = tuple[float, float, float]  # the duration, and the p99 during and before the catch-up
 
 
 def plain_copy_s(run: Any, megabytes: int, round_trip_s: float, bytes_per_s: int) -> float:
@@ -65,7 +62,7 @@ def has_caught_up(cluster: Any) -> bool:
 
 
 def catch_up(run: Any, megabytes: int, bytes_per_s: int, round_trip_ms: int,
-             partitions: int) -> Round:
+             partitions: int) -> dict[str, float]:
     least_s = megabytes * MB // bytes_per_s
     shape = {"topic": "t", "partitions": partitions, "size": 1000, "rate": 200,
              "seconds": least_s, "warmup_seconds": 0}
@@ -82,6 +79,7 @@ def catch_up(run: Any, megabytes: int, bytes_per_s: int, round_trip_ms: int,
         for link in links:
             link.round_trip_s, link.bytes_per_s = round_trip_ms / 1000, bytes_per_s
         os.sync()  # The writes of the missed records must not raise the p99 before the return.
+        cores = CoreTime()
         before_ms = run.load(url, "produce", **shape | {"warmup_seconds": 3})["latency_ms"]["p99"]
         cluster[3].start(ready=False).wait_for_event("node-alive")
         began = time.monotonic()
@@ -89,31 +87,19 @@ def catch_up(run: Any, megabytes: int, bytes_per_s: int, round_trip_ms: int,
         until(lambda: has_caught_up(cluster), "the catch-up", 20 * least_s)
         taken_s = time.monotonic() - began
         during_ms = run.end_load(load)["latency_ms"]["p99"]
+        shares = cores.shares()
         for broker in cluster:
             run.stop(broker)
-    return taken_s, during_ms, before_ms
-
-
-def undisturbed_rounds(run: Any, title: str, measure: Callable[[], Round]) -> list[Round]:
-    """Only the p99 before the return decides, so a slow catch-up is never measured again."""
-    rounds = [measure() for _ in range(run.rounds)]
-    for repeats in range(run.rounds + 1):
-        worst = max(rounds, key=lambda found: found[2])
-        if worst[2] <= DISTURBED_FACTOR * min(found[2] for found in rounds):
-            break
-        verdict = "repeated" if repeats < run.rounds else "kept"
-        run.note(f"{title}: a round with a p99 of {worst[2]:.1f} ms before the return is {verdict}")
-        if repeats < run.rounds:
-            rounds[rounds.index(worst)] = measure()
-    return rounds
+    return shares | {"taken_s": taken_s, "during_ms": during_ms, "before_ms": before_ms}
 
 
 def compare(run: Any, round_trip_ms: int, partitions: int, is_slow: bool) -> None:
     megabytes, bytes_per_s = (60, 10 * MB) if is_slow else (600, 50 * MB)
     plain_s = plain_copy_s(run, megabytes, round_trip_ms / 1000, bytes_per_s)
     title = f"{'10 MB/s and ' if is_slow else ''}{round_trip_ms} ms, partitions: {partitions}"
-    rounds = undisturbed_rounds(run, title, functools.partial(
-        catch_up, run, megabytes, bytes_per_s, round_trip_ms, partitions))
+    measure = functools.partial(catch_up, run, megabytes, bytes_per_s, round_trip_ms, partitions)
+    rounds = [(each["taken_s"], each["during_ms"], each["before_ms"])
+              for each in (run.keeper.take(title, measure) for _ in range(run.rounds))]
     taken_s, during_ms, before_ms = map(list, zip(*rounds, strict=True))
     run.headline(f"catching up at {title}", [megabytes / each for each in taken_s], " MB/s",
                  {"a plain copy": megabytes / plain_s})

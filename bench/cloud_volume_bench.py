@@ -44,6 +44,7 @@ def fixed_rate(run: Any, targets: list[Target], load: Load) -> None:
         mixed.compare_builds(run, f"cloud volume, {load.title}", load, rounds)
         return
     mixed.headlines(run, f"cloud volume, {load.title}", rounds, "records_per_second", "p99_ms")
+    mixed.tail_headlines(run, f"cloud volume, {load.title}", rounds)
     ours, *theirs = (found["p99_ms"] for found in mixed.medians(rounds).values())
     run.goal(f"{load.title}: end-to-end p99", ours, max([P99_GOAL_MS, *theirs[:1]]), " ms")
 

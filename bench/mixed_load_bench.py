@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Producers and consumers at the same time, against Esker and against Kafka in turn.
 
-usage: mixed_load_bench.py [--case NAME]... [--without kafka | --other ESKER]
+usage: mixed_load_bench.py [--case NAME]... [--fio] [--without kafka | --other ESKER]
 
 bench/README.md describes the method.
 """
+import argparse
 import contextlib
 import dataclasses
 import functools
@@ -14,7 +15,7 @@ import sys
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from lib import Run
+from lib import Run, fio
 from lib.disk import Disk
 
 # isort: split
@@ -22,6 +23,7 @@ from harness.certificates import Authority, certtool
 from peers import mixed
 from peers.clusters import EskerTrio, KafkaTrio, Trio, wait_until
 from peers.mixed import TOOLS, Load, Rounds, Target, kafka_targets, start_esker, start_kafka
+from peers.pair import Figures
 from peers.peers import Kafka, free_port
 
 Setup = Callable[[Any, contextlib.ExitStack], Iterator[Target]]
@@ -42,8 +44,9 @@ def one_node_with_tls(run: Any, stack: contextlib.ExitStack) -> Iterator[Target]
     authority = Authority(run.folder / "certificates")
     server = authority.server()
     for build in mixed.builds(run):
-        yield start_esker(run, stack, build, "--tls-cert", server.certificate,
-                          "--tls-key", server.key, ca=authority.certificate)
+        yield mixed.age_journals(run, start_esker(
+            run, stack, build, "--tls-cert", server.certificate, "--tls-key", server.key,
+            ca=authority.certificate))
     # Kafka reads the key, as PKCS #8, and the certificate from one file.
     store = authority.folder / "kafka.pem"
     certtool("--to-p8", "--password=", "--load-privkey", server.key, "--outfile", store)
@@ -126,6 +129,9 @@ def compare_with_kafka(run: Any, case: Case, rounds: Rounds) -> None:
     if mixed.has_kafka(run):
         ratio_goal(run, case.load, rounds, "p99_ms" if case.load.rate else "records_per_second", 1)
         ratio_goal(run, case.load, rounds, "cpu_us", case.cpu_goal)
+    has_one_busy_disk = not case.load.rate and case.setup is not three_nodes
+    if run.arguments.fio and has_one_busy_disk and not run.arguments.other:
+        mixed.compare_with_disk(run, case.load, rounds["Esker"])
 
 
 def compare_shards(run: Any, case: Case, rounds: Rounds) -> None:
@@ -142,18 +148,23 @@ def compare_shards(run: Any, case: Case, rounds: Rounds) -> None:
         run.goal(f"{title}: bytes written per byte", found["written_per_byte"], 7)
 
 
+def first_minute(run: Any, build: mixed.Build) -> Figures:
+    """The bytes of a new broker count from its start until its last checkpoint."""
+    disk = Disk(run.folder)
+    with contextlib.ExitStack() as stack:
+        os.sync()
+        _, before = disk.transferred_bytes()
+        found = mixed.turn(run, start_esker(run, stack, build, keep=True), YOUNG, warmup=0,
+                           secs=run.arguments.seconds or (1 if run.quick else 60))
+        written = disk.transferred_bytes()[1] - before
+    return found | {"written_per_byte": written / found["records"] / YOUNG.record_bytes}
+
+
 def young(run: Any) -> None:
-    """Each turn has a new broker. Its bytes count from its start until its last checkpoint."""
-    disk, rounds = Disk(run.folder), Rounds()
+    rounds = Rounds()
     for build in mixed.alternating(mixed.builds(run), run.arguments.rounds or 1):
-        with contextlib.ExitStack() as stack:
-            os.sync()
-            _, before = disk.transferred_bytes()
-            found = mixed.turn(run, start_esker(run, stack, build, keep=True), YOUNG, warmup=0,
-                               secs=run.arguments.seconds or (1 if run.quick else 60))
-            written = disk.transferred_bytes()[1] - before
-        found["written_per_byte"] = written / found["records"] / YOUNG.record_bytes
-        rounds.setdefault(build.name, []).append(found)
+        rounds.setdefault(build.name, []).append(
+            run.keeper.take(YOUNG.title, functools.partial(first_minute, run, build)))
     mixed.print_medians(run, YOUNG, rounds)
     if run.arguments.other:
         mixed.compare_builds(run, YOUNG.title, YOUNG, rounds)
@@ -163,12 +174,16 @@ def young(run: Any) -> None:
              mixed.medians(rounds)["Esker"]["written_per_byte"], 4)
 
 
+def add_options(parser: argparse.ArgumentParser) -> None:
+    mixed.add_options([*CASES, "young"], parser)
+    fio.add_option(parser)
+
+
 def main() -> int:
-    names = [*CASES, "young"]
-    with Run("Producers and consumers at the same time", seconds=3,
-             add_options=functools.partial(mixed.add_options, names)) as run:
+    with Run("Producers and consumers at the same time", seconds=3, add_options=add_options) as run:
+        fio.check_installed(run)
         mixed.get_tools(run)
-        chosen = run.arguments.case or names
+        chosen = run.arguments.case or [*CASES, "young"]
         cases = [case for name, case in CASES.items() if name in chosen]
         for setup, group in itertools.groupby(cases, lambda case: case.setup):
             is_shards = setup is many_and_few_shards

@@ -118,9 +118,9 @@ def windows(run: Any, build: Build, is_deleting: bool) -> Figures:
                                 "window_written": use["bytes"] / stored_bytes,
                                 "window_writes": use["writes"] / WINDOW_SECONDS})
         run.say(f"  {build.name}, {start:3} to {end:3} s: produce p50 "
-                f"{trace.quantile_ms(0.5, start, end):.1f}, p99 {each['window_p99_ms']:.1f}, longest "
-                f"{trace.quantile_ms(1, start, end):.0f} ms; {each['window_written']:.2f} bytes "
-                f"written per byte, {each['window_writes']:,.0f} writes/s; cores "
+                f"{trace.quantile_ms(0.5, start, end):.1f}, p99 {each['window_p99_ms']:.1f}, "
+                f"longest {trace.quantile_ms(1, start, end):.0f} ms; {each['window_written']:.2f} "
+                f"bytes written per byte, {each['window_writes']:,.0f} writes/s; cores "
                 f"{use['idle_percent']:.0f}% idle, {use['stolen_share']:.0%} stolen")
     return found | {name: max(each[name] for each in figures) for name in figures[0]}
 
@@ -128,7 +128,8 @@ def windows(run: Any, build: Build, is_deleting: bool) -> Figures:
 def pauses(run: Any, build: Build) -> Figures:
     """Returns the worst value that each figure has after any pause."""
     first = run.arguments.seconds or (2 if run.quick else SECONDS_BEFORE_PAUSES)
-    starts = [first + number * SECONDS_BETWEEN_PAUSES for number in range(1 if run.quick else PAUSES)]
+    count = 1 if run.quick else PAUSES
+    starts = [first + number * SECONDS_BETWEEN_PAUSES for number in range(count)]
     resumed = []
     with new_site(run, build) as site:
         def pause() -> None:
@@ -148,8 +149,8 @@ def pauses(run: Any, build: Build) -> Figures:
             "later_p99_ms": trace.quantile_ms(0.99, resumption + RECOVERY_GOAL_SECONDS, end)})
         seconds = " ".join(f"{trace.quantile_ms(0.99, second, second + 1):.0f}"
                            for second in range(start, end))
-        run.say(f"  {build.name}, pause at {start} s: usual p99 {usual_ms:.1f} ms, usual again after "
-                f"{each['recovery_seconds']:.1f} s, later p99 {each['later_p99_ms']:.1f} ms; "
+        run.say(f"  {build.name}, pause at {start} s: usual p99 {usual_ms:.1f} ms, usual again "
+                f"after {each['recovery_seconds']:.1f} s, later p99 {each['later_p99_ms']:.1f} ms; "
                 f"p99 of each second: {seconds}")
     return found | {"usual_p99_ms": usual_ms} | {name: max(each[name] for each in figures)
                                                  for name in figures[0]}
@@ -160,7 +161,8 @@ WINDOW_FIGURES = {"window_p99_ms": ("produce p99 of the worst 10 s", " ms", P99_
                   "window_written": ("bytes written per byte in the worst 10 s", "", WRITTEN_GOAL),
                   "window_writes": ("writes in the busiest 10 s", "/s", None)}
 PAUSE_FIGURES = {"usual_p99_ms": ("produce p99 before", " ms", None),
-                 "recovery_seconds": ("time until the latency is usual", " s", RECOVERY_GOAL_SECONDS),
+                 "recovery_seconds": ("time until the latency is usual", " s",
+                                      RECOVERY_GOAL_SECONDS),
                  "later_p99_ms": ("produce p99 from 2 s later", " ms", P99_GOAL_MS)}
 
 

@@ -5,6 +5,7 @@ usage: sustained_bench.py [--case NAME]... [--without kafka | --other ESKER]
 
 Only one broker runs at a time. bench/README.md describes the method.
 """
+import argparse
 import contextlib
 import dataclasses
 import functools
@@ -18,7 +19,7 @@ from lib.cgroup import memory_limit
 from peers import mixed
 from peers.mixed import Build, Load, Rounds, Target
 from peers.pair import Figures
-from peers.peers import Kafka
+from peers.peers import KAFKA_NAME, Kafka
 from peers.warmup import warm_up
 
 MEMORY_BYTES = 2 << 30
@@ -30,6 +31,9 @@ STORED_RECORD_BYTES_MAX = 1280
 BACKLOG_RECORDS = 2 * MEMORY_BYTES // 1024
 DRAIN_SECONDS_MAX = 120
 FULL_SPEED = Load("five minutes at full speed, with retention", PARTITIONS)
+FIXED_RATE_MINUTES = 10
+FIXED_RATE_RETENTION_BYTES = 64 << 20  # Deletions begin at twice this size, after about 105 s.
+FIXED_RATE_MINUTES_MIN = 3
 LIVE = Load("draining a backlog of 4 GiB beside 5,000/s", PARTITIONS, 5000)
 
 
@@ -50,33 +54,47 @@ def limited_broker(run: Any, build: Build | None) -> Iterator[Target]:
         yield next(mixed.kafka_targets(kafka.name, [kafka.pid], addr=f"127.0.0.1:{kafka.port}"))
 
 
-def with_retention(run: Any, build: Build | None) -> tuple[str, Figures]:
-    retained = 4 << 20 if run.quick else RETENTION_BYTES
-    # Even if all unread records are in one partition, retention cannot reach them.
-    options = {"configs": f"retention.bytes={retained},segment.bytes={retained // 2}",
-               "unread": retained // STORED_RECORD_BYTES_MAX}
-    seconds = run.arguments.seconds or (5 if run.quick else RETENTION_SECONDS)
+def with_retention(run: Any, build: Build | None, load: Load, seconds: int,
+                   options: dict[str, object]) -> Figures:
     with limited_broker(run, build) as target:
         if not build:
-            warm_up(run, target.pids, lambda: mixed.turn(run, target, FULL_SPEED, **options,
+            warm_up(run, target.pids, lambda: mixed.turn(run, target, load, **options,
                                                          secs=run.warmup_seconds))
-        found = mixed.turn(run, target, FULL_SPEED, **options, secs=seconds, keep=True)
-    run.note(f"{FULL_SPEED.title}, {target.name}, deleted by retention: "
+        found = mixed.turn(run, target, load, **options, keep=True,
+                           secs=run.arguments.seconds or (5 if run.quick else seconds))
+    run.note(f"{load.title}, {target.name}, deleted by retention: "
              f"{found['deleted_records']:,.0f} records")
-    if seconds >= RETENTION_SECONDS and not found["deleted_records"]:
+    if not (found["deleted_records"] or run.quick or run.arguments.seconds):
         run.fail(f"the retention of {target.name} deleted nothing")
-    return target.name, found
+    return found
 
 
-def retention(run: Any, builds: list[Build | None]) -> Rounds:
+def retention(run: Any, builds: list[Build | None], load: Load, seconds: int,
+              **options: object) -> tuple[Load, Rounds]:
     rounds: Rounds = {}
     for build in mixed.alternating(builds, run.arguments.rounds or 1):
-        name, found = with_retention(run, build)
-        rounds.setdefault(name, []).append(found)
-    return rounds
+        rounds.setdefault(build.name if build else KAFKA_NAME, []).append(run.keeper.take(
+            load.title, functools.partial(with_retention, run, build, load, seconds, options)))
+    return load, rounds
 
 
-def backlog(run: Any, builds: list[Build | None]) -> Rounds:
+def full_speed(run: Any, builds: list[Build | None]) -> tuple[Load, Rounds]:
+    retained = 4 << 20 if run.quick else RETENTION_BYTES
+    # Even if all unread records are in one partition, retention cannot reach them.
+    return retention(run, builds, FULL_SPEED, RETENTION_SECONDS,
+                     configs=f"retention.bytes={retained},segment.bytes={retained // 2}",
+                     unread=retained // STORED_RECORD_BYTES_MAX)
+
+
+def fixed_rate(run: Any, builds: list[Build | None]) -> tuple[Load, Rounds]:
+    minutes, retained = run.arguments.minutes, FIXED_RATE_RETENTION_BYTES
+    load = Load(f"{minutes} minutes at 20,000/s, keyed, with retention", PARTITIONS, 20000,
+                keyed=True)
+    return retention(run, builds, load, 60 * minutes,
+                     configs=f"retention.bytes={retained},segment.bytes={retained}")
+
+
+def backlog(run: Any, builds: list[Build | None]) -> tuple[Load, Rounds]:
     rounds = {}
     for build in builds:
         with limited_broker(run, build) as target:
@@ -87,23 +105,30 @@ def backlog(run: Any, builds: list[Build | None]) -> Rounds:
                                       drain=True, secs=run.arguments.seconds or DRAIN_SECONDS_MAX)
             if not build:
                 warm_up(run, target.pids, drain)
-            rounds[target.name] = [drain() for _ in range(run.rounds)]
-    return rounds
+            rounds[target.name] = [run.keeper.take(LIVE.title, drain) for _ in range(run.rounds)]
+    return LIVE, rounds
 
 
-CASES = {"retention": (FULL_SPEED, retention), "backlog": (LIVE, backlog)}
+CASES = {"retention": full_speed, "fixed-rate": fixed_rate, "backlog": backlog}
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    mixed.add_options(CASES, parser)
+    parser.add_argument("--minutes", type=int, default=FIXED_RATE_MINUTES,
+                        help="the length of the case fixed-rate, which its title names")
 
 
 def main() -> int:
-    with Run("Loads that outlast the memory",
-             add_options=functools.partial(mixed.add_options, CASES)) as run:
+    with Run("Loads that outlast the memory", add_options=add_options) as run:
+        if run.arguments.minutes < FIXED_RATE_MINUTES_MIN:
+            raise SystemExit(f"--minutes must be at least {FIXED_RATE_MINUTES_MIN}, so that "
+                             "retention has something to delete.")
         mixed.get_tools(run)
         if run.record and run.arguments.seconds:
             raise SystemExit("--record needs the default of --seconds, which the titles name.")
         builds: list[Build | None] = [*mixed.builds(run), *[None] * mixed.has_kafka(run)]
         for name in run.arguments.case or CASES:
-            load, measure = CASES[name]
-            rounds = measure(run, builds)
+            load, rounds = CASES[name](run, builds)
             mixed.print_medians(run, load, rounds)
             mixed.table_row(run, load, rounds)
     return int(run.code)

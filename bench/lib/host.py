@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The CPU time that a virtual machine's host takes away, and the repetition of rounds that lost it."""
+"""Reads the CPU time that a virtual machine's host takes, and repeats the rounds that lost it."""
 import pathlib
 from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
@@ -25,7 +25,8 @@ class CoreTime:
         spent = [after - before for before, after in zip(self.began, self.ticks(), strict=True)]
         _, _, _, idle, waiting_for_disk, _, _, stolen = spent
         total = max(sum(spent), 1)
-        return {"stolen_share": stolen / total, "idle_percent": 100 * (idle + waiting_for_disk) / total}
+        return {"stolen_share": stolen / total,
+                "idle_percent": 100 * (idle + waiting_for_disk) / total}
 
 
 class RoundKeeper:

@@ -13,7 +13,8 @@ ROUNDS_MIN = 3
 MARGIN = 1.25
 TAIL_MARGIN = 2.0  # One stall of the machine can decide a p99.
 RATE_UNITS = ("records/s", "MB/s")  # For all other units, a lower figure is better.
-UNJUDGED = "device requests"  # A faster broker makes more of them.
+# A faster broker makes more device requests, and idle cores only explain a rate.
+UNJUDGED = ("device requests", report.IDLE)
 
 
 def is_judged(headline: dict[str, Any], name: str) -> bool:

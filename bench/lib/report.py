@@ -9,6 +9,8 @@ benchmark, with these fields:
                          the name of each thing that was compared to its figure from the same run;
                          a row from an earlier run of other cases has its own commit and machine;
                          `rounds` and `beside_rounds`, if present, have the figures of each round
+  round_counts           if present, by case: how many rounds were kept, repeated, and kept although
+                         disturbed; see lib/host.py
   results                all lines that the run printed, including its goals; not shown on the page
 """
 import json
@@ -39,7 +41,10 @@ Results = dict[str, dict[str, Any]]  # the latest run of each benchmark, by the 
 NOTICE = ("<!-- Made from bench/results.json and benchmarks.toml by bench/lib/report.py; "
           "do not edit. -->\n")
 MIXED_PREFIX = chart.PREFIX
-MIXED_COLUMNS = ["rate", "broker CPU per record", "end-to-end p99", "memory"]
+TAILS = {"p99.9": 0.999, "longest wait": 1}  # the share of the records that waited no longer
+IDLE = "idle cores"
+MIXED_COLUMNS = ["rate", "broker CPU per record", "end-to-end p99", *TAILS, "memory", IDLE]
+OPTIONAL_COLUMNS = [*TAILS, IDLE]  # A table has them only if one of its rows does.
 
 
 def number(value: float) -> str:
@@ -114,10 +119,12 @@ def mixed_table(headlines: list[dict[str, Any]], titles: list[str] | None = None
                 cells = cases.setdefault(title, {}).setdefault(broker or "**Esker**", {})
                 cells[column] = figure_cell(rounds_of(headline, broker),
                                             headline["unit"].removeprefix(" records"))
-    table = f"| workload | broker | {' | '.join(MIXED_COLUMNS)} |\n|---|---|{'---:|' * 4}\n"
+    used = {column for brokers in cases.values() for cells in brokers.values() for column in cells}
+    columns = [name for name in MIXED_COLUMNS if name in used or name not in OPTIONAL_COLUMNS]
+    table = f"| workload | broker | {' | '.join(columns)} |\n|---|---|{'---:|' * len(columns)}\n"
     for title, brokers in cases.items():
         for row, (broker, cells) in enumerate(brokers.items()):
-            figures = " | ".join(cells.get(column, "") for column in MIXED_COLUMNS)
+            figures = " | ".join(cells.get(column, "") for column in columns)
             table += f"| {'' if row else title} | {broker} | {figures} |\n"
     return table if cases else ""
 
@@ -133,6 +140,16 @@ def plain_table(headlines: list[dict[str, Any]], prefix: str) -> str:
     return "".join(lines) if rows else ""
 
 
+def repeats_text(results: Results, names: Sequence[str]) -> str:
+    """Says nothing about runs that were recorded without the stolen time."""
+    cases = [each for name in names
+             for each in results.get(name, {}).get("round_counts", {}).values()]
+    kept, repeated, disturbed = (sum(each[count] for each in cases)
+                                 for count in ("kept", "repeated", "disturbed"))
+    rest = f" Kept although the host took more than a tenth: {disturbed}." if disturbed else ""
+    return f"Rounds checked for stolen time: {kept}. Repeated: {repeated}.{rest}\n" if kept else ""
+
+
 def section_text(section: dict[str, Any], results: Results) -> str:
     """A section that lists benchmarks is left out until one of them has a figure."""
     names = section.get("benchmarks", [])
@@ -141,7 +158,7 @@ def section_text(section: dict[str, Any], results: Results) -> str:
     if "benchmarks" in section and not any(tables):
         return ""
     recorded = ", ".join(f"`{name}`" for name in names if headlines_of(results, [name]))
-    source = recorded and f"Measured by {recorded}.\n"
+    source = recorded and f"Measured by {recorded}.\n{repeats_text(results, names)}"
     return "\n".join(filter(None, [f"\n## {section['title']}\n", section.get("text", "") + source,
                                    *tables]))
 
@@ -172,7 +189,8 @@ def inventory(text: str, results: Results) -> str:
 
 def readme(text: str, results: Results) -> str:
     """Returns the README's text with current medians in its table."""
-    table = mixed_table(headlines_of(results, TEXTS["readme"]["benchmarks"]),
+    headlines = headlines_of(results, TEXTS["readme"]["benchmarks"])
+    table = mixed_table([each for each in headlines if not each["what"].endswith(IDLE)],
                         TEXTS["readme"]["cases"])
     table = re.sub(r" \([\d,.]+–[\d,.]+\)", "", table)
     return README_TABLE.sub(lambda old: table or old[0], text, count=1)
@@ -198,7 +216,8 @@ def merged(old: dict[str, Any], new: dict[str, Any]) -> dict[str, Any]:
     headlines |= {each["what"]: each for each in new["headlines"]}
     subjects = {line.partition(":")[0] for line in new["results"]}
     kept = [line for line in old["results"] if line.partition(":")[0] not in subjects]
-    return new | {"headlines": list(headlines.values()), "results": kept + new["results"]}
+    return new | {"headlines": list(headlines.values()), "results": kept + new["results"],
+                  "round_counts": old.get("round_counts", {}) | new.get("round_counts", {})}
 
 
 def record(name: str, run: dict[str, Any], is_partial: bool = False) -> None:

@@ -10,7 +10,7 @@ STEPS_PER_SECOND = 10
 
 
 class Trace:
-    """All times are seconds from the start of the load. A span includes its start but not its end."""
+    """All times are seconds from the start of the load. A span excludes its end."""
 
     def __init__(self, records: Iterable[tuple[float, float]]) -> None:
         """Takes the time at which each record was due, and how long it then waited."""
@@ -36,8 +36,8 @@ class Trace:
                 - bisect.bisect_left(self.acknowledgements, start))
 
     def seconds_until_below(self, p99_ms: float, start: float, end: float) -> float:
-        """Returns how long after the start a whole second begins whose p99 is at most the given one,
-        or the length of the span if it has no such second."""
+        """Returns how long after the start a whole second begins whose p99 is at most the given
+        one, or the length of the span if it has no such second."""
         for step in range(int((end - start - 1) * STEPS_PER_SECOND) + 1):
             begin = start + step / STEPS_PER_SECOND
             if self.quantile_ms(0.99, begin, begin + 1) <= p99_ms:

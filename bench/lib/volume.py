@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Disks with a file system, which need root and loop devices. The cloud volume also needs libfuse3-dev.
+"""Formatted disks, which need root and loop devices. The cloud volume also needs libfuse3-dev.
 
 Its limits are below the block device, so they also apply to the writeback of the page cache. Like a
 real network volume, the device has no write cache: a write is durable when it completes.

@@ -6,6 +6,7 @@
 import argparse
 import contextlib
 import dataclasses
+import functools
 import itertools
 import json
 import os
@@ -16,16 +17,17 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from statistics import median
 from typing import Any, TypeVar
 
-from lib import report
+from lib import fio, report, tail
 from lib.disk import Disk
 from lib.host import CoreTime
 from lib.run import ROOT
-from peers.pair import FULL_SPEED_SECONDS, Figures
+from peers.pair import FULL_SPEED_SECONDS, Figures, await_removal
 from peers.peers import Kafka
 from peers.warmup import warm_up
 
 TOOLS = pathlib.Path(os.environ.get("ESKER_PEERS", ROOT / "build" / "peers"))
 CLIENTS = 4  # producers, and consumers for each read of the topic
+BUFFERED_RECORDS = 10000  # of each producer, as in peerload/mixed.go
 # Kafka's defaults. The other benchmarks' lower values could delete records before they are read.
 KAFKA_TOPIC_CONFIGS = f"retention.bytes=-1,segment.bytes={1 << 30}"
 FIGURES = {
@@ -37,6 +39,7 @@ FIGURES = {
     "memory_mb": ("memory", " MB"),
     "device_requests_per_second": ("device requests", "/s"),
     "written_per_byte": ("bytes written per byte", ""),
+    "idle_percent": (report.IDLE, " %"),
 }
 TOPIC_NUMBERS = itertools.count(1)
 
@@ -146,11 +149,11 @@ def seconds_of(run: Any, load: Load) -> int:
 
 def run_load(run: Any, target: Target, load: Load, meanwhile: Callable[[], None] | None = None,
              **more: object) -> Figures:
-    """Runs the load once, on a new topic, and calls `meanwhile` when its measurement begins.
+    """Runs the load once, and calls `meanwhile` when its measurement begins.
     A failed check of the records ends the benchmark."""
     device = Disk(run.folder).device / "stat"
     options: dict[str, object] = {
-        "topic": f"mixed{next(TOPIC_NUMBERS)}", "parts": load.partitions, "conns": CLIENTS,
+        "topic": "mixed", "parts": load.partitions, "conns": CLIENTS,
         "size": load.record_bytes, "rate": load.rate, "keyed": load.keyed, "reads": load.reads,
         "codec": load.codec, "secs": seconds_of(run, load), "warmup": 0.2 if run.quick else 1,
         "behind": load.behind_seconds, "announce": True,
@@ -176,8 +179,12 @@ def run_load(run: Any, target: Target, load: Load, meanwhile: Callable[[], None]
 
 
 def turn(run: Any, target: Target, load: Load, **more: object) -> Figures:
-    found = run_load(run, target, load, None, **more)
+    """Runs the load once, by default on a new topic, and waits until the broker is idle."""
+    options = {"topic": f"mixed{next(TOPIC_NUMBERS)}"} | more
+    found = run_load(run, target, load, None, **options)
     # The next turn must not pay for this one's deletion, checkpoints or unwritten pages.
+    if not (target.options | options).get("keep"):
+        await_removal(run.folder, str(options["topic"]))
     deadline = time.monotonic() + (0 if run.quick else 10)
     while time.monotonic() < deadline and is_writing(target):
         pass
@@ -218,26 +225,34 @@ def measure(run: Any, targets: list[Target], load: Load,
         warm_up(run, kafka.pids, lambda: take_turn(run, kafka, load))
     rounds: Rounds = {target.name: [] for target in targets}
     for target in alternating(targets, run.rounds):
-        rounds[target.name].append(take_turn(run, target, load))
+        rounds[target.name].append(
+            run.keeper.take(load.title, functools.partial(take_turn, run, target, load)))
     print_medians(run, load, rounds)
     return rounds
 
 
 def medians(rounds: Rounds) -> dict[str, Figures]:
-    return {name: {figure: median(each[figure] for each in reports) for figure in reports[0]}
+    return {name: {figure: median(each[figure] for each in reports) for figure in reports[0]
+                   if not figure.endswith("latencies")}
             for name, reports in rounds.items()}
+
+
+def tail_ms(reports: list[Figures], share: float, histogram: str = "latencies") -> float:
+    return tail.quantile((each[histogram] for each in reports), share)
 
 
 def print_medians(run: Any, load: Load, rounds: Rounds) -> None:
     for name, found in medians(rounds).items():
         # At full speed, the latency only shows how long the producers' buffers are.
-        latency = f", p50 {found['p50_ms']:.2f} ms, p99 {found['p99_ms']:.2f} ms"
+        latency = (f", p50 {found['p50_ms']:.2f} ms, p99 {found['p99_ms']:.2f} ms, p99.9 "
+                   f"{tail_ms(rounds[name], 0.999):.1f} ms, "
+                   f"longest {tail_ms(rounds[name], 1):.1f} ms")
         run.note(f"{load.title}, {name}: {found['records_per_second']:,.0f} records/s, "
                  f"CPU per record {found['cpu_us']:.2f} µs in the broker and "
                  f"{found['client_cpu_us']:.1f} µs in the client{latency if load.rate else ''}, "
                  f"{found['device_requests_per_second']:,.0f} device requests/s, "
                  f"{found['written_per_byte']:.2f} bytes written per byte, "
-                 f"{found['memory_mb']:,.0f} MB of memory")
+                 f"{found['memory_mb']:,.0f} MB of memory, cores {found['idle_percent']:.0f}% idle")
 
 
 def headlines(run: Any, title: str, rounds: Rounds, *figures: str) -> None:
@@ -247,6 +262,20 @@ def headlines(run: Any, title: str, rounds: Rounds, *figures: str) -> None:
         label, unit = FIGURES[figure]
         run.headline(f"{title}: {label}", [each[figure] for each in ours], unit,
                      {name: [each[figure] for each in theirs] for name, theirs in others})
+
+
+def tail_headlines(run: Any, title: str, rounds: Rounds, histogram: str = "latencies") -> None:
+    """Records the p99.9 and the longest wait of the records of all rounds together."""
+    for label, share in report.TAILS.items():
+        (_, ours), *others = ((name, tail_ms(reports, share, histogram))
+                              for name, reports in rounds.items())
+        run.headline(f"{title}: {label}", ours, " ms", dict(others))
+
+
+def compare_with_disk(run: Any, load: Load, reports: list[Figures]) -> None:
+    fio.compare(run, load.title, [each["records_per_second"] for each in reports],
+                median(each["record_bytes"] for each in reports), CLIENTS * BUFFERED_RECORDS,
+                load.partitions, seconds_of(run, load))
 
 
 def compare_builds(run: Any, title: str, load: Load, rounds: Rounds) -> None:
@@ -268,3 +297,7 @@ def table_row(run: Any, load: Load, rounds: Rounds) -> None:
     else:
         headlines(run, report.MIXED_PREFIX + load.title, rounds, "records_per_second", "cpu_us",
                   "memory_mb", *(["p99_ms"] if load.rate else []))
+        if load.rate:
+            tail_headlines(run, report.MIXED_PREFIX + load.title, rounds)
+        else:
+            headlines(run, report.MIXED_PREFIX + load.title, rounds, "idle_percent")

@@ -6,6 +6,7 @@ work starts during the measurement, so its first burst counts.
 """
 import contextlib
 import dataclasses
+import functools
 import json
 import os
 import pathlib
@@ -16,6 +17,7 @@ from collections.abc import Callable
 from typing import Any
 
 from lib.disk import Disk
+from lib.host import CoreTime
 from lib.volume import BYTES_PER_SECOND, cloud_volume
 from peers import mixed
 from peers.pair import Figures
@@ -114,15 +116,17 @@ def beside(site: Site, case: Case) -> Figures:
                                      rate=2000, warmup=WARMUP_SECONDS))
         time.sleep(WARMUP_SECONDS + 0.3)
         before, began = sum(disk.transferred_bytes()), time.monotonic()
+        cores = CoreTime()
         others = [start(command) for command in case.commands(site)]
-        p99_ms = report_of(service)["produce_p99_ms"]
+        found = report_of(service) | cores.shares()
         rate = (sum(disk.transferred_bytes()) - before) / (time.monotonic() - began)
         if others and not case.topics:
             rate = report_of(others[0])["records_per_second"] * 1024
-    return {"p99_ms": p99_ms, "mb_per_second": rate / 1e6}
+    return found | {"p99_ms": found["produce_p99_ms"], "mb_per_second": rate / 1e6}
 
 
-def turn(run: Any, build: mixed.Build, names: list[str]) -> dict[str, Figures]:
+def turn(run: Any, build: mixed.Build, names: list[str]) -> dict[str, Any]:
+    """Returns the figures of each case, and the largest share that the host took from any."""
     with contextlib.ExitStack() as stack:
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(dir=run.folder)))
         volume = stack.enter_context(cloud_volume(folder))
@@ -145,7 +149,7 @@ def turn(run: Any, build: mixed.Build, names: list[str]) -> dict[str, Figures]:
             run.say(f"{build.name}, beside {CASES[name].title} with "
                     f"{found[name]['mb_per_second']:.0f} MB/s: produce p99 "
                     f"{found[name]['p99_ms']:.1f} ms, and {found['alone']['p99_ms']:.1f} ms alone")
-        return found
+        return {**found, "stolen_share": max(each["stolen_share"] for each in found.values())}
 
 
 def measure(run: Any, names: list[str]) -> None:
@@ -153,15 +157,18 @@ def measure(run: Any, names: list[str]) -> None:
         raise SystemExit("--record needs the default of --readahead-kib.")
     turns: dict[str, list[dict[str, Figures]]] = {}
     for build in mixed.alternating(mixed.builds(run), run.rounds):
-        turns.setdefault(build.name, []).append(turn(run, build, names))
+        turns.setdefault(build.name, []).append(run.keeper.take(
+            f"beside {', '.join(names)}", functools.partial(turn, run, build, names)))
     alone = [each["alone"] for each in turns["Esker"]]
     for name in names:
         title = f"cloud volume, 2,000/s beside {CASES[name].title}"
         rounds = {build: [each[name] for each in found] for build, found in turns.items()}
         ours, *other, base = mixed.medians(rounds | {"alone": alone}).values()
-        (_, p99s), *compared = ((build, [each["p99_ms"] for each in found]) for build, found
-                                in (rounds if other else rounds | {"alone": alone}).items())
+        shown = rounds if other else rounds | {"alone": alone}
+        (_, p99s), *compared = ((build, [each["p99_ms"] for each in found])
+                                for build, found in shown.items())
         run.headline(f"{title}: produce p99", p99s, " ms", dict(compared))
+        mixed.tail_headlines(run, title, shown, "produce_latencies")
         run.note(f"{title}: the other work has {ours['mb_per_second']:.0f} MB/s")
         run.goal(f"{title}: produce p99, ratio to that alone", ours["p99_ms"] / base["p99_ms"],
                  P99_RATIO_GOAL)

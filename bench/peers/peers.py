@@ -9,6 +9,7 @@ import socket
 import subprocess
 import uuid
 
+KAFKA_NAME = "Kafka, without fsync"
 JVM = ["-Xmx1G", "-Xms1G", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
        "-XX:InitiatingHeapOccupancyPercent=35", "-XX:MaxInlineLevel=15",
        "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"]  # what Kafka's own scripts pass
@@ -68,7 +69,7 @@ class Kafka(Peer):
 
     def __init__(self, tools, folder):
         super().__init__(tools, folder)
-        self.name = "Kafka, without fsync"
+        self.name = KAFKA_NAME
         self.controller = free_port()
         self.port = free_port()
 
@@ -104,6 +105,7 @@ class Kafka(Peer):
             "transaction.state.log.min.isr": 1,
             "log.retention.bytes": 64 << 20,
             "log.segment.delete.delay.ms": 100,
+            "log.initial.task.delay.ms": 1000,  # Until then, a deleted topic's files stay.
             "log.segment.bytes": 64 << 20,
         } | (settings or {})
         path = self.folder / "server.properties"

@@ -4,14 +4,14 @@ import json
 import pathlib
 import re
 import sys
-import types
 
 import pytest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "bench"))
-import catch_up_bench
-from lib import Run, cgroup, chart, report
+from lib import Run, cgroup, chart, fio, host, report
+from lib.trace import Trace
+from peers import mixed
 
 
 def a_run(rate, text):
@@ -85,6 +85,7 @@ def judged(monkeypatch, ours, theirs, *options, what="produce", unit=" records/s
     (1, [138, 150, 200], 100, [], {"unit": " µs"}),
     (0, [137, 150, 200], 100, [], {"unit": " µs"}),
     (0, [10, 10, 10], 100, [], {"unit": " µs"}),
+    (0, [900, 900, 900], 100, [], {"unit": " %", "what": "produce: idle cores"}),
     (0, [219, 300, 300], 100, [], {"unit": " ms", "what": "p99"}),
     (1, [221, 300, 300], 100, [], {"unit": " ms", "what": "p99"}),
     (1, [70, 75, 79], 100, ["--other", "esker"], {"machine": "64 cores"}),
@@ -113,14 +114,69 @@ def test_a_wrong_result_fails_and_a_missed_goal_does_not(files, monkeypatch, cap
     assert run.code == 1
 
 
-def test_catch_up_repeats_only_rounds_with_a_disturbed_baseline():
-    def kept(*rounds):
-        run = types.SimpleNamespace(rounds=3, note=print)
-        return catch_up_bench.undisturbed_rounds(run, "", iter(rounds).__next__)
+def test_the_stolen_and_the_idle_share_come_from_the_kernels_counters(tmp_path, monkeypatch):
+    monkeypatch.setattr(host, "STAT", tmp_path / "stat")
+    host.STAT.write_text("cpu  5 5 5 5 5 5 5 500 5 5\ncpu0 1 1 1 1 1 1 1 1 1 1\n")
+    cores = host.CoreTime()
+    assert cores.shares() == {"stolen_share": 0, "idle_percent": 0}
+    host.STAT.write_text("cpu  45 5 15 25 15 5 5 520 35 5\ncpu0 1 1 1 1 1 1 1 1 1 1\n")
+    assert cores.shares() == {"stolen_share": 0.2, "idle_percent": 30}
 
-    calm, slow, disturbed = (1, 14, 10), (1, 65, 11), (1, 18, 380)
-    assert kept(disturbed, calm, slow, calm) == [calm, calm, slow]
-    assert kept(calm, calm, *[disturbed] * 4) == [calm, calm, disturbed]
+
+@pytest.mark.parametrize("stolen, kept, disturbed", [
+    ([0.1, 0], 0, 0), ([0.11, 0.05, 0], 1, 0), ([0.3, 0.3, 0], 2, 0), ([0.2, 0.2, 0.5, 0], 2, 1)])
+def test_only_stolen_time_repeats_a_round_and_at_most_twice(stolen, kept, disturbed):
+    attempts = [{"stolen_share": share, "p99_ms": 9000 if number == kept else 1}
+                for number, share in enumerate(stolen)]
+    keeper = host.RoundKeeper(host.REPEATS_MAX, print)
+    assert keeper.take("case", iter(attempts).__next__) is attempts[kept]
+    assert keeper.counts == {"case": {"kept": 1, "repeated": kept, "disturbed": disturbed}}
+
+
+def test_the_page_counts_the_repeated_rounds_of_the_cases_that_it_shows(files, monkeypatch):
+    def record(case, *stolen):
+        monkeypatch.setattr(sys, "argv", ["mirror_bench.py", "--record", "--case", case])
+        with Run("a title", add_options=lambda parser: parser.add_argument("--case")) as run:
+            run.keeper.take(case, iter({"stolen_share": each} for each in stolen).__next__)
+        return report.PAGE.read_text(encoding="utf-8")
+
+    assert "checked for stolen time" not in report.page(report.load())
+    assert "stolen time: 1. Repeated: 1.\n" in record("a", 0.5, 0)
+    assert "time: 2. Repeated: 3. Kept although the host took more than a tenth: 1." in record(
+        "b", 0.5, 0.5, 0.5)
+    assert "stolen time: 2. Repeated: 1.\n" in record("b", 0)
+
+
+def test_a_stall_in_one_round_shows_in_the_tail_beside_rows_without_one(files, monkeypatch):
+    calm = {"records_per_second": 1, "cpu_us": 2, "memory_mb": 3, "p99_ms": 4,
+            "latencies": [[1, 990], [4, 10]]}
+    stalled = calm | {"latencies": [[1, 990], [300, 9], [329, 1]]}
+    monkeypatch.setattr(sys, "argv", ["first_bench.py"])
+    with Run("a title", add_options=lambda parser: parser.add_argument("--other")) as run:
+        run.headline(report.MIXED_PREFIX + "old: memory", 7, " MB")
+        mixed.table_row(run, mixed.Load("new", 1, 1), {"Esker": [calm, stalled, calm],
+                                                       "Kafka": [calm] * 3})
+    header, _, old, ours, theirs = report.mixed_table(run.headlines).splitlines()
+    assert header.endswith("| end-to-end p99 | p99.9 | longest wait | memory |")
+    assert old == "| old | **Esker** |  |  |  |  |  | 7 MB |"
+    assert "| 4 ms (4–4) | 300 ms | 329 ms |" in ours and "| 4 ms (4–4) | 4 ms | 4 ms |" in theirs
+
+
+def test_a_trace_counts_a_wait_where_it_began_and_finds_the_end_of_a_stall():
+    # No record that is due from 2 s to 3.5 s is acknowledged before 4 s.
+    trace = Trace((due / 1000, 4 - due / 1000 if 2000 <= due < 3500 else 0.0005)
+                  for due in reversed(range(8000)))
+    assert [trace.quantile_ms(1, second, second + 1) for second in (1, 2, 3, 4)] == [
+        0.5, 2000, 1000, 0.5]
+    assert [trace.acknowledged(second, second + 1) for second in (2, 3, 4)] == [0, 500, 2500]
+    assert trace.seconds_until_below(1, 2, 8) == 1.5
+    assert trace.seconds_until_below(1, 4, 8) == 0
+    assert trace.seconds_until_below(0.1, 2, 8) == 6
+
+
+def test_fio_writes_what_a_partition_has_in_flight_in_whole_blocks():
+    assert [fio.write_bytes(total, 16) for total in (1, 16 * 130_000, 1 << 30)] == [
+        4096, 128 << 10, 4 << 20]
 
 
 def test_a_benchmark_without_a_run_gets_one(files, monkeypatch):

@@ -34,9 +34,25 @@ func (h *histogram) quantile(share float64) float64 {
 	rank, seen := min(uint64(share*float64(h.total)), h.total-1), uint64(0)
 	for bucket, count := range &h.counts {
 		if seen += count; seen > rank {
-			leading, shift := bucket&(1<<precisionBits-1), bucket>>precisionBits
-			return (float64(leading) + .5) * float64(uint64(1)<<shift) / 1e6
+			return middle(bucket)
 		}
 	}
 	return 0
+}
+
+func middle(bucket int) (milliseconds float64) {
+	leading, shift := bucket&(1<<precisionBits-1), bucket>>precisionBits
+	return (float64(leading) + .5) * float64(uint64(1)<<shift) / 1e6
+}
+
+// buckets has the middle and the count of each bucket in use, so that rounds can be merged.
+type buckets [][2]float64
+
+func (h *histogram) buckets() (used buckets) {
+	for bucket, count := range &h.counts {
+		if count > 0 {
+			used = append(used, [2]float64{middle(bucket), float64(count)})
+		}
+	}
+	return used
 }

@@ -26,3 +26,15 @@ func TestQuantilesAreCloseToTheExactOnes(t *testing.T) {
 		}
 	}
 }
+
+func TestBucketsCountEveryLatency(t *testing.T) {
+	var h histogram
+	for _, latency := range []time.Duration{time.Second, time.Millisecond, time.Millisecond} {
+		h.add(latency)
+	}
+	found := h.buckets()
+	if len(found) != 2 || found[0] != [2]float64{h.quantile(0), 2} ||
+		found[1] != [2]float64{h.quantile(1), 1} {
+		t.Errorf("the buckets are %v", found)
+	}
+}

@@ -69,14 +69,15 @@ type mixedReport struct {
 	RecordsPerSecond float64 `json:"records_per_second"`
 	P50              float64 `json:"p50_ms"`
 	P99              float64 `json:"p99_ms"`
-	P999             float64 `json:"p999_ms"`
-	Longest          float64 `json:"max_ms"`
 	BrokerCPU        float64 `json:"cpu_us"` // for each produced or drained record
 	ClientCPU        float64 `json:"client_cpu_us"`
 	ProduceP99       float64 `json:"produce_p99_ms"` // until the acknowledgement; only at a fixed rate
 	Requests         float64 `json:"device_requests_per_second"`
 	Written          float64 `json:"written_per_byte"` // for each byte of the records' values
 	Memory           float64 `json:"memory_mb"`        // resident at the end of the load
+	RecordBytes      float64 `json:"record_bytes"`     // in a batch, after compression
+	Latencies        buckets `json:"latencies"`
+	ProduceLatencies buckets `json:"produce_latencies"`
 }
 
 type mixedProducer struct {
@@ -104,6 +105,14 @@ type mixedRun struct {
 	measuring atomic.Bool
 	producing atomic.Bool
 	drained   atomic.Bool
+
+	sentBytes atomic.Uint64 // of the batches, after compression
+}
+
+// OnProduceBatchWritten is a hook of franz-go.
+func (m *mixedRun) OnProduceBatchWritten(_ kgo.BrokerMetadata, _ string, _ int32,
+	batch kgo.ProduceBatchMetrics) {
+	m.sentBytes.Add(uint64(batch.CompressedBytes))
 }
 
 func commaList(text string) []string {
@@ -216,7 +225,7 @@ func (m *mixedRun) connect(starts []int64) {
 	m.producers = make([]mixedProducer, m.conns)
 	for number := range m.producers {
 		// Idempotence and acks=all are the defaults of franz-go.
-		m.producers[number].client = m.client(kgo.DefaultProduceTopic(m.topic),
+		m.producers[number].client = m.client(kgo.DefaultProduceTopic(m.topic), kgo.WithHooks(m),
 			kgo.ProducerLinger(time.Millisecond), kgo.ProducerBatchCompression(codecs[m.codec]),
 			kgo.MaxBufferedRecords(bufferedRecords), kgo.RecordDeliveryTimeout(mixedPatience))
 	}
@@ -265,7 +274,7 @@ func (m *mixedRun) measure() (found mixedReport, sent uint64) {
 	for number := range m.producers {
 		latencies.merge(&m.producers[number].latencies)
 	}
-	found.ProduceP99 = latencies.quantile(.99)
+	found.ProduceP99, found.ProduceLatencies = latencies.quantile(.99), latencies.buckets()
 	return found, sent
 }
 
@@ -317,7 +326,8 @@ func (l load) mixed(options mixedOptions) mixedReport {
 		m.deleteTopic(admin)
 	}
 	found.P50, found.P99 = latencies.quantile(.5), latencies.quantile(.99)
-	found.P999, found.Longest = latencies.quantile(.999), latencies.quantile(1)
+	found.Latencies = latencies.buckets()
+	found.RecordBytes = float64(m.sentBytes.Load()) / float64(sent)
 	if m.traceFile != "" {
 		m.writeTrace()
 	}
