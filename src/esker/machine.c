@@ -243,6 +243,10 @@ uint32_t esk_machine_unsent_bytes(uint64_t budget_bytes) {
     return (uint32_t)ESK_MIN(bytes, UNSENT_BYTES_MAX);
 }
 
+uint64_t esk_machine_large_unsent_bytes(uint64_t budget_bytes) {
+    return budget_bytes / 16;
+}
+
 unsigned esk_machine_shard_count(const struct esk_hardware *machine, uint64_t budget_bytes,
                                  unsigned journal_count) {
     uint64_t count = ESK_MAX(budget_bytes / BUDGET_BYTES_PER_SHARD, journal_count);

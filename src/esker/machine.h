@@ -44,5 +44,7 @@ void esk_machine_fit_large_work(const struct esk_hardware *machine, uint64_t bud
                                 unsigned shard_count);
 /* Returns how many unsent bytes a client's socket may queue. They count against a container. */
 uint32_t esk_machine_unsent_bytes(uint64_t budget_bytes);
+/* Returns how many unsent bytes the sockets of a few fast readers may queue together. */
+uint64_t esk_machine_large_unsent_bytes(uint64_t budget_bytes);
 
 #endif

@@ -541,6 +541,7 @@ static enum esk_err open_listeners(struct startup *startup, struct esk_error *er
     options.compute = esk_broker_compute_pool(esk_broker_shard(startup->broker, 0));
     options.readers = esk_broker_file_readers(esk_broker_shard(startup->broker, 0));
     options.unsent_bytes_max = esk_machine_unsent_bytes(startup->memory_bytes);
+    options.large_unsent_bytes = esk_machine_large_unsent_bytes(startup->memory_bytes);
     options.is_in_cluster = startup->network != NULL;
     startup->server = esk_server_create(&options);
     startup->other_metrics =

@@ -32,6 +32,7 @@ static void close_now(struct esk_connection *connection) {
     connection->is_closed = true;
     eski_account_settle(connection, esk_loop_now_ns(connection->shard->loop));
     esk_poll_stop(connection->shard->loop, &connection->poll);
+    eski_send_buffer_leave(connection);
     close(connection->fd);
     connection->fd = -1;
     eski_tls_destroy(connection->tls);
@@ -131,8 +132,11 @@ static void flush(struct esk_connection *connection) {
     if (connection->reload != NULL) {
         return; /* The reload continues the connection. */
     }
-    if (!connection->writable && connection->protocol->blocked != NULL) {
-        connection->protocol->blocked(connection);
+    if (!connection->writable) {
+        eski_send_buffer_note_full(connection);
+        if (connection->protocol->blocked != NULL) {
+            connection->protocol->blocked(connection);
+        }
     }
     if (connection->writable) { /* The limit for one loop iteration was reached. */
         eski_shard_ready(connection->shard, connection);

@@ -83,6 +83,12 @@ void eski_reload_start(struct esk_connection *connection);
 /* Takes the file range of the reload in progress, because the connection closes. */
 void eski_reload_abandon(struct esk_connection *connection);
 
+/* send_buffer.c */
+void eski_send_buffer_limit(int fd, uint64_t unsent_bytes_max);
+/* May raise the limit of a socket that has refused output. */
+void eski_send_buffer_note_full(struct esk_connection *connection);
+void eski_send_buffer_leave(struct esk_connection *connection); /* Call it before the close. */
+
 /* server.c: records that a connection struct was freed. Any loop may call it. */
 void eski_server_connection_freed(struct esk_server *server);
 

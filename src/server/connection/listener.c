@@ -66,8 +66,7 @@ static void hand_over(struct eski_listener *listener, int fd,
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     /* The host's net.ipv4.tcp_keepalive_* settings time the probes. */
     (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
-    int unsent_bytes = (int)server->options.unsent_bytes_max;
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_bytes, sizeof unsent_bytes);
+    eski_send_buffer_limit(fd, server->options.unsent_bytes_max);
     bool is_overflow = atomic_fetch_add(&server->sockets, 1) >= server->connections_max;
     esk_limit_set(ESK_LIMIT_CONNECTIONS, atomic_load(&server->sockets), server->connections_max);
     atomic_fetch_add(&server->connections, 1);

@@ -24,6 +24,7 @@ struct esk_server_options {
     /* About the most bytes that a socket queues beyond those in flight; 0 for the system's limit.
      */
     uint32_t unsent_bytes_max;
+    uint64_t large_unsent_bytes; /* What the sockets of a few fast readers may queue together. */
     const struct esk_log *log;
     /* Clients can turn to other nodes, so after a pause of this process the requests of those that
      * have disconnected meanwhile are dropped. */

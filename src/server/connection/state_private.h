@@ -24,6 +24,7 @@
 #define ESKI_BLOCK_BYTES_SMALL 4032
 #define ESKI_POOL_SMALL_MAX 256
 #define ESKI_POOL_LARGE_MAX 8
+#define ESKI_LARGE_BUFFERS_MAX 16
 struct eski_listener;
 struct eski_tls;
 struct esk_certificates;
@@ -36,6 +37,12 @@ struct eski_block_pool {
      * needed. */
     uint32_t low;
     uint32_t block_bytes;
+};
+
+/* The place for one socket that may queue many unsent bytes; see send_buffer.c. */
+struct eski_large_buffer {
+    struct esk_connection *connection; /* NULL if the place is free. */
+    uint64_t kept_until_ns;
 };
 
 struct eski_shard {
@@ -64,6 +71,7 @@ struct eski_shard {
     struct eski_block_pool small;
     struct eski_block_pool large;
     struct esk_semaphore reloads; /* Limits the pieces of evicted output that are in memory. */
+    struct eski_large_buffer large_buffers[ESKI_LARGE_BUFFERS_MAX];
     uint8_t *window; /* The input window, which all of the shard's connections read into. */
 
     /* The remaining members are used for TLS. */
@@ -171,6 +179,7 @@ struct esk_connection {
     const struct esk_block *open_block;
     size_t output_bytes;
     struct eski_reload *reload; /* The read of a piece of the first slice, or NULL; see reload.c. */
+    struct eski_large_buffer *large_buffer; /* NULL if the socket has the ordinary limit. */
     /* The client is dropped if its socket is full and more bytes than this are unsent; 0 for no
      * limit. */
     size_t output_bytes_max;
