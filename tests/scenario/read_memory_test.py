@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Readers reserve their memory, and those that do not read hold little of it."""
 import concurrent.futures
+import json
 import re
 import socket
 import ssl
@@ -10,7 +11,7 @@ import pytest
 
 from harness import damage, es01
 from harness.certificates import Authority
-from harness.kafka import KafkaClient, batch, batches
+from harness.kafka import KafkaClient, batch, batches, frame
 from harness.kafka_errors import Errors
 from harness.limits import refusals, used
 from harness.queues import Sharer, configure, take
@@ -84,6 +85,36 @@ def test_a_response_whose_file_has_changed_is_never_completed(tls_broker):
         silent[-1].receive()
 
 
+def test_a_response_is_completed_after_its_segment_is_deleted(tls_broker):
+    silent = [begin_fetch(tls_broker) for _ in range(6)]
+    until(lambda: used(tls_broker.client(), "fetch_memory") <= POOL_BYTES * 3 // 4)
+    [path] = [path for path in tls_broker.data_dir.glob("groups/*/*.segment")
+              if path.stat().st_size > 5 * MIB]
+    assert tls_broker.client().post("/topics/jobs/trim", {"offset": 6 * 990}).status == 200
+    until(lambda: not path.exists())
+    for kafka in silent:
+        assert records_in(kafka.receive())[16:] == USUAL[16:]
+
+
+def test_fetches_of_many_partitions_hold_back_neither_writers_nor_small_fetches(make_broker):
+    broker = make_broker(*SMALL, "--shards", "1")
+    client = broker.client()
+    client.create_topic("idle")
+    client.create_topic("live")
+    wide = frame("Fetch", 4, {"MaxWaitMs": 600000, "MinBytes": 1,
+                              "Topics": [{"Topic": "idle", "Partitions": [{}] * 2000}]})
+    crowd = [broker.kafka().raw for _ in range(100)]
+    for raw in crowd:
+        raw.send(wide)
+    until(lambda: refusals(client, "request_memory") > 0)
+    for _ in range(3):
+        client.produce("live", "x" * 50000)
+        assert broker.kafka().produce("live", USUAL)["ErrorCode"] == Errors.NONE
+        assert broker.kafka().fetch("live")["Records"]
+    for raw in crowd:
+        raw.socket.close()
+
+
 def test_a_fetch_that_waits_for_more_bytes_holds_no_memory(make_broker):
     broker = make_broker(*SMALL)
     broker.client().create_topic("jobs")
@@ -98,9 +129,9 @@ def test_a_fetch_that_waits_for_more_bytes_holds_no_memory(make_broker):
     assert [each["count"] for each in batches(records_in(waiting.receive()))] == [990, 1]
 
 
-def begin_consume(broker, topic="jobs"):
+def begin_consume(broker, more=""):
     raw = narrow(broker.raw())
-    raw.send(f"GET /topics/{topic}/consume?partition=0&offset=0&max_records=1000 HTTP/1.1\r\n"
+    raw.send(f"GET /topics/jobs/consume?partition=0&offset=0&max_records=1000{more} HTTP/1.1\r\n"
              "Host: localhost\r\n\r\n")
     return raw
 
@@ -119,6 +150,26 @@ def test_silent_http_clients_make_responses_smaller_and_stop_nobody(make_broker)
     assert 0 < Sharer(broker, "member").fetch(990, MaxWaitMs=60000)[0][1] < 989
     client.produce("jobs", "x" * 500000)
     assert refusals(client, "request_memory") == 0
+
+
+def test_records_that_grow_when_they_are_decoded_stay_within_the_pool(make_broker):
+    broker = make_broker(*SMALL)
+    client = broker.client()
+    fields = [{"name": f"{'f' * 1000}{number}", "type": "null"} for number in range(900)]
+    schema = json.dumps({"type": "record", "name": "Wide", "fields": fields})
+    schema_id = client.post("/subjects/jobs-value/versions", {"schema": schema}).json["id"]
+    client.create_topic("jobs")
+    write(broker, batch(*[struct.pack(">bI", 0, schema_id)] * 50))
+    first = begin_consume(broker, "&encoding=schema")
+    first.read_until(b"\r\n")
+    assert used(client, "fetch_memory") <= POOL_BYTES
+    crowd = [begin_consume(broker, "&encoding=schema") for _ in range(8)]
+    until(lambda: used(client, "fetch_memory") > POOL_BYTES - MIB)  # A record has 900 kB.
+    assert used(client, "fetch_memory") <= POOL_BYTES
+    first.close()
+    with concurrent.futures.ThreadPoolExecutor(len(crowd)) as threads:
+        for answer in threads.map(lambda raw: raw.read_until(b"\r\n0\r\n\r\n"), crowd):
+            assert b'"value_encoding":"schema"' in answer
 
 
 def test_a_reader_of_a_large_record_waits_its_turn_but_not_the_log_end(make_broker):

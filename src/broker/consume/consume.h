@@ -31,8 +31,8 @@ struct esk_consume {
      * uncompressed, and may be a copy without checksums and producer ids that is fit only for a
      * walk. Otherwise they are as stored, and their memory is transient (read_memory.h). */
     bool is_response;
-    uint8_t response_copies; /* Memory is reserved for this many copies of the records too. */
-    bool reserves_all;       /* See struct esk_reservation. */
+    uint32_t response_copies; /* Memory is reserved for this many copies of the records too. */
+    bool reserves_all;        /* See struct esk_reservation. */
     /* A caller that holds read memory must not wait for more. It sets never_waits, and then gets
      * ESK_ERR_AGAIN with memory.wanted_bytes instead. credit_bytes is that of its own reservation.
      */

@@ -15,8 +15,7 @@
 /* A shard fetch may read at least this many bytes, unless the whole fetch's limit is lower. This is
  * clients' usual limit for one partition. */
 #define SHARD_FETCH_BYTES_MIN ESK_MIB
-/* The longest that a fetch waits for records while request memory is short, because the state of
- * a waiting fetch is request memory. */
+/* The longest that a fetch waits for records while the budget for the state of fetches is short. */
 #define SCARCE_WAIT_MS_MAX 500
 
 void esk_fetch_item_release(struct esk_fetch_item *item) {
@@ -194,7 +193,7 @@ static void start(struct esk_fetch *fetch, bool may_wait) {
     fetch->bytes_max = at_most(broker->options.fetch_bytes_max, fetch->bytes_max);
     fetch->memory.is_contended = false;
     fetch->memory.wanted_bytes = 0;
-    if (atomic_load(&shard->memory_used) > broker->budgets.request_bytes / 2) {
+    if (esk_request_memory_is_short(shard, ESK_BUDGET_FETCHES)) {
         fetch->wait_ms = at_most(SCARCE_WAIT_MS_MAX, fetch->wait_ms);
     }
     fetch->is_ending = !may_wait || fetch->wait_ms == 0 || fetch->bytes_min == 0;

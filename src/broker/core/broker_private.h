@@ -57,13 +57,7 @@ struct esk_broker_shard {
     struct esk_catalogue catalogue;
     /* The last entry of each subject's retry queue; see registry/retries.c. */
     struct esk_map schema_retries;
-    /* The bytes of request memory in use. memory.c owns all memory_* fields. */
-    atomic_uint_fast64_t memory_used;
-    struct esk_link memory_queues[ESK_MEMORY_KINDS];
-    atomic_uint memory_held[ESK_MEMORY_KINDS]; /* The number of granted reservations. */
-    atomic_bool memory_awaited;                /* At least one reservation is waiting. */
-    atomic_bool memory_posted;                 /* memory_mail is posted and has not run yet. */
-    struct esk_mail memory_mail;
+    struct esk_request_memory_share request_memory[ESK_BUDGETS];
     struct esk_timer producers_timer; /* Shard 0 only; runs while producers_armed is set. */
     bool producers_armed;
     struct esk_mail producers_expedite; /* Posted to shard 0 while is_expediting is set. */

@@ -15,7 +15,7 @@ struct eski_budgets {
     uint64_t mirror_round_bytes;     /* The commits that one round of a mirror holds. */
     uint64_t readahead_bytes;        /* The buffers of consumers that are far behind. */
     /* For each shard: */
-    uint64_t request_bytes;      /* Requests in flight. */
+    uint64_t request_bytes;      /* Requests in flight, in each budget of memory.h. */
     uint64_t codec_bytes;        /* The cache of compiled schemas. */
     uint64_t send_queue_bytes;   /* The queue of messages to one other node. */
     uint64_t client_table_bytes; /* The accounts of clients. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Request memory: one budget for the requests of all protocol servers. The records that consumers
- * read have their own (platform/read_memory.h). esk_broker_memory_acquire is for small
+/* Request memory: the budgets for the requests of all protocol servers. The records that consumers
+ * read have their own memory (platform/read_memory.h). esk_broker_memory_acquire is for small
  * amounts and refuses at once. A large amount is reserved as a whole before any of it is used, and
  * reservations are granted in arrival order.
  *
@@ -14,10 +14,25 @@
 
 #include "base/list.h"
 #include "broker/core/shards.h"
+#include "platform/executor.h"
+
+#include <stdatomic.h>
+
+/* Each shard has a share of both budgets, which have the same size and the same rules. A function
+ * without a `budget` parameter uses the general one. */
+enum esk_memory_budget {
+    ESK_BUDGET_GENERAL,
+    /* Fetches and takes. They keep state for each partition while they wait for records or for read
+     * memory, and a crowd of them must not hold back other requests. */
+    ESK_BUDGET_FETCHES,
+    ESK_BUDGETS,
+};
 
 /* Acquires a small amount of request memory, from any loop. Returns false if the budget is
  * exceeded; the caller then answers with HTTP status 503 or waits. */
 bool esk_broker_memory_acquire(struct esk_broker_shard *shard, uint64_t bytes);
+bool esk_request_memory_acquire(struct esk_broker_shard *shard, enum esk_memory_budget budget,
+                                uint64_t bytes);
 /* Adds `bytes` to a request's charge, which the caller later releases. A request counts as at most
  * three quarters of the share, so one of any size can run, and small requests are still served
  * while its client reads slowly. If the charge does not fit, releases all of it and returns false.
@@ -26,10 +41,19 @@ bool esk_broker_memory_charge(struct esk_broker_shard *shard, uint64_t *charged_
                               uint64_t bytes);
 /* Acquires memory for one piece of a large job. Succeeds only if three quarters of the shard's
  * share stay free. */
-bool esk_broker_memory_acquire_spare(struct esk_broker_shard *shard, uint64_t bytes);
+bool esk_request_memory_acquire_spare(struct esk_broker_shard *shard, enum esk_memory_budget budget,
+                                      uint64_t bytes);
 /* Accounts for memory that is already allocated, even if that exceeds the budget. */
-void esk_broker_memory_count(struct esk_broker_shard *shard, uint64_t bytes);
+void esk_request_memory_count(struct esk_broker_shard *shard, enum esk_memory_budget budget,
+                              uint64_t bytes);
 void esk_broker_memory_release(struct esk_broker_shard *shard, uint64_t bytes);
+void esk_request_memory_release(struct esk_broker_shard *shard, enum esk_memory_budget budget,
+                                uint64_t bytes);
+uint64_t esk_request_memory_used(const struct esk_broker_shard *shard,
+                                 enum esk_memory_budget budget);
+/* Returns whether more than half of the shard's share is in use. Waits should then end sooner. */
+bool esk_request_memory_is_short(const struct esk_broker_shard *shard,
+                                 enum esk_memory_budget budget);
 
 enum esk_memory_kind {
     ESK_MEMORY_BODY, /* A request body, during and after its reception. */
@@ -45,6 +69,18 @@ struct esk_memory_reservation {
     void (*granted)(struct esk_memory_reservation *reservation);
     struct esk_link link; /* In the shard's queue while the reservation waits. */
     bool is_granted;
+    enum esk_memory_budget budget;
+};
+
+/* A shard's share of one budget. Only memory.c uses the members. */
+struct esk_request_memory_share {
+    struct esk_broker_shard *shard;
+    atomic_uint_fast64_t used;
+    struct esk_link queues[ESK_MEMORY_KINDS];
+    atomic_uint held[ESK_MEMORY_KINDS]; /* The number of granted reservations. */
+    atomic_bool is_awaited;             /* At least one reservation is waiting. */
+    atomic_bool is_posted;              /* `mail` is posted and has not run yet. */
+    struct esk_mail mail;
 };
 
 /* Requests a reservation, in the shard's loop. Returns true if it is granted at once. Otherwise

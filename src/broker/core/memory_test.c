@@ -67,7 +67,7 @@ static void settle(int index) {
 }
 
 static uint64_t used(void) {
-    return atomic_load(&shard.memory_used);
+    return esk_request_memory_used(&shard, ESK_BUDGET_GENERAL);
 }
 
 static void bodies_are_granted_in_arrival_order(void **state) {

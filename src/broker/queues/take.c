@@ -56,17 +56,12 @@ static void *allocate_items(struct take_job *job, size_t size) {
                   job->take->count * size);
 }
 
-/* The state of a waiting take is request memory. */
-static bool is_memory_short(const struct esk_broker_shard *shard) {
-    return atomic_load(&shard->memory_used) > shard->broker->budgets.request_bytes / 2;
-}
-
 static void end_take(struct take_job *job, enum esk_err err) {
     struct esk_queue_take *take = job->take;
     if (err != ESK_OK) {
         take->request.error = job->call.rpc.error;
     }
-    esk_broker_memory_release(job->shard, take->count * ITEM_BYTES);
+    esk_request_memory_release(job->shard, ESK_BUDGET_FETCHES, take->count * ITEM_BYTES);
     esk_reservation_trim(&take->memory);
     eski_operation_end(job->shard);
     esk_arena_fini(&job->arena);
@@ -164,7 +159,7 @@ static void end_round(struct take_job *job) {
     } else if (!is_over && (lacks_start || job->delivery.has_passed_gap)) {
         begin_round(job);
     } else if (is_over || has_failed || now_ns + ESK_NS_PER_MS > job->deadline_ns ||
-               is_memory_short(job->shard)) {
+               esk_request_memory_is_short(job->shard, ESK_BUDGET_FETCHES)) {
         end_take(job, ESK_OK);
     } else {
         await_records(job, (job->deadline_ns - now_ns) / ESK_NS_PER_MS);
@@ -290,7 +285,7 @@ void esk_broker_queue_take(struct esk_broker_shard *shard, struct esk_queue_take
     esk_arena_init(&job->arena, 0);
     eski_operation_begin(shard);
     take->memory.memory = shard->broker->read_memory;
-    esk_broker_memory_count(shard, take->count * ITEM_BYTES);
+    esk_request_memory_count(shard, ESK_BUDGET_FETCHES, take->count * ITEM_BYTES);
     begin_round(job);
 }
 

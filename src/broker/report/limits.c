@@ -72,9 +72,11 @@ void eski_limits_measure(const struct esk_broker_shard *shard, struct esk_limit_
             usage[ESK_LIMIT_FETCH_MEMORY].max += shard->broker->budgets.read_bytes[pool];
         }
         for (uint32_t i = 0; i < shard->broker->shard_count; i++) {
-            esk_limit_keep_fullest(&usage[ESK_LIMIT_REQUEST_MEMORY],
-                                   atomic_load(&shard->broker->shards[i].memory_used),
-                                   shard->broker->budgets.request_bytes);
+            for (enum esk_memory_budget budget = 0; budget < ESK_BUDGETS; budget++) {
+                esk_limit_keep_fullest(&usage[ESK_LIMIT_REQUEST_MEMORY],
+                                       esk_request_memory_used(&shard->broker->shards[i], budget),
+                                       shard->broker->budgets.request_bytes);
+            }
         }
     }
     keep_fullest(&usage[ESK_LIMIT_PRODUCER_MEMORY],

@@ -16,7 +16,8 @@ static uint64_t memory_used(const struct esk_broker *broker) {
         used += esk_read_memory_used(broker->read_memory, pool);
     }
     for (uint32_t i = 0; i < broker->shard_count; i++) {
-        used += atomic_load_explicit(&broker->shards[i].memory_used, memory_order_relaxed);
+        used += esk_request_memory_used(&broker->shards[i], ESK_BUDGET_GENERAL) +
+                esk_request_memory_used(&broker->shards[i], ESK_BUDGET_FETCHES);
     }
     for (struct eski_owned *owned = NULL; (owned = eski_next_owned(broker, owned)) != NULL;) {
         const struct esk_log_shard_metrics *log = esk_log_shard_metrics(owned->log);

@@ -34,7 +34,7 @@ void esk_source_budget_add(struct esk_broker_shard *shard, int64_t bytes, bool a
     uint64_t after = charge_of_each(shard);
     for (uint32_t i = 0; i < shard->broker->shard_count; i++) {
         if (after > before) {
-            esk_broker_memory_count(&shard->broker->shards[i], after - before);
+            esk_request_memory_count(&shard->broker->shards[i], ESK_BUDGET_GENERAL, after - before);
         } else if (after < before) {
             esk_broker_memory_release(&shard->broker->shards[i], before - after);
         }

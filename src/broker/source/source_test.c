@@ -175,7 +175,7 @@ static void a_large_response_waits_for_memory(void **state) {
     fetch();
     pass(30000);
     assert_int_equal(ends, 1);
-    assert_int_equal(atomic_load(&source.shard.memory_used),
+    assert_int_equal(esk_request_memory_used(&source.shard, ESK_BUDGET_GENERAL),
                      source.broker.budgets.request_bytes / 3);
     esk_source_release(&first);
     pass(3);

@@ -46,7 +46,7 @@ struct esk_protocol_server {
     void *context; /* For the protocol server's use. */
     /* Called when there is no memory to keep the input that `serve` left unconsumed, so that input
      * is lost. The callback should answer what it can and finish the connection. If it is NULL, the
-     * input is kept beyond the budget, and the protocol server must stop reading. */
+     * input counts as memory of the connection, so a request needs no budget in order to wait. */
     void (*overloaded)(struct esk_connection *connection);
     /* Called whenever the socket is full and output is left. May be NULL. */
     void (*blocked)(struct esk_connection *connection);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A connection's input. Bytes are read into the shard's shared window and passed to the protocol
  * server. Bytes left unconsumed are copied to a buffer of just their size, which is charged to the
- * request memory budget. A large message can be read directly into the protocol server's buffer,
- * without a copy. */
+ * request memory unless the protocol's requests wait for memory. A large message can be read
+ * directly into the protocol server's buffer, without a copy. */
 #include "server/connection/connection_private.h"
 
 #include "base/min_max.h"
@@ -14,9 +14,13 @@
  * own buffer. */
 #define HEAD_BYTES 4096
 
+static bool charges_input(const struct esk_connection *connection) {
+    return connection->shard->broker != NULL && connection->protocol->overloaded != NULL;
+}
+
 void eski_input_release(struct esk_connection *connection) {
     if (connection->kept) {
-        if (connection->shard->broker) {
+        if (charges_input(connection)) {
             esk_broker_memory_release(connection->shard->broker, connection->kept_bytes);
         }
         free(connection->kept);
@@ -101,10 +105,7 @@ void eski_input_keep(struct esk_connection *connection) {
     }
     size_t bytes = left.size + ESK_CONNECTION_PADDING_BYTES;
     eski_input_release(connection);
-    struct esk_broker_shard *broker = connection->shard->broker;
-    if (broker != NULL && connection->protocol->overloaded == NULL) {
-        esk_broker_memory_count(broker, bytes);
-    } else if (broker != NULL && !esk_broker_memory_acquire(broker, bytes)) {
+    if (charges_input(connection) && !esk_broker_memory_acquire(connection->shard->broker, bytes)) {
         connection->input = esk_slice(NULL, 0);
         discard_input(connection);
         return;

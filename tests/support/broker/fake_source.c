@@ -109,7 +109,7 @@ void fake_source_init(struct fake_source *source, struct esk_slice credentials) 
 void fake_source_fini(struct fake_source *source) {
     esk_source_destroy(source->client);
     fake_run_all(&source->fake);
-    ESK_ASSERT(atomic_load(&source->shard.memory_used) == 0);
+    ESK_ASSERT(esk_request_memory_used(&source->shard, ESK_BUDGET_GENERAL) == 0);
     ESK_ASSERT(source->shard.operations == 0);
     fake_platform_fini(&source->fake);
     esk_buffer_fini(&source->script);

@@ -108,9 +108,15 @@ uint64_t esk_broker_group_owner(const struct esk_broker_shard *shard, struct esk
     (void)shard, (void)group;
     return 0;
 }
-void esk_broker_memory_count(struct esk_broker_shard *shard, uint64_t bytes) {
-    (void)shard;
-    __atomic_add_fetch(&fake.taken, bytes, __ATOMIC_RELAXED);
+bool esk_request_memory_acquire(struct esk_broker_shard *shard, enum esk_memory_budget budget,
+                                uint64_t bytes) {
+    (void)budget;
+    return esk_broker_memory_acquire(shard, bytes);
+}
+void esk_request_memory_release(struct esk_broker_shard *shard, enum esk_memory_budget budget,
+                                uint64_t bytes) {
+    (void)budget;
+    esk_broker_memory_release(shard, bytes);
 }
 void esk_queue_take_expedite(struct esk_queue_take *take) {
     (void)take;

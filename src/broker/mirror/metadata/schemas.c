@@ -220,7 +220,7 @@ static void judge_reading(struct copy *copy) {
 static void on_read(struct esk_mail *mail) {
     struct copy *copy = ESK_CONTAINER(mail, struct copy, mail);
     esk_worker_destroy(copy->shard->broker->options.platform, copy->worker);
-    esk_broker_memory_count(copy->shard, copy->reading.arena.bytes);
+    esk_request_memory_count(copy->shard, ESK_BUDGET_GENERAL, copy->reading.arena.bytes);
     if (copy->error.code != ESK_OK) {
         esk_wrap(&copy->error, "schemas are not copied from the registry %.100s", copy->url);
         finish(copy, ESK_ERR_UNAVAILABLE);

@@ -23,6 +23,11 @@
 /* A frame up to this size may use the whole memory budget. A larger frame needs a reservation
  * unless three quarters of the shard's share stay free. */
 #define SMALL_BYTES_MAX (64 * 1024)
+/* A Fetch up to this size never waits for the budget, so that a consumer of a few partitions does
+ * not queue behind those of thousands. Its state is small, or bounded like that of its session. */
+#define NARROW_FETCH_BYTES_MAX 2048
+#define FETCH_KEY 1
+#define SHARE_FETCH_KEY 78
 /* A frame's buffer gets this many bytes of extra room for each byte received. */
 #define AHEAD_FACTOR 64
 /* Caps that extra room at a typical request's size. Once more than this has been received, the
@@ -68,8 +73,13 @@ static bool reserve_frame_bytes(struct eski_kafka_request *request, size_t bytes
         return true;
     }
     uint64_t more = bytes - request->charged_bytes;
-    if (request->frame_bytes <= SMALL_BYTES_MAX ? esk_broker_memory_acquire(broker, more)
-                                                : esk_broker_memory_acquire_spare(broker, more)) {
+    if (request->key == FETCH_KEY && request->frame_bytes <= NARROW_FETCH_BYTES_MAX) {
+        esk_kafka_charge(&request->call, more);
+        return true;
+    }
+    if (request->frame_bytes <= SMALL_BYTES_MAX
+            ? esk_request_memory_acquire(broker, request->budget, more)
+            : esk_request_memory_acquire_spare(broker, request->budget, more)) {
         request->charged_bytes = bytes;
         return true;
     }
@@ -77,6 +87,7 @@ static bool reserve_frame_bytes(struct eski_kafka_request *request, size_t bytes
         .kind = ESK_MEMORY_BODY,
         .bytes = request->frame_bytes - request->charged_bytes,
         .granted = on_granted,
+        .budget = request->budget,
     };
     request->is_reserving = !esk_broker_memory_reserve(broker, &request->reservation);
     return !request->is_reserving;
@@ -261,6 +272,8 @@ static void open_frame(struct eski_kafka_client *client) {
     }
     struct eski_kafka_request *request = eski_kafka_request_create(client);
     request->key = key;
+    request->budget =
+        key == FETCH_KEY || key == SHARE_FETCH_KEY ? ESK_BUDGET_FETCHES : ESK_BUDGET_GENERAL;
     request->call.version = version;
     request->is_bare = is_bare;
     request->frame_bytes = esk_load_u32(input.data);

@@ -60,7 +60,7 @@ void eski_kafka_request_destroy(struct eski_kafka_request *request) {
     struct eski_kafka_client *client = request->client;
     struct eski_kafka_shard *shard = client->shard;
     esk_list_remove(&request->link);
-    esk_broker_memory_release(shard->broker, request->charged_bytes);
+    esk_request_memory_release(shard->broker, request->budget, request->charged_bytes);
     esk_reservation_release(&request->records);
     esk_timer_stop(shard->loop, &request->reservation_timer);
     esk_broker_memory_unreserve(shard->broker, &request->reservation);
@@ -113,8 +113,9 @@ struct esk_slice esk_kafka_format(struct esk_kafka_call *call, const char *forma
 }
 
 void esk_kafka_charge(struct esk_kafka_call *call, uint64_t bytes) {
-    esk_broker_memory_count(call->broker, bytes);
-    eski_kafka_request_of(call)->charged_bytes += bytes;
+    struct eski_kafka_request *request = eski_kafka_request_of(call);
+    esk_request_memory_count(call->broker, request->budget, bytes);
+    request->charged_bytes += bytes;
 }
 
 void esk_kafka_hold_records(struct esk_kafka_call *call, struct esk_reservation *memory) {

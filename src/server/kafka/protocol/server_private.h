@@ -43,8 +43,9 @@ struct eski_kafka_request {
     uint64_t taps[ESK_TRACE_TAPS_MAX];
     struct esk_trace_event *traced; /* NULL if no tap traces this request. */
 
-    uint32_t frame_bytes;    /* The length from the frame's size prefix. */
-    struct esk_buffer frame; /* The bytes received so far. */
+    uint32_t frame_bytes;          /* The length from the frame's size prefix. */
+    struct esk_buffer frame;       /* The bytes received so far. */
+    enum esk_memory_budget budget; /* Of charged_bytes and `reservation`. */
     uint64_t charged_bytes;
     struct esk_reservation records; /* The memory of the records in the response. */
     uint64_t arena_charged_bytes;   /* The part of charged_bytes that covers the arena. */

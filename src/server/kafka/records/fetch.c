@@ -88,7 +88,7 @@ static uint32_t not_negative(int32_t number) {
 
 static void on_unwatched(struct esk_fetch *broker_fetch) {
     struct eski_fetch *fetch = ESK_CONTAINER(broker_fetch, struct eski_fetch, broker_fetch);
-    esk_broker_memory_release(broker_fetch->home, fetch->kept_bytes);
+    esk_request_memory_release(broker_fetch->home, ESK_BUDGET_FETCHES, fetch->kept_bytes);
     free(broker_fetch->items);
     free(fetch->rows);
     free(fetch);
@@ -133,7 +133,7 @@ static struct eski_fetch *create_fetch(struct esk_kafka_call *call,
     uint64_t bytes = list->count * (sizeof(struct esk_fetch_item) + sizeof(struct row));
     if (may_keep && list->has_same_partitions && list->progress->is_caught_up &&
         list->count >= KEPT_PARTITIONS_MIN &&
-        esk_broker_memory_acquire_spare(call->broker, bytes)) {
+        esk_request_memory_acquire_spare(call->broker, ESK_BUDGET_FETCHES, bytes)) {
         fetch = esk_alloc_zeroed(1, sizeof *fetch);
         fetch->broker_fetch.items = esk_alloc_zeroed(list->count, sizeof(struct esk_fetch_item));
         fetch->rows = esk_alloc_zeroed(list->count, sizeof *fetch->rows);

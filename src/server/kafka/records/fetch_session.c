@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Fetch sessions (KIP-227). Sessions use only spare memory of the request budget. If none is
+/* Fetch sessions (KIP-227). Sessions use only spare memory of the budget of fetches. If none is
  * available, the Fetch proceeds without a session, as when Kafka's session cache is full. */
 #include "server/kafka/records/fetch_session_private.h"
 
@@ -34,7 +34,7 @@ static size_t bytes_of(const struct eski_fetch_entry *entry) {
 }
 
 static void free_entry(struct session *session, struct eski_fetch_entry *entry) {
-    esk_broker_memory_release(session->broker, bytes_of(entry));
+    esk_request_memory_release(session->broker, ESK_BUDGET_FETCHES, bytes_of(entry));
     free(entry);
 }
 
@@ -91,7 +91,7 @@ static struct eski_fetch_entry *remember(struct session *session,
         return entry;
     }
     if (session->by_key.count == ENTRIES_MAX ||
-        !esk_broker_memory_acquire_spare(session->broker, bytes_of(asked))) {
+        !esk_request_memory_acquire_spare(session->broker, ESK_BUDGET_FETCHES, bytes_of(asked))) {
         return NULL;
     }
     entry = esk_alloc(sizeof *entry + asked->name.size);

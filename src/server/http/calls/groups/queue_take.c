@@ -5,6 +5,7 @@
 
 #include "base/min_max.h"
 #include "broker/access/quotas.h"
+#include "broker/core/memory.h"
 #include "broker/queues/take.h"
 #include "model/limits.h"
 
@@ -126,6 +127,8 @@ static void clean_take(struct esk_request *request) {
     esk_queue_take_fini(&call->take);
     eski_record_view_fini(&call->view);
     free(call->take.items);
+    esk_request_memory_release(request->broker, ESK_BUDGET_FETCHES,
+                               call->take.count * sizeof *call->take.items);
 }
 
 /* Applies the group's settings to the request that acquires records. Without a setting, the HTTP
@@ -153,14 +156,18 @@ void eski_take_run(struct esk_request *request) {
     struct esk_queue_take *take = &call->take;
     struct esk_topic_view topic;
     struct esk_error error;
-    if (!eski_queue_topic(request, call->topic, &topic) ||
-        !esk_request_charge(request, topic.partition_count * sizeof *take->items)) {
+    if (!eski_queue_topic(request, call->topic, &topic)) {
         return;
     }
     if (esk_quota_check_consume(&request->caller,
                                 esk_loop_now_ns(esk_broker_shard_loop(request->broker)),
                                 &request->response.retry_after_s, &error) != ESK_OK) {
         esk_respond_error(request, error.code, &error);
+        return;
+    }
+    if (!esk_request_memory_acquire(request->broker, ESK_BUDGET_FETCHES,
+                                    topic.partition_count * sizeof *take->items)) {
+        esk_respond_error(request, esk_request_out_of_memory(&error), &error);
         return;
     }
     take->request = (struct esk_group_request){request->parameters[0], request->group_access.owner,

@@ -3,6 +3,7 @@
  * base64, so no record fails a response. */
 #include "server/http/calls/records/decoding_private.h"
 
+#include "base/min_max.h"
 #include "model/names.h"
 #include "server/http/calls/calls_private.h"
 #include "server/http/calls/records/consume_encoder_private.h"
@@ -123,16 +124,43 @@ static void render_record(struct eski_decoder *decoder, const struct esk_record 
     esk_store_u32(out->data + start - 4, (uint32_t)(out->size - start));
 }
 
+/* Reserves the last record's JSON, which begins at `start`, or else drops that record. The first
+ * record cannot be left out, so its refusal raises the estimate for another read. */
+static bool keep_rendered(struct eski_decoder *decoder, const struct esk_record *record,
+                          size_t start) {
+    struct esk_consume *consume = decoder->consume;
+    struct esk_buffer *out = &decoder->rendered;
+    if (esk_reserve(&consume->memory, esk_response_pool(consume->is_backlog), out->size - start,
+                    start == 0 ? ESK_ESSENTIAL : ESK_OPTIONAL)) {
+        return true;
+    }
+    if (start == 0) {
+        uint64_t copies = out->size / (esk_record_size(record) + ESK_BATCH_HEADER_BYTES);
+        consume->response_copies = (uint32_t)ESK_MAX(copies, consume->response_copies) + 1;
+    }
+    struct esk_buffer kept = {0};
+    esk_buffer_append(&kept, out->data, start);
+    esk_buffer_fini(out);
+    *out = kept;
+    return false;
+}
+
 static void render_records(struct esk_schema_set *schemas) {
     struct eski_decoder *decoder = ESK_CONTAINER(schemas, struct eski_decoder, schemas);
+    struct esk_consume *consume = decoder->consume;
     struct esk_consume_walk walk;
     struct esk_error ignored; /* The encoder's walk reports the same error. */
     bool found;
-    esk_consume_walk_begin(&walk, decoder->consume);
-    while (schemas->workspace.steps < ESKI_DECODE_STEPS_MAX &&
-           decoder->rendered.size < ESKI_DECODE_BYTES_MAX &&
-           esk_consume_walk_next(&walk, &found, &ignored) == ESK_OK && found) {
+    /* The JSON first uses the memory that the read has reserved for its copies. */
+    esk_reservation_correct(&consume->memory, esk_response_pool(consume->is_backlog),
+                            esk_consume_bytes(consume));
+    esk_consume_walk_begin(&walk, consume);
+    for (bool has_room = true; has_room && schemas->workspace.steps < ESKI_DECODE_STEPS_MAX &&
+                               decoder->rendered.size < ESKI_DECODE_BYTES_MAX &&
+                               esk_consume_walk_next(&walk, &found, &ignored) == ESK_OK && found;) {
+        size_t start = decoder->rendered.size;
         render_record(decoder, &walk.record);
+        has_room = keep_rendered(decoder, &walk.record, start);
     }
     esk_consume_walk_end(&walk);
     esk_schema_set_clear(schemas);
@@ -141,16 +169,21 @@ static void render_records(struct esk_schema_set *schemas) {
 }
 
 static void on_rendered(struct esk_schema_set *schemas) {
-    struct esk_consume *consume = ESK_CONTAINER(schemas, struct eski_decoder, schemas)->consume;
-    uint64_t rendered = ESK_CONTAINER(schemas, struct eski_decoder, schemas)->rendered.size;
-    esk_reservation_correct(&consume->memory, esk_response_pool(consume->is_backlog),
-                            esk_consume_bytes(consume) + rendered);
+    struct eski_decoder *decoder = ESK_CONTAINER(schemas, struct eski_decoder, schemas);
+    struct esk_consume *consume = decoder->consume;
+    if (consume->memory.wanted_bytes > 0) { /* The new read waits for the first record's memory. */
+        esk_consume_fini(consume);
+        eski_decoder_clear(decoder);
+        esk_broker_consume(schemas->shard, consume);
+        return;
+    }
     esk_reservation_trim(&consume->memory);
     consume->done(consume, ESK_OK);
 }
 
 void eski_decoder_run(struct eski_decoder *decoder, struct esk_consume *consume) {
     decoder->consume = consume;
+    consume->memory.wanted_bytes = 0;
     eski_decoder_collect(decoder, consume);
     esk_schema_set_run(&decoder->schemas, render_records, on_rendered);
 }

@@ -36,7 +36,9 @@ void eski_decoder_clear(struct eski_decoder *decoder);
 
 /* Adds the schemas of an uncompressed consume's records. Call it in the loop. */
 void eski_decoder_collect(struct eski_decoder *decoder, const struct esk_consume *consume);
-/* Decodes an uncompressed consume into `rendered`, and then calls its `done` again. */
+/* Decodes an uncompressed consume into `rendered`, and then calls its `done` again. Decoding
+ * ends early if memory is short. If not even the first record fits, the decoder is cleared and the
+ * consume is repeated. */
 void eski_decoder_run(struct eski_decoder *decoder, struct esk_consume *consume);
 
 /* Writes the members for a key or a value: NAME, NAME_encoding, and NAME_schema_id or NAME_error.
