@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The scripts of all kinds of reader and writer (crowd.py). A reader starts over at the log end."""
+import functools
 import io
 import itertools
 import json
@@ -11,9 +12,10 @@ from harness.kafka import Codec, frame
 from harness.kafka_errors import Errors
 from log_model.wire import ISAL, crc32c
 from overload.crowd import TICK, Link
-from overload.site import MIB, PARTITIONS
+from overload.site import BURST_PARTITIONS, MIB, PARTITIONS, batch_of
 
 MOVED = (Errors.NOT_LEADER_OR_FOLLOWER, Errors.LEADER_NOT_AVAILABLE)
+REFUSED = (Errors.KAFKA_STORAGE_ERROR, Errors.REQUEST_TIMED_OUT)
 
 
 def any_node(site, number):
@@ -238,6 +240,45 @@ def kafka_writer(site, batch, count, acknowledged, number, client):
                     assert row["ErrorCode"] == Errors.NONE, row
                     acknowledged.append((partition, row["BaseOffset"], data[27:43]))
         site.find_leaders()
+
+
+def burst_writer(site, burst, number, client):
+    """Sends batches of 1 MB to four partitions of the topic "burst" at once. A round is a request
+    of which at least one batch is acknowledged."""
+    while True:
+        order = [(number + i) % BURST_PARTITIONS for i in range(BURST_PARTITIONS)]
+        leaders = site.leaders.copy()  # The service's thread changes them too.
+        node = leaders["burst", order[0]]
+        sent = {each: stamped(batch_of(990, 1000), next(burst.stamps))
+                for each in [each for each in order if leaders["burst", each] is node][:4]}
+        rows = [{"Index": each, "Records": data} for each, data in sent.items()]
+        with Link(site.address(node, "kafka", client.manner), client.manner) as link:
+            answer = yield from call_kafka(link, "Produce", 9, Acks=-1, TimeoutMs=burst.timeout_ms,
+                                           TopicData=[{"Name": "burst", "PartitionData": rows}])
+        codes = set()
+        for row in answer["Responses"][0]["PartitionResponses"]:
+            codes.add(row["ErrorCode"])
+            if row["ErrorCode"] == Errors.NONE:
+                burst.acknowledged.append(
+                    (row["Index"], row["BaseOffset"], sent[row["Index"]][27:43]))
+            burst.refused += row["ErrorCode"] in REFUSED
+        assert codes <= {Errors.NONE, *MOVED, *REFUSED}, codes
+        client.rounds += Errors.NONE in codes
+        if codes != {Errors.NONE}:
+            site.find_leaders()
+            yield TICK
+
+
+class Burst:
+    """What the clients of burst_writer share."""
+
+    def __init__(self):
+        self.stamps = itertools.count(1700000000000)
+        self.acknowledged, self.refused, self.timeout_ms = [], 0, 60000
+
+    def join(self, crowd, site, manner):
+        for number in range(0, BURST_PARTITIONS, 3):
+            crowd.add("burst_writer", functools.partial(burst_writer, site, self, number), manner)
 
 
 def http_writer(site, size, count, acknowledged, number, client):

@@ -16,9 +16,11 @@ from harness.limits import used
 from harness.waiting import until
 from log_model import wire
 from log_model.log import Record
+from overload.disk import Disk
 
 MIB = 1 << 20
 PARTITIONS = 8
+BURST_PARTITIONS = 24
 ZSTD = 4
 
 
@@ -82,11 +84,12 @@ class Container:
 
 
 class Site:
-    """One broker, or a cluster. `program` is another esker than the one under test."""
+    """One broker, or a cluster. `program` is another esker than the one under test. With
+    `own_disks`, each node has a file system of its own."""
 
-    def __init__(self, folder, node_count, limit_mib, *options, program=None):
+    def __init__(self, folder, node_count, limit_mib, *options, program=None, own_disks=False):
         self.folder, self.node_count, self.limit_bytes = folder, node_count, limit_mib * MIB
-        self.options, self.program = options, program
+        self.options, self.program, self.own_disks, self.disks = options, program, own_disks, []
         self.nodes, self.containers, self.leaders, self.topic_ids = [], [], {}, {}
         self.cluster = Cluster(self.make_broker, folder)
         self.is_over = threading.Event()
@@ -99,9 +102,12 @@ class Site:
         pair = self.pair
         listener = (f"name=tls,protocol=kafka,bind={self.cluster.reserve_address()},"
                     f"tls-cert={pair.certificate},tls-key={pair.key}")
-        self.nodes.append(Broker(self.folder / f"node-{len(self.nodes)}", *options, *self.options,
-                                 *container.options, "--listener", listener,
-                                 wrapper=container.wrapper))
+        data_dir = self.folder / f"node-{len(self.nodes)}"
+        if self.own_disks:
+            self.disks.append(Disk(data_dir))
+            data_dir = self.disks[-1].data_dir
+        self.nodes.append(Broker(data_dir, *options, *self.options, *container.options,
+                                 "--listener", listener, wrapper=container.wrapper))
         self.nodes[-1].program = self.program
         return self.nodes[-1].start() if start else self.nodes[-1]
 
@@ -125,8 +131,8 @@ class Site:
         for node in self.nodes:
             if node.running:
                 node.kill9()
-        for container in self.containers:
-            container.close()
+        for each in *self.containers, *self.disks:
+            each.close()
         self.cluster.close()
 
     def sample(self):
@@ -174,11 +180,26 @@ class Site:
                                     TopicData=[{"Name": name, "PartitionData": sent}])
                 assert not any(row["ErrorCode"] for topic in answer["Responses"]
                                for row in topic["PartitionResponses"]), answer
-        for node in self.nodes:
-            assert node.stop() == 0
+        self.stop()
         for path in self.folder.rglob("*.segment"):
             with path.open("rb") as file:
                 os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        self.start()
+
+    def leave_room(self, spares):
+        """Leaves each node of `spares` only that many bytes above its watermark. The nodes are down
+        meanwhile, because a running broker cannot foresee that another program takes its space."""
+        rooms = {node: node.client().get("/status").json["disk"]["refuses_below_bytes"] + spare
+                 for node, spare in spares.items()}
+        self.stop()
+        for node, room in rooms.items():
+            self.disks[self.nodes.index(node)].leave(room)
+        self.start()
+
+    def stop(self):
+        assert [node.stop() for node in self.nodes] == [0] * len(self.nodes)
+
+    def start(self):
         for node in self.nodes:
             node.start(ready=False)
         for node in self.nodes:
