@@ -156,11 +156,7 @@ struct esk_partition_removal {
     /* For each group, whether its files are moved to lost/ instead of deleted. May be NULL. */
     const bool *sets_aside;
     void (*done)(struct esk_partition_removal *removal);
-    bool incomplete;      /* Output: a stop left some files for the next start to delete. */
-    struct esk_mail mail; /* This member and the following ones are internal. */
-    struct esk_log_shard *shard;
-    enum esk_err err;
-    struct esk_error error;
+    bool incomplete; /* Output: a stop left some files for the next start to delete. */
 };
 void esk_log_shard_remove_partitions(struct esk_log_shard *shard,
                                      struct esk_partition_removal *removal);

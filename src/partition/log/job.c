@@ -30,11 +30,7 @@ static void finish_in_loop(struct esk_mail *mail) {
         job->done(job);
     }
     if (partition != NULL) {
-        bool is_removed = eski_is_removed(partition);
         eski_partition_release(partition);
-        if (is_removed && !shard->closing) {
-            shard->supervisor->room(shard); /* The release may have freed the memory tail. */
-        }
     }
     eski_gate_leave(shard);
 }

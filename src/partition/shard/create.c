@@ -243,7 +243,6 @@ static void take_files(struct eski_file_waiter *waiter) {
     if (--removal->waiting == 0) {
         start_job(removal);
     }
-    eski_shard_advance(removal->job.shard); /* The release may have freed the memory tail. */
 }
 
 static void drop_for_removal(struct removal *removal, struct esk_partition *partition) {
