@@ -14,6 +14,8 @@ void eski_missing_add(struct esk_buffer *lines, const struct esk_catalogue *cata
     if (topic != NULL) {
         esk_group_partition(&topic->groups, group_id, &partition);
         esk_buffer_format(lines, "%s/%u\n", topic->name, partition);
+    } else if (group_id == ESK_CATALOGUE_GROUP) {
+        esk_buffer_format(lines, "$catalogue/0\n");
     } else if (group_id < catalogue->first_topic_group) {
         esk_buffer_format(lines, "$offsets/%u\n", partition);
     }
