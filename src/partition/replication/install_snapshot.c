@@ -557,7 +557,8 @@ static void quiesce_partition(struct eski_file_waiter *waiter) {
         install->has_ended_reads = true;
         eski_reads_end(partition, ESK_OK);
     }
-    if (partition->applied_index > partition->checkpoint.applied_index) {
+    if (partition->applied_index > partition->checkpoint.applied_index ||
+        eski_partition_dirty(partition)) {
         eski_segment_writer_request_checkpoint(partition);
         return;
     }
