@@ -36,7 +36,7 @@ static void log_change(struct eski_disk_watch *watch, const struct esk_disk_stat
     if (count > watch->warned_count) {
         watch->warned_count = count;
         ESK_LOG(broker->options.log, ESK_LOG_WARN, "disk-nearly-full",
-                "produces will be refused when the disk is full: add space, or lower retention",
+                "produces will be refused when the disk is full: add space, or delete records",
                 esk_field_text("path", broker->data_folder),
                 esk_field_u64("free_bytes", disk->free_bytes),
                 esk_field_u64("total_bytes", disk->total_bytes));
