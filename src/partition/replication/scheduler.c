@@ -284,6 +284,7 @@ void esk_log_shard_set_node_health(struct esk_log_shard *shard, uint32_t node,
     while (has_changed && shard->started && !shard->stopping &&
            (partition = next_replicated(shard, &position)) != NULL) {
         uint32_t leader = esk_raft_group_leader(partition->group);
+        eski_proposals_recount(partition->replica);
         if (health.is_alive && eski_is_elected(partition)) {
             eski_leader_on_node_up(partition, node);
         }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests what a leader proposes when its followers have granted little room. */
+/* Tests what a leader proposes when its own limit or its followers' grants are used up. */
 #include "support/partition/replicas_fixture.h"
 
 #include "partition/transactions.h"
@@ -86,6 +86,56 @@ static void batches_that_wait_for_a_grant_are_refused_when_the_followers_are_ful
     assert_int_equal(outcome_of(&writes[2]), ESK_ERR_NO_SPACE);
 }
 
+/* Lets node 1 propose one batch at a time. */
+static void shrink_the_limit(void) {
+    on_node(1)->shard->options.journal.held_bytes_max = 2 * VALUE_BYTES;
+}
+
+static void keep_on_two_nodes(unsigned partition, uint32_t other) {
+    const struct esk_configuration two = {.count = 2, .replicas = {1, other}};
+    esk_partition_change_membership(on_node(1)->partitions[partition], &two);
+    pass_ms(1000);
+    assert_true(esk_partition_has_membership(on_node(1)->partitions[partition]));
+}
+
+static void a_group_without_a_majority_leaves_the_limit_to_the_others(void **state) {
+    (void)state;
+    struct esk_ballast *ballast = on_node(1)->storage.ballast;
+    keep_on_two_nodes(RECORDS, 3);
+    keep_on_two_nodes(2, 2);
+    shrink_the_limit();
+    net.is_mute[3] = true;
+    write_begin(on_node(1), RECORDS, &writes[0], 0, 150000);
+    pass_ms(100);
+    write_begin(on_node(1), 2, &writes[1], 0, VALUE_BYTES);
+    pass_ms(100);
+    assert_int_equal(writes[1].done, 0);
+    set_dead(3, true);
+    assert_int_equal(outcome_of(&writes[1]), ESK_OK);
+    assert_int_equal(esk_ballast_proposed_eighths(ballast), 0);
+    set_dead(3, false);
+    assert_int_equal(esk_ballast_proposed_eighths(ballast), 1);
+    net.is_mute[3] = false;
+    pass_ms(5000);
+    assert_int_equal(on_node(1)->shard->replicas.proposed_bytes, 0);
+}
+
+static void a_group_with_a_backlog_takes_turns_with_one_that_waits_for_the_limit(void **state) {
+    (void)state;
+    static struct write backlog[20];
+    write_numbers(0, 1);
+    shrink_the_limit();
+    for (unsigned i = 0; i < 20; i++) {
+        write_begin(on_node(1), RECORDS, &backlog[i], 1 + i, VALUE_BYTES);
+    }
+    write_begin(on_node(1), 2, &writes[0], 0, VALUE_BYTES);
+    while (writes[0].done == 0) {
+        assert_true(happen());
+    }
+    assert_in_range(records_at(1)->submit.offset, 2, 4);
+    assert_int_equal(outcome_of(&backlog[19]), ESK_OK);
+}
+
 #define ON_THREE(test) cmocka_unit_test_setup_teardown(test, start_three, stop_nodes)
 
 int main(void) {
@@ -95,6 +145,8 @@ int main(void) {
         ON_THREE(the_grant_of_a_dead_node_does_not_count),
         ON_THREE(markers_and_trims_need_no_grant),
         ON_THREE(batches_that_wait_for_a_grant_are_refused_when_the_followers_are_full),
+        ON_THREE(a_group_without_a_majority_leaves_the_limit_to_the_others),
+        ON_THREE(a_group_with_a_backlog_takes_turns_with_one_that_waits_for_the_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

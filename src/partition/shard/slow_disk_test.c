@@ -161,6 +161,32 @@ static void batches_of_other_leaders_do_not_hold_back_a_producer(void **state) {
     stop_nodes(state);
 }
 
+static void a_flood_of_another_leader_does_not_starve_a_producer(void **state) {
+    disable_direct_writes(state);
+    start_nodes(true);
+    struct world *slow = on_node(2);
+    struct write own;
+    write_numbers(0, 1);
+    assert_true(esk_partition_transfer_leadership(on_node(1)->partitions[2], 2));
+    pass_ms(100);
+    write_begin(slow, 2, &own, 0, 100);
+    assert_int_equal(outcome_of(&own), ESK_OK);
+    slow->shard->admission.batches.allowance_bytes = 0;
+    /* These bytes stand for the entries that other leaders send as soon as there is room. */
+    const uint64_t followed_bytes = slow->options.tail_bytes_max / 16 * 15;
+    slow->shard->admission.tail_bytes += followed_bytes;
+    write_begin(slow, 2, &own, 1, 1000);
+    pass_ms(100);
+    assert_int_equal(own.done, 0);
+    write_numbers(1, 7);
+    pass_ms(100);
+    const unsigned done = own.done;
+    slow->shard->admission.tail_bytes -= followed_bytes;
+    assert_int_equal(outcome_of(&own), ESK_OK);
+    assert_int_equal(done, 1);
+    stop_nodes(state);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(another_topic_overtakes_a_flood_on_the_way_to_the_journal),
@@ -170,6 +196,7 @@ int main(void) {
         cmocka_unit_test(a_removal_fails_the_throttled_batches),
         cmocka_unit_test(small_batches_that_wait_for_the_journal_are_written_once),
         cmocka_unit_test(batches_of_other_leaders_do_not_hold_back_a_producer),
+        cmocka_unit_test(a_flood_of_another_leader_does_not_starve_a_producer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

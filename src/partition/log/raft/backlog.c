@@ -44,6 +44,7 @@ void eski_replica_peers_update(struct esk_partition *partition) {
     free(replica->peers);
     replica->peers = peers;
     replica->peer_count = members.count;
+    eski_proposals_recount(replica);
 }
 
 void eski_replica_create(struct esk_partition *partition) {

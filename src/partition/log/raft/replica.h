@@ -117,6 +117,9 @@ struct eski_replica {
     /* In the admission's `groups` if lacks_room is set, and otherwise in its `proposers`. */
     struct esk_link wait_link;
     bool lacks_room;
+    /* The uncommitted batches that this node has proposed, and the part that counts against its
+     * limits. */
+    uint64_t proposed_bytes, counted_bytes;
     uint64_t granted_bytes; /* The uncommitted batches that count against the peers' grants. */
     struct esk_link read_barriers;
     struct esk_link in_sync_waits;    /* A list of struct esk_in_sync_wait. */
@@ -180,7 +183,7 @@ struct eski_replication {
     size_t node_count;
     /* The bytes of unapplied and of applied entries in all backlogs. */
     uint64_t open_bytes, kept_bytes;
-    uint64_t proposed_bytes; /* The batches in open_bytes that this node has proposed. */
+    uint64_t proposed_bytes; /* The sum of the replicas' counted_bytes. */
     /* The backlogs that hold applied entries, the longest without progress first. */
     struct esk_link keeping;
     struct esk_link ready; /* The partitions that `mail` will process. */

@@ -269,7 +269,7 @@ static void await_in_shard(struct eski_replica *replica, bool lacks_room) {
     }
 }
 
-void eski_admission_serve_group(struct esk_partition *partition) {
+static void serve_group(struct esk_partition *partition) {
     struct eski_replica *replica = partition->replica;
     for (struct esk_submit *submit; (submit = submit_at(esk_list_first(&replica->queue)));) {
         const enum eski_proposal_verdict verdict = eski_proposal_check(submit);
@@ -290,12 +290,27 @@ static bool serve_groups(struct esk_link *list) {
     for (struct esk_link *link; (link = esk_list_first(list)) != NULL;) {
         struct esk_partition *partition =
             ESK_CONTAINER(link, struct eski_replica, wait_link)->partition;
-        eski_admission_serve_group(partition);
+        serve_group(partition);
         if (esk_list_first(list) == link) {
             return false;
         }
     }
     return true;
+}
+
+static void serve_waiting_groups(struct eski_write_admission *admission) {
+    if (serve_groups(&admission->groups)) {
+        (void)serve_groups(&admission->proposers);
+    }
+}
+
+/* The waiting groups go first. A group with a long queue would otherwise take what each of its
+ * commits frees, before the shard is woken. */
+void eski_admission_serve_group(struct esk_partition *partition) {
+    if (!esk_list_empty(&partition->replica->queue)) {
+        serve_waiting_groups(&partition->shard->admission);
+    }
+    serve_group(partition);
 }
 
 /* Returns false if a submit lacks room. */
@@ -307,9 +322,7 @@ static bool serve_queues(struct esk_log_shard *shard) {
             return false;
         }
     }
-    if (serve_groups(&admission->groups)) {
-        (void)serve_groups(&admission->proposers);
-    }
+    serve_waiting_groups(admission);
     while (esk_list_empty(&admission->groups) &&
            (submit = submit_at(eski_flow_queue_first(&admission->batches))) != NULL &&
            !is_busy(shard, submit)) {

@@ -7,7 +7,10 @@
  * by one batch. Small batches may take half, so that a burst does not delay a service. A batch also
  * needs the grants of a majority (storage/space/room_grants.h), because a batch that the followers
  * have no room for would block its group. Entries without a batch and markers wait only for the
- * size of their group's and their shard's uncommitted entries. admission.h defines the queues. */
+ * size of their group's and their shard's uncommitted entries. admission.h defines the queues.
+ *
+ * While a group's majority is dead or full, the group proposes no batch, and its batches do not
+ * count. They would otherwise stop the groups whose replicas are on healthy nodes. */
 #include "partition/log/raft/raft.h"
 
 #include "base/min_max.h"
@@ -25,10 +28,14 @@ uint64_t eski_shard_open_bytes_max(const struct esk_log_shard *shard) {
     return ESK_MIN(shard->options.journal.held_bytes_max / 4, shard->options.tail_bytes_max / 2);
 }
 
-static bool has_granted(const struct esk_partition *partition, uint64_t replica) {
+static bool takes_batches(const struct esk_partition *partition, uint64_t replica) {
     const struct esk_node_health health = eski_replica_health(partition->shard, replica);
+    return replica == partition->replica->id || (health.is_alive && !health.is_full);
+}
+
+static bool has_granted(const struct esk_partition *partition, uint64_t replica) {
     return replica == partition->replica->id ||
-           (health.is_alive && !health.is_full &&
+           (takes_batches(partition, replica) &&
             esk_room_grants_allow(grants_of(partition), esk_replica_node(replica)));
 }
 
@@ -78,20 +85,36 @@ static void count_for_peers(const struct eski_replica *replica, uint64_t bytes,
     }
 }
 
-void eski_proposals_add(struct eski_replica *replica, uint64_t bytes) {
+static void count_for_node(const struct eski_replica *replica, int64_t bytes) {
     struct esk_log_shard *shard = replica->partition->shard;
-    shard->replicas.proposed_bytes += bytes;
-    esk_ballast_count_proposed(shard->options.storage->ballast, (int64_t)bytes);
+    shard->replicas.proposed_bytes += (uint64_t)bytes;
+    esk_ballast_count_proposed(shard->options.storage->ballast, bytes);
+    if (bytes < 0) {
+        eski_admission_wake(shard);
+    }
+}
+
+void eski_proposals_recount(struct eski_replica *replica) {
+    const bool is_blocked =
+        replica->proposed_bytes > 0 && !eski_majority_passes(replica->partition, takes_batches);
+    const uint64_t bytes = is_blocked ? 0 : replica->proposed_bytes;
+    if (bytes != replica->counted_bytes) {
+        count_for_node(replica, (int64_t)bytes - (int64_t)replica->counted_bytes);
+        replica->counted_bytes = bytes;
+    }
+}
+
+void eski_proposals_add(struct eski_replica *replica, uint64_t bytes) {
+    replica->proposed_bytes += bytes;
+    eski_proposals_recount(replica);
     replica->granted_bytes += bytes;
     count_for_peers(replica, bytes, esk_room_grants_open);
 }
 
 void eski_proposals_remove(struct eski_replica *replica, uint64_t bytes) {
-    struct esk_log_shard *shard = replica->partition->shard;
-    shard->replicas.proposed_bytes -= bytes;
-    esk_ballast_count_proposed(shard->options.storage->ballast, -(int64_t)bytes);
+    replica->proposed_bytes -= bytes;
     eski_proposals_close_grants(replica, bytes);
-    eski_admission_wake(shard);
+    eski_proposals_recount(replica);
 }
 
 void eski_proposals_close_grants(struct eski_replica *replica, uint64_t bytes_max) {

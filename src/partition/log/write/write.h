@@ -103,6 +103,8 @@ enum eski_proposal_verdict eski_proposal_check(const struct esk_submit *submit);
 uint64_t eski_shard_open_bytes_max(const struct esk_log_shard *shard);
 void eski_proposals_add(struct eski_replica *replica, uint64_t bytes);
 void eski_proposals_remove(struct eski_replica *replica, uint64_t bytes);
+/* Call it after the peers or their health have changed. */
+void eski_proposals_recount(struct eski_replica *replica);
 /* Stops counting the group's batches against the followers' next grants. Call it with UINT64_MAX
  * before the peers change, and when the leadership ends. */
 void eski_proposals_close_grants(struct eski_replica *replica, uint64_t bytes_max);
