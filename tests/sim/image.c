@@ -364,7 +364,8 @@ void sim_direct_write_end(struct sim_disk *disk, struct sim_direct_write *flight
             sim_inode_flush(inode, page);
         }
     }
-    if (flight->dsync && inode->media_size < flight->position + flight->size) {
+    /* A write beyond an unsynced truncation extends the file too, so it syncs the size. */
+    if (flight->dsync && inode->floor < flight->position + flight->size) {
         sim_inode_flush_size(inode);
     }
     struct sim_direct_write **at = &disk->flights;

@@ -257,6 +257,25 @@ static void a_direct_write_without_dsync_is_lost_with_the_power(void **state) {
     assert_true(lost > 10 && lost < SEEDS - 10);
 }
 
+static void a_durable_write_beyond_a_truncation_syncs_the_size(void **state) {
+    (void)state;
+    uint8_t bytes[SIM_PAGE] = {5};
+    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+        struct sim_disk disk;
+        sim_disk_init(&disk, seed, 100);
+        struct sim_inode *file = file_create(&disk, "a");
+        sim_folder_flush(&disk, disk.root);
+        fill(&disk, file, 1, 2 * SIM_PAGE);
+        sync(file);
+        sim_inode_truncate(&disk, file, SIM_PAGE);
+        sim_direct_write_end(
+            &disk, sim_direct_write_begin(&disk, file, bytes, SIM_PAGE, sizeof(bytes), true));
+        sim_disk_power_loss(&disk);
+        assert_int_equal(file->size, 2 * SIM_PAGE);
+        assert_int_equal(byte_at(file, SIM_PAGE), 5);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(process_death_keeps_unsynced_bytes_in_the_cache),
@@ -269,6 +288,7 @@ int main(void) {
         cmocka_unit_test(a_rename_from_folder_to_folder_is_one_change),
         cmocka_unit_test(a_direct_write_is_on_the_media_when_it_is_done_and_torn_before),
         cmocka_unit_test(a_direct_write_without_dsync_is_lost_with_the_power),
+        cmocka_unit_test(a_durable_write_beyond_a_truncation_syncs_the_size),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
