@@ -121,15 +121,28 @@ static void a_removal_fails_the_throttled_batches(void **state) {
 
 static void small_batches_that_wait_for_the_journal_are_written_once(void **state) {
     (void)state;
+    static struct write small[300];
     struct world *world = start(RANGE_BYTES, 1u << 20);
-    for (unsigned i = 0; i < FLOOD; i++) {
-        write_begin(world, i / 60, &flood[i], 1 + i % 60, 400);
+    for (unsigned i = 0; i < 300; i++) {
+        write_begin(world, i / 180, &small[i], 1 + i % 180, 400);
     }
     run_all(world);
-    assert_true(esk_counter_get(&world->shard->metrics.direct_bytes) > 40 * 400);
+    assert_true(esk_counter_get(&world->shard->metrics.direct_bytes) > 120 * 400);
     assert_int_equal(world_crash(world), ESK_OK);
-    expect_numbers(world, 0, 0, 61);
-    expect_numbers(world, 1, 0, 41);
+    expect_numbers(world, 0, 0, 181);
+    expect_numbers(world, 1, 0, 121);
+    world_destroy(world);
+}
+
+static void a_small_backlog_goes_to_the_journal_while_direct_writes_are_idle(void **state) {
+    (void)state;
+    struct world *world = start(RANGE_BYTES, 1u << 20);
+    const uint64_t window_bytes = esk_disk_journal_window_bytes(world->storage.scheduler);
+    for (unsigned i = 0; i < FLOOD; i++) {
+        write_begin(world, i % 3, &flood[i], 1 + i / 3, 400);
+    }
+    assert_true(world->shard->direct_writer.journal_bytes > 2 * window_bytes);
+    run_all(world);
     world_destroy(world);
 }
 
@@ -195,6 +208,7 @@ int main(void) {
         cmocka_unit_test(batches_wait_for_a_disk_without_progress_and_need_no_timer_to_go_on),
         cmocka_unit_test(a_removal_fails_the_throttled_batches),
         cmocka_unit_test(small_batches_that_wait_for_the_journal_are_written_once),
+        cmocka_unit_test(a_small_backlog_goes_to_the_journal_while_direct_writes_are_idle),
         cmocka_unit_test(batches_of_other_leaders_do_not_hold_back_a_producer),
         cmocka_unit_test(a_flood_of_another_leader_does_not_starve_a_producer),
     };

@@ -44,6 +44,8 @@
 /* A topic whose backlog in one shard exceeds this many of the disk scheduler's units (1.5 MiB) has
  * bulk producers, for the next second. */
 #define BULK_BACKLOG_UNITS 6
+/* The least window of the journal while a thread for direct writes is idle: 1 MiB. */
+#define IDLE_THREAD_UNITS 4
 
 void eski_direct_writer_init(struct eski_direct_writer *direct_writer, uint64_t allowance_bytes) {
     esk_list_init(&direct_writer->queue);
@@ -86,12 +88,18 @@ static struct eski_pending_entry *next_pending(const struct eski_pending_entry *
 
 /* --- Passing entries to the journal --- */
 
-/* With relaxed flushing, entries become durable too late to say anything about the disk. */
+/* The journal's window shrinks when its writes are slow, so that more batches are written only
+ * once. While the direct writes leave a thread idle, the disk is not overloaded, and a small window
+ * would only keep a backlog alive. With relaxed flushing, entries become durable too late to say
+ * anything about the disk. */
 static bool journal_has_room(const struct esk_log_shard *shard) {
     const struct esk_disk_scheduler *scheduler = shard->options.storage->scheduler;
-    uint64_t most = shard->options.range_bytes_min > 0
-                        ? esk_disk_journal_window_bytes(scheduler)
-                        : eski_disk_window_bytes(shard) / ESK_JOURNAL_WINDOW_DIVISOR;
+    uint64_t most = esk_disk_journal_window_bytes(scheduler);
+    if (shard->options.range_bytes_min == 0) {
+        most = eski_disk_window_bytes(shard) / ESK_JOURNAL_WINDOW_DIVISOR;
+    } else if (shard->direct_writer.out < ESKI_RANGES_OUT_MAX) {
+        most = ESK_MAX(most, IDLE_THREAD_UNITS * (uint64_t)esk_disk_sizes(scheduler).unit_bytes);
+    }
     return shard->direct_writer.journal_bytes < most ||
            shard->options.journal.flush_every_records != 1;
 }
