@@ -15,6 +15,8 @@
 #define PARTITIONS_MAX 72 /* One large record for each that a node leads exceeds its ballast. */
 #define LARGE_BYTES 15000
 #define JOURNAL_CLAIM_BYTES (4u << 20)
+/* A full follower makes room for a few batches by emptying its pool and by using its claims. */
+#define STORED_MAX 12
 #define RECOVERY_NS (30 * ESK_NS_PER_S)
 
 struct loader {
@@ -161,17 +163,26 @@ static void burst_from_all(struct cluster *cluster, struct loader *loader) {
     require(loader, produce, "a write to every partition after a burst");
 }
 
-/* A real journal's claim holds four of its smallest files, and so must a simulated one's. If every
- * disk fills, many elections write frames of the real size, so the claim has its real size too. */
+static uint64_t received_bytes(const struct cluster_node *node) {
+    uint64_t bytes = 0;
+    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(node->broker, owned)) != NULL;) {
+        bytes += esk_counter_get(&esk_log_shard_metrics(owned->log)->received_bytes);
+    }
+    return bytes;
+}
+
+/* Full nodes hand over their leaderships. Those elections write frames of the real size, so each
+ * journal gets a claim of the real size too. */
 static void burst_to_full_disks(struct cluster *cluster) {
-    bool fills_leader = sim_one_in(cluster->random, 3);
+    uint64_t before_bytes[NODES];
+    const bool fills_leader = sim_one_in(cluster->random, 3);
     for (size_t i = fills_leader ? 0 : 1; i < NODES; i++) {
-        const struct esk_broker *broker = cluster->nodes[i].broker;
-        uint64_t bytes =
-            fills_leader ? JOURNAL_CLAIM_BYTES : 4 * broker->options.journal_file_bytes;
+        struct cluster_node *node = &cluster->nodes[i];
         uint64_t batch_count = i == 0 ? PARTITIONS_MAX : 2;
-        esk_account_claim(broker->storage.account, (struct esk_space){bytes, 0});
-        leave_room(&cluster->nodes[i], sim_between(cluster->random, 0, batch_count * LARGE_BYTES));
+        esk_account_claim(node->broker->storage.account,
+                          (struct esk_space){JOURNAL_CLAIM_BYTES, 0});
+        leave_room(node, sim_between(cluster->random, 0, batch_count * LARGE_BYTES));
+        before_bytes[i] = received_bytes(node);
     }
     if (sim_one_in(cluster->random, 2)) { /* Otherwise the leader's grants are out of date. */
         cluster_pass_time(cluster, 2 * ESK_NS_PER_S);
@@ -182,6 +193,10 @@ static void burst_to_full_disks(struct cluster *cluster) {
         for (size_t i = 0; i < NODES; i++) {
             if (sim_disk_room(&cluster->nodes[i].host->world.disk) == 0) {
                 sim_run_fail(cluster->run, "a burst has filled the disk of a node");
+            }
+            if (i > 0 &&
+                received_bytes(&cluster->nodes[i]) - before_bytes[i] > STORED_MAX * LARGE_BYTES) {
+                sim_run_fail(cluster->run, "a follower has stored more than it had room for");
             }
         }
     }

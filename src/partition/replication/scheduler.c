@@ -14,7 +14,8 @@
 
 #define TICK_NS (50 * ESK_NS_PER_MS)
 /* After this long without a commit, uncommitted entries that pin an old journal file are appended
- * to the journal again. */
+ * to the journal again. On a full disk they do not wait, because the journal must reuse its files.
+ */
 #define RELOCATE_AFTER_NS (250 * ESK_NS_PER_MS)
 #define LEAVE_NS (3000 * ESK_NS_PER_MS)
 /* The most ready partitions processed in one loop iteration, which takes about 1 ms. */
@@ -178,7 +179,8 @@ static bool tick_replica(struct esk_partition *partition) {
                     coordinates_without_majority(partition);
     if (!is_awake || replica->stuck_since_ns == 0) {
         replica->stuck_since_ns = is_awake ? eski_now_ns(partition) : 0;
-    } else if (eski_now_ns(partition) >= replica->stuck_since_ns + RELOCATE_AFTER_NS) {
+    } else if (eski_now_ns(partition) >= replica->stuck_since_ns + RELOCATE_AFTER_NS ||
+               esk_counter_get(&partition->shard->metrics.is_full) != 0) {
         relocate_open_entries(partition);
     }
     eski_waits_tick(partition);
