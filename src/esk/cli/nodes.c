@@ -59,6 +59,18 @@ struct esk_node_label esk_session_node_label(struct esk_session *session, uint64
     return esk_node_label((uint32_t)node, NULL);
 }
 
+void esk_session_note_missed_nodes(struct esk_session *session, const struct esk_json_value *root,
+                                   const char *things) {
+    struct esk_json_iterator each = esk_json_field_elements(root, "nodes_missed");
+    uint64_t id;
+    for (struct esk_json_value node;
+         esk_json_next_element(&each, &node) && esk_json_uint64(&node, &id);) {
+        (void)esk_print_error(
+            ESK_EXIT_DONE, "the %s of %s are missing: it is down, or the cluster is being upgraded",
+            things, esk_session_node_label(session, id).text);
+    }
+}
+
 int esk_session_explain_nodes(struct esk_session *session, int code) {
     if (code != ESK_EXIT_DONE || session->is_json || names_of(session)->count < 2) {
         return code;

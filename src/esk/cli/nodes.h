@@ -14,6 +14,9 @@ struct esk_node_label esk_session_node_label(struct esk_session *session, uint64
 /* Says on stderr which machines the ids in a table stand for. It prints nothing for a single
  * broker, with --json, or if `code` is a failure. Returns `code`. */
 int esk_session_explain_nodes(struct esk_session *session, int code);
+/* Says on stderr that the `things` of each node in the response's `nodes_missed` are missing. */
+void esk_session_note_missed_nodes(struct esk_session *session, const struct esk_json_value *root,
+                                   const char *things);
 /* Reads an argument that is a node's id, name or address. A number is always an id. Prints its own
  * errors, and returns an enum esk_exit. */
 int esk_session_find_node(struct esk_session *session, const char *text, uint64_t *node);

@@ -45,15 +45,7 @@ static int finish(struct esk_session *session, const struct esk_json_value *root
     if (is_truncated.type == ESK_JSON_BOOL && is_truncated.boolean) {
         (void)esk_print_error(ESK_EXIT_DONE, "there are more clients; %s", advice);
     }
-    struct esk_json_iterator each = esk_json_field_elements(root, "nodes_missed");
-    uint64_t id;
-    for (struct esk_json_value node;
-         esk_json_next_element(&each, &node) && esk_json_uint64(&node, &id);) {
-        (void)esk_print_error(
-            ESK_EXIT_DONE,
-            "the clients of %s are missing: it is down, or the cluster is being upgraded",
-            esk_session_node_label(session, id).text);
-    }
+    esk_session_note_missed_nodes(session, root, "clients");
     return code;
 }
 

@@ -38,15 +38,7 @@ static void print_omissions(struct esk_session *session, const struct esk_json_v
                               " connections; --limit shows more",
                               limit, total);
     }
-    struct esk_json_iterator each = esk_json_field_elements(root, "nodes_missed");
-    uint64_t id;
-    for (struct esk_json_value node;
-         esk_json_next_element(&each, &node) && esk_json_uint64(&node, &id);) {
-        (void)esk_print_error(
-            ESK_EXIT_DONE,
-            "the connections of %s are missing: it is down, or the cluster is being upgraded",
-            esk_session_node_label(session, id).text);
-    }
+    esk_session_note_missed_nodes(session, root, "connections");
 }
 
 int esk_connections(struct esk_session *session) {
