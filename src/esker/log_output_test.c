@@ -179,9 +179,8 @@ static void dropped_lines_are_reported_in_their_place(void **state) {
 static int warn_after_a_burst(void) {
     write_lines(MANY);
     esk_log_line(&logger, ESK_LOG_WARN, "limit-reached", "a limit is reached", NULL, 0);
-    bool told = write(say, "", 1) == 1;
-    while (told) {
-        pause();
+    if (write(say, "", 1) == 1) {
+        pause(); /* The parent ends this process. */
     }
     return 1;
 }
