@@ -213,8 +213,9 @@ static void trim_beside_full_follower(struct cluster *cluster, struct loader *lo
     leave_room(node, 0);
     node->is_avoided = true;
     loader->value_bytes = 1000; /* The leader keeps these in memory, and sends no snapshot. */
-    for (int left = 3; !cluster->run->failed && left > 0;
-         left -= !esk_broker_has_room(node->broker)) {
+    /* A follower that has fallen behind needs a snapshot, and does not count as full. */
+    for (int left = 3, most = 200; !cluster->run->failed && left > 0 && most > 0;
+         most--, left -= !esk_broker_has_room(node->broker)) {
         require(loader, produce, "a write beside a full disk");
     }
     if (sim_one_in(cluster->random, 2)) { /* The follower crashes while it drops the segment. */
