@@ -155,6 +155,7 @@ static void burst_over_slow_links(struct cluster *cluster, size_t sender_count) 
     }
     cluster_pass_time(cluster, sim_between(cluster->random, 1, 5) * ESK_NS_PER_S);
     sim_network_heal(&cluster->network);
+    sim_network_drain(&cluster->network);
 }
 
 static void burst_from_all(struct cluster *cluster, struct loader *loader) {

@@ -321,6 +321,21 @@ struct sim_host *sim_network_step(struct sim_network *network, uint64_t end_ns) 
     return first;
 }
 
+void sim_network_drain(struct sim_network *network) {
+    const uint64_t due_ns = network->now_ns + DELAY_NS_MIN;
+    for (struct sim_host *host = network->hosts; host < network->hosts + SIM_HOSTS; host++) {
+        for (struct esk_link *link = host->ends.next; link != &host->ends; link = link->next) {
+            struct end *end = ESK_CONTAINER(link, struct end, link);
+            end->ordered_ns = ESK_MIN(end->ordered_ns, due_ns);
+            for (struct esk_link *at = end->packets.next; at != &end->packets; at = at->next) {
+                struct packet *packet = ESK_CONTAINER(at, struct packet, link);
+                packet->due_ns = ESK_MIN(packet->due_ns, due_ns);
+            }
+            await_packet(end);
+        }
+    }
+}
+
 void sim_network_heal(struct sim_network *network) {
     memset(network->is_cut, 0, sizeof(network->is_cut));
     memset(network->is_blocked, 0, sizeof(network->is_blocked));

@@ -54,6 +54,8 @@ void sim_network_init(struct sim_network *network, uint64_t seed, bool trace);
  * to end_ns and returns NULL. */
 struct sim_host *sim_network_step(struct sim_network *network, uint64_t end_ns);
 void sim_network_heal(struct sim_network *network); /* Removes all cuts, blocks and limits. */
+/* Delivers at once what slow links have queued, as a link does that has become fast again. */
+void sim_network_drain(struct sim_network *network);
 
 void sim_host_begin(struct sim_host *host, uint32_t loop_count); /* Starts a process. */
 void sim_host_end(struct sim_host *host, bool power_loss);
