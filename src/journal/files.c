@@ -152,6 +152,7 @@ static uint64_t fill_pause_ns(const struct esk_journal *journal, double left_ns)
 }
 
 static void drop_next(struct eski_file *file);
+static void withdraw_next(struct esk_journal *journal);
 
 static void prepared(struct esk_mail *mail) {
     struct eski_prepare *prepare = ESK_CONTAINER(mail, struct eski_prepare, mail);
@@ -210,7 +211,7 @@ void eski_files_prepare(struct esk_journal *journal) {
                           memory_order_relaxed);
     atomic_store_explicit(&journal->rotation.fill_left_ns, (uint64_t)left_ns, memory_order_relaxed);
     if (!wanted || journal->rotation.next || journal->rotation.preparing ||
-        journal->state != ESKI_JOURNAL_RUNNING ||
+        journal->state != ESKI_JOURNAL_RUNNING || journal->commit.stalled > 0 ||
         (journal->rotation.prepare_no_space && journal->retry_at_ns != 0)) {
         return;
     }
@@ -419,6 +420,10 @@ void eski_files_make_room(struct esk_journal *journal) {
         return;
     }
     if (current->position >= current->prepared_bytes) {
+        /* A stalled frame cannot move to the next file, so that file must give its space back. */
+        if (journal->rotation.spare_count == 0 && journal->rotation.next != NULL) {
+            withdraw_next(journal);
+        }
         give_spare(journal);
         return;
     }

@@ -129,7 +129,8 @@ bool eski_files_roll(struct esk_journal *journal, size_t frame_bytes);
 void eski_files_release(struct esk_journal *journal); /* Releases files that no group needs. */
 /* Takes ownership of a released file, and keeps it as a spare or deletes it. */
 void eski_files_spare(struct eski_file *file);
-/* Frees disk space by truncating the current file's unused end, or else by deleting a spare. */
+/* Frees disk space by truncating the current file's unused end, or else by deleting a spare or the
+ * next file. */
 void eski_files_make_room(struct esk_journal *journal);
 /* Marks the files that may have frames of the files in `set` as `stale`, so that the journal stops
  * using and removes them. */
