@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """File systems of a few MiB, and ways to fill them. Mounting them needs root."""
 import collections
+import errno
 import os
 import pathlib
 import shutil
@@ -37,8 +38,13 @@ class SmallDisk:
             os.posix_fallocate(file.fileno(), file.tell(), size)
 
     def leave(self, size: int) -> None:
-        """Takes all but that many bytes."""
-        self.take(shutil.disk_usage(self.folder).free - size)
+        """Takes all but that many bytes. A broker may take some of them first."""
+        try:
+            self.take(shutil.disk_usage(self.folder).free - size)
+        except OSError as error:
+            if error.errno != errno.ENOSPC:
+                raise
+            self.leave(size)
 
     def give_back(self) -> None:
         (self.folder / "taken").unlink()
