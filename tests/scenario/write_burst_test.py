@@ -136,6 +136,8 @@ def test_a_burst_that_full_followers_block_fills_no_disk(small_cluster):
     limit_links(cluster, 1e12)
     for node in 2, 3:
         cluster[node].wait_for_event("produce_no_space")
+    for kafka in clients:  # A blocked batch is answered when its leader gives up.
+        kafka.receive()
     body = {"topic": "burst", "partition": 0, "offset": 0}
     for path in (f"/groups/g{number}/commit" for number in range(8)):
         until(lambda path=path: client.post(path, body).status == 200)
