@@ -61,8 +61,8 @@ struct eski_write_admission {
     /* The replicas that wait for the shard's room, and for the limits of proposals.c. */
     struct esk_link groups, proposers;
     struct esk_waiter waiter;
-    bool is_awaiting; /* `waiter` is in the node's list, or its mail is posted. That holds the gate.
-                       */
+    /* `waiter` is in the node's list, or its mail is posted. A stop waits for that (log/job.h). */
+    bool is_awaiting;
     /* Runs each second while a submit waits or the disk is full. */
     struct esk_timer timer;
     bool is_watching;
