@@ -34,5 +34,9 @@ struct esk_span {
  * is damaged. The caller then uses esk_partition_read. */
 bool esk_partition_span(struct esk_partition *partition, uint64_t offset, uint32_t bytes_max,
                         struct esk_span *span);
+/* Returns bytes_max, or less if the index shows where the last batch ends that fits in bytes_max
+ * from `offset` on. A read with that limit does not copy and verify a further batch in vain. */
+uint32_t esk_partition_fitting_bytes(struct esk_partition *partition, uint64_t offset,
+                                     uint32_t bytes_max);
 
 #endif

@@ -119,7 +119,8 @@ static void start_read(struct esk_fetch_item *item, struct esk_partition *partit
     struct eski_shard_fetch *shard_fetch = item->shard_fetch;
     shard_fetch->current = item;
     shard_fetch->read.offset = item->offset;
-    shard_fetch->read.bytes_max = eski_fetch_room(item);
+    shard_fetch->read.bytes_max =
+        esk_partition_fitting_bytes(partition, item->offset, eski_fetch_room(item));
     shard_fetch->read.records_max = UINT32_MAX;
     shard_fetch->read.as_stored = shard_fetch->read.is_for_consumer = true;
     shard_fetch->read.never_waits = shard_fetch->read.lists_origins = true;

@@ -339,6 +339,8 @@ bool eski_read_copy(struct esk_read *read) {
             continue; /* The next batch is larger than the index showed. */
         }
         if (io->err != ESK_OK || io->to == io->from) {
+            /* If a batch was only partly cached, the helper must not read that batch alone. */
+            io->size = ESK_MAX(io->size, asked);
             return copied(read, io);
         }
         queue->bytes += io->to - io->from;

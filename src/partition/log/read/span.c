@@ -14,11 +14,12 @@
 #include "storage/segment/readahead.h"
 
 #define SPAN_BYTES_MIN (32 * 1024) /* Smaller spans are no faster than a copy. */
-/* The least average batch size in a span, because reading each header costs a system call. */
+/* The least average batch size in a span. Smaller batches are left to a normal read. */
 #define BATCH_BYTES_MIN (8 * 1024)
 /* How many batches a span may have in addition to those that BATCH_BYTES_MIN allows. */
 #define SMALL_BATCHES 4
-#define CHECK_BYTES (32 * 1024) /* The bytes read at once, few enough to stay in the CPU cache. */
+#define CHECK_BYTES (128 * 1024) /* The bytes read at once, few enough to stay in the CPU cache.   \
+                                  */
 /* The largest span. Verifying this much takes about a millisecond. */
 #define SPAN_BYTES_MAX (4u << 20)
 
@@ -39,20 +40,34 @@ bool esk_partition_watch(struct esk_partition *partition, struct esk_watch *watc
     return !partition->shard->no_waits;
 }
 
+/* A part of a span that was copied from the page cache for its verification. */
+struct copy {
+    const struct eski_segment *segment;
+    uint64_t span_start, span_end;
+    struct esk_slice unfed; /* Points into `bytes`. */
+    uint8_t *bytes;         /* Has CHECK_BYTES. */
+};
+
 /* Returns whether the stream's next `size` bytes are in the page cache and show no fault. For
  * uncached bytes, sendfile would block the event loop on the disk. */
-static bool feed_cached(const struct eski_segment *segment, struct esk_batch_stream *stream,
-                        size_t size) {
-    uint8_t bytes[CHECK_BYTES];
-    for (size_t got; size > 0; size -= got) {
-        size_t asked = ESK_MIN(size, sizeof(bytes));
-        if (esk_segment_read(segment->file, bytes, asked,
-                             stream->cursor.position + stream->fed_bytes, segment->written,
-                             ESK_READ_NOWAIT, &got, NULL) != ESK_OK ||
-            got < asked) {
-            return false;
+static bool feed_cached(struct copy *copy, struct esk_batch_stream *stream, size_t size) {
+    while (size > 0) {
+        if (copy->unfed.size == 0) {
+            uint64_t position = stream->cursor.position + stream->fed_bytes;
+            /* The reads grow, so that little is wasted on a span that proves unsuitable. */
+            size_t got, asked = ESK_MIN(size + (position - copy->span_start), CHECK_BYTES);
+            asked = ESK_MIN(asked, copy->span_end - position);
+            if (esk_segment_read(copy->segment->file, copy->bytes, asked, position,
+                                 copy->segment->written, ESK_READ_NOWAIT, &got, NULL) != ESK_OK ||
+                got == 0) {
+                return false;
+            }
+            copy->unfed = esk_slice(copy->bytes, got);
         }
-        esk_batch_stream_feed(stream, esk_slice(bytes, got));
+        size_t part = ESK_MIN(size, copy->unfed.size);
+        esk_batch_stream_feed(stream, esk_slice(copy->unfed.data, part));
+        copy->unfed = esk_slice(copy->unfed.data + part, copy->unfed.size - part);
+        size -= part;
     }
     return stream->fault == NULL;
 }
@@ -69,11 +84,14 @@ static struct esk_batch_cursor verify_batches(const struct eski_segment *segment
                    .end_offset = end_offset}};
     const struct esk_batch_cursor *cursor = &stream.cursor;
     struct esk_batch_cursor verified = *cursor;
+    _Alignas(64) uint8_t bytes[CHECK_BYTES];
+    struct copy copy = {
+        .segment = segment, .span_start = first.position, .span_end = end, .bytes = bytes};
     for (uint64_t count = 0; cursor->position < end; count++) {
         if (count > SMALL_BATCHES + (cursor->position - first.position) / BATCH_BYTES_MIN ||
-            !feed_cached(segment, &stream, ESK_BATCH_HEADER_BYTES) ||
+            !feed_cached(&copy, &stream, ESK_BATCH_HEADER_BYTES) ||
             esk_batch_end_offset(&cursor->header) <= offset || cursor->header.record_count == 0 ||
-            !feed_cached(segment, &stream, cursor->header.size_bytes - ESK_BATCH_HEADER_BYTES)) {
+            !feed_cached(&copy, &stream, cursor->header.size_bytes - ESK_BATCH_HEADER_BYTES)) {
             break;
         }
         verified = *cursor;
@@ -115,15 +133,38 @@ static uint64_t lendable_bytes(const struct esk_partition *partition,
     return ESK_MAX(checkpointed, segment->direct_end <= segment->bytes ? segment->direct_end : 0);
 }
 
-bool esk_partition_span(struct esk_partition *partition, uint64_t offset, uint32_t bytes_max,
-                        struct esk_span *span) {
+/* Returns the segment from whose file `offset` must be read, if its index shows where the batches
+ * are. Otherwise returns NULL. */
+static struct eski_segment *find_indexed(struct esk_partition *partition, uint64_t offset) {
     eski_assert_in_loop(partition->shard);
     ESK_ASSERT(offset >= partition->log_start);
     ESK_ASSERT(offset < partition->next_offset);
+    if (eski_batches_in_memory(partition, offset) != NULL) {
+        return NULL;
+    }
     struct eski_segment *segment = eski_segment_at(partition, offset);
-    if (offset < segment->base_offset || segment->file == NULL ||
-        !eski_segment_begin_read(segment, offset) || segment->revision > 0 ||
-        bytes_max < SPAN_BYTES_MIN || eski_batches_in_memory(partition, offset) != NULL) {
+    return offset >= segment->base_offset && segment->file != NULL &&
+                   eski_segment_begin_read(segment, offset) && segment->revision == 0
+               ? segment
+               : NULL;
+}
+
+uint32_t esk_partition_fitting_bytes(struct esk_partition *partition, uint64_t offset,
+                                     uint32_t bytes_max) {
+    const struct eski_segment *segment = find_indexed(partition, offset);
+    if (segment == NULL) {
+        return bytes_max;
+    }
+    uint64_t start = esk_index_find(&segment->index, offset - segment->base_offset).position;
+    uint64_t end_offset, end = find_end(segment, start + bytes_max, &end_offset);
+    bool ends_in_file = start + bytes_max < segment->written;
+    return ends_in_file && end >= start + SPAN_BYTES_MIN ? (uint32_t)(end - start) : bytes_max;
+}
+
+bool esk_partition_span(struct esk_partition *partition, uint64_t offset, uint32_t bytes_max,
+                        struct esk_span *span) {
+    struct eski_segment *segment = find_indexed(partition, offset);
+    if (segment == NULL || bytes_max < SPAN_BYTES_MIN) {
         return false;
     }
     struct esk_index_entry first = esk_index_find(&segment->index, offset - segment->base_offset);
