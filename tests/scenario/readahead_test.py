@@ -15,6 +15,7 @@ from harness.waiting import until
 
 DIRECT = 'storage_readahead_bytes_total{mode="direct"}'
 CACHED = 'storage_readahead_bytes_total{mode="page_cache"}'
+READ = 'partition_bytes_out_total{topic="t",partition="0"}'
 BATCHES = [batch(random.Random(seed).randbytes(150001 + seed)) for seed in range(80)]
 TOTAL = sum(map(len, BATCHES))
 
@@ -61,7 +62,7 @@ def cold(disk, make_broker):
     """A broker, and its one segment."""
     if not shutil.which("fincore"):
         pytest.skip("fincore is not installed")
-    broker = make_broker("--scrub-rate", "0", data_dir=disk / "data")
+    broker = make_broker("--scrub-rate", "0", "--memory", "128MiB", data_dir=disk / "data")
     broker.client().create_topic("t")
     kafka = broker.kafka()
     for records in BATCHES:
@@ -77,10 +78,10 @@ def cold(disk, make_broker):
     shutil.rmtree(broker.data_dir)
 
 
-def fetch(kafka, offset, most=600000):
+def fetch(kafka, offset, most=600000, topic="t"):
     """Checks the batches from the offset on, and returns the next offset."""
     asked = {"FetchOffset": offset, "PartitionMaxBytes": most}
-    kafka.send("Fetch", 12, Topics=[{"Topic": "t", "Partitions": [asked]}])
+    kafka.send("Fetch", 12, Topics=[{"Topic": topic, "Partitions": [asked]}])
     [page] = kafka.receive()["Responses"][0]["Partitions"]
     records = page["Records"]
     assert records, page
@@ -109,6 +110,39 @@ def test_a_replay_bypasses_the_page_cache_until_a_second_one_follows(cold, most)
     replay(broker, most=most)
     assert metric(broker, DIRECT) == direct
     assert metric(broker, CACHED) > cached
+
+
+def test_a_replay_of_more_partitions_than_there_are_buffers_bypasses_the_page_cache(cold):
+    broker, _ = cold
+    offsets, count = {f"t{number}": 0 for number in range(10)}, 36  # There are eight buffers.
+    kafka = broker.kafka()
+    for topic in offsets:
+        broker.client().create_topic(topic)
+        for records in BATCHES[:count]:
+            kafka.produce(topic, records)
+    broker.restart()
+    paths = list(broker.data_dir.glob("groups/*/*.segment"))
+    for path in paths:
+        evict(path)
+    kafka = broker.kafka()
+    while offsets := {topic: offset for topic, offset in offsets.items() if offset < count}:
+        offsets = {topic: fetch(kafka, offset, 1 << 20, topic) for topic, offset in offsets.items()}
+    assert sum(map(cached_bytes, paths)) < 10 * sum(map(len, BATCHES[:count])) / 2
+
+
+def test_building_an_index_reads_only_the_headers_of_large_batches(cold):
+    broker, path = cold
+    broker.restart()
+    evict(path)
+    fetch(broker.kafka(), len(BATCHES) - 1)
+    assert cached_bytes(path) < TOTAL / 4
+
+
+def test_a_fetch_reads_no_batch_beyond_its_limit(cold):
+    broker, _ = cold
+    before = metric(broker, READ)
+    replay(broker)
+    assert metric(broker, READ) - before == TOTAL
 
 
 @pytest.mark.slow
@@ -144,6 +178,6 @@ def test_a_buffer_that_is_older_than_a_repair_is_not_served(cold):
 
     flip()
     offset = fetch(broker.kafka(), 0, 1 << 20)
-    until(lambda: metric(broker, DIRECT) > 0)
+    until(lambda: metric(broker, DIRECT) >= 2 << 20)
     flip()
     replay(broker, offset)

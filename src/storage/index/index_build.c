@@ -15,6 +15,8 @@
 #include <stdlib.h>
 
 #define READ_BYTES (64 * 1024) /* One read, which covers many small batches. */
+/* After a batch of this size, only the next header is read, so that no readahead loads the rest. */
+#define LARGE_BATCH_BYTES (48 * 1024)
 
 struct walk {
     struct esk_segment *segment;
@@ -39,10 +41,11 @@ static bool read_head(struct walk *walk, struct esk_batch_cursor *cursor) {
         return false;
     }
     if (position < walk->start || position + ESK_BATCH_HEADER_BYTES > walk->start + walk->held) {
+        size_t size =
+            cursor->header.size_bytes >= LARGE_BATCH_BYTES ? ESK_BATCH_HEADER_BYTES : READ_BYTES;
         walk->start = position;
-        walk->err =
-            esk_segment_read(walk->segment, walk->buffer, READ_BYTES, position, walk->bytes_end,
-                             ESK_READ_FILL_UNREADABLE, &walk->held, walk->error);
+        walk->err = esk_segment_read(walk->segment, walk->buffer, size, position, walk->bytes_end,
+                                     ESK_READ_FILL_UNREADABLE, &walk->held, walk->error);
         if (walk->err == ESK_OK && walk->held < ESK_BATCH_HEADER_BYTES) {
             walk->err = esk_fail(walk->error, ESK_ERR_CORRUPT, "%s: ends at position %" PRIu64,
                                  walk->segment->path, position + walk->held);

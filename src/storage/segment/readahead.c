@@ -34,13 +34,12 @@ static struct esk_readahead *readahead_of(const struct esk_segment *segment) {
     return readahead != NULL && readahead->storage == segment->storage ? readahead : NULL;
 }
 
-/* Takes the mutex, and tells the plan the time and the state of the disk. */
+/* Takes the mutex, and tells the plan the time. */
 static void lock(struct esk_readahead *readahead) {
     struct eski_readahead_plan *plan = &readahead->plan;
     uint64_t now_ns = esk_monotonic_ns(readahead->storage->platform);
     pthread_mutex_lock(&readahead->mutex);
     plan->now_ns = ESK_MAX(plan->now_ns, now_ns);
-    plan->is_disk_saturated = esk_disk_is_saturated(readahead->storage->scheduler, plan->now_ns);
 }
 
 /* --- Loading a chunk --- */
@@ -157,6 +156,16 @@ static void await_load(struct esk_readahead *readahead, struct eski_chunk *chunk
     }
 }
 
+/* Releases the mutex meanwhile. */
+static void copy_buffer(struct esk_readahead *readahead, const struct eski_chunk *chunk,
+                        uint8_t *to, uint64_t position, size_t size) {
+    eski_readahead_plan_note_copy(&readahead->plan, chunk->segment, position);
+    chunk->segment->next_position = position + size;
+    pthread_mutex_unlock(&readahead->mutex);
+    memcpy(to, chunk->buffer + (position - chunk->start), size);
+    pthread_mutex_lock(&readahead->mutex);
+}
+
 /* Copies from the chunk at `position`, if that has a buffer. Shortens *size to the chunk, or to 0
  * if a read with ESK_READ_NOWAIT would have to wait. Returns false if the file must be read. */
 static bool copy_chunk(struct esk_readahead *readahead, const struct eski_segment_reading *reading,
@@ -166,8 +175,10 @@ static bool copy_chunk(struct esk_readahead *readahead, const struct eski_segmen
     struct eski_chunk *chunk = eski_readahead_plan_find(reading->segment, position);
     if (chunk != NULL) {
         chunk->references++;
-        post_load(readahead,
-                  eski_readahead_plan_follow(&readahead->plan, reading, chunk, position));
+        if (eski_readahead_plan_is_bulk(&readahead->plan, *size)) {
+            post_load(readahead,
+                      eski_readahead_plan_follow(&readahead->plan, reading, chunk, position));
+        }
         if (!(reading->flags & ESK_READ_NOWAIT)) {
             await_load(readahead, chunk);
         }
@@ -175,12 +186,34 @@ static bool copy_chunk(struct esk_readahead *readahead, const struct eski_segmen
         is_done = *size == 0 || (chunk->buffer != NULL && (reading->flags & ESK_READ_ONCE));
         if (is_done && *size > 0) {
             ESK_REACHED(CHUNK_COPIED);
-            reading->segment->copied_end = ESK_MAX(reading->segment->copied_end, position);
-            pthread_mutex_unlock(&readahead->mutex);
-            memcpy(to, chunk->buffer + (position - chunk->start), *size);
-            pthread_mutex_lock(&readahead->mutex);
+            copy_buffer(readahead, chunk, to, position, *size);
         }
         eski_readahead_plan_release(&readahead->plan, chunk);
+    } else if (position > 0 && position == reading->segment->next_position) {
+        /* The bytes after a buffer are rarely cached, and an attempt would load some of them. */
+        is_done = (reading->flags & ESK_READ_NOWAIT) != 0;
+        *size = is_done ? 0 : *size;
+    }
+    pthread_mutex_unlock(&readahead->mutex);
+    return is_done;
+}
+
+/* Starts the readahead after a read that misses the page cache. Returns true if the read's own
+ * bytes were read directly, and false if the file must still be read. */
+static bool serve_miss(struct esk_readahead *readahead, const struct eski_segment_reading *reading,
+                       uint8_t *to, uint64_t position, size_t size) {
+    bool is_done = false;
+    lock(readahead);
+    const struct eski_miss miss =
+        eski_readahead_plan_note_miss(&readahead->plan, reading, position, size);
+    post_load(readahead, miss.next);
+    if (miss.direct_read != NULL) {
+        load(readahead, miss.direct_read);
+        is_done = miss.direct_read->buffer != NULL;
+        if (is_done) {
+            copy_buffer(readahead, miss.direct_read, to, position, size);
+        }
+        eski_readahead_plan_release(&readahead->plan, miss.direct_read);
     }
     pthread_mutex_unlock(&readahead->mutex);
     return is_done;
@@ -205,9 +238,10 @@ static enum esk_err read_file(const struct eski_segment_reading *reading, uint8_
         esk_page_cache_set_readahead(reading->file, false);
         return err;
     }
-    lock(readahead);
-    post_load(readahead, eski_readahead_plan_note_miss(&readahead->plan, reading, position, size));
-    pthread_mutex_unlock(&readahead->mutex);
+    if (serve_miss(readahead, reading, to, position, size)) {
+        *got = size;
+        return ESK_OK;
+    }
     return esk_disk_read(storage->scheduler, reading->file, to, size, at, flags, got, error);
 }
 
@@ -259,7 +293,9 @@ bool esk_readahead_holds(struct esk_segment *segment, uint64_t position) {
 
 bool esk_readahead_is_direct(const struct esk_storage *storage, uint64_t group_id) {
     lock(storage->readahead);
-    bool result = eski_readahead_plan_is_direct(&storage->readahead->plan, group_id);
+    const struct eski_readahead_plan *plan = &storage->readahead->plan;
+    bool result = eski_readahead_plan_is_direct(plan, group_id) &&
+                  !esk_disk_is_saturated(storage->scheduler, plan->now_ns);
     pthread_mutex_unlock(&storage->readahead->mutex);
     return result;
 }

@@ -5,7 +5,11 @@
  * chunks of 2 MiB, and stay ahead of the reader. A consumer's chunks are read with O_DIRECT into
  * buffers, because new pages in the page cache cost several times the CPU. A chunk goes to the page
  * cache instead if its bytes may be needed again: when a second consumer has read the same range,
- * when the disk is saturated, and for compaction and uploads. So it does if no buffer is free.
+ * and for compaction and uploads.
+ *
+ * A consumer's large read that misses is direct too, through a buffer that it holds only meanwhile.
+ * So a consumer of more partitions than there are buffers needs no page cache, and goes without
+ * readahead in some of them. Small reads need the readahead, and get it in the page cache then.
  *
  * The kernel's readahead fills the page cache with less CPU. So background work uses it while the
  * scheduler has no writes to protect.
@@ -40,7 +44,8 @@ struct esk_readahead_stats esk_readahead_stats(struct esk_readahead *readahead);
 uint64_t esk_readahead_read_bytes_min(const struct esk_storage *storage);
 /* Returns whether a consumer should read this position from a buffer, or must wait for its load. */
 bool esk_readahead_holds(struct esk_segment *segment, uint64_t position);
-/* Returns whether a consumer of this Raft group would now get direct reads. */
+/* Returns whether a consumer of this Raft group would now get direct reads, from a disk that is
+ * not saturated. */
 bool esk_readahead_is_direct(const struct esk_storage *storage, uint64_t group_id);
 /* Drops the segment's chunks. */
 void esk_readahead_forget(struct esk_segment *segment);

@@ -13,14 +13,21 @@
 #define BULK_DIVISOR 128
 /* A read of this fraction of a chunk starts a readahead even if it continues no other read. */
 #define LARGE_DIVISOR 4
+/* From this fraction of a chunk on, a direct read is efficient without a readahead. */
+#define DIRECT_DIVISOR 8
+/* The readahead leaves this fraction of the buffers to such reads. */
+#define KEPT_DIVISOR 8
+/* After more misses in a row that could not be direct, a consumer needs a readahead. */
+#define BUFFERED_MISSES_MAX 3
+/* With the default --memory, the machine has this many times the memory of the buffers. */
+#define MACHINE_BYTES_PER_BUFFER_BYTE 32
 /* Limits the chunks in the page cache, which would otherwise evict each other unread. */
 #define CHUNKS_PER_BUFFER 4
 #define UNUSED_NS (3 * ESK_NS_PER_S)
 /* For this long after a reason for the page cache, a Raft group's chunks go there. */
 #define SHARED_NS (30 * ESK_NS_PER_S)
 
-/* A Fetch reads a batch again that did not fit, so a chunk stays until its reader is this far on.
- */
+/* A consumer may read its last batches again, so a chunk stays until its reader is this far on. */
 static uint64_t reread_bytes(const struct eski_readahead_plan *plan) {
     return plan->chunk_bytes * 3 / 4;
 }
@@ -32,20 +39,25 @@ static void prefer_page_cache(struct eski_readahead_plan *plan, uint64_t group_i
 }
 
 bool eski_readahead_plan_is_direct(const struct eski_readahead_plan *plan, uint64_t group_id) {
-    return plan->now_ns >= plan->shared_until_ns[group_id % ESKI_SHARED_SLOTS] &&
-           !plan->is_disk_saturated;
+    return plan->now_ns >= plan->shared_until_ns[group_id % ESKI_SHARED_SLOTS];
 }
 
-static uint8_t *take_buffer(struct eski_readahead_plan *plan, uint64_t group_id) {
-    uint8_t *buffer = NULL;
-    if (plan->spare_count > 0) {
-        buffer = plan->spares[--plan->spare_count];
-    } else if (plan->buffer_count < plan->buffer_count_max) {
-        buffer = esk_huge_page_create();
-        plan->buffer_count += buffer != NULL;
-    } else {
-        prefer_page_cache(plan, group_id);
+static bool wants_buffers(const struct eski_readahead_plan *plan,
+                          const struct eski_segment_reading *reading) {
+    return (reading->flags & ESK_READ_ONCE) &&
+           eski_readahead_plan_is_direct(plan, reading->segment->group_id);
+}
+
+/* Returns NULL unless more than kept_count buffers are free. */
+static uint8_t *take_buffer(struct eski_readahead_plan *plan, size_t kept_count) {
+    if (plan->buffer_count - plan->spare_count + kept_count >= plan->buffer_count_max) {
+        return NULL;
     }
+    if (plan->spare_count > 0) {
+        return plan->spares[--plan->spare_count];
+    }
+    uint8_t *buffer = esk_huge_page_create();
+    plan->buffer_count += buffer != NULL;
     return buffer;
 }
 
@@ -122,36 +134,88 @@ static void touch(struct eski_readahead_plan *plan, struct eski_chunk *chunk) {
     esk_list_append(&plan->recent, &chunk->recent);
 }
 
-/* Adds the chunk that holds `position`, unless it exists or there are too many. */
+/* Returns a chunk with one reference, which is in no list. */
+static struct eski_chunk *create_chunk(struct eski_readahead_plan *plan,
+                                       struct esk_segment *segment, uint64_t start, uint64_t end) {
+    struct eski_chunk *chunk = esk_alloc(sizeof(*chunk));
+    *chunk = (struct eski_chunk){.segment = segment, .references = 1, .start = start, .end = end};
+    esk_list_init(&chunk->recent);
+    plan->chunk_count++;
+    return chunk;
+}
+
+/* Adds the chunk that holds `position`, unless it exists or there are too many. If the reader wants
+ * a buffer and none is free, the chunk goes to the page cache only if it `is_needed`. */
 static struct eski_chunk *add(struct eski_readahead_plan *plan,
-                              const struct eski_segment_reading *reading, uint64_t position) {
+                              const struct eski_segment_reading *reading, uint64_t position,
+                              bool is_needed) {
     struct esk_segment *segment = reading->segment;
     if (position >= reading->bytes_end || eski_readahead_plan_find(segment, position) != NULL) {
         return NULL;
     }
     drop_unused_for(plan, UNUSED_NS);
-    if (plan->chunk_count >= plan->buffer_count_max * CHUNKS_PER_BUFFER) {
+    uint8_t *buffer = NULL;
+    if (wants_buffers(plan, reading) &&
+        (buffer = take_buffer(plan, plan->buffer_count_max / KEPT_DIVISOR)) == NULL) {
+        if (!is_needed) {
+            return NULL;
+        }
         prefer_page_cache(plan, segment->group_id);
+    }
+    if (buffer == NULL && plan->chunk_count >= plan->buffer_count_max * CHUNKS_PER_BUFFER) {
         return NULL;
     }
-    uint64_t start = position - position % ESK_FILE_ALIGNMENT;
-    struct eski_chunk *chunk = esk_alloc(sizeof(*chunk));
-    *chunk = (struct eski_chunk){.segment = segment,
-                                 .references = 2,
-                                 .start = start,
-                                 .end = ESK_MIN(start + plan->chunk_bytes, reading->bytes_end)};
-    if ((reading->flags & ESK_READ_ONCE) &&
-        eski_readahead_plan_is_direct(plan, segment->group_id)) {
-        chunk->buffer = take_buffer(plan, segment->group_id);
+    uint64_t start = position - position % ESK_FILE_ALIGNMENT, end = start + plan->chunk_bytes;
+    if (buffer == NULL) { /* The following chunks are then whole huge pages of the file. */
+        end -= (ESK_SEGMENT_HEADER_BYTES + start) % plan->chunk_bytes;
     }
-    if (chunk->buffer == NULL) { /* The following chunks are then whole huge pages of the file. */
-        uint64_t skipped = (ESK_SEGMENT_HEADER_BYTES + start) % plan->chunk_bytes;
-        chunk->end = ESK_MIN(chunk->end, start + plan->chunk_bytes - skipped);
-    }
-    plan->chunk_count++;
+    struct eski_chunk *chunk = create_chunk(plan, segment, start, ESK_MIN(end, reading->bytes_end));
+    chunk->buffer = buffer;
+    chunk->references++;
     esk_list_append(&segment->chunks, &chunk->link);
-    esk_list_init(&chunk->recent);
     touch(plan, chunk);
+    return chunk;
+}
+
+static uint64_t loaded_bytes(const struct eski_readahead_plan *plan) {
+    return plan->direct_bytes + plan->page_cache_bytes;
+}
+
+void eski_readahead_plan_note_copy(const struct eski_readahead_plan *plan,
+                                   struct esk_segment *segment, uint64_t position) {
+    if (segment->copied_end == 0) {
+        segment->loaded_bytes_at_copy = loaded_bytes(plan);
+    }
+    segment->copied_end = ESK_MAX(segment->copied_end, position + 1);
+}
+
+/* Notes that a second consumer reads the segment. The page cache pays off only if it could have
+ * kept what was read since the first one began. */
+static void note_second_consumer(struct eski_readahead_plan *plan, struct esk_segment *segment) {
+    if (loaded_bytes(plan) - segment->loaded_bytes_at_copy <=
+        plan->buffer_count_max * plan->chunk_bytes * MACHINE_BYTES_PER_BUFFER_BYTE) {
+        prefer_page_cache(plan, segment->group_id);
+    } else {
+        segment->copied_end = 0;
+    }
+}
+
+/* Returns a chunk with a buffer for the missed bytes themselves, or NULL. Only the first reader of
+ * a position gets one, so that many consumers cannot multiply the disk's reads. */
+static struct eski_chunk *create_direct_read(struct eski_readahead_plan *plan,
+                                             const struct eski_segment_reading *reading,
+                                             uint64_t position, size_t size) {
+    uint64_t start = position - position % ESK_FILE_ALIGNMENT;
+    bool is_suitable = wants_buffers(plan, reading) && position >= reading->segment->copied_end &&
+                       size >= plan->chunk_bytes / DIRECT_DIVISOR &&
+                       position + size <= start + plan->chunk_bytes;
+    uint8_t *buffer = is_suitable ? take_buffer(plan, 0) : NULL;
+    if (buffer == NULL) {
+        return NULL;
+    }
+    struct eski_chunk *chunk = create_chunk(plan, reading->segment, start, position + size);
+    chunk->buffer = buffer;
+    eski_readahead_plan_note_copy(plan, reading->segment, position);
     return chunk;
 }
 
@@ -159,28 +223,35 @@ bool eski_readahead_plan_is_bulk(const struct eski_readahead_plan *plan, size_t 
     return size >= plan->chunk_bytes / BULK_DIVISOR;
 }
 
-struct eski_chunk *eski_readahead_plan_note_miss(struct eski_readahead_plan *plan,
-                                                 const struct eski_segment_reading *reading,
-                                                 uint64_t position, size_t size) {
+struct eski_miss eski_readahead_plan_note_miss(struct eski_readahead_plan *plan,
+                                               const struct eski_segment_reading *reading,
+                                               uint64_t position, size_t size) {
     struct esk_segment *segment = reading->segment;
     bool is_sequential = position > segment->missed_position &&
                          position <= segment->missed_end + 2 * size && segment->missed_end > 0;
     segment->missed_position = position;
     segment->missed_end = position + size;
     if (!is_sequential && size < plan->chunk_bytes / LARGE_DIVISOR) {
-        return NULL;
+        return (struct eski_miss){0};
     }
     if (position + reread_bytes(plan) + size < segment->copied_end) {
-        prefer_page_cache(plan, segment->group_id); /* Another consumer has read this range. */
+        note_second_consumer(plan, segment);
     }
-    return add(plan, reading, position + size);
+    struct eski_chunk *direct_read = create_direct_read(plan, reading, position, size);
+    segment->buffered_misses = direct_read != NULL ? 0 : segment->buffered_misses + 1;
+    bool needs_readahead = segment->buffered_misses > BUFFERED_MISSES_MAX;
+    return (struct eski_miss){.direct_read = direct_read,
+                              .next = add(plan, reading, position + size, needs_readahead)};
 }
 
 struct eski_chunk *eski_readahead_plan_follow(struct eski_readahead_plan *plan,
                                               const struct eski_segment_reading *reading,
                                               struct eski_chunk *chunk, uint64_t position) {
     struct esk_segment *segment = reading->segment;
-    touch(plan, chunk);
+    /* A buffer expires once the page cache is preferred, because only that allows sendfile. */
+    if (chunk->buffer == NULL || eski_readahead_plan_is_direct(plan, segment->group_id)) {
+        touch(plan, chunk);
+    }
     for (struct esk_link *link = segment->chunks.next, *next; link != &segment->chunks;
          link = next) {
         struct eski_chunk *passed = ESK_CONTAINER(link, struct eski_chunk, link);
@@ -191,7 +262,7 @@ struct eski_chunk *eski_readahead_plan_follow(struct eski_readahead_plan *plan,
             drop(plan, passed);
         }
     }
-    return chunk->is_last ? NULL : add(plan, reading, chunk->end);
+    return chunk->is_last ? NULL : add(plan, reading, chunk->end, false);
 }
 
 void eski_readahead_plan_end_load(struct eski_readahead_plan *plan, struct eski_chunk *chunk,

@@ -26,10 +26,7 @@ struct eski_chunk {
 };
 
 struct eski_readahead_plan {
-    /* The caller keeps these two up to date. The time never decreases. */
-    uint64_t now_ns;
-    bool is_disk_saturated;
-
+    uint64_t now_ns; /* The caller keeps it up to date. It never decreases. */
     uint64_t chunk_bytes;
     struct esk_link recent; /* All chunks, the least recently used first. */
     size_t chunk_count, buffer_count, buffer_count_max, spare_count;
@@ -50,12 +47,21 @@ bool eski_readahead_plan_is_bulk(const struct eski_readahead_plan *plan, size_t 
 /* Returns whether a consumer of this Raft group would now get buffers. */
 bool eski_readahead_plan_is_direct(const struct eski_readahead_plan *plan, uint64_t group_id);
 
-/* The next two functions return NULL, or a new chunk with a reference for the mail that loads it.
- * The first notes a read that misses the page cache. */
-struct eski_chunk *eski_readahead_plan_note_miss(struct eski_readahead_plan *plan,
-                                                 const struct eski_segment_reading *reading,
-                                                 uint64_t position, size_t size);
-/* Follows a reader that has reached `position` in the chunk. */
+/* What to load after a read has missed the page cache. Each chunk is NULL, or is new and has a
+ * reference for whoever loads it. */
+struct eski_miss {
+    struct eski_chunk *direct_read; /* The missed bytes, for this reader alone. It is in no list. */
+    struct eski_chunk *next;        /* The bytes after them. */
+};
+
+struct eski_miss eski_readahead_plan_note_miss(struct eski_readahead_plan *plan,
+                                               const struct eski_segment_reading *reading,
+                                               uint64_t position, size_t size);
+/* Notes that a consumer copies from a buffer, beginning at `position`. */
+void eski_readahead_plan_note_copy(const struct eski_readahead_plan *plan,
+                                   struct esk_segment *segment, uint64_t position);
+/* Follows a reader that has reached `position` in the chunk, to which the caller has a reference.
+ * Returns NULL, or a new chunk with a reference for the mail that loads it. */
 struct eski_chunk *eski_readahead_plan_follow(struct eski_readahead_plan *plan,
                                               const struct eski_segment_reading *reading,
                                               struct eski_chunk *chunk, uint64_t position);

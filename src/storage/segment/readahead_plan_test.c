@@ -12,6 +12,8 @@
 
 #define CHUNK (UINT64_C(2) << 20)
 #define SMALL (CHUNK / 64)
+#define LARGE (CHUNK / 2)
+#define BUFFERS 8
 
 static struct eski_readahead_plan plan;
 static struct esk_segment segment;
@@ -20,7 +22,7 @@ static const struct eski_segment_reading consumer = {
 
 static int begin(void **state) {
     (void)state;
-    eski_readahead_plan_init(&plan, CHUNK, 3 * CHUNK);
+    eski_readahead_plan_init(&plan, CHUNK, BUFFERS * CHUNK);
     segment = (struct esk_segment){.group_id = 7};
     esk_list_init(&segment.chunks);
     return 0;
@@ -41,17 +43,38 @@ static struct eski_chunk *loaded(struct eski_chunk *chunk, enum esk_err err) {
     return chunk;
 }
 
+static bool was_direct; /* Whether the last miss was read directly. */
+
+/* Does the work of a reader that misses the page cache, and returns the chunk to read ahead. */
+static struct eski_chunk *miss(uint64_t position, size_t size) {
+    const struct eski_miss plans = eski_readahead_plan_note_miss(&plan, &consumer, position, size);
+    was_direct = plans.direct_read != NULL;
+    if (was_direct) {
+        assert_non_null(plans.direct_read->buffer);
+        assert_in_range(position, plans.direct_read->start, plans.direct_read->end - size);
+        (void)loaded(plans.direct_read, ESK_OK);
+    }
+    return plans.next;
+}
+
 static struct eski_chunk *start_at(uint64_t position) {
-    return loaded(eski_readahead_plan_note_miss(&plan, &consumer, position - CHUNK, CHUNK), ESK_OK);
+    return loaded(miss(position - LARGE, LARGE), ESK_OK);
+}
+
+/* Takes all buffers that the readahead may have, in chunks below the returned position. */
+static uint64_t use_up_buffers(void) {
+    for (uint64_t i = 1; i < BUFFERS; i++) {
+        assert_null(miss(2 * i * CHUNK, SMALL));
+        assert_non_null(loaded(miss(2 * i * CHUNK + SMALL, SMALL), ESK_OK)->buffer);
+    }
+    return 2 * CHUNK * BUFFERS;
 }
 
 static void small_reads_start_a_readahead_only_if_they_are_sequential(void **state) {
     (void)state;
-    assert_null(eski_readahead_plan_note_miss(&plan, &consumer, 0, SMALL));
-    assert_null(eski_readahead_plan_note_miss(&plan, &consumer, CHUNK, SMALL));
-    const struct eski_chunk *chunk =
-        loaded(eski_readahead_plan_note_miss(&plan, &consumer, CHUNK + SMALL, SMALL), ESK_OK);
-    assert_int_equal(chunk->start, CHUNK + 2 * SMALL);
+    assert_null(miss(0, SMALL));
+    assert_null(miss(CHUNK, SMALL));
+    assert_int_equal(loaded(miss(CHUNK + SMALL, SMALL), ESK_OK)->start, CHUNK + 2 * SMALL);
 }
 
 static void a_long_read_reuses_three_buffers(void **state) {
@@ -62,14 +85,39 @@ static void a_long_read_reuses_three_buffers(void **state) {
         assert_non_null(chunk->buffer);
     }
     assert_null(eski_readahead_plan_follow(&plan, &consumer, chunk, chunk->start));
-    assert_int_equal(plan.direct_bytes, 99 * CHUNK);
+    assert_int_equal(plan.direct_bytes, LARGE + 99 * CHUNK);
+    assert_int_equal(plan.buffer_count, 3);
 }
 
-static void further_readers_use_the_page_cache_until_the_others_stop(void **state) {
+static void large_reads_stay_direct_without_a_readahead(void **state) {
     (void)state;
-    for (uint64_t i = 1; i <= 4; i++) {
-        assert_int_equal(start_at(10 * i * CHUNK)->buffer != NULL, i <= 3);
+    for (uint64_t at = use_up_buffers() + 1; at < 50 * CHUNK; at += LARGE + SMALL) {
+        assert_null(miss(at, LARGE));
+        assert_true(was_direct);
+        assert_null(miss(at + LARGE, SMALL));
     }
+    assert_int_equal(plan.buffer_count, BUFFERS);
+}
+
+static void only_the_first_reader_of_a_position_reads_it_directly(void **state) {
+    (void)state;
+    (void)start_at(LARGE);
+    assert_true(was_direct);
+    assert_null(miss(0, LARGE));
+    assert_false(was_direct);
+}
+
+static void a_read_that_exceeds_a_buffer_is_not_direct(void **state) {
+    (void)state;
+    (void)loaded(miss(1, CHUNK), ESK_OK);
+    assert_false(was_direct);
+}
+
+static void small_reads_use_the_page_cache_until_the_other_readers_stop(void **state) {
+    (void)state;
+    uint64_t at = use_up_buffers();
+    assert_null(miss(at, SMALL));
+    assert_null(loaded(miss(at + SMALL, SMALL), ESK_OK)->buffer);
     assert_false(eski_readahead_plan_is_direct(&plan, segment.group_id));
     plan.now_ns += 30 * ESK_NS_PER_S;
     eski_readahead_plan_trim(&plan);
@@ -77,16 +125,28 @@ static void further_readers_use_the_page_cache_until_the_others_stop(void **stat
     assert_non_null(start_at(CHUNK)->buffer);
 }
 
-static void a_saturated_disk_reads_to_the_page_cache(void **state) {
+static void a_second_consumer_uses_the_page_cache_and_the_buffers_expire(void **state) {
     (void)state;
-    plan.is_disk_saturated = true;
+    struct eski_chunk *chunk = start_at(99 * CHUNK);
     assert_null(start_at(CHUNK)->buffer);
+    plan.now_ns += 2 * ESK_NS_PER_S;
+    assert_null(eski_readahead_plan_follow(&plan, &consumer, chunk, chunk->start));
+    plan.now_ns += 2 * ESK_NS_PER_S;
+    eski_readahead_plan_trim(&plan);
+    assert_null(eski_readahead_plan_find(&segment, 99 * CHUNK));
+}
+
+static void a_second_pass_over_more_than_the_memory_stays_direct(void **state) {
+    (void)state;
+    (void)start_at(10 * CHUNK);
+    plan.direct_bytes += 100 * CHUNK * BUFFERS;
+    assert_non_null(start_at(CHUNK)->buffer);
+    assert_true(was_direct);
 }
 
 static void a_failed_load_ends_the_readahead(void **state) {
     (void)state;
-    struct eski_chunk *chunk =
-        loaded(eski_readahead_plan_note_miss(&plan, &consumer, 0, CHUNK), ESK_ERR_IO);
+    struct eski_chunk *chunk = loaded(miss(0, CHUNK), ESK_ERR_IO);
     assert_null(chunk->buffer);
     assert_null(eski_readahead_plan_follow(&plan, &consumer, chunk, chunk->start));
 }
@@ -97,8 +157,12 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(small_reads_start_a_readahead_only_if_they_are_sequential),
         TEST(a_long_read_reuses_three_buffers),
-        TEST(further_readers_use_the_page_cache_until_the_others_stop),
-        TEST(a_saturated_disk_reads_to_the_page_cache),
+        TEST(large_reads_stay_direct_without_a_readahead),
+        TEST(only_the_first_reader_of_a_position_reads_it_directly),
+        TEST(a_read_that_exceeds_a_buffer_is_not_direct),
+        TEST(small_reads_use_the_page_cache_until_the_other_readers_stop),
+        TEST(a_second_consumer_uses_the_page_cache_and_the_buffers_expire),
+        TEST(a_second_pass_over_more_than_the_memory_stays_direct),
         TEST(a_failed_load_ends_the_readahead),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

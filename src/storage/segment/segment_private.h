@@ -37,7 +37,10 @@ struct esk_segment {
     /* The remaining members are guarded by the mutex of readahead.c. */
     struct esk_link chunks;
     uint64_t missed_position, missed_end; /* The last read that missed the page cache. */
-    uint64_t copied_end; /* The highest position that a consumer has read from a buffer. */
+    unsigned buffered_misses; /* The last misses in a row that were not read directly. */
+    uint64_t copied_end;    /* All consumers' copies from buffers have begun below this position. */
+    uint64_t next_position; /* Where the last such copy ended, or 0. */
+    uint64_t loaded_bytes_at_copy; /* The total of all loaded chunks at the first such copy. */
 };
 
 /* --- readahead.c --- */
