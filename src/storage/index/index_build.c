@@ -16,7 +16,7 @@
 
 #define READ_BYTES (64 * 1024) /* One read, which covers many small batches. */
 /* After a batch of this size, only the next header is read, so that no readahead loads the rest. */
-#define LARGE_BATCH_BYTES (48 * 1024)
+#define LARGE_BATCH_BYTES (60 * 1024)
 
 struct walk {
     struct esk_segment *segment;

@@ -159,8 +159,7 @@ static void await_load(struct esk_readahead *readahead, struct eski_chunk *chunk
 /* Releases the mutex meanwhile. */
 static void copy_buffer(struct esk_readahead *readahead, const struct eski_chunk *chunk,
                         uint8_t *to, uint64_t position, size_t size) {
-    eski_readahead_plan_note_copy(&readahead->plan, chunk->segment, position);
-    chunk->segment->next_position = position + size;
+    eski_readahead_plan_note_copy(&readahead->plan, chunk->segment, position, size);
     pthread_mutex_unlock(&readahead->mutex);
     memcpy(to, chunk->buffer + (position - chunk->start), size);
     pthread_mutex_lock(&readahead->mutex);
@@ -189,7 +188,7 @@ static bool copy_chunk(struct esk_readahead *readahead, const struct eski_segmen
             copy_buffer(readahead, chunk, to, position, *size);
         }
         eski_readahead_plan_release(&readahead->plan, chunk);
-    } else if (position > 0 && position == reading->segment->next_position) {
+    } else if (position > 0 && position == reading->segment->copied_end) {
         /* The bytes after a buffer are rarely cached, and an attempt would load some of them. */
         is_done = (reading->flags & ESK_READ_NOWAIT) != 0;
         *size = is_done ? 0 : *size;

@@ -19,6 +19,8 @@
 #define KEPT_DIVISOR 8
 /* After more misses in a row that could not be direct, a consumer needs a readahead. */
 #define BUFFERED_MISSES_MAX 3
+/* A consumer may read this fraction of its bytes twice, as when a read ends inside a batch. */
+#define REREAD_DIVISOR 4
 /* With the default --memory, the machine has this many times the memory of the buffers. */
 #define MACHINE_BYTES_PER_BUFFER_BYTE 32
 /* Limits the chunks in the page cache, which would otherwise evict each other unread. */
@@ -181,12 +183,39 @@ static uint64_t loaded_bytes(const struct eski_readahead_plan *plan) {
     return plan->direct_bytes + plan->page_cache_bytes;
 }
 
+/* Returns whether the position is in the copied range or near it. */
+static bool is_near_copies(const struct eski_readahead_plan *plan,
+                           const struct esk_segment *segment, uint64_t position) {
+    return segment->copied_end > 0 && position + plan->chunk_bytes >= segment->copied_start &&
+           position <= segment->copied_end + plan->chunk_bytes;
+}
+
 void eski_readahead_plan_note_copy(const struct eski_readahead_plan *plan,
-                                   struct esk_segment *segment, uint64_t position) {
-    if (segment->copied_end == 0) {
+                                   struct esk_segment *segment, uint64_t position, size_t size) {
+    if (!is_near_copies(plan, segment, position)) {
+        segment->copied_start = segment->copied_end = position;
         segment->loaded_bytes_at_copy = loaded_bytes(plan);
     }
-    segment->copied_end = ESK_MAX(segment->copied_end, position + 1);
+    segment->copied_end = ESK_MAX(segment->copied_end, position + size);
+}
+
+/* Returns how far the copies from buffers have gone beyond the position, or 0. */
+static uint64_t bytes_behind(const struct eski_readahead_plan *plan,
+                             const struct esk_segment *segment, uint64_t position) {
+    return is_near_copies(plan, segment, position) && position < segment->copied_end
+               ? segment->copied_end - position
+               : 0;
+}
+
+/* Counts a miss. Returns true if the misses show a second consumer, far behind or close behind. */
+static bool count_reread(const struct eski_readahead_plan *plan, struct esk_segment *segment,
+                         uint64_t position, size_t size) {
+    uint64_t behind = bytes_behind(plan, segment, position);
+    uint64_t excess = segment->excess_reread_bytes + ESK_MIN(behind, size);
+    excess -= ESK_MIN(excess, size / REREAD_DIVISOR);
+    bool is_shared = behind > reread_bytes(plan) + size || excess >= plan->chunk_bytes / 2;
+    segment->excess_reread_bytes = is_shared ? 0 : excess;
+    return is_shared;
 }
 
 /* Notes that a second consumer reads the segment. The page cache pays off only if it could have
@@ -201,21 +230,21 @@ static void note_second_consumer(struct eski_readahead_plan *plan, struct esk_se
 }
 
 /* Returns a chunk with a buffer for the missed bytes themselves, or NULL. Only the first reader of
- * a position gets one, so that many consumers cannot multiply the disk's reads. */
+ * those bytes gets one, so that many consumers cannot multiply the disk's reads. */
 static struct eski_chunk *create_direct_read(struct eski_readahead_plan *plan,
                                              const struct eski_segment_reading *reading,
                                              uint64_t position, size_t size) {
     uint64_t start = position - position % ESK_FILE_ALIGNMENT;
-    bool is_suitable = wants_buffers(plan, reading) && position >= reading->segment->copied_end &&
-                       size >= plan->chunk_bytes / DIRECT_DIVISOR &&
-                       position + size <= start + plan->chunk_bytes;
+    bool is_suitable =
+        wants_buffers(plan, reading) && bytes_behind(plan, reading->segment, position) < size &&
+        size >= plan->chunk_bytes / DIRECT_DIVISOR && position + size <= start + plan->chunk_bytes;
     uint8_t *buffer = is_suitable ? take_buffer(plan, 0) : NULL;
     if (buffer == NULL) {
         return NULL;
     }
     struct eski_chunk *chunk = create_chunk(plan, reading->segment, start, position + size);
     chunk->buffer = buffer;
-    eski_readahead_plan_note_copy(plan, reading->segment, position);
+    eski_readahead_plan_note_copy(plan, reading->segment, position, size);
     return chunk;
 }
 
@@ -231,11 +260,11 @@ struct eski_miss eski_readahead_plan_note_miss(struct eski_readahead_plan *plan,
                          position <= segment->missed_end + 2 * size && segment->missed_end > 0;
     segment->missed_position = position;
     segment->missed_end = position + size;
+    if (count_reread(plan, segment, position, size)) {
+        note_second_consumer(plan, segment);
+    }
     if (!is_sequential && size < plan->chunk_bytes / LARGE_DIVISOR) {
         return (struct eski_miss){0};
-    }
-    if (position + reread_bytes(plan) + size < segment->copied_end) {
-        note_second_consumer(plan, segment);
     }
     struct eski_chunk *direct_read = create_direct_read(plan, reading, position, size);
     segment->buffered_misses = direct_read != NULL ? 0 : segment->buffered_misses + 1;

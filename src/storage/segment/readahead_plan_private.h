@@ -57,9 +57,9 @@ struct eski_miss {
 struct eski_miss eski_readahead_plan_note_miss(struct eski_readahead_plan *plan,
                                                const struct eski_segment_reading *reading,
                                                uint64_t position, size_t size);
-/* Notes that a consumer copies from a buffer, beginning at `position`. */
+/* Notes that a consumer copies these bytes from a buffer. */
 void eski_readahead_plan_note_copy(const struct eski_readahead_plan *plan,
-                                   struct esk_segment *segment, uint64_t position);
+                                   struct esk_segment *segment, uint64_t position, size_t size);
 /* Follows a reader that has reached `position` in the chunk, to which the caller has a reference.
  * Returns NULL, or a new chunk with a reference for the mail that loads it. */
 struct eski_chunk *eski_readahead_plan_follow(struct eski_readahead_plan *plan,

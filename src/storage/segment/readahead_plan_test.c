@@ -127,6 +127,7 @@ static void small_reads_use_the_page_cache_until_the_other_readers_stop(void **s
 
 static void a_second_consumer_uses_the_page_cache_and_the_buffers_expire(void **state) {
     (void)state;
+    eski_readahead_plan_note_copy(&plan, &segment, 0, 98 * CHUNK);
     struct eski_chunk *chunk = start_at(99 * CHUNK);
     assert_null(start_at(CHUNK)->buffer);
     plan.now_ns += 2 * ESK_NS_PER_S;
@@ -138,10 +139,25 @@ static void a_second_consumer_uses_the_page_cache_and_the_buffers_expire(void **
 
 static void a_second_pass_over_more_than_the_memory_stays_direct(void **state) {
     (void)state;
-    (void)start_at(10 * CHUNK);
+    eski_readahead_plan_note_copy(&plan, &segment, 0, 10 * CHUNK);
     plan.direct_bytes += 100 * CHUNK * BUFFERS;
     assert_non_null(start_at(CHUNK)->buffer);
     assert_true(was_direct);
+}
+
+static void two_consumers_at_the_same_position_use_the_page_cache(void **state) {
+    (void)state;
+    const uint64_t at = use_up_buffers();
+    assert_null(miss(at, LARGE));
+    assert_null(miss(at, LARGE));
+    assert_null(miss(at + LARGE, LARGE));
+    assert_null(loaded(miss(at + LARGE, LARGE), ESK_OK)->buffer);
+}
+
+static void a_look_at_the_end_leaves_a_later_replay_direct(void **state) {
+    (void)state;
+    (void)start_at(99 * CHUNK);
+    assert_non_null(start_at(LARGE)->buffer);
 }
 
 static void a_failed_load_ends_the_readahead(void **state) {
@@ -163,6 +179,8 @@ int main(void) {
         TEST(small_reads_use_the_page_cache_until_the_other_readers_stop),
         TEST(a_second_consumer_uses_the_page_cache_and_the_buffers_expire),
         TEST(a_second_pass_over_more_than_the_memory_stays_direct),
+        TEST(two_consumers_at_the_same_position_use_the_page_cache),
+        TEST(a_look_at_the_end_leaves_a_later_replay_direct),
         TEST(a_failed_load_ends_the_readahead),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

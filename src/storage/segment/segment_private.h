@@ -38,9 +38,10 @@ struct esk_segment {
     struct esk_link chunks;
     uint64_t missed_position, missed_end; /* The last read that missed the page cache. */
     unsigned buffered_misses; /* The last misses in a row that were not read directly. */
-    uint64_t copied_end;    /* All consumers' copies from buffers have begun below this position. */
-    uint64_t next_position; /* Where the last such copy ended, or 0. */
-    uint64_t loaded_bytes_at_copy; /* The total of all loaded chunks at the first such copy. */
+    /* The range that consumers have last copied from buffers, in sequence. */
+    uint64_t copied_start, copied_end;
+    uint64_t loaded_bytes_at_copy; /* The total of all loaded chunks when that range began. */
+    uint64_t excess_reread_bytes;  /* The recent misses in that range, less a tolerated share. */
 };
 
 /* --- readahead.c --- */

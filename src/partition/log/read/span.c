@@ -18,8 +18,9 @@
 #define BATCH_BYTES_MIN (8 * 1024)
 /* How many batches a span may have in addition to those that BATCH_BYTES_MIN allows. */
 #define SMALL_BATCHES 4
-#define CHECK_BYTES (128 * 1024) /* The bytes read at once, few enough to stay in the CPU cache.   \
-                                  */
+#define CHECK_BYTES                                                                                \
+    (128 * 1024) /* The bytes read at once, few enough to stay in the CPU cache.                   \
+                  */
 /* The largest span. Verifying this much takes about a millisecond. */
 #define SPAN_BYTES_MAX (4u << 20)
 
