@@ -18,8 +18,14 @@ uint8_t *eski_block_create(void) {
     return block;
 }
 
+static enum esk_err fail_for_space(struct esk_error *error) {
+    return esk_fail(error, ESK_ERR_NO_SPACE,
+                    "the disk has no room for the data that changes during the backup; free some "
+                    "space, or read the backup faster");
+}
+
 /* Records `err` if it is the image's first failure. Returns the first failure, and copies its
- * details to *error. */
+ * details to *error. A full disk has one message, whether the backup or the broker finds it. */
 static enum esk_err record_failure(struct eski_image *image, enum esk_err err,
                                    struct esk_error *error) {
     pthread_mutex_lock(&image->lock);
@@ -27,7 +33,7 @@ static enum esk_err record_failure(struct eski_image *image, enum esk_err err,
         err = image->err;
         *error = image->error;
     } else if (err) {
-        image->err = err;
+        image->err = err == ESK_ERR_NO_SPACE ? fail_for_space(error) : err;
         image->error = *error;
     }
     pthread_mutex_unlock(&image->lock);
@@ -66,11 +72,7 @@ bool eski_image_give_way(struct eski_image *image) {
         return false;
     }
     struct esk_error error;
-    (void)record_failure(image,
-                         esk_fail(&error, ESK_ERR_NO_SPACE,
-                                  "the disk has no room for the data that changes during the "
-                                  "backup; free some space, or read the backup faster"),
-                         &error);
+    (void)record_failure(image, ESK_ERR_NO_SPACE, &error);
     for (i = 0; i < image->count; i++) {
         drop_entry(image, &image->entries[i]);
     }

@@ -216,19 +216,26 @@ def test_one_that_is_broken_off_leaves_nothing(broker, data_root):
     assert broker.wait_exit() == 0 and not (broker.data_dir / "backup.tmp").exists()
 
 
-def test_trouble_fails_the_backup_and_no_write(broker, data_root):
+@pytest.mark.parametrize("is_full", [False, True])
+def test_trouble_fails_the_backup_and_no_write(broker, data_root, is_full):
     add_weight(broker.client())
     client = broker.client()  # Only a file that was created since the start is truncated.
     backup = begin(broker.client())
     for entry in range(len(list(broker.data_dir.rglob("*")))):
         with contextlib.suppress(FileExistsError):
-            (broker.data_dir / f"backup.tmp/{entry}.old").mkdir()  # so no block can be set aside
+            path = broker.data_dir / f"backup.tmp/{entry}.old"  # No block can be set aside there.
+            if is_full:
+                path.symlink_to("/dev/full")
+            else:
+                path.mkdir()
     segment = max(broker.data_dir.glob("groups/*/*.segment"))
     assert client.delete("/topics/weight").status == 200
     client.create_topic("t")
     while segment.exists():
         client.produce("t", "more")
-    assert b"the broker aborted the backup" in restore(backup.read(), data_root / "none").stderr
+    message = restore(backup.read(), data_root / "none").stderr
+    assert b"the broker aborted the backup" in message
+    assert (b"free some space, or read the backup faster" in message) == is_full
     assert not (broker.data_dir / "backup.tmp").exists()
     client.produce("t", "last")
 
