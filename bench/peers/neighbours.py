@@ -65,6 +65,9 @@ class Case:
 
 
 CASES = {
+    "producer": Case("producers at full speed", lambda site: [site.produce("bulk", parts=16)]),
+    "keyed-producer": Case("keyed producers at full speed",
+                           lambda site: [site.produce("keyed", parts=100, keyed=True)]),
     "replay": Case("a replay", lambda site: [site.replay("old")], ("old",)),
     "two-replays": Case("two replays", lambda site: [site.replay("old"), site.replay("table")],
                         ("old", "table")),
@@ -76,10 +79,6 @@ CASES = {
                     ("old",)),
     "compaction": Case("compaction", lambda site: [
         site.clean("table", "run-compaction", cleanup_policy="compact")], ("table",)),
-    # Producers come last, because they leave unfilled journal files, whose writes take longer.
-    "producer": Case("producers at full speed", lambda site: [site.produce("bulk", parts=16)]),
-    "keyed-producer": Case("keyed producers at full speed",
-                           lambda site: [site.produce("keyed", parts=100, keyed=True)]),
 }
 
 

@@ -99,6 +99,57 @@ static void a_heavy_load_gets_allocated_files_without_zeros(void **unused) {
     assert_range(1, index - 1);
 }
 
+/* Writes quickly until frames go to an unfilled file. Returns the next index. */
+static uint64_t write_burst(void) {
+    uint64_t index = 2;
+    f.options.file_bytes = 16 * FILE_BYTES;
+    f.options.held_bytes_max = 4 * f.options.file_bytes;
+    start();
+    append_many(1, 1);
+    fill(&index, f.options.file_bytes, 1000);
+    append_many(index, index + 1);
+    assert_int_equal(f.journal->rotation.current->filled_bytes, 0);
+    return index + 2;
+}
+
+static void a_light_load_leaves_the_unfilled_files_of_a_burst(void **unused) {
+    (void)unused;
+    uint64_t index = write_burst();
+    const struct eski_file *unfilled = f.journal->rotation.current;
+    for (int i = 0; i < 8; i++, index++) {
+        fake_advance(&f.fake, 500000000);
+        append_many(index, index);
+    }
+    assert_int_equal(f.journal->rotation.current->filled_bytes, f.options.file_bytes);
+    assert_int_equal(numbered_file(&f, unfilled->number)->size,
+                     unfilled->position + ESKI_BLOCK_BYTES);
+    fixture_crash(&f);
+    fixture_recover(&f);
+    assert_range(1, index - 1);
+}
+
+static void a_file_that_was_left_early_is_no_damage_if_it_stays_the_last(void **unused) {
+    (void)unused;
+    uint64_t index = write_burst();
+    f.journal->evidence.is_enabled = true;
+    for (int i = 0; i < 4; i++) { /* The evidence then names the file's full size. */
+        fake_advance(&f.fake, 400000000);
+        fake_run_all(&f.fake);
+    }
+    f.journal->evidence.is_enabled = false;
+    esk_file_close(f.journal->evidence.file);
+    f.journal->evidence.file = NULL;
+    const uint64_t number = f.journal->rotation.current->number;
+    append_index(&f, 7, index);
+    fake_run_loop(&f.fake);
+    assert_true(run_one(&f.fake.workers[f.options.writes_max])); /* Only the helper runs. */
+    fake_run_loop(&f.fake);
+    assert_true(numbered_file(&f, number)->size < f.options.file_bytes);
+    fixture_kill(&f);
+    fixture_recover(&f);
+    assert_range(1, index - 1);
+}
+
 static void a_light_load_gets_small_files_that_are_filled_slowly(void **unused) {
     (void)unused;
     uint64_t index = 2;
@@ -584,6 +635,8 @@ int main(void) {
         TEST(the_first_file_is_prepared_after_the_first_response),
         TEST(the_next_file_is_made_in_time_for_the_pace),
         TEST(a_heavy_load_gets_allocated_files_without_zeros),
+        TEST(a_light_load_leaves_the_unfilled_files_of_a_burst),
+        TEST(a_file_that_was_left_early_is_no_damage_if_it_stays_the_last),
         TEST(a_light_load_gets_small_files_that_are_filled_slowly),
         TEST(files_are_recycled_once_checkpoints_pass),
         TEST(without_room_for_a_spares_name_the_file_goes),

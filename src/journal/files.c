@@ -7,6 +7,9 @@
  * A file grows during use only if it is the first after a start, if the next file is not ready in
  * time, or if a single frame is larger than the file.
  *
+ * A heavy load leaves no time to fill new files with zeros (prepare.c). When it ends, the journal
+ * leaves such a file early, because each write to it is several times slower.
+ *
  * To erase a forgotten group, the journal removes the files that may have its payloads. It leaves
  * the current file early if that is one of them, and expedites checkpoints until all are released.
  * By default, this begins 5 s after a deletion, and runs at most every 30 s. If the broker stops
@@ -17,6 +20,7 @@
 #include "base/memory.h"
 #include "base/min_max.h"
 #include "base/mutation.h"
+#include "base/time_units.h"
 
 #include <stdlib.h>
 
@@ -33,6 +37,7 @@
  * checkpoints would release more smaller files than can be kept as spares. */
 #define SETTLED_FILES 8
 #define FILL_PAUSE_NS_MAX 20e6
+#define LIGHT_STEP_NS_MIN ESK_NS_PER_S /* A light load takes at least this long for a step. */
 
 struct eski_file *eski_file_create(struct esk_journal *journal, uint64_t number) {
     struct eski_file *file = esk_alloc_zeroed(1, sizeof(*file));
@@ -126,6 +131,21 @@ static double time_until_full_ns(const struct esk_journal *journal) {
     return time_to_write_ns(journal, end - ESK_MIN(end, current->position));
 }
 
+/* Returns whether frames go to unfilled blocks, although the load is now so light that each file
+ * could be filled while half of the previous one is written. */
+static bool wants_filled_file(const struct esk_journal *journal) {
+    const struct eski_journal_rotation *rotation = &journal->rotation;
+    const struct eski_file *current = rotation->current;
+    if (current->position < current->filled_bytes || current->position >= current->prepared_bytes ||
+        rotation->is_short_of_space) {
+        return false;
+    }
+    uint64_t slices = journal->options.file_bytes / PACE_STEPS / ESKI_FILL_SLICE_BYTES;
+    uint64_t step_ns = 2 * slices * ESKI_FILL_SHARE * rotation->fastest_slice_ns;
+    return esk_loop_now_ns(journal->options.loop) - rotation->pace_since_ns >=
+           ESK_MAX(step_ns, LIGHT_STEP_NS_MIN);
+}
+
 /* Returns the size for the next file. A light load's new files are first filled with zeros, so
  * it gets smaller ones. */
 static uint64_t next_file_bytes(const struct esk_journal *journal) {
@@ -133,6 +153,7 @@ static uint64_t next_file_bytes(const struct esk_journal *journal) {
     uint64_t grown = ESK_MIN(2 * journal->rotation.current->prepared_bytes,
                              options->held_bytes_max / SETTLED_FILES);
     uint64_t bytes = FIRST_FILE_BYTES;
+    grown = wants_filled_file(journal) ? 0 : grown; /* A small file is ready sooner. */
     while (bytes < options->file_bytes &&
            (bytes < grown || time_to_write_ns(journal, bytes) < FILE_LIFE_NS)) {
         bytes *= 2;
@@ -145,7 +166,7 @@ static uint64_t next_file_bytes(const struct esk_journal *journal) {
 static uint64_t fill_pause_ns(const struct esk_journal *journal, double left_ns) {
     const struct eski_journal_rotation *rotation = &journal->rotation;
     bool is_awaited = rotation->current->prepared_bytes == 0 || rotation->current->stale ||
-                      journal->helper_jobs > 1;
+                      wants_filled_file(journal) || journal->helper_jobs > 1;
     double slices = (double)next_file_bytes(journal) / ESKI_FILL_SLICE_BYTES;
     double pause_ns = is_awaited ? 0 : ESK_MIN(left_ns / 2 / slices, FILL_PAUSE_NS_MAX);
     return (uint64_t)ESK_MAX(pause_ns, (double)ESKI_FILL_PAUSE_NS_MIN);
@@ -203,7 +224,7 @@ void eski_files_prepare(struct esk_journal *journal) {
     struct eski_file *current = journal->rotation.current;
     record_pace(journal, esk_loop_now_ns(journal->options.loop));
     double left_ns = ESK_MIN(time_until_full_ns(journal), FILL_LEFT_NS_MAX);
-    bool wanted = current->stale ||
+    bool wanted = current->stale || wants_filled_file(journal) ||
                   (current->prepared_bytes == 0
                        ? journal->commit.durable_position > 0
                        : left_ns < LEAD_NS || current->position > current->prepared_bytes / 2);
@@ -246,11 +267,49 @@ static bool older_undurable(const struct esk_journal *journal) {
                journal->commit.durable_sequence;
 }
 
+/* The helper's job of truncating a file that the journal has left. */
+struct truncation {
+    struct esk_mail mail;
+    struct esk_journal *journal;
+    uint64_t number, bytes;
+};
+
+static void truncated(struct esk_mail *mail) {
+    struct truncation *job = ESK_CONTAINER(mail, struct truncation, mail);
+    struct esk_journal *journal = job->journal;
+    free(job);
+    journal->helper_jobs--;
+    eski_journal_advance(journal);
+}
+
+static void truncate_in_helper(struct esk_mail *mail) {
+    struct truncation *job = ESK_CONTAINER(mail, struct truncation, mail);
+    (void)eski_cut_run(job->journal, job->number, job->bytes, NULL); /* A failure costs space. */
+    mail->run = truncated;
+    esk_post(&job->journal->options.loop->executor, mail);
+}
+
+/* Frees the unfilled end of a file that gets no more frames, because a spare counts as filled. The
+ * evidence may still name the old size, so one unused block stays: it shows recovery that no frame
+ * was cut off. */
+static void truncate_unfilled(struct eski_file *file) {
+    struct truncation *job = esk_alloc(sizeof(*job));
+    ESK_REACHED(JOURNAL_UNFILLED_LEFT);
+    file->prepared_bytes = file->position + ESKI_BLOCK_BYTES;
+    *job = (struct truncation){.mail = {.run = truncate_in_helper},
+                               .journal = file->journal,
+                               .number = file->number,
+                               .bytes = file->prepared_bytes};
+    file->journal->helper_jobs++;
+    esk_post(file->journal->helper, &job->mail);
+}
+
 bool eski_files_roll(struct esk_journal *journal, size_t frame_bytes) {
     struct eski_file *current = journal->rotation.current;
     bool full =
         current->prepared_bytes == 0 || current->position + frame_bytes > current->prepared_bytes;
-    if (!full && !eski_files_should_leave(journal)) {
+    bool is_unfilled = journal->rotation.next != NULL && wants_filled_file(journal);
+    if (!full && !is_unfilled && !eski_files_should_leave(journal)) {
         return false;
     }
     if (!journal->rotation.next || older_undurable(journal)) {
@@ -258,6 +317,12 @@ bool eski_files_roll(struct esk_journal *journal, size_t frame_bytes) {
         return false;
     }
     ESK_REACHED(JOURNAL_ROLL);
+    if (is_unfilled) {
+        truncate_unfilled(current);
+        /* The heavy load's pace would make the following file an unfilled one too. */
+        journal->rotation.pace_ns =
+            esk_loop_now_ns(journal->options.loop) - journal->rotation.pace_since_ns;
+    }
     if (!eski_relocation_file(journal) || current->stale) {
         journal->rotation.relocate_below = journal->rotation.next->number;
     }

@@ -19,6 +19,9 @@
 #define ESKI_FILL_SLICE_BYTES (128u << 10)
 /* The least pause after a slice limits filling to about 100 MB/s. */
 #define ESKI_FILL_PAUSE_NS_MIN 1000000
+/* Filling ends if it would keep an idle disk busy for more than this share of the time that is
+ * left. */
+#define ESKI_FILL_SHARE 8
 #define ESKI_NEXT_NAME "next.tmp"
 /* As a file's previous_number: its old frames may belong to any file. */
 #define ESKI_ANY_FILE UINT64_MAX
@@ -124,7 +127,8 @@ enum esk_err eski_cut_run(struct esk_journal *journal, uint64_t number, uint64_t
 
 /* The following functions run in the loop. */
 void eski_files_prepare(struct esk_journal *journal); /* Starts preparing the next file if due. */
-/* Switches to the next file if that is ready and the current file is full or has `stale` set. */
+/* Switches to the next file if that is ready and the current file is full, has `stale` set, or
+ * would make a light load write to unfilled blocks. */
 bool eski_files_roll(struct esk_journal *journal, size_t frame_bytes);
 void eski_files_release(struct esk_journal *journal); /* Releases files that no group needs. */
 /* Takes ownership of a released file, and keeps it as a spare or deletes it. */

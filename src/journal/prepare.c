@@ -20,9 +20,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* Filling ends if it would keep an idle disk busy for more than this share of the time that is
- * left. */
-#define FILL_SHARE 8
 #define FIRST_SLICES UINT64_C(4) /* One slow slice among the first does not end it. */
 /* The most bytes after a released file's last frame that are overwritten with zeros. */
 #define CLEARED_BYTES_MAX (1u << 20)
@@ -242,8 +239,8 @@ static enum esk_err plan_size(struct esk_journal *journal, struct eski_prepare *
  * and whether that needs only a small share of what the disk can do. */
 static bool has_time_to_fill(struct esk_journal *journal, uint64_t bytes, uint64_t slice_ns) {
     const struct eski_journal_rotation *rotation = &journal->rotation;
-    uint64_t each_ns =
-        ESK_MAX(FILL_SHARE * rotation->fastest_slice_ns, slice_ns + ESKI_FILL_PAUSE_NS_MIN);
+    const uint64_t fastest_ns = rotation->fastest_slice_ns;
+    uint64_t each_ns = ESK_MAX(ESKI_FILL_SHARE * fastest_ns, slice_ns + ESKI_FILL_PAUSE_NS_MIN);
     return (bytes + ESKI_FILL_SLICE_BYTES - 1) / ESKI_FILL_SLICE_BYTES * each_ns <=
            atomic_load_explicit(&rotation->fill_left_ns, memory_order_relaxed);
 }
@@ -278,7 +275,7 @@ static enum esk_err extend(struct esk_journal *journal, struct esk_file *file,
             err = final_error(esk_file_sync(file, error)); /* Avoids one large sync at the end. */
         }
         const uint64_t slice_ns = esk_monotonic_ns(platform) - begun_ns;
-        uint64_t *fastest_ns = &journal->rotation.fastest_slice_ns;
+        atomic_uint_fast64_t *fastest_ns = &journal->rotation.fastest_slice_ns;
         if (part.size == ESKI_FILL_SLICE_BYTES && (*fastest_ns == 0 || slice_ns < *fastest_ns)) {
             *fastest_ns = slice_ns;
         }
