@@ -128,11 +128,33 @@ static void a_light_load_leaves_the_unfilled_files_of_a_burst(void **unused) {
     assert_range(1, index - 1);
 }
 
+static void an_idle_journal_leaves_them_too(void **unused) {
+    (void)unused;
+    (void)write_burst();
+    for (int i = 0; i < 8; i++) {
+        fake_advance(&f.fake, 500000000);
+    }
+    assert_int_equal(f.journal->rotation.current->filled_bytes, f.options.file_bytes);
+}
+
+static void a_disk_too_slow_to_fill_a_file_causes_no_further_rolls(void **unused) {
+    (void)unused;
+    uint64_t index = write_burst();
+    const uint64_t number = f.journal->rotation.next->number;
+    /* A step of these small files has no whole slice, so the load still counts as light. */
+    f.journal->rotation.fastest_slice_ns = UINT64_C(100000000000);
+    for (int i = 0; i < 30; i++, index++) {
+        fake_advance(&f.fake, 500000000);
+        append_many(index, index);
+    }
+    assert_int_equal(f.journal->rotation.current->number, number);
+}
+
 static void a_file_that_was_left_early_is_no_damage_if_it_stays_the_last(void **unused) {
     (void)unused;
     uint64_t index = write_burst();
     f.journal->evidence.is_enabled = true;
-    for (int i = 0; i < 4; i++) { /* The evidence then names the file's full size. */
+    for (int i = 0; i < 2; i++) { /* The evidence then names the file's full size. */
         fake_advance(&f.fake, 400000000);
         fake_run_all(&f.fake);
     }
@@ -140,6 +162,7 @@ static void a_file_that_was_left_early_is_no_damage_if_it_stays_the_last(void **
     esk_file_close(f.journal->evidence.file);
     f.journal->evidence.file = NULL;
     const uint64_t number = f.journal->rotation.current->number;
+    f.fake.now_ns += 400000000;
     append_index(&f, 7, index);
     fake_run_loop(&f.fake);
     assert_true(run_one(&f.fake.workers[f.options.writes_max])); /* Only the helper runs. */
@@ -361,6 +384,7 @@ static void an_erasure_removes_only_the_file_that_has_the_groups_data(void **unu
     fake_advance(&f.fake, 500000000);
     const uint64_t current = f.journal->rotation.current->number;
     const size_t count = count_all_files();
+    f.journal->rotation.current->filled_bytes = FILE_BYTES; /* An unfilled file would be left. */
     assert_true(is_anywhere("find me"));
     fake_advance(&f.fake, 3000000000);
     assert_false(is_anywhere("find me"));
@@ -636,6 +660,8 @@ int main(void) {
         TEST(the_next_file_is_made_in_time_for_the_pace),
         TEST(a_heavy_load_gets_allocated_files_without_zeros),
         TEST(a_light_load_leaves_the_unfilled_files_of_a_burst),
+        TEST(an_idle_journal_leaves_them_too),
+        TEST(a_disk_too_slow_to_fill_a_file_causes_no_further_rolls),
         TEST(a_file_that_was_left_early_is_no_damage_if_it_stays_the_last),
         TEST(a_light_load_gets_small_files_that_are_filled_slowly),
         TEST(files_are_recycled_once_checkpoints_pass),

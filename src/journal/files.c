@@ -137,7 +137,7 @@ static bool wants_filled_file(const struct esk_journal *journal) {
     const struct eski_journal_rotation *rotation = &journal->rotation;
     const struct eski_file *current = rotation->current;
     if (current->position < current->filled_bytes || current->position >= current->prepared_bytes ||
-        rotation->is_short_of_space) {
+        rotation->is_short_of_space || rotation->is_fill_too_slow) {
         return false;
     }
     uint64_t slices = journal->options.file_bytes / PACE_STEPS / ESKI_FILL_SLICE_BYTES;
@@ -191,6 +191,9 @@ static void prepared(struct esk_mail *mail) {
         journal->rotation.next = prepare->file;
         journal->rotation.prepare_no_space = false;
         journal->rotation.is_short_of_space = prepare->file->prepared_bytes < prepare->fill_bytes;
+        journal->rotation.is_fill_too_slow =
+            prepare->is_for_light_load &&
+            prepare->file->filled_bytes < prepare->file->prepared_bytes;
         journal->rotation.number_next++;
     } else if (eski_is_resource_shortage(prepare->result)) {
         ESK_REACHED(JOURNAL_NO_SPACE);
@@ -245,6 +248,7 @@ void eski_files_prepare(struct esk_journal *journal) {
     prepare->file = eski_file_create(journal, journal->rotation.number_next);
     prepare->file->generation = journal->rotation.header.generation;
     prepare->fill_bytes = next_file_bytes(journal);
+    prepare->is_for_light_load = wants_filled_file(journal);
     prepare->spare.frames_number = ESKI_ANY_FILE; /* An interrupted preparation may leave a file. */
     if (journal->rotation.spare_count > 0) {
         prepare->spare = journal->rotation.spares[0];
@@ -308,8 +312,7 @@ bool eski_files_roll(struct esk_journal *journal, size_t frame_bytes) {
     struct eski_file *current = journal->rotation.current;
     bool full =
         current->prepared_bytes == 0 || current->position + frame_bytes > current->prepared_bytes;
-    bool is_unfilled = journal->rotation.next != NULL && wants_filled_file(journal);
-    if (!full && !is_unfilled && !eski_files_should_leave(journal)) {
+    if (!full && !eski_files_should_leave(journal)) {
         return false;
     }
     if (!journal->rotation.next || older_undurable(journal)) {
@@ -317,7 +320,7 @@ bool eski_files_roll(struct esk_journal *journal, size_t frame_bytes) {
         return false;
     }
     ESK_REACHED(JOURNAL_ROLL);
-    if (is_unfilled) {
+    if (wants_filled_file(journal)) {
         truncate_unfilled(current);
         /* The heavy load's pace would make the following file an unfilled one too. */
         journal->rotation.pace_ns =
@@ -326,6 +329,7 @@ bool eski_files_roll(struct esk_journal *journal, size_t frame_bytes) {
     if (!eski_relocation_file(journal) || current->stale) {
         journal->rotation.relocate_below = journal->rotation.next->number;
     }
+    journal->rotation.is_fill_too_slow = false;
     journal->rotation.current = journal->rotation.next;
     journal->rotation.next = NULL;
     journal->rotation.pace_position = journal->rotation.current->position;
@@ -560,5 +564,6 @@ void eski_files_replace(struct esk_journal *journal) {
 }
 
 bool eski_files_should_leave(const struct esk_journal *journal) {
-    return journal->rotation.current->stale && journal->rotation.next && !older_undurable(journal);
+    return journal->rotation.next && !older_undurable(journal) &&
+           (journal->rotation.current->stale || wants_filled_file(journal));
 }

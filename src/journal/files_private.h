@@ -92,6 +92,7 @@ struct eski_prepare {
     struct eski_spare spare; /* The spare to reuse; its number is 0 to create a new file. */
     uint64_t fill_bytes;     /* Extend the file to this size; may be 0. */
     bool fresh;              /* Discard whatever an interrupted preparation left. */
+    bool is_for_light_load;  /* The file is to replace an unfilled one. */
     uint64_t claimed_bytes;  /* The result of claim_room. */
     struct esk_slice head;   /* The first frames to write, in block-aligned memory. */
     struct eski_file *file;  /* The resulting file; it has no descriptors after a failure. */
@@ -127,8 +128,7 @@ enum esk_err eski_cut_run(struct esk_journal *journal, uint64_t number, uint64_t
 
 /* The following functions run in the loop. */
 void eski_files_prepare(struct esk_journal *journal); /* Starts preparing the next file if due. */
-/* Switches to the next file if that is ready and the current file is full, has `stale` set, or
- * would make a light load write to unfilled blocks. */
+/* Switches to the next file if that is ready and the current file is full or should be left. */
 bool eski_files_roll(struct esk_journal *journal, size_t frame_bytes);
 void eski_files_release(struct esk_journal *journal); /* Releases files that no group needs. */
 /* Takes ownership of a released file, and keeps it as a spare or deletes it. */
@@ -141,8 +141,8 @@ void eski_files_make_room(struct esk_journal *journal);
 void eski_files_erase(struct esk_journal *journal, struct eski_file_set set);
 /* Replaces all files, including the prepared next one. */
 void eski_files_replace(struct esk_journal *journal);
-/* Returns true if the current file may hold a deleted Raft group's data (`stale`) and the journal
- * can roll to the next file now. */
+/* Returns true if the journal can roll to the next file now, and the current file may hold a
+ * deleted Raft group's data (`stale`) or would make a light load write to unfilled blocks. */
 bool eski_files_should_leave(const struct esk_journal *journal);
 void eski_files_account(struct esk_journal *journal); /* Recomputes held_bytes. */
 

@@ -90,6 +90,7 @@ struct eski_journal_rotation {
     bool preparing;
     bool prepare_no_space;
     bool is_short_of_space; /* The last prepared file is smaller than was asked for. */
+    bool is_fill_too_slow;  /* Even a light load left no time to fill `next`. */
     struct eski_spare spares[ESKI_SPARES_MAX];
     size_t spare_count;
     uint64_t number_next;

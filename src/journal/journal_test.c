@@ -121,6 +121,7 @@ static void an_entry_larger_than_a_file_is_written_and_its_buffer_given_back(voi
 
 static void an_idle_journal_vouches_for_its_last_frame_and_frees_its_buffers(void **unused) {
     (void)unused;
+    fake_advance(&f.fake, 1000000000); /* At this pace, the next file is filled, and is not left. */
     append(&f, 7, 1, "x");
     fake_run_all(&f.fake);
     uint64_t before = f.fake.disk.writes;
