@@ -130,7 +130,10 @@ def mixed_table(headlines: list[dict[str, Any]], titles: list[str] | None = None
 
 
 def plain_table(headlines: list[dict[str, Any]], prefix: str) -> str:
-    """Returns a row for each figure and each comparison. The rows omit the prefix."""
+    """Returns a row for each figure and each comparison. The rows omit the prefix, and those of
+    one workload stay together."""
+    workloads = [headline["what"].partition(": ")[0] for headline in headlines]
+    headlines = sorted(headlines, key=lambda each: workloads.index(each["what"].partition(": ")[0]))
     rows = [cells for headline in headlines if not headline["what"].startswith(MIXED_PREFIX)
             for cells in headline_rows(headline | {"what": headline["what"].removeprefix(prefix)})]
     width = 5 if any(cells[2] for cells in rows) else 2
