@@ -111,8 +111,10 @@ def test_perf_offsets_deletion_and_log_dirs(broker, client, data_root):
     assert run(broker, "get-offsets --topic orders --time earliest").split() == ["orders:0:7"]
     assert run(broker, "get-offsets --exclude-internal-topics").split() == ["orders:0:20000"]
     report = json.loads(run(broker, "log-dirs --describe").splitlines()[-1])
-    (partition,) = report["brokers"][0]["logDirs"][0]["partitions"]
-    assert partition["partition"] == "orders-0" and partition["size"] > 20000 * 500
+    sizes = {each["partition"]: each["size"]
+             for each in report["brokers"][0]["logDirs"][0]["partitions"]}
+    assert sizes.pop("orders-0") > 20000 * 500
+    assert {name.rpartition("-")[0] for name in sizes} == {"__consumer_offsets"}
 
 
 def test_a_user_with_acls_a_quota_and_short_sessions(make_broker, data_root):
