@@ -41,6 +41,7 @@ static void add_removals(const struct esk_broker_shard *shard,
         if (note != NULL && note->removed_count > 0) {
             if (offset->signs == NULL) {
                 offset->signs = esk_arena_alloc_array(arena, 1, sizeof(*offset->signs));
+                *offset->signs = (struct esk_partition_signs){0};
             }
             offset->signs->removed_count = note->removed_count;
             offset->signs->removed_age_ms =
