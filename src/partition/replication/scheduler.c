@@ -393,4 +393,5 @@ void eski_replication_fini(struct esk_log_shard *shard) {
     free(shard->replicas.scratch);
     esk_block_release(shard->replicas.held.message);
     free(shard->replicas.nodes);
+    shard->replicas.node_count = 0; /* Destroying a partition still looks nodes up. */
 }
