@@ -221,7 +221,9 @@ static struct esk_slice next_record(const struct cursor *cursor, uint8_t *scratc
         size_t room = RECORD_BYTES_MAX - have;
         size_t piece = cursor->pieces[i].iov_len - position;
         size_t taken = ESK_MIN(piece, room);
-        memcpy(scratch + have, (const uint8_t *)cursor->pieces[i].iov_base + position, taken);
+        if (taken > 0) { /* An empty piece may have no address. */
+            memcpy(scratch + have, (const uint8_t *)cursor->pieces[i].iov_base + position, taken);
+        }
         have += taken;
         position = 0;
     }
