@@ -40,6 +40,7 @@ void eski_compact_partition_done(struct eski_compaction *compaction) {
     compaction->partition = NULL;
     compaction->waiting = false;
     eski_file_lock_release(partition, ESKI_USE_COMPACTION);
+    partition->shard->repairer->compaction_ended(partition->shard);
     eski_partition_release(partition);
     eski_pass_walk_on(&compaction->pass);
 }

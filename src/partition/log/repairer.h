@@ -16,6 +16,8 @@ struct eski_repairer {
      * batches from another replica or from tiered storage. Returns false if there is no other
      * copy. */
     bool (*read_other_copy)(struct esk_read *read);
+    /* Reports that compaction has released a partition's files, so that a repair can begin. */
+    void (*compaction_ended)(struct esk_log_shard *shard);
     /* Handles another replica's request for batches, or its response to such a request. */
     void (*receive)(struct esk_partition *partition, const struct eski_replica_message *message);
 };

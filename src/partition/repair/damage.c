@@ -13,8 +13,6 @@
 
 #include <stdlib.h>
 
-/* The delay before a repair attempt is tried again, if the partition is being compacted. */
-#define BUSY_RETRY_NS (50 * ESK_NS_PER_MS)
 /* The delay before a failed repair attempt is retried; doubles with each failure. */
 #define RETRY_NS (500 * ESK_NS_PER_MS)
 #define RETRY_DOUBLINGS 6 /* Caps the delay between failed repair attempts at 32 s. */
@@ -164,10 +162,12 @@ static void begin_due(struct esk_timer *timer) {
             eski_damage_complete(shard, damage, ESKI_REPAIR_NOT_NEEDED, NULL);
             return;
         }
-        /* An attempt that waited for a compaction would hold up those of other partitions. */
-        if (damage->due_ns <= now_ns && eski_file_lock_has(partition, ESKI_USE_COMPACTION)) {
-            damage->due_ns = now_ns + BUSY_RETRY_NS;
-        } else if (damage->due_ns <= now_ns && is_hopeless(partition, damage)) {
+        /* An attempt that waited for a compaction would hold up those of other partitions. So the
+         * file is skipped until compaction_ended() is called. */
+        if (eski_file_lock_has(partition, ESKI_USE_COMPACTION)) {
+            continue;
+        }
+        if (damage->due_ns <= now_ns && is_hopeless(partition, damage)) {
             damage->due_ns = now_ns + 2 * RETRY_NS;
         } else if (damage->due_ns <= now_ns) {
             eski_attempt_begin(partition, damage);
@@ -190,6 +190,12 @@ static void suspect_segment(struct esk_partition *partition, uint64_t offset) {
                                                      .revision = segment->revision});
 }
 
+static void compaction_ended(struct esk_log_shard *shard) {
+    if (!esk_list_empty(&shard->repairs->damages)) {
+        schedule(shard);
+    }
+}
+
 static void receive(struct esk_partition *partition, const struct eski_replica_message *message) {
     if (message->kind == ESKI_REPLICA_READ_REQUEST) {
         eski_serve_read(partition, message);
@@ -201,6 +207,7 @@ static void receive(struct esk_partition *partition, const struct eski_replica_m
 static const struct eski_repairer repairer = {
     .suspect = suspect_segment,
     .read_other_copy = eski_read_other_copy,
+    .compaction_ended = compaction_ended,
     .receive = receive,
 };
 

@@ -295,6 +295,39 @@ static void compaction_does_not_copy_a_moved_batch_and_has_it_repaired(void **st
     assert_int_equal(own_offsets_at(1) & first_bits(COUNT), SURVIVORS);
 }
 
+/* Runs one of the node's timers without advancing its clock. Returns false if none is due. */
+static bool run_due_timer(uint32_t node) {
+    struct esk_deadline *due = esk_deadlines_min(&on_node(node)->fake.timers);
+    if (due == NULL || due->due_ns > on_node(node)->fake.now_ns) {
+        return false;
+    }
+    struct esk_timer *timer = ESK_CONTAINER(due, struct esk_timer, deadline);
+    esk_deadlines_remove(&on_node(node)->fake.timers, due);
+    timer->run(timer);
+    return true;
+}
+
+static void a_repair_begins_when_the_compaction_that_it_waited_for_ends(void **state) {
+    (void)state;
+    fill_keyed();
+    flip(1, COUNT - 1, PAYLOAD); /* Compaction does not read this segment. */
+    struct esk_partition *partition = records_at(1);
+    struct esk_compaction_pass pass = {.done = compacted, .everything = true};
+    esk_log_shard_run_compaction(partition->shard, &pass);
+    while (!eski_file_lock_has(partition, ESKI_USE_COMPACTION)) {
+        assert_true(happen());
+    }
+    partition->shard->repairer->suspect(partition, COUNT - 1);
+    while (run_due_timer(1)) {
+    }
+    assert_true(eski_file_lock_has(partition, ESKI_USE_COMPACTION));
+    assert_false(eski_file_lock_has(partition, ESKI_USE_REPAIR));
+    while (run_due_timer(1) || happen()) { /* No time passes, so polling would not succeed. */
+    }
+    assert_null(pass.done);
+    assert_int_equal(repaired_files(1), 1);
+}
+
 static void a_source_that_has_compacted_less_brings_no_deleted_key_back(void **state) {
     (void)state;
     fill_keyed();
@@ -437,12 +470,7 @@ static void interrupt_repairs(void (*interrupt)(void)) {
         flip(1, TOMBSTONE, ESK_BATCH_HEADER_BYTES);
         records_at(1)->shard->repairer->suspect(records_at(1), TOMBSTONE);
         for (unsigned i = 0; i < events; i++) {
-            struct esk_deadline *due = esk_deadlines_min(&on_node(1)->fake.timers);
-            if (due != NULL && due->due_ns <= on_node(1)->fake.now_ns) {
-                struct esk_timer *timer = ESK_CONTAINER(due, struct esk_timer, deadline);
-                esk_deadlines_remove(&on_node(1)->fake.timers, due);
-                timer->run(timer);
-            } else {
+            if (!run_due_timer(1)) {
                 (void)happen();
             }
         }
@@ -581,6 +609,7 @@ int main(void) {
         ON_THREE(a_batch_that_a_flipped_bit_moves_into_a_gap_is_noticed),
         ON_THREE(compaction_writes_the_older_index_below_the_feature_level),
         ON_THREE(compaction_does_not_copy_a_moved_batch_and_has_it_repaired),
+        ON_THREE(a_repair_begins_when_the_compaction_that_it_waited_for_ends),
         ON_THREE(a_source_that_has_compacted_less_brings_no_deleted_key_back),
         ON_THREE(a_source_that_has_compacted_more_leaves_no_deleted_key_behind),
         ON_THREE(a_reader_gets_no_deleted_key_from_a_source_that_has_compacted_less),
