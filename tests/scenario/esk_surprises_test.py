@@ -121,6 +121,18 @@ def test_a_follower_waits_when_its_quota_is_used_up(make_broker, options):
     assert (follower.returncode, output) == (0, "b\n"), trouble
 
 
+@pytest.mark.parametrize("command", [["consume", "t", "--follow"], ["topic", "tail", "t"],
+                                     ["search", "t", "--contains", "a"]])
+def test_the_lookup_of_a_start_time_waits_for_the_quota_too(make_broker, command):
+    broker = make_broker("--auth", "required")
+    admin = broker.admin()
+    admin.create_topic("t", 2)
+    key = admin.post("/admin/keys", {"name": "r", "acls": [{"action": "read", "topic_prefix": "t"}],
+                                     "consume_bytes_per_sec": 1000}).json["secret"]
+    admin.produce("t", {"value": "a" * 1500, "partition": 0})  # Its lookup uses the quota up.
+    assert "a" * 1500 in broker.esk("--key", key, *command, "--offset", "@-1h", "--max", "1").stdout
+
+
 def test_a_password_with_a_trailing_space_is_pointed_out(make_broker):
     admin = Admin(make_broker("--auth", "required"))
     result = admin.broker.esk("--key", admin.secret, "user", "create", "ann", stdin="long word \n")

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #define ANSWER_RECORDS_MAX 10000
+#define HTTP_THROTTLED 429
 #define HTTP_NOT_TEXT 422
 
 char *eski_consume_path(const struct eski_consume_state *consumer, const struct eski_cursor *cursor,
@@ -147,6 +148,22 @@ static int check_topic_id(struct eski_consume_state *consumer, const struct esk_
                                consumer->topic);
     }
     return ESK_EXIT_DONE;
+}
+
+int eski_consume_get(struct esk_session *session, const char *path, struct esk_json_value *root) {
+    const struct esk_http_answer *answer = &session->client.answer;
+    bool waits = session->arguments->command != &esk_tool_commands[ESK_TOOL_CONSUME] ||
+                 esk_arguments_number(session->arguments, "follow");
+    int code = ESK_EXIT_DONE;
+    while (code == ESK_EXIT_DONE &&
+           (code = esk_session_exchange(session, "GET", path, esk_slice(NULL, 0))) ==
+               ESK_EXIT_DONE) {
+        if (answer->status != HTTP_THROTTLED || !waits) {
+            return esk_session_read(session, answer, root);
+        }
+        code = esk_session_pause(session, (int)answer->retry_after_s * 1000 + 100);
+    }
+    return code;
 }
 
 int eski_consume_check_topic(struct eski_consume_state *consumer,

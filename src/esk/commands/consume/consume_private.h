@@ -73,6 +73,9 @@ int eski_consume_print(struct eski_consume_state *consumer, struct eski_cursor *
  * broker does not wait. */
 char *eski_consume_path(const struct eski_consume_state *consumer, const struct eski_cursor *cursor,
                         uint32_t wait_ms);
+/* Works like esk_session_get for a request that the consume quota limits. It waits for the quota,
+ * except in `esk consume` without --follow. */
+int eski_consume_get(struct esk_session *session, const char *path, struct esk_json_value *root);
 /* Prints and flushes a response's records, and commits them if there is a group. A record that is
  * not UTF-8 stops the cursor with an error message. */
 int eski_consume_take(struct eski_consume_state *consumer, struct eski_cursor *cursor,

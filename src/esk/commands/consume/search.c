@@ -10,7 +10,6 @@
 #include <stdlib.h>
 
 #define ANSWER_RECORDS_MAX 1000
-#define HTTP_THROTTLED 429
 #define EXIT_NO_MATCH 1
 #define EXIT_SEARCH_FAILED 3
 
@@ -46,7 +45,6 @@ static int ask(struct search *search, const struct eski_cursor *cursor,
                struct esk_json_value *root) {
     const struct eski_consume_state *consumer = &search->consumer;
     struct esk_session *session = consumer->session;
-    const struct esk_http_answer *answer = &session->client.answer;
     char *query = esk_text_format(
         "/records?order=oldest&partition=%" PRIu32 "&offset=%" PRIu64 "&until_offset=%" PRIu64
         "&max_records=%" PRIu64 "&preview_bytes=%u&encoding=%s%s%.*s",
@@ -55,16 +53,10 @@ static int ask(struct search *search, const struct eski_cursor *cursor,
         consumer->printer.encoding, esk_isolation_query(session), (int)search->conditions.size,
         (const char *)search->conditions.data);
     char *path = esk_path("/topics/", consumer->topic, query);
-    int code;
-    while ((code = esk_session_exchange(session, "GET", path, esk_slice(NULL, 0))) ==
-               ESK_EXIT_DONE &&
-           answer->status == HTTP_THROTTLED &&
-           (code = esk_session_pause(session, (int)answer->retry_after_s * 1000 + 100)) ==
-               ESK_EXIT_DONE) {
-    }
+    int code = eski_consume_get(session, path, root);
     free(path);
     free(query);
-    return code == ESK_EXIT_DONE ? esk_session_read(session, answer, root) : code;
+    return code;
 }
 
 static int search_partition(struct search *search, struct eski_cursor *cursor) {

@@ -29,7 +29,7 @@ static int find_by_time(const struct eski_consume_state *consumer, uint64_t ms,
              "&max_records=1&encoding=base64",
              cursor->partition, ms);
     char *path = esk_path("/topics/", consumer->topic, query);
-    int code = esk_session_get(consumer->session, path, &root);
+    int code = eski_consume_get(consumer->session, path, &root);
     free(path);
     if (code == ESK_EXIT_DONE) {
         struct esk_json_iterator each = esk_json_field_elements(&root, "records");
