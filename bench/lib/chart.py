@@ -44,8 +44,8 @@ def bars(x: int, headline: dict[str, Any]) -> list[str]:
 
 def svg(run: dict[str, Any]) -> str:
     """Returns the chart of a recorded run. Raises KeyError if the run lacks a panel's headline."""
-    headlines = {each["what"].removeprefix(PREFIX): each for each in run["headlines"]}
-    rows = 1 + max(len(headlines[what]["beside"]) for what, _, _ in PANELS)
+    headlines = {each["what"]: each for each in run["headlines"]}
+    rows = 1 + max(len(headlines[PREFIX + what]["beside"]) for what, _, _ in PANELS)
     width, height = MARGIN + PANEL_WIDTH * len(PANELS), FIRST_BAR_Y + rows * ROW_HEIGHT + MARGIN
     lines = [(f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" '
               f'viewBox="0 0 {width} {height}">'), f"<style>{STYLE}</style>",
@@ -54,7 +54,7 @@ def svg(run: dict[str, Any]) -> str:
     for column, (what, title, subtitle) in enumerate(PANELS):
         x = MARGIN + column * PANEL_WIDTH
         lines += [text(x, 28, title, "title"), text(x, 46, subtitle, "note"),
-                  *bars(x, headlines[what])]
+                  *bars(x, headlines[PREFIX + what])]
     machine = run["machine"].partition(" (")[0]  # The panels may come from different processors.
     lines.append(text(MARGIN, height - 14, f"{CAPTION}, on {machine}.", "note"))
     return "\n".join([*lines, "</svg>\n"])

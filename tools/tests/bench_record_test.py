@@ -236,6 +236,11 @@ def test_the_chart_has_a_bar_to_scale_for_each_series(files):
     assert ">&lt;b&gt;<" in text and ">5.0 ms<" in text
 
 
+def test_every_panel_of_the_chart_compares_with_kafka():
+    run = json.loads(report.RESULTS.read_text(encoding="utf-8"))["mixed_load"]
+    assert chart.svg(run).count(">Kafka, without fsync<") == len(chart.PANELS)
+
+
 def test_the_chart_is_made_of_the_results():
     run = json.loads(report.RESULTS.read_text(encoding="utf-8"))["mixed_load"]
     assert report.CHART.read_text("utf-8") == chart.svg(run), "python3 -B bench/lib/report.py"
