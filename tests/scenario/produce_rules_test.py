@@ -6,6 +6,7 @@ the path if the two topics then differ.
 """
 import contextlib
 import dataclasses
+import re
 import time
 import tomllib
 
@@ -177,6 +178,20 @@ class Nodes:
 
 def test_every_setting_that_binds_produces_has_a_probe():
     assert PROBES.keys() == SETTINGS.keys()
+
+
+def test_the_code_of_the_paths_reads_no_setting_that_claims_to_bind_none():
+    read = set()
+    for pattern in ("server/kafka/records/*.c", "server/http/calls/records/*.c", "server/es01/*.c",
+                    "broker/produce/*.c", "broker/registry/validator.c",
+                    "broker/queues/dead_letter*.c", "broker/mirror/records/*.c"):
+        files = [file for file in (ROOT / "src").glob(pattern) if not file.stem.endswith("_test")]
+        assert files, pattern
+        for file in files:
+            read.update(re.findall(r"config(?:->|\.)(\w+)", file.read_text("utf-8")))
+    assert {"timestamp_type", "partitioner"} <= read
+    read.remove("tombstone_retention_ms")  # It tells a mirror whether it missed a tombstone.
+    assert not read & {row["name"] for row in TABLE if row.get("binds") == []}
 
 
 @pytest.mark.parametrize("loses_node", [False, True])
