@@ -33,7 +33,7 @@
 static const char *find_shortage(const struct esk_broker_options *options, uint64_t count,
                                  uint64_t free_bytes, uint64_t writes_per_second) {
     if (count * SHARDS_PER_JOURNAL > options->shard_count) {
-        return "each journal needs two shards";
+        return "the automatic number needs two shards for each journal";
     }
     if (options->usual_journals_reason != NULL) {
         return options->usual_journals_reason;
