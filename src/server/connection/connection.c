@@ -259,7 +259,7 @@ void eski_connection_process(struct esk_connection *connection) {
     esk_connection_release(connection);
 }
 
-void eski_connection_expire(struct esk_connection *connection) {
+static void expire_if_due(struct esk_connection *connection) {
     uint64_t now = eski_deadlines_tick(connection->shard, 0);
     if (connection->stall_due_tick && connection->stall_due_tick < now) {
         connection->is_aborted = true;
@@ -269,6 +269,21 @@ void eski_connection_expire(struct esk_connection *connection) {
     }
     eski_deadlines_schedule(connection);
     eski_shard_ready(connection->shard, connection);
+}
+
+void eski_connection_expire(struct esk_connection *connection) {
+    struct pollfd socket = {.fd = connection->fd, .events = POLLIN};
+    esk_connection_retain(connection);
+    /* A deadline limits the client's delay, and not that of a busy or paused broker. Input that
+     * has arrived is therefore served first, which may replace the deadline. */
+    if (connection->wants_input && !connection->input_ended && poll(&socket, 1, 0) > 0) {
+        connection->readable = true;
+        eski_connection_process(connection);
+    }
+    if (!connection->is_closed) {
+        expire_if_due(connection);
+    }
+    esk_connection_release(connection);
 }
 
 /* --- Functions that protocol servers call --- */

@@ -36,8 +36,8 @@ struct esk_connection;
 struct esk_protocol_ops {
     void (*opened)(struct esk_connection *connection);
     void (*serve)(struct esk_connection *connection);
-    /* Called when the deadline from esk_connection_set_deadline has passed. The deadline is then
-     * cleared. */
+    /* Called when the deadline from esk_connection_set_deadline has passed, after one more `serve`
+     * if input was waiting. The deadline is then cleared. */
     void (*expired)(struct esk_connection *connection);
     void (*closed)(struct esk_connection *connection);
 };

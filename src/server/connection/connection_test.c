@@ -292,6 +292,36 @@ static void a_closed_connection_leaves_the_epoll_set_while_a_child_holds_its_soc
     assert_int_equal(after, before - 1);
 }
 
+/* --- a protocol server that is busy until its deadline has passed --- */
+
+static atomic_int punctual_client;
+
+/* Echoes input. The client's second byte arrives while the first one keeps the loop busy. */
+static void busy_serve(struct esk_connection *connection) {
+    struct esk_slice input = esk_connection_input(connection);
+    if (input.size > 0 && input.data[0] == 'a') {
+        esk_connection_set_deadline(connection, 1);
+        send_all(punctual_client, "b", 1);
+        (void)poll(NULL, 0, 500); /* A deadline may be 250 ms late. */
+    }
+    echo_serve(connection);
+}
+
+static void input_that_waits_unread_is_served_before_the_deadline_expires(void **state) {
+    (void)state;
+    static const struct esk_protocol_ops ops = {echo_opened, busy_serve, echo_expired, echo_closed};
+    struct esk_protocol_server protocol = {.ops = &ops};
+    start(&protocol, "127.0.0.1:0", NULL);
+    punctual_client = dial();
+    send_all(punctual_client, "a", 1);
+    char echo[4] = {0};
+    int result;
+    (void)receive_all(punctual_client, echo, 3, &result); /* The expiry ends the stream. */
+    stop();
+    close(punctual_client);
+    assert_string_equal(echo, "ab");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_address_is_the_same_on_either_kind_of_listener),
@@ -299,6 +329,7 @@ int main(void) {
         cmocka_unit_test(large_messages_are_read_directly_into_the_given_buffer),
         cmocka_unit_test(borrowed_bytes_are_sent_in_order_and_serve_runs_until_all_are_sent),
         cmocka_unit_test(a_closed_connection_leaves_the_epoll_set_while_a_child_holds_its_socket),
+        cmocka_unit_test(input_that_waits_unread_is_served_before_the_deadline_expires),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
