@@ -150,7 +150,9 @@ static enum esk_err scan_source(struct sending *sending, struct esk_upload_sourc
             }
             held->size -= cursor.header.size_bytes;
         }
-        memmove(held->data, at, held->size);
+        if (at != held->data) { /* Otherwise a large batch would be moved after every read. */
+            memmove(held->data, at, held->size);
+        }
     }
     return held->size > 0 ? report_segment(sending, "the file ends within a batch") : ESK_OK;
 }
