@@ -2,11 +2,13 @@
 """Keys, grants, quotas and idempotent producers over ES01, the same as over HTTP."""
 import os
 import struct
+import time
 
 import pytest
 
 from harness.es01 import (CONSUME, ERROR, GZIP, PING, PRODUCE, PRODUCED, Es01Client, Es01Error,
                           consume_payload, frame, produce_payload, record)
+from harness.waiting import attempts
 
 BINARY = ("--bind-binary", "127.0.0.1:0")
 BOTH = pytest.mark.parametrize("features", [0, GZIP], ids=["plain", "gzip"])
@@ -137,28 +139,36 @@ def test_a_revoked_key_stops_on_open_connections(broker, admin, features):
         assert client.consume("t").values == [b"v"]
 
 
-def test_quotas_are_one_budget_over_both_doors(broker, admin):
+def test_the_produce_quota_is_one_budget_over_both_doors(broker, admin):
     admin.topic("t")
-    _, token = admin.key(("write", "*"), produce_bytes_per_sec=10_000, consume_bytes_per_sec=5_000)
-    headers = {"x-es-key": token}
+    for _ in attempts("requests that all arrive before the budget has refilled"):
+        _, token = admin.key(("write", "*"), produce_bytes_per_sec=10_000)
+        with connect(broker, token) as client:
+            text = client.error(PRODUCE, produce_payload("t", [b"x" * 10_001]))
+            assert text.startswith("too large: ") and "produce_bytes_per_sec" in text
+            began = time.monotonic()
+            first, = client.produce("t", b"x" * 9_000)
+            over = admin.http.post("/topics/t/produce", {"records": [{"value": "x" * 9_000}]},
+                                   headers={"x-es-key": token})
+            ids = [client.start_produce("t", b"x" * 9_999), client.start_produce("t", b"x")]
+            opcode, text = client.finish(ids[0])
+            if time.monotonic() - began < 0.8:
+                assert over.status == 429 and opcode == ERROR
+                assert text.startswith(b"throttled: ") and b"try again in 1 s" in text
+                # A small frame is not refused for a large one's sake.
+                assert client.finish_produce(ids[1])[0].offset == first.offset + 1
+                break
+
+
+def test_the_consume_quota_is_one_budget_over_both_doors(broker, admin):
+    admin.topic("t")
+    _, token = admin.key(("write", "*"), consume_bytes_per_sec=100)
     with connect(broker, token) as client:
-        text = client.error(PRODUCE, produce_payload("t", [b"x" * 10_001]))
-        assert text.startswith("too large: ") and "produce_bytes_per_sec" in text
         client.produce("t", b"x" * 9_000)
-        text = client.error(PRODUCE, produce_payload("t", [b"x" * 9_000]))
-        assert text.startswith("throttled: ") and "try again in 1 s" in text
-        over = admin.http.post("/topics/t/produce", {"records": [{"value": "x" * 9_000}]},
-                               headers=headers)
-        assert over.status == 429
-        # A small one is not refused for a large one's sake: each frame is judged by itself.
-        ids = [client.start_produce("t", b"x" * 9_999), client.start_produce("t", b"x")]
-        with pytest.raises(Es01Error, match="^throttled: "):
-            client.finish_produce(ids[0])
-        assert client.finish_produce(ids[1])[0].offset == 1
         assert len(client.consume("t").values[0]) == 9_000  # into debt
         assert client.error(CONSUME, consume_payload("t")).startswith("throttled: ")
         assert admin.http.get("/topics/t/consume?partition=0&offset=0",
-                              headers=headers).status == 429
+                              headers={"x-es-key": token}).status == 429
 
 
 # Idempotent producers

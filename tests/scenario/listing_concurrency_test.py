@@ -76,15 +76,18 @@ def test_concurrent_http_listings_all_succeed_in_bounded_memory(broker, stack):
     reader, admin = reader_key(broker), broker.bootstrap_key()
     commit = {"topic": "t", "partition": 0, "offset": 0}
     assert broker.client(key=reader).post("/groups/g/commit", commit).status == 200
-    connections = [connect(broker, stack) for _ in range(CLIENTS)]
     for path, key, count in (("/metrics", reader, 40), ("/raft", admin, 80),
                              ("/groups/g", reader, CLIENTS), ("/status", admin, CLIENTS),
                              ("/cluster/topics/t", admin, CLIENTS)):
+        # Under a sanitizer, a round can last so long that the broker closes idle connections.
+        connections = [connect(broker, stack)
+                       for _ in range(count // 5 if is_sanitized() else count)]
         with growing_less_than(broker, 80):
             with paused(broker):
-                for connection in connections[:count]:
+                for connection in connections:
                     connection.send(request("HEAD", path, key))
-            assert {read_status(connection) for connection in connections[:count]} == {200}
+            assert {read_status(connection) for connection in connections} == {200}
+        stack.close()
 
 
 @pytest.mark.slow

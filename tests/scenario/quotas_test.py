@@ -9,6 +9,7 @@ import pytest
 
 from harness.es01 import Es01Client, Es01Error
 from harness.es01 import record as es01_record
+from harness.waiting import attempts
 
 RATE = 1_000_000  # bytes a second, of the test that measures
 SECONDS = 3
@@ -44,21 +45,29 @@ def counter(client, name, key_id):
     return int(re.search(rf'esker_{name}{{key_id="{key_id}"}} (\d+)', text)[1])
 
 
+def first_refusal(send):
+    """Returns how many requests passed, and the first refusal. The budget refills in a second, so
+    more of them pass on a slow machine."""
+    answers = (send() for _ in attempts("a refusal"))
+    return next((count, answer) for count, answer in enumerate(answers) if answer.status != 200)
+
+
 def test_a_produce_over_the_budget_is_refused_with_nothing_written(guarded, admin):
     key_id, client = limited(guarded, admin, produce_bytes_per_sec=1000)
-    assert produce(client, 900).status == 200
-    refused = produce(client, 900)
+    began = time.monotonic()
+    # The budget is the key's, so a new connection gets no new one.
+    written, refused = first_refusal(lambda: produce(guarded.client(key=client.key), 900))
+    assert 900 <= written * 900 <= 1000 * (1 + time.monotonic() - began)
+    # What is wrong with the request is told first, and costs nothing.
+    assert produce(client, 900, partition=9).status == 404
+    assert client.consume("t")["next_offset"] == written  # reading is another budget
     assert refused.status == 429 and refused.headers["retry-after"] == "1"
     assert "produce_bytes_per_sec of 1000; try again in 1 s" in refused.error
     too_large = produce(client, 1001)
     assert too_large.status == 413 and "produce_bytes_per_sec allows only 1000" in too_large.error
-    assert admin.get("/topics/t").json["partitions"][0]["high_watermark"] == 1
+    assert admin.get("/topics/t").json["partitions"][0]["high_watermark"] == written
     assert counter(admin, "key_throttled_total", key_id) == 1
-    assert counter(admin, "key_produce_bytes_total", key_id) == 900
-    # What is wrong with the request is told first, and costs nothing.
-    assert produce(client, 900, partition=9).status == 404
-    assert client.consume("t")["next_offset"] == 1  # reading is another budget
-    assert produce(guarded.client(key=client.key), 900).status == 429  # on any connection
+    assert counter(admin, "key_produce_bytes_total", key_id) == written * 900
 
 
 def test_what_is_refused_whole_costs_nothing(guarded, admin):
@@ -79,8 +88,9 @@ def test_what_is_refused_whole_costs_nothing(guarded, admin):
         assert too_low.status == 400 and "sequence too low: records[0]" in too_low.error, too_low
         assert sequenced(client, (1, 1), 980, "other's").status == 403
     assert sequenced(client, (501, 501), 980).status == 200
-    assert sequenced(client, (501, 501), 980).status == 429  # a duplicate counts, too
     assert counter(admin, "key_produce_bytes_total", key_id) == 1000
+    _, refused = first_refusal(lambda: sequenced(client, (501, 501), 980))
+    assert refused.status == 429  # a duplicate counts, too
 
 
 def test_sizes_are_those_of_decoded_records(guarded, admin):
@@ -94,13 +104,15 @@ def test_sizes_are_those_of_decoded_records(guarded, admin):
 
 
 def test_a_read_goes_into_debt_and_the_next_ones_wait(guarded, admin):
-    key_id, client = limited(guarded, admin, consume_bytes_per_sec=1000)
+    key_id, client = limited(guarded, admin, consume_bytes_per_sec=100)
     for _ in range(4):
         assert produce(admin, 1000).status == 200
+    began = time.monotonic()
     page = client.consume("t")
-    assert len(page["records"]) == 4  # 3000 bytes of debt: the next one may come in 3 s
+    assert len(page["records"]) == 4  # 3900 bytes of debt: the next one may come in 39 s
     refused = client.get("/topics/t/consume?partition=0&offset=0")
-    assert refused.status == 429 and refused.headers["retry-after"] in ("3", "4")
+    assert refused.status == 429
+    assert 39 - (time.monotonic() - began) <= int(refused.headers["retry-after"]) <= 40
     assert "consume_bytes_per_sec" in refused.error
     refused = client.get("/groups/g/consume?topic=t&partition=0")
     assert refused.status == 429
