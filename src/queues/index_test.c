@@ -149,9 +149,9 @@ static void an_operation_on_a_full_window_decodes_a_few_blocks(void **state) {
 static struct operation random_operation(const struct replica *replica,
                                          struct esk_queue_limits rules, unsigned *seed) {
     struct operation operation = {.rules = rules,
-                                  .acquisition = {2 + (uint64_t)rand_r(seed) % 999,
-                                                  rules.now_ms + LOCK_MS,
-                                                  1 + (uint32_t)rand_r(seed) % 9, false, 0},
+                                  .acquisition = {.holder = 2 + (uint64_t)rand_r(seed) % 999,
+                                                  .until_ms = rules.now_ms + LOCK_MS,
+                                                  .records_left = 1 + (uint32_t)rand_r(seed) % 9},
                                   .log_start = rand_r(seed) % 50 == 0 ? replica->start + 20 : 0};
     struct esk_queue_window window;
     assert_int_equal(
