@@ -15,6 +15,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from harness import oidc
 from harness.broker import TIMEOUT_S
 from harness.certificates import Authority
+from harness.clock import is_emulated
 from harness.es01 import Es01Client, Es01Error
 from harness.kafka import batch
 from harness.kafka_errors import Errors
@@ -260,7 +261,9 @@ def test_the_certificate_of_the_provider_is_checked(make_broker, tmp_path):
     with oidc.Provider(context) as provider:
         trusting = make_broker(*oidc.options(provider.url), "--oidc-ca", authority.certificate)
         assert list_topics(trusting, token()).status == 200
-        other = make_broker(*oidc.options(provider.url))
+        # An emulator can need the fetch's whole timeout to read the system's authorities.
+        unrelated = "--oidc-ca", Authority(tmp_path / "other", "other").certificate
+        other = make_broker(*oidc.options(provider.url), *(unrelated if is_emulated() else ()))
         assert "certificate" in other.wait_for_event("oidc-keys-failed")["error"]
 
 
