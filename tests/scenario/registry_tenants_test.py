@@ -101,4 +101,5 @@ def test_a_users_checks_do_not_delay_those_of_another(admin):
     assert admin.http.get("/readyz").status == 200
     assert register(admin, "small", record("Small")).status == 200
     assert answered() < 8
-    until(lambda: answered() == len(checkers))
+    for count in range(len(checkers)):  # An instrumented broker needs seconds for each check.
+        until(lambda count=count: answered() > count)
