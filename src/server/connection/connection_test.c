@@ -4,10 +4,12 @@
 #include "support/connection/echo_world.h"
 
 #include "base/min_max.h"
+#include "server/connection/connection_private.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <sys/wait.h>
+#include <time.h>
 
 static void an_address_is_the_same_on_either_kind_of_listener(void **state) {
     (void)state;
@@ -296,13 +298,22 @@ static void a_closed_connection_leaves_the_epoll_set_while_a_child_holds_its_soc
 
 static atomic_int punctual_client;
 
+/* The loop's own clock does not advance during a callback. */
+static bool has_deadline_passed(const struct esk_connection *connection) {
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    uint64_t now_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    return now_ms / ESKI_TICK_MS >= connection->due_tick;
+}
+
 /* Echoes input. The client's second byte arrives while the first one keeps the loop busy. */
 static void busy_serve(struct esk_connection *connection) {
     struct esk_slice input = esk_connection_input(connection);
     if (input.size > 0 && input.data[0] == 'a') {
         esk_connection_set_deadline(connection, 1);
         send_all(punctual_client, "b", 1);
-        (void)poll(NULL, 0, 500); /* A deadline may be 250 ms late. */
+        while (!has_deadline_passed(connection)) {
+        }
     }
     echo_serve(connection);
 }
