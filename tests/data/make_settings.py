@@ -43,7 +43,8 @@ def write(broker: Broker, name: str) -> list[str]:
     until(lambda: ask(client, f"/groups/{name}/offsets")["offsets"] == {name: {"0": 2}})
     return [f"/topics/{name}/config", f"/topics/{name}/consume?partition=0&offset=0",
             f"/subjects/{name}-alias/versions", f"/groups/{name}/offsets", "/admin/quotas",
-            "/admin/mirrors", "/cluster/defaults", *write_level_5(broker, name)]
+            "/admin/mirrors", "/cluster/defaults", *write_level_5(broker, name),
+            *write_level_6(broker, name)]
 
 
 def write_level_5(broker: Broker, name: str) -> list[str]:
@@ -63,6 +64,17 @@ def write_level_5(broker: Broker, name: str) -> list[str]:
             monitor.end(True)} == {Errors.NONE}
     return [f"/topics/{large}/consume?partition=0&offset=16", f"/groups/{name}-monitor/offsets",
             f"/topics/{compacted}/consume?partition=0&offset=0"]
+
+
+def write_level_6(broker: Broker, name: str) -> list[str]:
+    """Rejects a job with a reason, which stays stored because its dead letter cannot be written."""
+    client, group, letters = broker.client(), f"/groups/{name}-workers", f"dlq.{name}"
+    client.create_topic(letters, errors_deadletterqueue_group_enable=True)
+    call(client, "PUT", f"{group}/config", {"errors.deadletterqueue.topic.name": letters})
+    call(client, "PUT", f"/topics/{letters}/config", {"errors_deadletterqueue_group_enable": False})
+    lease = call(client, "POST", f"{group}/take", {"topic": name, "max_records": 1})["lease"]
+    call(client, "POST", f"{group}/ack", {"lease": lease, "action": "reject", "reason": name})
+    return [f"{group}/config"]
 
 
 def make(stored: StoredSettings, cluster: Any, folder: pathlib.Path) -> None:

@@ -8,6 +8,7 @@ from data.stored import AGES
 from data.stored_cluster import OPTIONS
 from data.stored_settings import StoredSettings
 from harness.broker import ROOT
+from harness.waiting import until
 
 VERSIONS = sorted(path.parent for path in (ROOT / "tests" / "data").glob("*/settings.json"))
 addresses = stored_cluster_test.addresses
@@ -22,3 +23,8 @@ def test_the_broker_opens_whole(addresses, version, years, make_broker, data_roo
     broker = make_broker(*OPTIONS, data_dir=data_root / "single")
     assert_same_answers(broker.client(), stored.load()["answers"])
     assert_same_answers(broker.restart().client(), stored.load()["answers"])
+    client = broker.client()
+    for name in ["first", "second"] if int(version.name[1:]) >= 7 else []:
+        client.put(f"/topics/dlq.{name}/config", {"errors_deadletterqueue_group_enable": True})
+        letter, = until(lambda name=name: client.consume(f"dlq.{name}", 0)["records"])
+        assert letter["headers"]["__dlq.errors.reason"] == name
