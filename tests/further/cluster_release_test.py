@@ -10,6 +10,9 @@ from harness.transactions import Producer
 
 pytestmark = pytest.mark.promise
 
+# The releases of feature level 1, level 2 and so on. Every check upgrades from the last one.
+RELEASES = ["fc3bc13", "817bc27", "136b56b", "db85eeb", "f25367fe", "0974f558"]
+
 
 def levels(cluster):
     return {cluster.get(broker, "/cluster")["feature_level"] for broker in cluster.running}
@@ -37,8 +40,9 @@ def use_more_features(cluster, name):
         assert client.delete(f"/topics/{topic}").status == 200
 
 
-@pytest.mark.parametrize("release, level", [("fc3bc13", 1), ("817bc27", 2), ("136b56b", 3),
-                                            ("db85eeb", 4), ("f25367fe", 5)])
+@pytest.mark.parametrize("release, level", [
+    pytest.param(release, level, marks=[] if release == RELEASES[-1] else pytest.mark.slow)
+    for level, release in enumerate(RELEASES, 1)])
 def test_a_rolling_upgrade_can_be_undone_until_its_last_node(make_broker, data_root, request,
                                                              release, level):
     old = released_broker(release)
@@ -70,8 +74,8 @@ def test_a_rolling_upgrade_can_be_undone_until_its_last_node(make_broker, data_r
         assert levels(cluster) == {level}
         switch(1, None)
         switch(3, None)
-        cluster.until(lambda: levels(cluster) == {6})
+        cluster.until(lambda: levels(cluster) == {7})
         use_more_features(cluster, "all")
 
-    with pytest.raises(BrokerFailed, match="feature level 6"):
+    with pytest.raises(BrokerFailed, match="feature level 7"):
         cluster.add(program=old)
