@@ -96,7 +96,8 @@ bool eski_json_bytes(const struct esk_json_value *value, struct esk_arena *arena
     }
     if (value->type != ESK_JSON_STRING)
         return false;
-    uint8_t *memory = esk_arena_alloc(arena, esk_base64_decoded_max(value->string.size) + 1);
+    uint8_t *memory =
+        esk_arena_alloc_uninitialized(arena, esk_base64_decoded_max(value->string.size) + 1);
     bytes->data = memory;
     return esk_base64_decode(value->string, memory, &bytes->size);
 }

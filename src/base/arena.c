@@ -12,17 +12,21 @@
 #define CHUNK_BYTES_FIRST 4096
 /* Chunk sizes double up to this size. Only a large allocation gets a larger chunk. */
 #define CHUNK_BYTES_MAX 65536
-#define ALIGNMENT 16
 
 struct esk_arena_chunk {
     struct esk_arena_chunk *older;
     size_t bytes; /* The size of the chunk, including this header. */
-    _Alignas(ALIGNMENT) uint8_t data[];
+    _Alignas(ESK_ARENA_ALIGNMENT) uint8_t data[];
 };
+
+static size_t data_bytes(size_t chunk_bytes) {
+    return (chunk_bytes - sizeof(struct esk_arena_chunk)) * ESK_ARENA_SPACING;
+}
 
 static void use_chunk(struct esk_arena *arena, struct esk_arena_chunk *chunk) {
     arena->at = chunk->data;
-    arena->end = (uint8_t *)chunk + chunk->bytes;
+    arena->end = chunk->data + data_bytes(chunk->bytes);
+    ESK_POISON(chunk->data, data_bytes(chunk->bytes));
 }
 
 void esk_arena_init(struct esk_arena *arena, size_t limit_bytes) {
@@ -56,8 +60,7 @@ void esk_arena_reset(struct esk_arena *arena) {
     use_chunk(arena, arena->chunks);
 }
 
-/* Adds a chunk with room for `size` bytes. Returns false if that would exceed the limit. */
-static bool add_chunk(struct esk_arena *arena, size_t size) {
+bool esk_arena_expand(struct esk_arena *arena, size_t size) {
     size_t needed;
     if (ESK_ADD_OVERFLOWS(size, sizeof(struct esk_arena_chunk), &needed)) {
         return false;
@@ -72,7 +75,7 @@ static bool add_chunk(struct esk_arena *arena, size_t size) {
         }
         bytes = ESK_MIN(bytes, left);
     }
-    struct esk_arena_chunk *chunk = esk_alloc(bytes);
+    struct esk_arena_chunk *chunk = esk_alloc_uninitialized(sizeof *chunk + data_bytes(bytes));
     chunk->older = arena->chunks;
     chunk->bytes = bytes;
     arena->chunks = chunk;
@@ -82,16 +85,8 @@ static bool add_chunk(struct esk_arena *arena, size_t size) {
 }
 
 void *esk_arena_alloc(struct esk_arena *arena, size_t size) {
-    if (size > SIZE_MAX / 2) {
-        return NULL;
-    }
-    size_t rounded = ESK_ALIGN_UP(size ? size : 1, (size_t)ALIGNMENT);
-    if ((size_t)(arena->end - arena->at) < rounded && !add_chunk(arena, rounded)) {
-        return NULL;
-    }
-    void *memory = arena->at;
-    arena->at += rounded;
-    return memory;
+    void *memory = esk_arena_alloc_uninitialized(arena, size);
+    return memory ? memset(memory, 0, size) : NULL;
 }
 
 void *esk_arena_alloc_array(struct esk_arena *arena, size_t count, size_t size) {
@@ -101,8 +96,9 @@ void *esk_arena_alloc_array(struct esk_arena *arena, size_t count, size_t size) 
 
 char *esk_arena_text(struct esk_arena *arena, struct esk_slice bytes) {
     size_t size;
-    char *text =
-        ESK_ADD_OVERFLOWS(bytes.size, (size_t)1, &size) ? NULL : esk_arena_alloc(arena, size);
+    char *text = ESK_ADD_OVERFLOWS(bytes.size, (size_t)1, &size)
+                     ? NULL
+                     : esk_arena_alloc_uninitialized(arena, size);
     if (!text) {
         return NULL;
     }
@@ -114,7 +110,7 @@ char *esk_arena_text(struct esk_arena *arena, struct esk_slice bytes) {
 }
 
 struct esk_slice esk_arena_copy(struct esk_arena *arena, struct esk_slice bytes) {
-    uint8_t *copy = esk_arena_alloc(arena, bytes.size);
+    uint8_t *copy = esk_arena_alloc_uninitialized(arena, bytes.size);
     if (!copy) {
         return (struct esk_slice){NULL, 0};
     }

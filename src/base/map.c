@@ -118,7 +118,7 @@ void *esk_map_put(struct esk_map *map, struct esk_slice key, void *value) {
     slot = free_slot(map->slots, map->capacity, hash);
     map->used += !slot->removed;
     map->count++;
-    uint8_t *copy = esk_alloc(key.size);
+    uint8_t *copy = esk_alloc_uninitialized(key.size);
     if (key.size) {
         memcpy(copy, key.data, key.size);
     }

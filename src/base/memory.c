@@ -13,17 +13,28 @@
 #include <stdlib.h>
 
 #define FIRST_BUFFER_BYTES 64 /* The smallest allocation for a buffer. */
+/* Up to this size, glibc's malloc uses a cache without locks, which its calloc bypasses. */
+#define THREAD_CACHED_BYTES_MAX 1024
 
 static _Noreturn void out_of_memory(size_t size) {
     esk_abort("esker: out of memory: cannot allocate %zu bytes", size);
 }
 
-void *esk_alloc(size_t size) {
+void *esk_alloc_uninitialized(size_t size) {
     void *memory = malloc(size ? size : 1);
     if (!memory) {
         out_of_memory(size);
     }
     return memory;
+}
+
+void *esk_alloc(size_t size) {
+    if (size > THREAD_CACHED_BYTES_MAX) {
+        return esk_alloc_zeroed(1, size);
+    }
+    void *memory = esk_alloc_uninitialized(size);
+    __asm__("" : "+r"(memory)); /* The compiler would combine both calls into calloc. */
+    return memset(memory, 0, size);
 }
 
 void *esk_alloc_zeroed(size_t count, size_t size) {
@@ -48,7 +59,7 @@ void esk_memory_trim(void) {
 
 char *esk_text_copy(const char *text) {
     size_t size = strlen(text) + 1;
-    return memcpy(esk_alloc(size), text, size);
+    return memcpy(esk_alloc_uninitialized(size), text, size);
 }
 
 char *esk_text_format(const char *format, ...) {
@@ -142,7 +153,7 @@ void esk_buffer_varint(struct esk_buffer *buffer, int64_t value) {
 }
 
 struct esk_block *esk_block_create(uint32_t capacity) {
-    struct esk_block *block = esk_alloc(sizeof(*block) + capacity);
+    struct esk_block *block = esk_alloc_uninitialized(sizeof(*block) + capacity);
     atomic_init(&block->references, 1);
     block->size = 0;
     block->capacity = capacity;

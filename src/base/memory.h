@@ -5,13 +5,17 @@
 #define ESK_BASE_MEMORY_H
 
 #include "base/bytes.h"
+#include "base/poison.h"
 
 #include <stdatomic.h>
 
-/* These functions work like malloc, calloc and realloc, but abort with a message when memory runs
- * out. Size 0 returns a pointer that may be freed. Any thread may call them. */
+/* These functions return zeroed memory for free(), and abort with a message when memory runs out.
+ * Size 0 returns a pointer that may be freed. Any thread may call them. */
 void *esk_alloc(size_t size) __attribute__((malloc, returns_nonnull));
 void *esk_alloc_zeroed(size_t count, size_t size) __attribute__((malloc, returns_nonnull));
+/* Like esk_alloc without the zeroing, for a byte buffer that is written before it is read. */
+void *esk_alloc_uninitialized(size_t size) __attribute__((malloc, returns_nonnull));
+/* Like realloc. The added bytes are uninitialized, so assign each new element as a whole. */
 void *esk_realloc(void *old, size_t size) __attribute__((returns_nonnull));
 /* Returns freed memory to the operating system. This takes milliseconds on a large heap, so call it
  * from an idle worker. */
@@ -19,6 +23,11 @@ void esk_memory_trim(void);
 char *esk_text_copy(const char *text); /* The caller frees the result with free(). */
 /* Returns a formatted string, which the caller frees. */
 char *esk_text_format(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+#define ESK_ARENA_ALIGNMENT ((size_t)16)
+/* Under the address sanitizer, a poisoned gap of its own size follows each allocation in an arena.
+ * The gaps do not count as the arena's bytes, so limits are the same in every build. */
+#define ESK_ARENA_SPACING (ESK_HAS_ADDRESS_SANITIZER ? 2 : 1)
 
 /* An arena holds the memory of one request and frees it all at once. It is not thread-safe. */
 struct esk_arena {
@@ -33,9 +42,27 @@ void esk_arena_init(struct esk_arena *arena, size_t limit_bytes);
 void esk_arena_fini(struct esk_arena *arena);
 /* Releases all allocations, but keeps the first chunk for reuse. */
 void esk_arena_reset(struct esk_arena *arena);
-/* Returns memory that is aligned to 16 bytes, or NULL if the arena's limit would be exceeded. */
+/* Returns zeroed, aligned memory, or NULL if the arena's limit would be exceeded. */
 void *esk_arena_alloc(struct esk_arena *arena, size_t size);
 void *esk_arena_alloc_array(struct esk_arena *arena, size_t count, size_t size);
+/* Adds a chunk with room for `size` bytes. Returns false if that would exceed the limit. This is
+ * the slow path of an allocation. */
+bool esk_arena_expand(struct esk_arena *arena, size_t size);
+/* Like esk_arena_alloc without the zeroing, for bytes that are written before they are read. */
+static inline void *esk_arena_alloc_uninitialized(struct esk_arena *arena, size_t size) {
+    if (size > SIZE_MAX / 4) {
+        return NULL;
+    }
+    size_t rounded = (size + !size + ESK_ARENA_ALIGNMENT - 1) & ~(ESK_ARENA_ALIGNMENT - 1);
+    if (__builtin_expect((size_t)(arena->end - arena->at) < rounded * ESK_ARENA_SPACING, 0) &&
+        !esk_arena_expand(arena, rounded)) {
+        return NULL;
+    }
+    void *memory = arena->at;
+    arena->at += rounded * ESK_ARENA_SPACING;
+    ESK_UNPOISON(memory, size);
+    return memory;
+}
 /* Returns a NUL-terminated copy of the bytes, allocated in the arena. */
 char *esk_arena_text(struct esk_arena *arena, struct esk_slice bytes);
 struct esk_slice esk_arena_copy(struct esk_arena *arena, struct esk_slice bytes);

@@ -32,6 +32,42 @@ static void arena_pieces_are_aligned_and_apart(void **state) {
     assert_int_equal(arena.bytes, 0);
 }
 
+static void reused_memory_is_zeroed(void **state) {
+    (void)state;
+    static const uint8_t zeros[2000];
+    struct esk_arena arena = {0};
+    for (size_t round = 0; round < 4; round++) {
+        size_t size = round < 2 ? 100 : sizeof zeros;
+        uint8_t *pieces[] = {esk_alloc(size), esk_arena_alloc(&arena, size),
+                             esk_arena_alloc_array(&arena, size / 4, 4)};
+        for (size_t i = 0; i < 3; i++) {
+            assert_memory_equal(pieces[i], zeros, size);
+            assert_non_null(memset(pieces[i], 0xff, size));
+        }
+        free(pieces[0]);
+        esk_arena_reset(&arena);
+    }
+    esk_arena_fini(&arena);
+}
+
+static void arena_poisons_what_it_has_not_handed_out(void **state) {
+    (void)state;
+#if ESK_HAS_ADDRESS_SANITIZER
+    struct esk_arena arena = {0};
+    for (size_t size = 1; size <= 64; size++) {
+        uint8_t *first = esk_arena_alloc(&arena, size);
+        uint8_t *second = esk_arena_alloc_uninitialized(&arena, size);
+        assert_ptr_equal(__asan_region_is_poisoned(first, 1000), first + size);
+        assert_ptr_equal(__asan_region_is_poisoned(second, 1000), second + size);
+        esk_arena_reset(&arena);
+        assert_true(__asan_address_is_poisoned(first));
+    }
+    esk_arena_fini(&arena);
+#else
+    skip();
+#endif
+}
+
 static void arena_refuses_what_passes_its_limit(void **state) {
     (void)state;
     struct esk_arena arena;
@@ -116,6 +152,8 @@ static void texts_are_owned_copies(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(arena_pieces_are_aligned_and_apart),
+        cmocka_unit_test(reused_memory_is_zeroed),
+        cmocka_unit_test(arena_poisons_what_it_has_not_handed_out),
         cmocka_unit_test(arena_refuses_what_passes_its_limit),
         cmocka_unit_test(arena_copies_are_its_own),
         cmocka_unit_test(buffer_grows_and_formats),

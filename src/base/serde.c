@@ -73,5 +73,5 @@ size_t esk_serde_count(struct esk_serde *serde, size_t count) {
 void *esk_serde_allocate(struct esk_serde *serde, size_t count, size_t size) {
     void *items = esk_arena_alloc_array(serde->arena, count, size);
     ESK_ASSERT(items != NULL);
-    return memset(items, 0, count * size);
+    return items;
 }

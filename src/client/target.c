@@ -98,7 +98,7 @@ static const char *find_cause(const char *path) {
     if (!file) {
         return strerror(errno);
     }
-    char *text = esk_alloc(PEM_BYTES_MAX);
+    char *text = esk_alloc_uninitialized(PEM_BYTES_MAX);
     size_t size = fread(text, 1, PEM_BYTES_MAX, file);
     int number = ferror(file) ? errno : 0;
     fclose(file);

@@ -134,7 +134,7 @@ static enum esk_err check_text(const char *path, const char *text, size_t size,
 
 enum esk_err eski_options_read_file(struct esk_options *options, const char *path,
                                     struct esk_error *error) {
-    char *text = esk_alloc(FILE_BYTES_MAX + 2);
+    char *text = esk_alloc_uninitialized(FILE_BYTES_MAX + 2);
     size_t size = 0;
     enum esk_err err = load_file(path, text, &size, error);
     if (err == ESK_OK) {

@@ -19,6 +19,7 @@ void eski_journal_groups_init(struct eski_journal_groups *groups) {
 static void hold_free(struct eski_journal_groups *groups, struct eski_file_hold *hold) {
     hold->next = groups->free_holds;
     groups->free_holds = hold;
+    ESK_POISON(&hold->file, sizeof *hold - offsetof(struct eski_file_hold, file));
 }
 
 void eski_journal_groups_fini(struct eski_journal_groups *groups) {
@@ -141,6 +142,7 @@ bool eski_journal_group_enter(struct eski_journal_groups *groups, struct eski_jo
     }
     struct eski_file_hold *hold = groups->free_holds;
     if (hold) {
+        ESK_UNPOISON(hold, sizeof *hold);
         groups->free_holds = hold->next;
     } else {
         hold = esk_alloc(sizeof(*hold));

@@ -68,7 +68,7 @@ enum esk_err esk_journal_recovery_preserve(const struct esk_journal_recovery *re
     if (!recovery->folder_exists) {
         return ESK_OK;
     }
-    struct copying copying = {recovery, target, esk_alloc(ESKI_CHUNK_BYTES), error};
+    struct copying copying = {recovery, target, esk_alloc_uninitialized(ESKI_CHUNK_BYTES), error};
     enum esk_err err = esk_folder_make(recovery->platform, target, error);
     if (err == ESK_OK) {
         err = esk_folder_list(recovery->platform, recovery->folder, copy_file, &copying, error);

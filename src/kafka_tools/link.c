@@ -121,7 +121,7 @@ enum esk_err esk_link_exchange(struct esk_link *link, struct esk_slice request,
                           "security.protocol",
                           link->host, link->port);
         }
-        uint8_t *bytes = esk_arena_alloc(esk_tool_arena, esk_load_u32(size));
+        uint8_t *bytes = esk_arena_alloc_uninitialized(esk_tool_arena, esk_load_u32(size));
         *response = esk_slice(bytes, esk_load_u32(size));
         number = receive_all(link, bytes, response->size);
     }

@@ -213,7 +213,7 @@ enum esk_err esk_file_load(struct esk_platform *platform, const char *path, size
                        (unsigned long long)file_size, limit_bytes);
         goto out;
     }
-    memory = esk_alloc((size_t)file_size);
+    memory = esk_alloc_uninitialized((size_t)file_size);
     err = esk_file_read_exactly(file, memory, (size_t)file_size, 0, error);
     if (err != ESK_OK) {
         esk_wrap(error, "%s", path);

@@ -3,6 +3,8 @@
  * spread over the heap. */
 #include "platform/huge_page.h"
 
+#include "base/poison.h"
+
 #include <sys/mman.h>
 
 #ifndef MADV_COLLAPSE
@@ -27,6 +29,7 @@ uint8_t *esk_huge_page_create(void) {
 }
 
 void esk_huge_page_destroy(uint8_t *page) {
+    ESK_UNPOISON(page, ESK_HUGE_PAGE_BYTES);
     munmap(page, ESK_HUGE_PAGE_BYTES);
 }
 

@@ -11,7 +11,7 @@ enum esk_err eski_json_text_init(struct eski_json_text *text, struct esk_slice b
                                  struct esk_error *error) {
     text->document = esk_json_document_create();
     bytes = esk_text_without_bom(bytes);
-    uint8_t *padded = esk_alloc(bytes.size + ESK_JSON_PADDING);
+    uint8_t *padded = esk_alloc_uninitialized(bytes.size + ESK_JSON_PADDING);
     if (bytes.size > 0) {
         memcpy(padded, bytes.data, bytes.size);
     }

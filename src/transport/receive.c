@@ -186,7 +186,7 @@ static void forward_to_owner(struct esk_transport *transport, struct esk_transpo
         return;
     }
     size_t size = sizeof(struct forwarded_message) + delivery->body.size;
-    struct forwarded_message *forwarded = esk_alloc(size);
+    struct forwarded_message *forwarded = esk_alloc_uninitialized(size);
     *forwarded = (struct forwarded_message){{.run = on_forwarded_message}, owner, *delivery};
     memcpy(forwarded->bytes, delivery->body.data, delivery->body.size);
     forwarded->delivery.body.data = forwarded->bytes;

@@ -159,7 +159,6 @@ static void find_rows(struct job *job) {
     struct esk_acl_search *search = job->search;
     const size_t count = search->filters.count;
     search->row_counts = esk_arena_alloc_array(search->arena, count + 1, sizeof(size_t));
-    memset(search->row_counts, 0, count * sizeof(size_t));
     search->served_count = count;
     search->rows.count = 0;
     index_filters(job);

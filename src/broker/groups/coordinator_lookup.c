@@ -39,7 +39,6 @@ void esk_coordinator_lookup_begin(struct esk_broker_shard *home,
     uint32_t partitions = home->broker->options.offset_partitions;
     lookup->home = home;
     lookup->nodes = esk_arena_alloc(lookup->arena, partitions * sizeof(*lookup->nodes));
-    memset(lookup->nodes, 0, partitions * sizeof(*lookup->nodes));
     for (size_t i = 0; i < lookup->count; i++) {
         lookup->nodes[partition_of_name(lookup, lookup->names[i])] =
             esk_broker_coordinator(home, lookup->names[i]);

@@ -52,8 +52,7 @@ struct take_job {
 static void begin_round(struct take_job *job);
 
 static void *allocate_items(struct take_job *job, size_t size) {
-    return memset(esk_arena_alloc_array(&job->arena, job->take->count + 1, size), 0,
-                  job->take->count * size);
+    return esk_arena_alloc_array(&job->arena, job->take->count + 1, size);
 }
 
 static void end_take(struct take_job *job, enum esk_err err) {

@@ -246,7 +246,7 @@ static char *read_file(const struct parser *parser, bool must_exist, size_t *siz
         }
         return NULL;
     }
-    char *text = esk_alloc(FILE_BYTES_MAX + 1);
+    char *text = esk_alloc_uninitialized(FILE_BYTES_MAX + 1);
     *size = fread(text, 1, FILE_BYTES_MAX + 1, file);
     int number = ferror(file) ? errno : *size > FILE_BYTES_MAX ? EFBIG : 0;
     fclose(file);

@@ -23,7 +23,7 @@ static const char *find_cause(const char *path, const char *kind) {
     if (!file) {
         return strerror(errno);
     }
-    char *text = esk_alloc(FILE_BYTES_MAX);
+    char *text = esk_alloc_uninitialized(FILE_BYTES_MAX);
     size_t size = fread(text, 1, FILE_BYTES_MAX, file);
     bool is_bad = ferror(file);
     int number = errno;

@@ -30,7 +30,8 @@ static enum esk_err read_bytes(const struct reader *reader, const char *name,
     if (!reader->is_base64 || bytes->size == 0) {
         return ESK_OK;
     }
-    uint8_t *decoded = esk_arena_alloc(reader->arena, esk_base64_decoded_max(bytes->size) + 1);
+    uint8_t *decoded =
+        esk_arena_alloc_uninitialized(reader->arena, esk_base64_decoded_max(bytes->size) + 1);
     bytes->data = decoded;
     return esk_base64_decode(value.string, decoded, &bytes->size)
                ? ESK_OK

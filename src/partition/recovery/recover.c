@@ -105,7 +105,7 @@ static uint64_t end_as_found(const struct esk_partition *partition) {
     size_t got = 0;
     if (esk_segment_open(partition->shard->options.storage, partition->group_id,
                          partition->checkpoint.segment_offset, &file, NULL) == ESK_OK) {
-        uint8_t *bytes = esk_alloc(size);
+        uint8_t *bytes = esk_alloc_uninitialized(size);
         esk_segment_read(file, bytes, size, 0, UINT64_MAX, 0, &got, NULL);
         free(bytes);
         esk_segment_release(file);

@@ -42,9 +42,7 @@ static void *allocate(struct parser *parser, size_t count, size_t size) {
     if (memory == NULL) {
         (void)esk_fail(parser->error, ESK_ERR_TOO_LARGE,
                        "schema: it is too large; use fewer types and fields");
-        return NULL;
     }
-    memset(memory, 0, (count ? count : 1) * size);
     return memory;
 }
 

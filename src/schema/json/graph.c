@@ -57,7 +57,7 @@ static const struct keyword {
 
 /* The arena needs no limit: each value of the schema's texts leads to a bounded allocation. */
 static void *allocate(struct eski_json_graph *graph, size_t count, size_t size) {
-    return memset(esk_arena_alloc_array(&graph->arena, count + !count, size), 0, count * size);
+    return esk_arena_alloc_array(&graph->arena, count + !count, size);
 }
 
 /* Returns the node of a schema, and queues it if it is new. Returns NULL for any other value. */

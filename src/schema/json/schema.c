@@ -12,9 +12,7 @@ void *eski_json_schema_alloc(struct eski_json_schema *schema, size_t size) {
     if (memory == NULL) {
         (void)esk_fail(schema->error, ESK_ERR_TOO_LARGE,
                        "schema: it is too large; use fewer types and fields");
-        return NULL;
     }
-    memset(memory, 0, size);
     return memory;
 }
 

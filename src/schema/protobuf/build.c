@@ -49,9 +49,7 @@ void *eski_proto_alloc(struct eski_proto_set *set, size_t size) {
     if (memory == NULL) {
         (void)esk_fail(set->error, ESK_ERR_TOO_LARGE,
                        "schema: it is too large; use fewer types and fields");
-        return NULL;
     }
-    memset(memory, 0, size);
     return memory;
 }
 

@@ -43,7 +43,7 @@ enum esk_err esk_java_text_load(struct esk_arena *arena, const char *path, char 
     if (file == NULL) {
         return esk_fail_errno(error, ESK_ERR_INVALID, errno, "%.200s", path);
     }
-    uint8_t *room = esk_alloc(FILE_BYTES_MAX + 1);
+    uint8_t *room = esk_alloc_uninitialized(FILE_BYTES_MAX + 1);
     const struct esk_slice bytes = esk_slice(room, fread(room, 1, FILE_BYTES_MAX + 1, file));
     enum esk_err err = ESK_OK;
     if (ferror(file)) {

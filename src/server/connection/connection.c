@@ -74,7 +74,7 @@ static void on_arrival(struct esk_mail *mail) {
     eski_meter_init(&connection->meter, esk_loop_now_ns(shard->loop));
     if (connection->tls) {
         shard->tls_window =
-            shard->tls_window ? shard->tls_window : esk_alloc(ESKI_TLS_WINDOW_BYTES);
+            shard->tls_window ? shard->tls_window : esk_alloc_uninitialized(ESKI_TLS_WINDOW_BYTES);
         set_stall_deadline(connection, shard->server->options.handshake_ms);
     }
     connection->protocol->ops->opened(connection);
@@ -178,6 +178,8 @@ static void serve(struct esk_connection *connection) {
         connection->protocol->ops->serve(connection);
     }
     eski_input_keep(connection);
+    ESK_POISON(connection->shard->window,
+               ESK_CONNECTION_WINDOW_BYTES + ESK_CONNECTION_PADDING_BYTES);
     size_t before = connection->output_bytes;
     if (before && !connection->is_aborted) {
         flush(connection);

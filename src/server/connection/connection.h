@@ -23,7 +23,8 @@ struct esk_connection;
 /* The size of the input window, the buffer into which sockets are read. A protocol server copies
  * larger messages to its own buffer. */
 #define ESK_CONNECTION_WINDOW_BYTES (64 * 1024)
-/* The number of readable bytes after the input, for parsers that look ahead. They hold no data. */
+/* The number of readable bytes after the input, for parsers that look ahead. They hold no data,
+ * and stay poisoned (base/poison.h) until a protocol server needs them. */
 #define ESK_CONNECTION_PADDING_BYTES 64
 /* A protocol server should queue no more output while this many bytes are unsent. `serve` is called
  * when the queue falls below the limit. */

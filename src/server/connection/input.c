@@ -63,10 +63,12 @@ void eski_input_read(struct esk_connection *connection) {
     if (room == 0) {
         return;
     }
+    ESK_UNPOISON(window, have + room);
     if (have) {
         memcpy(window, connection->input.data, have);
     }
     size_t count = record_read(connection, eski_socket_read(connection, window + have, room));
+    ESK_POISON(window + have + count, room - count);
     if (count) {
         connection->input = esk_slice(window, have + count);
     }
@@ -110,10 +112,11 @@ void eski_input_keep(struct esk_connection *connection) {
         discard_input(connection);
         return;
     }
-    connection->kept = esk_alloc(bytes);
+    connection->kept = esk_alloc_uninitialized(bytes);
     connection->kept_bytes = bytes;
     memcpy(connection->kept, left.data, left.size);
     memset(connection->kept + left.size, 0, ESK_CONNECTION_PADDING_BYTES);
+    ESK_POISON(connection->kept + left.size, ESK_CONNECTION_PADDING_BYTES);
     connection->input = esk_slice(connection->kept, left.size);
 }
 
@@ -131,8 +134,10 @@ static void continue_lingering(struct esk_connection *connection) {
  * destroy the response. */
 void eski_input_drop(struct esk_connection *connection) {
     while (connection->readable && !connection->input_ended && !connection->is_aborted) {
-        ssize_t count =
-            eski_socket_read(connection, connection->shard->window, ESK_CONNECTION_WINDOW_BYTES);
+        uint8_t *window = connection->shard->window;
+        ESK_UNPOISON(window, ESK_CONNECTION_WINDOW_BYTES);
+        ssize_t count = eski_socket_read(connection, window, ESK_CONNECTION_WINDOW_BYTES);
+        ESK_POISON(window, ESK_CONNECTION_WINDOW_BYTES);
         if (count > 0) {
             continue_lingering(connection);
             eski_shard_ready(connection->shard, connection);

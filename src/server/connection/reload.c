@@ -75,7 +75,7 @@ static void end_reload(struct esk_mail *mail) {
 static void read_piece(struct esk_mail *mail) {
     struct eski_reload *reload = ESK_CONTAINER(mail, struct eski_reload, mail);
     const struct esk_file_bytes *bytes = &reload->file->bytes;
-    reload->piece = esk_alloc(reload->size);
+    reload->piece = esk_alloc_uninitialized(reload->size);
     if (!bytes->read(bytes->context, bytes->position, reload->piece, reload->size)) {
         free(reload->piece);
         reload->piece = NULL;

@@ -94,7 +94,8 @@ void eski_shard_open(struct eski_shard *shard) {
         esk_broker_set_connection_source(shard->broker, &shard->source);
     }
     eski_reloads_init(shard);
-    shard->window = esk_alloc(ESK_CONNECTION_WINDOW_BYTES + ESK_CONNECTION_PADDING_BYTES);
+    shard->window =
+        esk_alloc_uninitialized(ESK_CONNECTION_WINDOW_BYTES + ESK_CONNECTION_PADDING_BYTES);
     eski_deadlines_open(shard);
 }
 

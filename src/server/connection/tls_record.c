@@ -51,6 +51,7 @@ static ssize_t pull(gnutls_transport_ptr_t context, void *bytes, size_t size) {
         }
         size_t most = ESK_MIN(tls->allowance, ESKI_TLS_WINDOW_BYTES);
         uint8_t *window = tls->connection->shard->tls_window;
+        ESK_UNPOISON(window, most);
         ssize_t count = receive(tls, window, most);
         if (count <= 0) {
             tls->is_drained = count < 0 && tls->socket_errno == EAGAIN;
@@ -60,6 +61,7 @@ static ssize_t pull(gnutls_transport_ptr_t context, void *bytes, size_t size) {
          * event. */
         tls->is_drained = (size_t)count < most && !tls->connection->peer_finished;
         tls->allowance -= (size_t)count;
+        ESK_POISON(window + count, ESKI_TLS_WINDOW_BYTES - (size_t)count);
         tls->ahead = window;
         tls->ahead_bytes = (size_t)count;
     }
@@ -131,8 +133,9 @@ static void keep_ahead(struct eski_tls *tls) {
     } else if (old && tls->ahead >= old && tls->ahead < old + ESKI_TLS_WINDOW_BYTES) {
         return;
     } else {
-        tls->ahead_kept = esk_alloc(ESKI_TLS_WINDOW_BYTES);
+        tls->ahead_kept = esk_alloc_uninitialized(ESKI_TLS_WINDOW_BYTES);
         memcpy(tls->ahead_kept, tls->ahead, tls->ahead_bytes);
+        ESK_POISON(tls->ahead_kept + tls->ahead_bytes, ESKI_TLS_WINDOW_BYTES - tls->ahead_bytes);
         tls->ahead = tls->ahead_kept;
     }
     free(old);
@@ -237,6 +240,7 @@ ssize_t eski_tls_write(struct esk_connection *connection, const struct iovec *pi
     skip(&cursor, 0); /* Skip leading empty pieces. */
     while (cursor.count > 0) {
         if (tls->backlog_plain_bytes == 0) {
+            ESK_UNPOISON(connection->shard->tls_window, ESKI_TLS_WINDOW_BYTES);
             struct esk_slice record = next_record(&cursor, connection->shard->tls_window);
             struct cursor after = cursor;
             skip(&after, record.size);

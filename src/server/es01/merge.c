@@ -46,7 +46,7 @@ static void give(struct eski_es01_merge *merge) {
     esk_produce_end(&merge->produce);
     esk_broker_memory_release(shard->broker, merge->charged_bytes);
     esk_caller_release(&merge->caller);
-    if (shard->merge_pool_count == POOL_MAX) {
+    if (!esk_may_pool(shard->merge_pool_count, POOL_MAX)) {
         free_merge(merge);
         return;
     }

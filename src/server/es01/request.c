@@ -94,7 +94,7 @@ void eski_es01_request_destroy(struct eski_es01_request *request) {
         esk_broker_memory_release(shard->broker, request->charged_bytes);
     }
     esk_broker_memory_unreserve(shard->broker, &request->reservation);
-    if (shard->pool_count < POOL_MAX) {
+    if (esk_may_pool(shard->pool_count, POOL_MAX)) {
         recycle(request);
     } else {
         fini(request);

@@ -130,9 +130,12 @@ static void read_arrived(struct eski_peer_connection *connection) {
     ssize_t size = ESKI_PEER_IO_BYTES;
     for (int i = 0;
          i < TRANSFERS_PER_ITERATION && size == ESKI_PEER_IO_BYTES && !connection->is_closed; i++) {
-        size = recv(connection->fd, connection->port->scratch, ESKI_PEER_IO_BYTES, 0);
+        uint8_t *scratch = connection->port->scratch;
+        ESK_UNPOISON(scratch, ESKI_PEER_IO_BYTES);
+        size = recv(connection->fd, scratch, ESKI_PEER_IO_BYTES, 0);
         if (size > 0) {
-            connection->cipher.arrived = esk_slice(connection->port->scratch, (size_t)size);
+            ESK_POISON(scratch + size, ESKI_PEER_IO_BYTES - (size_t)size);
+            connection->cipher.arrived = esk_slice(scratch, (size_t)size);
             deliver_frames(connection);
         } else if (size == 0 || (errno != EAGAIN && errno != EINTR)) {
             eski_peer_connection_end(connection, ESK_CHANNEL_BROKEN,

@@ -130,8 +130,10 @@ enum esk_err esk_peers_create(const struct esk_peers_options *options, struct es
     peers->port_count = options->loop_count;
     peers->ports = esk_alloc_zeroed(peers->port_count, sizeof *peers->ports);
     for (uint32_t i = 0; i < peers->port_count; i++) {
-        peers->ports[i] = (struct eski_peer_port){
-            .peers = peers, .loop = options->loops[i], .scratch = esk_alloc(ESKI_PEER_IO_BYTES)};
+        peers->ports[i] =
+            (struct eski_peer_port){.peers = peers,
+                                    .loop = options->loops[i],
+                                    .scratch = esk_alloc_uninitialized(ESKI_PEER_IO_BYTES)};
         esk_list_init(&peers->ports[i].connections);
     }
     *network = &peers->network;

@@ -67,7 +67,7 @@ static bool is_secret(const struct esk_kafka_layout *layout, const struct esk_ka
 }
 
 static void *copy_of(struct esk_excerpt *excerpt, const void *bytes, size_t size) {
-    return memcpy(esk_arena_alloc(&excerpt->arena, size), bytes, size);
+    return memcpy(esk_arena_alloc_uninitialized(&excerpt->arena, size), bytes, size);
 }
 
 static void trim_struct(struct esk_excerpt *excerpt, const struct esk_kafka_layout *layout,

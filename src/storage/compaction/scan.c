@@ -88,7 +88,7 @@ enum esk_err eski_scan_begin(struct eski_scan *scan, const struct esk_storage *s
     scan->held = scan->at = 0;
     if (scan->buffer == NULL) {
         scan->capacity = READ_BYTES;
-        scan->buffer = esk_alloc(scan->capacity);
+        scan->buffer = esk_alloc_uninitialized(scan->capacity);
     }
     enum esk_err err = esk_segment_open_revision(storage, group_id, input->base_offset,
                                                  input->revision, &scan->segment, error);

@@ -92,7 +92,7 @@ static bool is_last_damaged(struct walk *walk) {
         return false;
     }
     size_t size = cursor.header.size_bytes, got;
-    uint8_t *batch = esk_alloc(size);
+    uint8_t *batch = esk_alloc_uninitialized(size);
     walk->err = esk_segment_read(walk->segment, batch, size, walk->last, walk->bytes_end,
                                  ESK_READ_FILL_UNREADABLE, &got, walk->error);
     bool is_sound =
@@ -170,7 +170,7 @@ enum esk_err esk_index_build(struct esk_segment *segment, uint64_t end_offset, u
                         .bytes_end = bytes_end,
                         .end_offset = end_offset,
                         .index = index,
-                        .buffer = esk_alloc(READ_BYTES),
+                        .buffer = esk_alloc_uninitialized(READ_BYTES),
                         .error = error};
     esk_index_fini(index);
     if (!add_run(&walk, 0, segment->base_offset) && walk.err == ESK_OK) {

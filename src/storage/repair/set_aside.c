@@ -22,7 +22,7 @@ static enum esk_err copy_batches(struct esk_platform *platform, const char *path
     if (err != ESK_OK) {
         return err == ESK_ERR_NOT_FOUND || err == ESK_ERR_IO ? ESK_OK : err;
     }
-    uint8_t *piece = esk_alloc(PIECE_BYTES);
+    uint8_t *piece = esk_alloc_uninitialized(PIECE_BYTES);
     for (uint64_t done = 0; err == ESK_OK && done < bytes; done += PIECE_BYTES) {
         uint64_t at = ESK_SEGMENT_HEADER_BYTES + done;
         size_t size = bytes - done < PIECE_BYTES ? (size_t)(bytes - done) : PIECE_BYTES;

@@ -69,7 +69,7 @@ enum esk_err esk_segment_repair_range_end(struct esk_segment *segment, uint64_t 
         return ESK_OK;
     }
     uint64_t position = bytes - edge.size;
-    uint8_t *found = esk_alloc(edge.size);
+    uint8_t *found = esk_alloc_uninitialized(edge.size);
     size_t got;
     enum esk_err err = esk_segment_read(segment, found, edge.size, position, bytes, 0, &got, error);
     bool torn = err == ESK_OK && memcmp(found, edge.data, edge.size) != 0;

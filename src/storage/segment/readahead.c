@@ -61,7 +61,7 @@ static enum esk_err read_directly(const struct eski_chunk *chunk) {
 
 /* POSIX_FADV_WILLNEED would save a copy, but does not tell when the permit can be released. */
 static enum esk_err read_and_discard(struct esk_file *file, uint64_t position, size_t size) {
-    uint8_t *scratch = esk_alloc(ESK_MIN(size, SCRATCH_BYTES));
+    uint8_t *scratch = esk_alloc_uninitialized(ESK_MIN(size, SCRATCH_BYTES));
     enum esk_err err = ESK_OK;
     for (size_t at = 0, got = 0; err == ESK_OK && at < size; at += got) {
         err = esk_file_read(file, scratch, ESK_MIN(size - at, SCRATCH_BYTES), position + at, 0,

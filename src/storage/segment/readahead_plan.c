@@ -56,7 +56,9 @@ static uint8_t *take_buffer(struct eski_readahead_plan *plan, size_t kept_count)
         return NULL;
     }
     if (plan->spare_count > 0) {
-        return plan->spares[--plan->spare_count];
+        uint8_t *spare = plan->spares[--plan->spare_count];
+        ESK_UNPOISON(spare, ESK_HUGE_PAGE_BYTES);
+        return spare;
     }
     uint8_t *buffer = esk_huge_page_create();
     plan->buffer_count += buffer != NULL;
@@ -65,6 +67,7 @@ static uint8_t *take_buffer(struct eski_readahead_plan *plan, size_t kept_count)
 
 static void return_buffer(struct eski_readahead_plan *plan, struct eski_chunk *chunk) {
     if (chunk->buffer != NULL) {
+        ESK_POISON(chunk->buffer, ESK_HUGE_PAGE_BYTES);
         plan->spares[plan->spare_count++] = chunk->buffer;
         chunk->buffer = NULL;
     }

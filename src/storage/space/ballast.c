@@ -155,7 +155,7 @@ void esk_ballast_adopt(struct esk_ballast *ballast) {
  * space. */
 static enum esk_err write_noise(struct esk_ballast *ballast, struct esk_file *file, uint64_t from,
                                 uint64_t to, struct esk_error *error) {
-    uint8_t *noise = esk_alloc(NOISE_BYTES);
+    uint8_t *noise = esk_alloc_uninitialized(NOISE_BYTES);
     enum esk_err err = ESK_OK;
     while (err == ESK_OK && from < to) {
         esk_random_bytes(ballast->platform, noise, NOISE_BYTES);

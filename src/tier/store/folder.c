@@ -248,7 +248,7 @@ static enum esk_err call_folder(struct esk_store *store, struct esk_store_call *
         .call = call,
         .path = esk_text_format("%s/%s", folder->root, call->name),
         .beside = esk_text_format("%s/%s" ESK_FILE_TEMP_SUFFIX, folder->root, call->name),
-        .slice = esk_alloc(SLICE_BYTES),
+        .slice = esk_alloc_uninitialized(SLICE_BYTES),
         .error = error,
     };
     enum esk_err err = run_visit(&visit);

@@ -17,7 +17,7 @@ static bool decode(struct esk_slice encoded, bool plus_is_space, struct esk_aren
         !(plus_is_space && memchr(encoded.data, '+', encoded.size))) {
         return true;
     }
-    uint8_t *copy = esk_arena_alloc(arena, encoded.size);
+    uint8_t *copy = esk_arena_alloc_uninitialized(arena, encoded.size);
     if (!copy) {
         return false;
     }

@@ -22,16 +22,9 @@ typedef const uint8_t *step(struct decoder *d, const struct esk_kafka_op *op,
                             const uint8_t *end);
 static step *const steps[];
 
-/* Allocates like esk_arena_alloc, with the fast path inlined. */
+/* The memory needs no zeroing, because every field gets a decoded value or its default. */
 static inline void *take_bytes(struct decoder *d, size_t size) {
-    size_t rounded = (size + 15) & ~(size_t)15;
-    struct esk_arena *arena = d->arena;
-    if (rounded > 0 && (size_t)(arena->end - arena->at) >= rounded) {
-        void *memory = arena->at;
-        arena->at += rounded;
-        return memory;
-    }
-    void *memory = esk_arena_alloc(arena, size);
+    void *memory = esk_arena_alloc_uninitialized(d->arena, size);
     d->out_of_memory |= memory == NULL;
     return memory;
 }
@@ -418,7 +411,7 @@ enum esk_err esk_kafka_decode(const struct esk_kafka_layout *layout, struct esk_
     if (bytes.data == NULL)
         bytes = esk_slice(&nothing, 0);
     struct decoder decoder = {bytes.data + bytes.size, arena, false};
-    uint8_t *out = esk_arena_alloc(arena, layout->struct_bytes);
+    uint8_t *out = esk_arena_alloc_uninitialized(arena, layout->struct_bytes);
     if (out == NULL)
         return esk_fail(error, ESK_ERR_TOO_LARGE, "the message needs more memory than allowed");
     const uint8_t *at = decode_struct(&decoder, layout, out, bytes.data);

@@ -196,8 +196,7 @@ static void copy_ended(struct esk_mirror_step *step, enum esk_err err) {
 }
 
 void *eski_round_allocate(struct eski_round *round, size_t count, size_t size) {
-    return memset(esk_arena_alloc_array(&round->arena, count > 0 ? count : 1, size), 0,
-                  count * size);
+    return esk_arena_alloc_array(&round->arena, count > 0 ? count : 1, size);
 }
 
 void eski_round_start(struct eski_round *round) {

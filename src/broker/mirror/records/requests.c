@@ -6,7 +6,7 @@
 #define CONSUMER (-1) /* As a replica id. */
 
 static void *allocate(struct esk_arena *arena, size_t count, size_t size) {
-    return memset(esk_arena_alloc_array(arena, count, size), 0, count * size);
+    return esk_arena_alloc_array(arena, count, size);
 }
 
 static bool begins_topic(const struct eski_source_partition *partitions, size_t i) {

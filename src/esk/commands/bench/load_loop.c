@@ -62,7 +62,7 @@ enum esk_err eski_load_open_epoll(struct eski_load_thread *thread) {
 }
 
 enum esk_err eski_load_open(struct eski_load_thread *thread) {
-    thread->input = esk_alloc(INPUT_BYTES);
+    thread->input = esk_alloc_uninitialized(INPUT_BYTES);
     if (eski_load_open_epoll(thread) != ESK_OK) {
         return thread->err;
     }

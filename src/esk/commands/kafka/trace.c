@@ -60,7 +60,7 @@ static void print_tree(const struct esk_json_value *event, size_t value_chars_ma
         return;
     }
     char *name = esk_text_format("%.*s", (int)api.size, (const char *)api.data);
-    uint8_t *frame = esk_alloc(esk_base64_decoded_max(text.size));
+    uint8_t *frame = esk_alloc_uninitialized(esk_base64_decoded_max(text.size));
     struct esk_atlas_input input = {.bytes.data = frame};
     struct esk_atlas_problem problem = {.text = "the frame is not base64"};
     struct esk_atlas_sink sink;

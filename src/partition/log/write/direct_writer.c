@@ -172,13 +172,18 @@ uint8_t *eski_stage_take(struct esk_partition *partition) {
     if (eski_partition_has_lagging_reader(partition)) {
         return NULL;
     }
-    return direct_writer->stage_count > 0 ? direct_writer->stages[--direct_writer->stage_count]
-                                          : esk_huge_page_create();
+    if (direct_writer->stage_count == 0) {
+        return esk_huge_page_create();
+    }
+    uint8_t *stage = direct_writer->stages[--direct_writer->stage_count];
+    ESK_UNPOISON(stage, ESK_HUGE_PAGE_BYTES);
+    return stage;
 }
 
 void eski_stage_return(struct eski_direct_writer *direct_writer, uint8_t *stage) {
     if (stage != NULL) {
         ESK_ASSERT(direct_writer->stage_count < ESKI_STAGES_MAX);
+        ESK_POISON(stage, ESK_HUGE_PAGE_BYTES);
         direct_writer->stages[direct_writer->stage_count++] = stage;
     }
 }

@@ -59,6 +59,10 @@ static bool wait_for_body(struct esk_request *request) {
 static void body_is_whole(struct esk_request *request, struct esk_slice body) {
     esk_connection_want_input(request->connection, false);
     esk_connection_set_deadline(request->connection, 0);
+    size_t readable = request->body.size + ESK_JSON_PADDING;
+    if (request->body.capacity > readable) {
+        ESK_POISON(request->body.data + readable, request->body.capacity - readable);
+    }
     eski_request_dispatch(request, body);
 }
 
@@ -108,6 +112,7 @@ bool eski_body_collect(struct esk_request *request) {
     }
     size_t missing = request->content_length - request->body.size;
     if (request->body.size == 0 && input.size >= missing) {
+        ESK_UNPOISON(input.data, input.size > 0 ? missing + ESK_JSON_PADDING : 0);
         body_is_whole(request, esk_slice(input.data, missing)); /* Parse the body in place. */
         esk_connection_consume(connection, missing);
         return true;

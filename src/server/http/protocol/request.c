@@ -75,7 +75,7 @@ void esk_request_destroy(struct esk_request *request) {
         esk_compute_pool_post_cleanup(esk_broker_compute_pool(shard->broker), &request->mail);
         return;
     }
-    if (shard->pool_count < POOL_MAX) {
+    if (esk_may_pool(shard->pool_count, POOL_MAX)) {
         esk_arena_reset(&request->arena);
         if (request->text.capacity > TEXT_BYTES_KEPT) {
             esk_buffer_fini(&request->text);
@@ -107,7 +107,6 @@ void esk_request_to_helper(struct esk_request *request, enum esk_work_class work
 void esk_request_call_create(struct esk_request *request, size_t size) {
     request->call = esk_arena_alloc(&request->arena, size);
     ESK_ASSERT(request->call); /* The arena holds only the path and query so far. */
-    memset(request->call, 0, size);
     *(struct esk_request **)request->call = request;
     request->call_bytes = size;
 }

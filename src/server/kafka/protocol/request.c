@@ -64,7 +64,7 @@ void eski_kafka_request_destroy(struct eski_kafka_request *request) {
     esk_reservation_release(&request->records);
     esk_timer_stop(shard->loop, &request->reservation_timer);
     esk_broker_memory_unreserve(shard->broker, &request->reservation);
-    if (shard->pool_count < POOL_MAX) {
+    if (esk_may_pool(shard->pool_count, POOL_MAX)) {
         empty_buffer(&request->frame);
         empty_buffer(&request->answer);
         esk_arena_reset(&request->call.arena);
@@ -100,7 +100,7 @@ void *esk_kafka_alloc(struct esk_kafka_call *call, size_t count, size_t size) {
         esk_kafka_charge(call, call->arena.bytes - request->arena_charged_bytes);
         request->arena_charged_bytes = call->arena.bytes;
     }
-    return memset(room, 0, count * size);
+    return room;
 }
 
 struct esk_slice esk_kafka_format(struct esk_kafka_call *call, const char *format, ...) {

@@ -187,7 +187,7 @@ static enum esk_err encode_part(struct eski_schema_encoding *encoding,
     if (scratch->size > part->size || !is_json) {
         bool is_allowed = request->arena.bytes < ESK_INFLATED_BYTES_MAX + request->content_length &&
                           esk_request_try_charge(request, scratch->size);
-        bytes = is_allowed ? esk_arena_alloc(&request->arena, scratch->size) : NULL;
+        bytes = is_allowed ? esk_arena_alloc_uninitialized(&request->arena, scratch->size) : NULL;
     }
     if (bytes == NULL) {
         return esk_request_out_of_memory(error);

@@ -44,7 +44,7 @@ static enum esk_err read_bytes(const struct location *location, const char *fiel
         return esk_request_keep(location->request, bytes, location->error);
     }
     uint8_t *decoded =
-        esk_arena_alloc(&location->request->arena, esk_base64_decoded_max(text.size));
+        esk_arena_alloc_uninitialized(&location->request->arena, esk_base64_decoded_max(text.size));
     if (!decoded) {
         return esk_request_out_of_memory(location->error);
     }
@@ -184,7 +184,7 @@ static enum esk_err read_json_value(const struct location *location,
                                     const struct esk_json_value *object, const char *field,
                                     struct esk_slice *bytes) {
     struct esk_slice source = esk_json_source_field(location->source, object, field);
-    uint8_t *text = esk_arena_alloc(&location->request->arena, source.size);
+    uint8_t *text = esk_arena_alloc_uninitialized(&location->request->arena, source.size);
     if (!text) {
         return esk_request_out_of_memory(location->error);
     }
