@@ -3,6 +3,7 @@
 
 At a test's end each broker that still runs must stop cleanly on SIGTERM, exit code 0; its data goes
 when the test passed. ESKER_TEST_DIR names the folder for data; the system's own by default.
+A crash of any process fails the test (harness/crashes.py).
 """
 import os
 import pathlib
@@ -11,7 +12,7 @@ import tempfile
 
 import pytest
 
-from harness import Broker, namespaces
+from harness import Broker, crashes, namespaces
 from harness.broker import has_test_hooks
 from harness.cluster import Cluster
 from harness.small_disks import SmallDisk
@@ -37,6 +38,11 @@ REQUIREMENTS = {
 }
 
 
+def pytest_configure(config):
+    config.crash_watch = crashes.Watch()
+    config.add_cleanup(config.crash_watch.close)
+
+
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item):
     for marker, (is_met, reason) in REQUIREMENTS.items():
@@ -46,8 +52,11 @@ def pytest_runtest_setup(item):
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item, call):
-    outcome = yield
-    setattr(item, "report_" + call.when, outcome.get_result())
+    report = (yield).get_result()
+    setattr(item, "report_" + call.when, report)
+    if call.when == "teardown" and (found := item.config.crash_watch.take_crashes()):
+        report.longrepr = "\n".join([*found, report.longreprtext])
+        report.outcome = "failed"
 
 
 @pytest.fixture

@@ -12,6 +12,7 @@ import subprocess
 import threading
 import time
 
+from harness.crashes import examine_line
 from harness.http import HttpClient
 from harness.kafka import KafkaClient
 from harness.raw import RawConnection
@@ -24,6 +25,7 @@ def esker_binary():
     return os.environ.get("ESKER_BINARY", str(ROOT / "build" / "release" / "esker"))
 
 
+@functools.cache
 def is_sanitized():
     with open(esker_binary(), "rb") as program:
         text = program.read()
@@ -240,6 +242,7 @@ class Broker:
     def _read(self, pipe):
         for raw in pipe:
             text = raw.decode("utf-8", "replace").rstrip("\n")
+            examine_line(self.pid, text)
             try:
                 line = json.loads(text)
                 if not isinstance(line, dict):

@@ -10,6 +10,7 @@ import subprocess
 
 import pytest
 
+from harness import crashes
 from harness.broker import esker_binary, is_sanitized
 from harness.registries import required
 
@@ -29,6 +30,7 @@ def test_a_fatal_signal_is_logged_with_a_backtrace(broker):
     resource.prlimit(broker.pid, resource.RLIMIT_CORE, (0, 0))
     thread = next(int(task.name) for task in pathlib.Path(f"/proc/{broker.pid}/task").iterdir()
                   if (task / "comm").read_text() == "shard 0\n")
+    crashes.expect(broker.process)
     assert ctypes.CDLL(None).tgkill(broker.pid, thread, signal.SIGSEGV) == 0
     assert broker.wait_exit() == -signal.SIGSEGV
     line = broker.wait_for_event("crashed", signal="SIGSEGV", thread="shard 0", version=version)

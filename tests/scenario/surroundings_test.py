@@ -161,7 +161,7 @@ def test_a_compaction_that_gets_no_thread_is_done_by_another(make_broker, data_r
     data_root.chmod(0o711)
     broker = make_broker("--shards", "2", data_dir=data, wrapper=become,
                          # Looking for leaks takes a thread, too.
-                         environment={"ASAN_OPTIONS": "detect_leaks=0"})
+                         environment={"LSAN_OPTIONS": "detect_leaks=0"})
     client = broker.client()
     client.create_topic("t", segment_bytes=16384, cleanup_policy="compact")
     for number in range(30):
