@@ -5,12 +5,13 @@ import contextlib
 import gzip
 import json
 import os
+import signal
 import subprocess
 import threading
 
 import pytest
 
-from harness.broker import ROOT, TIMEOUT_S, esker_binary
+from harness.broker import ROOT, TIMEOUT_S, esker_binary, pause
 from harness.waiting import attempts
 
 GOLDEN = ROOT / "tests" / "golden" / "backup-v1.bin"
@@ -221,6 +222,7 @@ def test_trouble_fails_the_backup_and_no_write(broker, data_root, is_full):
     add_weight(broker.client())
     client = broker.client()  # Only a file that was created since the start is truncated.
     backup = begin(broker.client())
+    pause(broker.process)  # The first obstacle could otherwise end the backup before the last.
     for entry in range(len(list(broker.data_dir.rglob("*")))):
         with contextlib.suppress(FileExistsError):
             path = broker.data_dir / f"backup.tmp/{entry}.old"  # No block can be set aside there.
@@ -229,6 +231,7 @@ def test_trouble_fails_the_backup_and_no_write(broker, data_root, is_full):
             else:
                 path.mkdir()
     segment = max(broker.data_dir.glob("groups/*/*.segment"))
+    broker.process.send_signal(signal.SIGCONT)
     assert client.delete("/topics/weight").status == 200
     client.create_topic("t")
     while segment.exists():
