@@ -28,6 +28,7 @@ if(CCACHE_PROGRAM)
 endif()
 
 include(cmake/esker.cmake)
+include(cmake/hardening.cmake)
 include(cmake/schedule.cmake)
 include(cmake/client.cmake)
 include(cmake/raft.cmake)

@@ -224,7 +224,7 @@ bare)
     ;;
 record)
     [ $# -eq 1 ] || {
-        echo "usage: ./do record FOLDER, where FOLDER is a new folder of tests/data, such as v7" >&2
+        echo "usage: ./do record FOLDER, where FOLDER is a new folder of tests/data, such as v8" >&2
         exit 2
     }
     at_most_a_folder "$@"
@@ -247,14 +247,15 @@ uninstall)
     exec sh "$root/packaging/install.sh" "${1:-/usr/local}"
     ;;
 package)
-    preset=release
+    # The presets package and release differ only in the detail of their debug symbols.
+    preset=${ESKER_PACKAGE_PRESET:-package}
     if [ "${1:-}" = --arm64 ]; then
         [ "$(uname -m)" = aarch64 ] || preset=arm64
         shift
     fi
     at_most_a_folder "$@"
     packages build package
-    compile $preset esker esk kafka_tools libesker libesker_static
+    compile "$preset" esker esk kafka_tools libesker libesker_static
     exec python3 -B "$root/packaging/package.py" "$root/build/$preset" "${1:-$root/build/packages}"
     ;;
 help | --help | -h)

@@ -204,9 +204,21 @@ macro(esk_libraries)
     cmake_language(EVAL CODE "${calls}")
 endmacro()
 
+# The tests' own code runs briefly, so it is built for a short build: without optimization, and with
+# the faster linker if the system has it. The libraries under test are those of the programs.
+include(CheckLinkerFlag)
+check_linker_flag(C -fuse-ld=gold ESK_HAS_GOLD)
+function(esk_build_quickly target)
+    target_compile_options(${target} PRIVATE -O0 -U_FORTIFY_SOURCE
+        $<$<C_COMPILER_ID:GNU>:-Wno-format-truncation>)
+    if(ESK_HAS_GOLD AND NOT CMAKE_CROSSCOMPILING)
+        target_link_options(${target} PRIVATE -fuse-ld=gold)
+    endif()
+endfunction()
+
 # The fixtures and fakes of tests/support, which tests include as "support/SUBJECT/NAME.h". The
-# library links none of the product's libraries, because the simulation brings its own build of
-# them. A program therefore lists it before them.
+# library links none of the product's libraries, because its fakes replace parts of them. A
+# program therefore lists it before them.
 function(esk_test_support)
     file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/support/*.c)
     add_library(esk_test_support STATIC ${sources})
@@ -227,6 +239,7 @@ function(esk_tests)
             string(REPLACE "/" "." name ${subject})
             add_executable(${program} ${test})
             add_dependencies(${program} esk_generated)
+            esk_build_quickly(${program})
             target_link_libraries(${program} PRIVATE esk_test_support esk_${id} cmocka)
             if(folder STREQUAL server/http)
                 # The fake broker's functions come first and replace the real ones, so a route that
@@ -265,6 +278,7 @@ function(esk_pytests)
     endforeach()
     add_custom_target(pytests ALL DEPENDS ${ESK_PYTEST_LISTS})
     add_dependencies(pytests esker esk) # Some test files examine the programs when they are loaded.
+    file(CONFIGURE OUTPUT python.txt CONTENT "${Python3_EXECUTABLE}\n") # for tools/run_tests.sh
     configure_file(${CMAKE_SOURCE_DIR}/cmake/pytests.cmake.in pytests.cmake @ONLY)
     set_property(DIRECTORY APPEND PROPERTY TEST_INCLUDE_FILES ${CMAKE_BINARY_DIR}/pytests.cmake)
 endfunction()

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs `./do check`. Without arguments, it runs the parts test, lint and promises, and one share of
-the other parts. The day of the last commit chooses the share, so that a fix is normally checked by
-the tests that found the fault."""
+"""Runs `./do check`. Without arguments, it runs the parts test, lint, promises and asan-quick, and
+one share of the other parts. Each commit selects the share after that of its parent."""
 import argparse
 import json
 import pathlib
@@ -14,13 +13,12 @@ from skipped_cases import report, skipped_cases
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 CASES = ROOT / "build" / "cases.log"  # The outcomes of the cases in all parts.
-ALWAYS = ["test", "lint", "promises"]
-# A share has a single build besides the release, because a build takes as long as its tests.
-SHARES = [["slow-1", "asan-1"], ["slow-2", "tsan-1"], ["slow-3", "asan-2"],
-          ["slow-4", "fuzz"], ["slow-5", "asan-3"], ["slow-6", "tsan-2"], ["hooks"]]
+ALWAYS = ["test", "lint", "promises", "asan-quick"]
+SHARES = ["slow-1", "asan-1", "slow-2", "tsan-1", "slow-3", "fuzz", "slow-4", "asan-2", "slow-5",
+          "tsan-2", "slow-6", "hooks", "upgrades"]
 # Each of these parts needs another build, so only --full or its name runs it.
 RARE = ["arm64", "containers"]
-PARTS = ALWAYS + sorted(part for share in SHARES for part in share) + RARE
+PARTS = ALWAYS + sorted(SHARES) + RARE
 # The thread sanitizer runs the tests whose names begin like this. The tests of the tool and of
 # pages are left to the address sanitizer.
 THREADED = ("runtime", "server", "broker", "scenario")
@@ -45,30 +43,36 @@ def parts_of(kind: str) -> list[str]:
 def belongs_to(kind: str, name: str, labels: set[str]) -> bool:
     if kind == "hooks":
         return "hooks" in labels
-    if kind == "asan":
-        return bool(labels & {"unit", "scenario"})
+    if kind in ("asan", "asan-quick"):
+        is_quick = not labels & {"slow", "hooks"}
+        return bool(labels & {"unit", "scenario"}) and is_quick == (kind == "asan-quick")
     if kind == "arm64":
         return bool(labels & {"unit", "emulated"})
     if kind == "tsan":
         return name.startswith(THREADED) and not name.startswith(UNTHREADED)
     if not labels & {"slow", "further"}:
         return kind == "test"
-    is_promise = labels & {"promise", "always"} or name.startswith("scenario.stored_")
-    return kind == ("promises" if is_promise else "slow")
+    if labels & {"promise", "always"} or name.startswith("scenario.stored_"):
+        return kind == "promises"
+    return kind == ("upgrades" if name.endswith("_release.slow") else "slow")
+
+
+def kind_of(part: str) -> str:
+    return re.sub(r"-\d+$", "", part)
 
 
 def select(part: str, tests: Tests) -> list[str]:
     """Deals the tests of one kind to its parts in turn, and returns those of this part."""
-    kind = part.partition("-")[0]
-    siblings = parts_of(kind)
+    kind = kind_of(part)
+    siblings = [each for each in PARTS if kind_of(each) == kind]
     names = [name for name, labels in tests.items() if belongs_to(kind, name, labels)]
     return names[siblings.index(part)::len(siblings)]
 
 
 def share_of_the_commit() -> int:
-    shown = subprocess.run(["git", "-C", ROOT, "log", "-1", "--format=%ct"], capture_output=True,
+    shown = subprocess.run(["git", "-C", ROOT, "rev-list", "--count", "HEAD"], capture_output=True,
                            check=False)
-    return int(shown.stdout or 0) // 86400 % len(SHARES) + 1
+    return int(shown.stdout or 0) % len(SHARES) + 1
 
 
 class Steps:
@@ -99,6 +103,13 @@ def preset_of(part: str) -> str:
     return kind if kind in ("asan", "tsan", "fuzz", "arm64") else "release"
 
 
+def run_tests(steps: Steps, preset: str, parts: list[str], *environment: str) -> None:
+    tests = list_tests(ROOT / "build" / preset)
+    names = "|".join(re.escape(name) for part in parts for name in select(part, tests))
+    steps.run(" ".join(parts), "env", *environment, "sh", "tools/run_tests.sh", preset, "-R",
+              f"^({names})$")
+
+
 def run_parts(steps: Steps, preset: str, parts: list[str]) -> None:
     """Runs the parts that use one build."""
     targets = {"fuzz": ["fuzzers", "esker", "esk"], "debug": ["pytests"]}.get(preset, [])
@@ -116,10 +127,10 @@ def run_parts(steps: Steps, preset: str, parts: list[str]) -> None:
     for part in parts:
         if part in commands:
             steps.run(part, *commands[part])
-    if others := [part for part in parts if part not in commands]:
-        tests = list_tests(ROOT / "build" / preset)
-        names = "|".join(re.escape(name) for part in others for name in select(part, tests))
-        steps.run(" ".join(others), "sh", "tools/run_tests.sh", preset, "-R", f"^({names})$")
+        elif part == "asan-quick":
+            run_tests(steps, preset, [part], "ESKER_TEST_TMPFS=1", "ESKER_TESTS_PER_CORE=3")
+    if others := [part for part in parts if part not in [*commands, "asan-quick"]]:
+        run_tests(steps, preset, others)
 
 
 def chosen_parts() -> list[str]:
@@ -138,7 +149,7 @@ def chosen_parts() -> list[str]:
         return PARTS
     if arguments.parts:
         return [part for part in PARTS if any(part in parts_of(name) for name in arguments.parts)]
-    return ALWAYS + SHARES[(arguments.share or share_of_the_commit()) - 1]
+    return [*ALWAYS, SHARES[(arguments.share or share_of_the_commit()) - 1]]
 
 
 def main() -> int:

@@ -78,7 +78,7 @@ for group in "$@"; do
         ;;
     check)
         wanted="$wanted dpkg-dev patchelf mmdebstrap umoci iproute2 iptables git openssl"
-        wanted="$wanted libfaketime $image_tools"
+        wanted="$wanted libfaketime valgrind $image_tools"
         wanted="$wanted libuv1-dev" # the upgrade tests build fc3bc13, which needs it
         wanted="$wanted clang llvm ccache python3-venv $fuzzer"
         wanted="$wanted shellcheck fish zsh mandoc groff-base jq strace qemu-user"

@@ -17,7 +17,9 @@ jobs=$((${ESKER_TESTS_PER_CORE:-2} * $(nproc)))
 [ "$jobs" -le 12 ] || jobs=12
 
 status=0
-ESKER_CASES=$directory/cases.log ctest --test-dir "$directory" -j "$jobs" --output-on-failure \
+python=$(cat "$directory/python.txt")
+ESKER_CASES=$directory/cases.log "$python" -B "$root/tools/pytest_server.py" \
+    ctest --test-dir "$directory" -j "$jobs" --output-on-failure \
     --no-label-summary --no-tests=error --output-log "$directory/tests.log" "$@" || status=$?
 awk '$3 ~ /^#/ && $NF == "sec" { printf "%7.1f s  %s\n", $(NF - 1), $4 }' \
     "$directory/tests.log" | sort -rn >"$directory/times.txt"

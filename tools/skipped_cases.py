@@ -21,7 +21,7 @@ def other_cases(folder: pathlib.Path) -> list[tuple[str, str | None]]:
     _, *pieces = re.split(r"^\d+/\d+ Test: (\S+)\nCommand: (.*)$", log, flags=re.MULTILINE)
     rows: list[tuple[str, str | None]] = []
     for test, command, output in zip(pieces[::3], pieces[1::3], pieces[2::3], strict=True):
-        if "run_pytest.py" not in command:
+        if "pytest_client.py" not in command:
             rows.append((test, "the test's output says why" if test in skipped else None))
             rows += [(f"{test}::{case}", None if outcome == "OK" else "the case's source says why")
                      for outcome, case in re.findall(r"\[ +(OK|SKIPPED) \] (\w+)$", output,

@@ -8,7 +8,7 @@ from harness.members import commit, committed
 from harness.queues import take
 from harness.releases import released_broker
 
-pytestmark = pytest.mark.promise
+pytestmark = pytest.mark.slow
 
 RELEASE = "fc3bc13"
 

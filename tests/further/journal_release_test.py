@@ -7,7 +7,7 @@ from harness.releases import released_broker
 from harness.traffic import Traffic
 from harness.transactions import Producer
 
-pytestmark = pytest.mark.promise
+pytestmark = pytest.mark.slow
 
 SMALL = "--journal-file-bytes", "4MiB"
 

@@ -29,7 +29,7 @@ def engine_with_image():
         folder = pathlib.Path(name)
         engine = Podman(folder)
         if not (archive := os.environ.get("ESKER_KAFKA_IMAGE")):
-            run(*DO, "package", folder)
+            run("env", "ESKER_PACKAGE_PRESET=release", *DO, "package", folder)
             (archive,) = folder.glob("*-kafka.oci.tar")
         engine.local("load", "--quiet", "--input", archive)
         tool("docker-compose", "version")  # It is installed while the registry can be reached.

@@ -23,7 +23,7 @@ def packages(tmp_path_factory):
     need_root()
     need("dpkg-shlibdeps", "patchelf")
     folder = tmp_path_factory.mktemp("packages")
-    run(*DO, "package", folder)
+    run("env", "ESKER_PACKAGE_PRESET=release", *DO, "package", folder)
     yield folder
     shutil.rmtree(folder)
 

@@ -77,6 +77,22 @@ def test_no_file_needs_more_than_rhel_9_has(packages, top):
             assert list(map(int, version.split("."))) <= NEWEST[family], (file, family)
 
 
+def test_the_programs_and_the_library_are_hardened(top):
+    # The instructions that mark the target of an indirect branch, and that probe a large frame.
+    patterns = {"x86_64": [r"endbr64", r"sub +\$0x1000,%rsp\n.*orq +\$0x0,\(%rsp\)"],
+                "aarch64": [r"bti\s+c", r"paciasp", r"str\s+xzr, \[sp, #1024\]"]}[MACHINE]
+    files = [file for file in elf_files(top) if file.name in ("esker", "esk", "libesker.so.0")]
+    assert len(files) >= 2
+    for file in files:
+        text = run("readelf", "-W", "--segments", "--dynamic", "--dyn-syms", file)
+        for defence in ("file type is DYN", "GNU_RELRO", "BIND_NOW", r"GNU_STACK .* RW +0",
+                        "__stack_chk_fail", "__vsnprintf_chk"):
+            assert re.search(defence, text), (file, defence)
+    code = run(f"{TRIPLET}-objdump", "-d", "--no-show-raw-insn", top / "bin/esk")
+    assert len(re.findall(patterns[0], code)) > 50  # The C library's start files have a few.
+    assert [pattern for pattern in patterns if not re.search(pattern, code)] == []
+
+
 @pytest.mark.skipif(MACHINE != "aarch64", reason="only arm64 has larger pages")
 def test_every_file_loads_with_pages_of_64_kib(top):
     for file in elf_files(top):

@@ -1,48 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
-# The simulation: the layers from base to broker, built a second time with the switches of
-# base/mutation.h, over a platform whose clock, threads and disk come from one seed.
+# The simulation: the layers from base to broker, over a platform whose clock, threads and disk come
+# from one seed.
 
-# A folder includes its subfolders, except the object store client, which the simulation replaces.
-function(sim_library name folders libraries)
-    set(all "")
-    foreach(folder ${folders})
-        foreach(part ${ESK_FOLDERS})
-            if("${part}/" MATCHES "^${folder}/" AND NOT part MATCHES "store$")
-                esk_folder_sources(${part} sources)
-                list(APPEND all ${sources})
-            endif()
-        endforeach()
-    endforeach()
-    if(NOT all)
-        add_library(${name} INTERFACE)
-        target_link_libraries(${name} INTERFACE esk_flags ${libraries})
-        return()
-    endif()
-    add_library(${name} STATIC EXCLUDE_FROM_ALL ${all})
-    add_dependencies(${name} esk_generated)
-    target_compile_definitions(${name} PRIVATE ESK_MUTATIONS=1)
-    target_link_libraries(${name} PUBLIC esk_flags ${libraries})
-endfunction()
-
-sim_library(sim_base "base;model;platform;observe" "isal;xxhash;lz4;zstd;snappy;z")
+# The sources that use the macros of base/mutation.h are compiled a second time, with the macros on.
+# A program links these objects first, so the linker takes only the others from the libraries. CMake
+# lists the sources again when a table of mutations changes.
+execute_process(COMMAND grep -rlE "ESK_(MUTATED|REACHED)" --include=*.c --exclude=*_test.c
+    ${CMAKE_SOURCE_DIR}/src OUTPUT_VARIABLE mutated COMMAND_ERROR_IS_FATAL ANY)
+string(REGEX MATCHALL "[^\n]+" mutated "${mutated}")
+list(SORT mutated)
+file(GLOB tables ${CMAKE_SOURCE_DIR}/src/base/mutation*.h)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${tables})
+add_library(sim_broker OBJECT EXCLUDE_FROM_ALL ${mutated})
+target_compile_definitions(sim_broker PRIVATE ESK_MUTATIONS=1)
+target_link_libraries(sim_broker PUBLIC esk_broker)
 
 set(platform copy.c coroutine.c executor.c files.c folders.c heap.c image.c image_crash.c mutation.c
     network.c world.c)
 add_library(sim_platform STATIC ${platform})
 target_compile_definitions(sim_platform PUBLIC ESK_MUTATIONS=1)
 target_include_directories(sim_platform PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
-target_link_libraries(sim_platform PUBLIC sim_base)
+target_link_libraries(sim_platform PUBLIC esk_model esk_platform esk_observe)
 
-sim_library(sim_journal "journal;consensus" "sim_base;esk_raft")
-sim_library(sim_schema "wire/json;schema" "sim_base;simdjson;pcre2-8")
-set(partition producers log cleaning tier search recovery replication repair shard)
-list(TRANSFORM partition PREPEND partition/)
-sim_library(sim_partition "storage;tier;${partition}" sim_journal)
-sim_library(sim_broker
-    "wire/backup;wire/kafka;backup;transport;security;catalogue;transactions;queues;groups;broker"
-    "sim_partition;sim_schema;gnutls")
-# The ACLs need this part of src/identity, whose other parts use the network.
-target_sources(sim_broker PRIVATE ${CMAKE_SOURCE_DIR}/src/identity/user_groups.c)
 file(GLOB scenarios RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS *.c)
 list(REMOVE_ITEM scenarios ${platform} replica_rules.c)
 list(FILTER scenarios EXCLUDE REGEX "_test\\.c$")
@@ -73,6 +52,7 @@ foreach(path partition/shard/replicas partition/shard/replicas_election
 endforeach()
 target_compile_definitions(sim_replica_rules PRIVATE ESK_MUTATIONS=1)
 target_link_libraries(sim_replica_rules PRIVATE esk_test_support sim_broker cmocka)
+esk_build_quickly(sim_replica_rules)
 add_test(NAME sim.replica_rules COMMAND sim_replica_rules)
 esk_schedule(sim.replica_rules 900 sim slow)
 add_test(NAME sim.mutations COMMAND esk_sim --mutations 4000)
@@ -100,7 +80,7 @@ sim_test(impaired_seeds impaired --seeds 2 60)
 sim_test(full_seeds full --seeds 2 60)
 sim_test(burst_seeds bursts --seeds 6 100)
 
-# No test runs these under a sanitizer or an emulator, and they compile most sources a second time.
+# No test runs these under a sanitizer or an emulator.
 if(ESK_SANITIZE OR CMAKE_CROSSCOMPILING)
     set_target_properties(esk_sim sim_replica_rules PROPERTIES EXCLUDE_FROM_ALL TRUE)
 endif()

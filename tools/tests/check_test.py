@@ -26,7 +26,7 @@ def tests(tmp_path_factory):
 
 
 def rotated(preset, tests):
-    parts = check.ALWAYS + [part for share in check.SHARES for part in share]
+    parts = check.ALWAYS + check.SHARES
     return sorted(name for part in parts if check.preset_of(part) == preset
                   for name in check.select(part, tests))
 
@@ -39,6 +39,25 @@ def test_the_shares_run_every_test_once(tests):
         name for name in tests if name.startswith(check.THREADED)
         and not name.startswith(check.UNTHREADED))
     assert "fuzz" in check.PARTS
+
+
+def test_every_check_runs_the_quick_tests_under_the_address_sanitizer(tests):
+    assert "asan-quick" in check.ALWAYS and check.preset_of("asan-quick") == "asan"
+    assert check.select("asan-quick", tests) == [
+        name for name in check.select("test", tests) if tests[name] & {"unit", "scenario"}]
+
+
+def test_the_commits_of_one_day_select_all_shares(tmp_path, monkeypatch):
+    monkeypatch.setattr(check, "ROOT", tmp_path)
+    if not shutil.which("git"):
+        pytest.skip("needs git")
+    git = ["git", "-C", tmp_path, "-c", "user.name=a", "-c", "user.email=a@example.com"]
+    subprocess.run([*git, "init", "-q"], check=True)
+    selected = set()
+    for _ in check.SHARES:
+        subprocess.run([*git, "commit", "-qm.", "--allow-empty", "--no-gpg-sign"], check=True)
+        selected.add(check.SHARES[check.share_of_the_commit() - 1])
+    assert selected == set(check.SHARES)
 
 
 def test_only_the_full_check_emulates_arm64(tests):
@@ -98,7 +117,7 @@ def test_skips_outside_of_pytest_are_reported(tmp_path):
     (tmp_path / "CTestTestfile.cmake").write_text(
         'add_test(unit printf "[       OK ] runs\\n[  SKIPPED ] skips\\n")\n'
         'add_test(whole sh -c "exit 77")\n'
-        'add_test(python sh -c "exit 77" run_pytest.py)\n'
+        'add_test(python sh -c "exit 77" pytest_client.py)\n'
         "set_tests_properties(whole python PROPERTIES SKIP_RETURN_CODE 77)\n")
     subprocess.run(["ctest", "--output-log", "tests.log"], cwd=tmp_path, check=True)
     assert {case: reason is not None for case, reason in other_cases(tmp_path)} == {
