@@ -78,6 +78,43 @@ static void problem_fini(struct esk_problem *problem) {
     esk_buffer_fini(&problem->cause);
     esk_buffer_fini(&problem->effect);
     esk_buffer_fini(&problem->remedy);
+    esk_buffer_fini(&problem->groups);
+    esk_buffer_fini(&problem->topic);
+    esk_buffer_fini(&problem->client_id);
+    esk_buffer_fini(&problem->user);
+    esk_buffer_fini(&problem->address);
+}
+
+static const char *or_empty(const char *text) {
+    return text != NULL ? text : "";
+}
+
+static bool matches(struct esk_slice filter, const char *text) {
+    return filter.size == 0 || esk_slice_equal(filter, esk_slice_text(or_empty(text)));
+}
+
+bool esk_problems_selects(const struct esk_problems *problems,
+                          const struct esk_problem_objects *about) {
+    return matches(problems->only_topic, about->topic) &&
+           matches(problems->only_address, about->address);
+}
+
+struct esk_problem esk_problem_create(enum esk_reason reason, uint64_t weight,
+                                      const struct esk_problem_values *values) {
+    const struct esk_reason_description *row = &esk_reason_table[reason];
+    const struct esk_problem_objects *about = &values->about;
+    struct esk_problem problem = {.status = row->status, .weight = weight};
+    esk_sentences_append(&problem.cause, row->cause, values);
+    esk_sentences_append(&problem.effect, row->effect, values);
+    esk_sentences_append(&problem.remedy, row->remedy, values);
+    if (*or_empty(about->group) != '\0') {
+        esk_buffer_append(&problem.groups, about->group, strlen(about->group) + 1);
+    }
+    esk_buffer_append_text(&problem.topic, or_empty(about->topic));
+    esk_buffer_append_text(&problem.client_id, or_empty(about->client_id));
+    esk_buffer_append_text(&problem.user, or_empty(about->user));
+    esk_buffer_append_text(&problem.address, or_empty(about->address));
+    return problem;
 }
 
 void esk_problems_take(struct esk_problems *problems, enum esk_reason reason,
@@ -100,16 +137,15 @@ void esk_problems_take(struct esk_problems *problems, enum esk_reason reason,
 
 void esk_problems_add_case(struct esk_problems *problems, enum esk_reason reason, uint64_t weight,
                            const struct esk_problem_values *values) {
-    const struct esk_reason_description *row = &esk_reason_table[reason];
     const struct esk_problem_cases *cases = &problems->by_reason[reason];
+    if (!esk_problems_selects(problems, &values->about)) {
+        return;
+    }
     if (cases->count == ESK_PROBLEM_CASES_MAX && weight <= cases->worst[cases->count - 1].weight) {
         problems->unlisted_count++;
         return;
     }
-    struct esk_problem problem = {.status = row->status, .weight = weight};
-    esk_sentences_append(&problem.cause, row->cause, values);
-    esk_sentences_append(&problem.effect, row->effect, values);
-    esk_sentences_append(&problem.remedy, row->remedy, values);
+    struct esk_problem problem = esk_problem_create(reason, weight, values);
     esk_problems_take(problems, reason, &problem);
 }
 

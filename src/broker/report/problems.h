@@ -6,12 +6,20 @@
 
 #include "broker/report/health.h"
 
+/* What a warning is about, for the console's links. A text that is NULL or empty does not apply. A
+ * client needs its address, and its id may be as esk_clients_append_id writes it. */
+struct esk_problem_objects {
+    const char *group, *topic;
+    const char *client_id, *user, *address;
+};
+
 /* The values for a reason's sentences. A text that is NULL or empty is unknown, as is a count
  * below 2. */
 struct esk_problem_values {
     const char *subject, *time, *detail, *figure, *outcome, *advice;
     uint64_t count;
     bool is_plural; /* The subject is plural. */
+    struct esk_problem_objects about;
 };
 
 /* The most cases of one reason that are put into words. The others are only counted. */
@@ -21,6 +29,8 @@ struct esk_problem {
     enum esk_health_status status; /* The worst of the reason and its effects. */
     struct esk_buffer cause, effect, remedy;
     uint64_t weight;
+    struct esk_buffer groups; /* Each name ends with a zero byte. */
+    struct esk_buffer topic, client_id, user, address;
 };
 
 /* A zeroed struct is valid and empty. */
@@ -30,8 +40,15 @@ struct esk_problems {
         size_t count;
     } by_reason[ESK_REASON_COUNT];
     uint64_t unlisted_count; /* The cases beyond ESK_PROBLEM_CASES_MAX, of all reasons. */
+    /* Inputs: unless they are empty, only the cases about this topic or client address are added. */
+    struct esk_slice only_topic, only_address;
 };
 
+bool esk_problems_selects(const struct esk_problems *problems,
+                          const struct esk_problem_objects *about);
+/* Puts a reason into words. Pass the result to esk_problems_take. */
+struct esk_problem esk_problem_create(enum esk_reason reason, uint64_t weight,
+                                      const struct esk_problem_values *values);
 /* Adds the reason's problem, unless it is there already. */
 void esk_problems_add(struct esk_problems *problems, enum esk_reason reason,
                       const struct esk_problem_values *values);

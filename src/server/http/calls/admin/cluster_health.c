@@ -11,6 +11,29 @@ struct health_call {
     enum esk_health_status worst_accepted;
 };
 
+static void write_unless_empty(struct esk_json_writer *writer, const char *key,
+                               struct esk_buffer *text) {
+    if (text->size > 0) {
+        eski_write_text(writer, key, esk_problem_text(text));
+    }
+}
+
+static void write_objects(struct esk_json_writer *writer, struct esk_problem *problem) {
+    const char *names = (const char *)problem->groups.data;
+    if (problem->groups.size > 0) {
+        esk_json_write_key(writer, "groups");
+        esk_json_open_array(writer);
+        for (size_t at = 0; at < problem->groups.size; at += strlen(names + at) + 1) {
+            esk_json_write_text(writer, names + at);
+        }
+        esk_json_close_array(writer);
+    }
+    write_unless_empty(writer, "topic", &problem->topic);
+    write_unless_empty(writer, "client_id", &problem->client_id);
+    write_unless_empty(writer, "user", &problem->user);
+    write_unless_empty(writer, "address", &problem->address);
+}
+
 static void write_problem(struct esk_json_writer *writer, enum esk_reason reason,
                           struct esk_problem *problem) {
     esk_json_open_object(writer);
@@ -22,6 +45,7 @@ static void write_problem(struct esk_json_writer *writer, enum esk_reason reason
     eski_write_text(writer, "cause", esk_problem_text(&problem->cause));
     eski_write_text(writer, "effect", esk_problem_text(&problem->effect));
     eski_write_text(writer, "remedy", esk_problem_text(&problem->remedy));
+    write_objects(writer, problem);
     esk_json_close_object(writer);
 }
 
