@@ -382,22 +382,25 @@ static enum esk_err apply_assigned(struct esk_offsets *offsets,
     return ESK_OK;
 }
 
+/* The entry has two forms. After a rebalance, `membership` holds the members and the partitions that
+ * each shall get (the target assignment of KIP-848), and a new generation begins. Otherwise it is
+ * empty, and only the states of existing members change as they move towards that target. */
 static enum esk_err apply_server_assigned(struct esk_offsets *offsets,
                                           const struct esk_offsets_served_changed *change,
                                           struct esk_error *error) {
     static const struct esk_membership nobody;
     const struct esk_consumer_group_state *known = esk_offsets_group(offsets, change->group);
     const struct esk_membership *before = known != NULL ? &known->membership : &nobody;
-    bool has_target = change->membership.size > 0;
+    bool is_rebalance = change->membership.size > 0;
     if (esk_id_check(change->group, "group", NULL) != ESK_OK ||
         change->generation > GENERATION_MAX || change->time_ms < 0 ||
-        (!has_target && before->group_metadata == NULL)) {
+        (!is_rebalance && before->group_metadata == NULL)) {
         return esk_fail(error, ESK_ERR_CORRUPT,
                         "member states have no valid group, generation or time");
     }
-    struct esk_membership membership = has_target ? nobody : esk_membership_copy(before);
+    struct esk_membership membership = is_rebalance ? nobody : esk_membership_copy(before);
     enum esk_err err =
-        has_target ? esk_membership_decode(change->membership, &membership, error) : ESK_OK;
+        is_rebalance ? esk_membership_decode(change->membership, &membership, error) : ESK_OK;
     if (err == ESK_OK) {
         err = esk_member_states_decode(change->member_states, change->group_metadata, before,
                                        &membership, error);
@@ -412,7 +415,7 @@ static enum esk_err apply_server_assigned(struct esk_offsets *offsets,
     offsets->assignment_bytes += assignment_bytes_of(&membership);
     group->membership = membership;
     group->metadata_ms = change->time_ms;
-    if (has_target) {
+    if (is_rebalance) {
         group->generation =
             change->generation > group->generation ? change->generation : group->generation + 1;
     }
