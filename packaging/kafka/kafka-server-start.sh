@@ -11,10 +11,17 @@ fail() {
     exit 1
 }
 
-if [ "${1:-}" = -daemon ]; then
-    shift
-    "$0" "$@" </dev/null &
+# Only the broker goes to the background, so that a wrong command line fails the script.
+start() {
+    [ -n "$is_daemon" ] || exec "$@"
+    "$@" </dev/null &
     exit
+}
+
+is_daemon=
+if [ "${1:-}" = -daemon ]; then
+    is_daemon=yes
+    shift
 fi
 usage="[-daemon] FILE [--override NAME=VALUE]..."
 [ $# -gt 0 ] || fail "name a server.properties; write $usage"
@@ -58,7 +65,7 @@ if [ -n "$overrides" ]; then
 fi
 
 if [ -n "$has_variables" ]; then
-    grep -q '^[[:space:]]*[a-z]' "$file" || exec start-esker
+    grep -q '^[[:space:]]*[a-z]' "$file" || start start-esker
     # A variable would win over the file, in each of the spellings that the broker accepts.
     dropped=$(awk 'function plain(name) { gsub(/[._-]+/, "_", name); return toupper(name) }
         { sub(/[=:].*/, "", $1); given["KAFKA_" plain($1)]; given["KAFKA_CFG_" plain($1)] }
@@ -72,4 +79,4 @@ set --
 for name in $dropped; do
     set -- "$@" -u "$name"
 done
-exec env "$@" start-esker --kafka-config "$file"
+start env "$@" start-esker --kafka-config "$file"

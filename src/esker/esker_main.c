@@ -99,6 +99,9 @@ static int run(int argc, char **argv) {
     int code;
     if (esk_options_parse(&options, argc, argv, environ, &error) != ESK_OK) {
         code = print_failure(&error, ESK_EXIT_USAGE);
+    } else if (options.is_help_short) {
+        esk_options_short_help(&out);
+        code = print(&out);
     } else if (options.values[ESK_OPTION_HELP].number) {
         esk_options_help(&out);
         code = print(&out);

@@ -8,6 +8,9 @@
 
 #define HELP_COLUMN 34 /* The column at which descriptions begin. */
 #define DISTANCE_MAX 3 /* The largest edit distance for a suggestion. */
+#define INTRODUCTION                                                                               \
+    "Usage: esker [--option VALUE | --option=VALUE]...\n\n"                                        \
+    "The broker of Esker, an event-streaming log.\n\n"
 
 enum esk_option eski_option_nearest(struct esk_slice name) {
     while (name.size > 0 && name.data[0] == '-') {
@@ -38,11 +41,34 @@ static void append_option(struct esk_buffer *out, const struct esk_option_descri
     esk_help_description(out, line, HELP_COLUMN, ESK_HELP_WIDTH, &meaning);
 }
 
+void esk_options_short_help(struct esk_buffer *out) {
+    static const struct {
+        enum esk_option option;
+        const char *summary;
+    } usual[] = {
+        {ESK_OPTION_DATA_DIR, "The folder that holds all data."},
+        {ESK_OPTION_BIND, "The address for HTTP and the web console."},
+        {ESK_OPTION_BIND_KAFKA, "The address for Kafka clients."},
+        {ESK_OPTION_ADVERTISE_KAFKA, "The address that they are told to use."},
+        {ESK_OPTION_MEMORY, "The memory for requests and caches."},
+        {ESK_OPTION_AUTH, "Whether clients must authenticate."},
+        {ESK_OPTION_CONFIG, "A file with further options."},
+    };
+    esk_buffer_append_text(out, INTRODUCTION);
+    for (size_t i = 0; i < sizeof(usual) / sizeof(*usual); i++) {
+        const struct esk_option_description *option = &esk_option_table[usual[i].option];
+        size_t line = out->size;
+        esk_buffer_format(out, "  --%s %s", option->name, option->value);
+        esk_help_description(out, line, HELP_COLUMN, ESK_HELP_WIDTH,
+                             &(struct esk_help_description){.help = usual[i].summary});
+    }
+    esk_buffer_append_text(out, "\nExample:\n  esker --data-dir ./data\n\n"
+                                "esker --help lists all options, with their defaults.\n");
+}
+
 void esk_options_help(struct esk_buffer *out) {
     esk_buffer_append_text(
-        out,
-        "Usage: esker [--option VALUE | --option=VALUE]...\n\n"
-        "The broker of Esker, an event-streaming log.\n\n"
+        out, INTRODUCTION
         "Each option is also an environment variable (--data-dir is ESKER_DATA_DIR) and a line of "
         "the\n"
         "file that --config names (data-dir = /var/lib/esker). The command line goes before the\n"

@@ -115,6 +115,7 @@ static enum esk_err read_command_line(struct esk_options *options, int argc, cha
         bool took;
         if (strcmp(argv[i], "-h") == 0) {
             options->values[ESK_OPTION_HELP].number = 1;
+            options->is_help_short = true;
             continue;
         }
         if (strncmp(argv[i], "--", 2) != 0 || argv[i][2] == '\0') {

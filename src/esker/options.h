@@ -25,6 +25,7 @@ struct esk_option_value {
 
 struct esk_options {
     struct esk_option_value values[ESK_OPTION_COUNT];
+    bool is_help_short; /* The command line has -h. */
 };
 
 /* Parses the options from all sources. argv[0] is skipped, and `environment` has the form of
@@ -34,7 +35,8 @@ enum esk_err esk_options_parse(struct esk_options *options, int argc, char *cons
                                char *const *environment, struct esk_error *error);
 void esk_options_fini(struct esk_options *options);
 
-/* These functions append the output of --help and of --version to `out`. */
+/* These functions append the output of -h, --help and --version to `out`. */
+void esk_options_short_help(struct esk_buffer *out);
 void esk_options_help(struct esk_buffer *out);
 void esk_options_version(struct esk_buffer *out);
 

@@ -105,3 +105,17 @@ def test_open_files_reach_the_hard_limit(make_broker):
     limits = pathlib.Path(f"/proc/{broker.pid}/limits").read_text(encoding="utf-8")
     soft, hard = re.search(r"^Max open files +(\d+) +(\d+)", limits, re.MULTILINE).groups()
     assert soft == hard
+
+
+def test_the_short_help_fits_one_screen_and_has_an_example():
+    text = run("-h").stdout
+    assert len(text.splitlines()) <= 23 and max(map(len, text.splitlines())) <= 80
+    assert "Example:\n  esker --data-dir" in text and "esker --help" in text
+
+
+@pytest.mark.parametrize("words", [[], ["missing.properties"], ["/dev/null", "--wrong"]])
+def test_kafkas_start_script_checks_its_arguments_before_it_becomes_a_daemon(words):
+    script = ROOT / "packaging/kafka/kafka-server-start.sh"
+    result = subprocess.run(["/bin/sh", script, "-daemon", *words], capture_output=True, text=True,
+                            check=False)
+    assert result.returncode == 1 and result.stderr.startswith("kafka-server-start: ")
