@@ -39,6 +39,7 @@ struct esk_tool_option {{
 
 struct esk_tool_command {{
     const char *name; /* one word or two */
+    const char *heading; /* NULL unless the command begins a section of the help */
     const char *arguments;
     const char *summary;
     const char *detail;          /* paragraphs with a line feed behind each */
@@ -220,7 +221,7 @@ def load(text):
         required = COMMAND_FIELDS | {"passes_on" if command.get("passes_on") else "function"}
         if missing := required - set(command):
             raise Invalid(f"{name}: the command needs the column `{min(missing)}`")
-        if not set(command) <= required | {"option"}:
+        if not set(command) <= required | {"option", "heading"}:
             raise Invalid(f"{name}: fields of a command must be {', '.join(sorted(required))}")
         words = re.fullmatch(r"([a-z]+)( [a-z-]+)?", name)
         if not words or name in seen or words[1] in seen:
@@ -302,6 +303,7 @@ def command_row(command):
     options = command.get("option", [])
     return f"    [{code(command)}] = " + struct({
         "name": literal(command["name"]),
+        "heading": literal(command.get("heading")),
         "arguments": literal(command["arguments"]),
         "summary": literal(command["summary"]),
         "detail": literal(command["detail"]),

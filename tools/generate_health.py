@@ -10,11 +10,12 @@ from typing import Any
 Row = dict[str, Any]
 
 REQUIRED = {"name", "severity", "cause", "effect", "remedy"}
-OPTIONAL = {"partitions", "nodes", "text", "follows", "outage_remedy"}
+OPTIONAL = {"partitions", "nodes", "text", "follows", "outage_remedy", "reported_as"}
 SENTENCES = ("cause", "effect", "remedy", "outage_remedy")
 STATUSES = {"warning": "HEALTHY", "degraded": "DEGRADED", "unavailable": "UNAVAILABLE"}
 WORDS = r"[^][{}|]*"
-NAMES = "subject|argument|time|detail|figure|outcome|advice|count"
+NAMES = ("subject|argument|time|detail|figure|outcome|advice|count|"
+         "topic|topic_argument|partition|offset|next_offset")
 VALUE = re.compile(rf"\{{(?:{NAMES})(?:=({WORDS}))?\}}")
 NUMBER = re.compile(rf"\{{({WORDS})\|{WORDS}\}}")
 BRACKETS = re.compile(r"\[[^][]*\]")
@@ -47,8 +48,8 @@ DOCUMENT = """<!-- Made from definitions/health.toml by tools/generate_health.py
 # Health reasons and their remedies
 
 `esk status` and the console report these problems. The worst severity is the cluster's verdict.
-A warning changes neither the verdict nor readiness, and ends by itself. Both show the five worst
-warnings and count the rest; `esk status --all` shows up to five of each reason. Warnings about
+A warning changes neither the verdict nor readiness, and ends by itself. `esk status` shows the
+five worst; `--all` and the console show up to five of each row. Warnings about
 clients, groups, queues and transactions need an admin key.
 [Troubleshooting](../guides/troubleshooting.md) has an example.
 
@@ -81,6 +82,7 @@ def check(row: Row, rows: list[Row]) -> None:
 def source_row(row: Row) -> str:
     fields = {field: json.dumps(row[field]) for field in ("name", "text", *SENTENCES)
               if field in row}
+    fields["name"] = json.dumps(row.get("reported_as", row["name"]))
     fields["status"] = f"ESK_HEALTH_{STATUSES[row['severity']]}"
     if "partitions" in row:
         fields["partitions"] = f"ESK_PARTITION_{row['name'].upper()}"
@@ -121,7 +123,8 @@ def page_row(row: Row) -> str:
     cause, effect, remedy = (page_text(row, field) for field in SENTENCES[:3])
     if "outage_remedy" in row:
         remedy += f" **If writes fail:** {page_text(row, 'outage_remedy')}"
-    return f"| `{row['name']}` | {row['severity']} | {cause} | {effect} | {remedy} |\n"
+    name = row.get("reported_as", row["name"])
+    return f"| `{name}` | {row['severity']} | {cause} | {effect} | {remedy} |\n"
 
 
 def generate(root: pathlib.Path) -> dict[str, str]:

@@ -13,6 +13,7 @@
 #define TEXT_BYTES_MAX 200
 #define TROUBLING_FAULTS 3
 #define TROUBLING_DEPARTURES 5
+#define TROUBLING_RESTARTS 3
 #define TROUBLING_REQUESTS 8
 /* Kafka Streams asks for a rebalance every ten minutes while it warms up replicas. */
 #define REQUEST_GAP_MS_MAX 120000
@@ -20,6 +21,8 @@
 struct series {
     int64_t first_ms;
     uint32_t departures, faults, requests;
+    uint32_t restarts; /* The departures since the same process last came back. */
+    int64_t joined_ms, previous_joined_ms; /* The joins of the last two members that departed. */
 };
 
 struct entry {
@@ -150,6 +153,7 @@ static void link_join(const struct esk_rebalance_history *history, struct entry 
         }
         if (is_same_process(&each->event, &join->event)) {
             replaced = each;
+            each->series.restarts = 0;
             if (each->event.cause == ESK_REBALANCE_LEFT) {
                 each->event.cause = ESK_REBALANCE_LEFT_AND_RETURNED;
                 count_fault(each);
@@ -171,10 +175,13 @@ static void link_departure(const struct esk_rebalance_history *history, struct e
             if (is_open(each, departure) && each->series.departures > 0) {
                 departure->series = each->series;
             }
+            departure->series.previous_joined_ms = departure->series.joined_ms;
+            departure->series.joined_ms = each->event.time_ms;
             each->is_continued = true;
             break;
         }
     }
+    departure->series.restarts++;
     if (++departure->series.departures >= TROUBLING_DEPARTURES &&
         has_member_stayed(history, departure)) {
         mark_troubling(departure, departure->series.departures);
@@ -228,6 +235,24 @@ esk_rebalance_history_before(const struct esk_rebalance_history *history,
         event == NULL ? &history->events : &ESK_CONTAINER(event, struct entry, event)->link;
     const struct entry *before = entry_at(history, link->next);
     return before != NULL ? &before->event : NULL;
+}
+
+struct esk_restarts esk_rebalance_history_restarts(const struct esk_rebalance_history *history) {
+    EACH_ENTRY(each, history) {
+        if (is_departure(each->event.cause) && each->series.restarts >= TROUBLING_RESTARTS) {
+            return (struct esk_restarts){each->series.restarts, each->series.previous_joined_ms,
+                                         each->event.time_ms};
+        }
+    }
+    return (struct esk_restarts){0};
+}
+
+void esk_rebalance_history_end_series(struct esk_rebalance_history *history) {
+    EACH_ENTRY(each, history) {
+        each->series = (struct series){.first_ms = each->event.time_ms};
+        each->event.repeat_count = 0;
+        each->is_continued = true;
+    }
 }
 
 const char *esk_rebalance_cause_name(enum esk_rebalance_cause cause) {

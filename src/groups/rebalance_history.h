@@ -45,6 +45,7 @@ struct esk_rebalance_event {
      */
     uint64_t timeout_ms;
     uint32_t member_count; /* The group's members after the event. */
+    bool lacks_commits;    /* The group had no committed offsets. */
     /* Outputs, if the event is troubling: the rebalances of its series, and the time they span. */
     uint32_t repeat_count;
     uint64_t span_ms;
@@ -75,6 +76,18 @@ void esk_rebalance_history_add(struct esk_rebalance_history *history,
 const struct esk_rebalance_event *
 esk_rebalance_history_before(const struct esk_rebalance_history *history,
                              const struct esk_rebalance_event *event);
+
+/* A series in which at least three processes have joined and ended, each after the other. */
+struct esk_restarts {
+    uint32_t count;   /* 0 if there is no such series. */
+    int64_t since_ms; /* When the last process but one joined. */
+    int64_t last_ms;  /* When the last one ended. */
+};
+/* Returns the series with the latest departure. */
+struct esk_restarts esk_rebalance_history_restarts(const struct esk_rebalance_history *history);
+/* Keeps the events, but ends their series. Called when an operator has moved the group's offsets,
+ * which is the remedy for consumers that keep failing. */
+void esk_rebalance_history_end_series(struct esk_rebalance_history *history);
 
 /* Returns the cause's name in the HTTP API. */
 const char *esk_rebalance_cause_name(enum esk_rebalance_cause cause);

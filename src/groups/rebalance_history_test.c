@@ -69,6 +69,7 @@ static void rolling_restarts_are_not_troubling(void **state) {
         restart(i, i + 20, i < 40 ? ESK_REBALANCE_SESSION_EXPIRED : ESK_REBALANCE_LEFT);
         add(ESK_REBALANCE_REQUESTED, i + 20, i + 21);
         assert_int_equal(repeats(), 0);
+        assert_true(i >= 40 || esk_rebalance_history_restarts(&history).count == 0);
     }
     assert_int_equal(history.count, ESK_REBALANCE_EVENTS_MAX);
 }

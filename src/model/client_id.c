@@ -2,6 +2,8 @@
 /* Removes the parts of a client id that change with each instance; see client_id.h. */
 #include "model/client_id.h"
 
+#include "base/hash.h"
+
 #include <ctype.h>
 
 /* Returns the size of `form` if the id ends with it, and otherwise 0. An x is any hex digit. */
@@ -43,4 +45,8 @@ struct esk_slice esk_client_id_stem(struct esk_slice id) {
         }
     }
     return id;
+}
+
+uint64_t esk_client_key(struct esk_slice id, struct esk_slice host) {
+    return esk_hash128(id.data, id.size, esk_hash128(host.data, host.size, 0).low).low;
 }

@@ -133,9 +133,9 @@ def expired_certificate(fixture: Fixture) -> Incident:
                     lambda: over_tls().returncode == 0)
 
 
-def paste_command(broker: Any, remedy: str) -> str:
-    """Runs the remedy's first command in a shell."""
-    script = 'esk() { "$PROGRAM" "$@"; }; ' + remedy.split("`")[1]
+def paste_command(broker: Any, remedy: str, number: int = 0) -> str:
+    """Runs one of the remedy's commands in a shell."""
+    script = 'esk() { "$PROGRAM" "$@"; }; ' + remedy.split("`")[2 * number + 1]
     return subprocess.run(["/bin/sh", "-c", script], stdin=subprocess.DEVNULL, text=True,
                           env={"PROGRAM": str(esk_binary()), "ESK_SERVER": broker.url},
                           stdout=subprocess.PIPE, timeout=TIMEOUT_S, check=True).stdout
@@ -147,21 +147,41 @@ def commit(client: Any, group: str, offset: int) -> None:
 
 
 def stuck_consumer(fixture: Fixture) -> Incident:
-    broker, client = fixture("broker"), fixture("client")
+    broker = fixture("make_broker")("--coord-member-timeout", "10m")
+    client = broker.client()
     client.create_topic("orders")
     client.produce("orders", "a", "b", "c")
     commit(client, "billing", 1)
     commit(client, "finished", 3)
+    member = client.post("/groups/billing/join", {"topics": ["orders"]}).json["member_id"]
 
     def repair(remedy: str) -> None:
-        assert "orders" in paste_command(broker, remedy)
-        broker.esk("group", "seek", "billing", "2")
+        assert paste_command(broker, remedy).split()[-1] == "b"
+        client.post("/groups/billing/leave", {"member_id": member})
+        paste_command(broker, remedy, 1)
 
     # After the seek the group still lags, but it has advanced.
     return Incident(broker, r"The group billing has stopped advancing\.$",
-                    f"Records in partition 0 of orders have waited for it for {TIME}",
-                    "Start or restart its consumers.*esk group seek", repair,
+                    f"Records in partition 0 of orders have waited for its commit for {TIME}",
+                    "Unless its consumers commit that rarely.*esk group seek", repair,
                     lambda: client.get("/groups/billing").json["lag"] == 1)
+
+
+def groups_without_members(fixture: Fixture) -> Incident:
+    broker, client = fixture("broker"), fixture("client")
+    client.create_topic("orders")
+    client.produce("orders", *"abcde")
+    for group, offset in ("abandoned", 0), ("down", 3), ("finished", 5):
+        commit(client, group, offset)
+    assert client.post("/topics/orders/trim", {"partition": 0, "offset": 3}).status == 200
+
+    def repair(remedy: str) -> None:
+        paste_command(broker, remedy.replace("GROUP", "abandoned"))
+        commit(client, "down", 5)
+
+    return Incident(broker, "The groups (down and abandoned|abandoned and down) have no members",
+                    "Records stay uncommitted.* already deleted 3", "If a group is still needed",
+                    repair, lambda: client.get("/groups/abandoned").status == 404)
 
 
 def hanging_transaction(fixture: Fixture) -> Incident:
@@ -238,6 +258,7 @@ def overtaken_group(fixture: Fixture) -> Incident:
     broker, client = fixture("broker"), fixture("client")
     client.create_topic("orders")
     client.produce("orders", *"abcde")
+    commit(client, "archiver", 0)
     commit(client, "archiver", 1)
     assert client.post("/topics/orders/trim", {"partition": 0, "offset": 4}).status == 200
     return Incident(broker, "Retention or a trim has deleted 3 records before the group archiver",
@@ -249,12 +270,12 @@ def overtaken_group(fixture: Fixture) -> Incident:
 def group_near_retention(fixture: Fixture) -> Incident:
     broker, client = fixture("broker"), fixture("client")
     client.create_topic("orders", retention_bytes=10000)
-    client.produce("orders", "first", "v" * 9000)
+    client.produce("orders", *["v" * 180] * 50)
     commit(client, "archiver", 0)
+    commit(client, "archiver", 1)
 
     def repair(_: str) -> None:
         raise_retention(client, "orders")
-        commit(client, "archiver", 1)
 
     return Incident(broker, r"The group archiver is behind by 9\d % of the retention of partition "
                     "0 of orders", "Records that it has not finished can be deleted",
@@ -372,5 +393,6 @@ INCIDENTS = [dead_node, two_dead_nodes, pytest.param(full_disk, marks=pytest.mar
              pytest.param(slow_disk_of_a_single_broker, marks=pytest.mark.hooks),
              expired_certificate, stuck_consumer, hanging_transaction, unreachable_object_store,
              overtaken_group, group_near_retention, hot_partition, slow_consumer,
+             groups_without_members,
              queue_without_workers, full_queue, blocked_dead_letters, overtaken_queue,
              wrong_kafka_address, refused_records, throttled_client]

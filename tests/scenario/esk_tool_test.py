@@ -2,6 +2,7 @@
 """esk against a broker: what people type, what they see, and the exit codes."""
 import json
 import os
+import re
 import signal
 import socket
 import subprocess
@@ -9,6 +10,7 @@ import subprocess
 import pytest
 
 from harness.broker import TIMEOUT_S, esk_binary
+from harness.waiting import until
 
 
 def run(*arguments, stdin=b"", environment=None):
@@ -285,6 +287,16 @@ def test_help_and_version_are_0():
     assert run("--version").stdout.startswith(b"esk 0")
 
 
+def test_the_full_help_has_headings_and_each_short_help_fits_one_screen():
+    full = run("--help").stdout.decode()
+    assert "\nTopics:\n  topic create" in full and "\nConsumer groups:\n  group list" in full
+    commands = re.findall(r"(?m)^  ([a-z]+(?: [a-z-]+)?)  ", full)
+    assert len(commands) > 90
+    for command in {"", *commands} - {"kafka"}:
+        short = run(*command.split(), "-h").stdout
+        assert short.count(b"\n") <= 23 and b"Examples:\n  " in short, command
+
+
 def test_the_server_comes_from_the_environment_too(broker):
     result = run("topic", "list", environment={"ESK_SERVER": broker.url})
     assert result.returncode == 0 and result.stdout == b"TOPIC  PARTITIONS  BYTES\n"
@@ -320,3 +332,19 @@ def test_bench_tells_of_errors(broker, client):
     report = json.loads(result.stdout)
     assert result.returncode == 1 and report["requests"] == 0 and report["errors"] > 0
     assert report["first_error"] == "the response has no records"
+
+
+def test_count_makes_a_change_wait_for_that_many_nodes(make_cluster):
+    cluster = make_cluster(1)
+    words = "cluster", "resume", "1", "--count", "2"
+    assert "--count has no effect without --wait" in cluster.settle()[1].esk(*words).stderr
+    with subprocess.Popen([esk_binary(), "--server", cluster[1].url, *words, "--wait", "--json"],
+                          stdout=subprocess.PIPE) as waiting:
+        try:
+            until(lambda: waiting.poll() is not None or any(
+                each["requests"] > 3 and "esk" in str(each["software"])
+                for each in cluster[1].client().get("/admin/connections").json["connections"]))
+            cluster.add()
+            assert len(json.loads(waiting.communicate(timeout=TIMEOUT_S)[0])["nodes"]) == 2
+        finally:
+            waiting.kill()

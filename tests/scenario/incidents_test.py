@@ -96,11 +96,14 @@ def test_problems_name_only_what_the_caller_may_see(make_cluster):
     assert "node 2 has not" in public and not re.search("secret|shown|127", public)
 
 
-def test_the_status_shows_the_worst_warnings_and_counts_the_rest(broker, client):
+def test_the_status_shows_the_worst_warnings_and_counts_the_rest(make_broker):
+    broker = make_broker("--coord-member-timeout", "10m")
+    client = broker.client()
     client.create_topic("orders")
     client.produce("orders", "unread")
     for number in range(8):
         commit(client, f"g{number}", 0)
+        client.post(f"/groups/g{number}/join", {"topics": ["orders"]})
     Producer(broker.kafka(), "job").send("orders", "open")
     until(lambda: client.get("/status?stuck_after_ms=1").json["health"].get(
         "unlisted_warnings") == 3)

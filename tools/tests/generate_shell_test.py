@@ -44,7 +44,8 @@ def run(program, *arguments):
 ESK_CASES = [
     (["pro"], {"produce", "producer"}),
     (["help", "gro"], {"group"}),
-    (["help", "group", ""], {"list", "describe", "offsets", "commit", "seek", "delete"}),
+    (["help", "group", ""], {"list", "describe", "offsets", "commit", "seek", "delete",
+                             "delete-offsets"}),
     (["topic", "d"], {"describe", "delete"}),
     (["kafka", ""], {"list", "show", "decode", "encode", "export", "trace"}),
     (["topic", "create", "--part"], {"--partitions"}),

@@ -72,6 +72,8 @@ struct esk_broker_shard {
     /* The most entries that one step of a listing has handled; see steps.h. */
     struct esk_counter step_entries_max;
     struct esk_connection_source *connection_source; /* Borrowed; see report/connections.h. */
+    struct esk_u64_map fetch_readers;                /* See progress/fetch_positions.h. */
+    uint64_t fetch_position_bytes;
     struct eski_rpc_state *rpcs;
     uint64_t source_bytes, source_record_bytes; /* See source/budget.h. */
     struct esk_mail mail; /* Runs the steps of a start or stop in this shard. */

@@ -38,6 +38,7 @@ struct eski_budgets eski_budgets_divide(const struct esk_broker_options *options
         .codec_bytes = memory / 16 / options->shard_count,
         .send_queue_bytes = ESK_MAX(requests_per_journal / 4, SEND_QUEUE_BYTES_MIN),
         .client_table_bytes = memory / 64 / options->shard_count,
+        .fetch_position_bytes = memory / 128 / options->shard_count,
         .journal_held_bytes = ESK_MAX(options->journal_held_bytes_max / journal_count, held_bytes),
         .tail_bytes = tail_bytes,
         .index_bytes = memory / 32 / journal_count,

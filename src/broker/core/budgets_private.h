@@ -19,6 +19,7 @@ struct eski_budgets {
     uint64_t codec_bytes;        /* The cache of compiled schemas. */
     uint64_t send_queue_bytes;   /* The queue of messages to one other node. */
     uint64_t client_table_bytes; /* The accounts of clients. */
+    uint64_t fetch_position_bytes;
     /* For each shard that has a journal: */
     uint64_t journal_held_bytes; /* The entries on disk that are not in segments yet. */
     uint64_t tail_bytes;

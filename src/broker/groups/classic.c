@@ -43,7 +43,7 @@ void eski_classic_answer(struct esk_classic_call *call, enum esk_err err) {
 void eski_classic_add_event(struct esk_classic *machine, struct esk_rebalance_event *event) {
     struct driver *driver = ESK_CONTAINER(machine, struct driver, machine);
     event->time_ms = esk_coordinator_term_time_ms(driver->shard, driver->group->partition);
-    esk_rebalance_history_add(&driver->group->history, event);
+    eski_consumer_group_add_event(driver->group, event);
 }
 
 /* --- A classic group's timer, and the storing of its metadata --- */

@@ -267,6 +267,9 @@ static struct esk_block *make_payload(struct plan *plan, int64_t time_ms) {
 static void committed(struct esk_submit *submit, enum esk_err err) {
     struct eski_commit_op *job = ESK_CONTAINER(submit, struct eski_commit_op, submit);
     job->group->commits_out--;
+    if (err == ESK_OK && job->batch->rule == ESK_COMMIT_SEEK) {
+        esk_rebalance_history_end_series(&job->group->history);
+    }
     eski_consumer_group_release_if_idle(job->group);
     eski_coordinator_op_complete(&job->op, err);
 }

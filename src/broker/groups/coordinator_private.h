@@ -143,6 +143,13 @@ eski_consumer_group_get_state(const struct eski_consumer_group *group) {
                              eski_consumer_group_name(group));
 }
 
+static inline void eski_consumer_group_add_event(struct eski_consumer_group *group,
+                                                 struct esk_rebalance_event *event) {
+    const struct esk_consumer_group_state *state = eski_consumer_group_get_state(group);
+    event->lacks_commits = state == NULL || state->commits.count == 0;
+    esk_rebalance_history_add(&group->history, event);
+}
+
 /* Returns false if the coordinator has moved to another node, in which case this shard only
  * finishes the group's work in flight. */
 static inline bool eski_consumer_group_is_coordinated(const struct eski_consumer_group *group) {

@@ -85,8 +85,9 @@ static void serde_view(struct esk_serde *serde, const struct esk_view_scope *sco
 }
 
 /* Encodes or decodes the last fields of a response, which are sent from ESK_LEVEL_LAG_AGES on. */
-static void serde_rates(struct esk_serde *serde, const struct esk_rpc *rpc,
-                        struct esk_group_view *views, size_t count) {
+static void serde_additions(struct esk_serde *serde, const struct esk_rpc *rpc,
+                            const struct esk_view_scope *scope, struct esk_group_view *views,
+                            size_t count) {
     bool is_decoding = esk_serde_is_decoding(serde);
     bool is_present = is_decoding ? esk_reader_left(&serde->in) > 0
                                   : esk_broker_has_level(rpc->server->broker, ESK_LEVEL_LAG_AGES);
@@ -96,6 +97,9 @@ static void serde_rates(struct esk_serde *serde, const struct esk_rpc *rpc,
             esk_rate_serde(serde, &views[v].offsets[i].offsets_per_s);
             ESK_SERDE(serde, views[v].offsets[i].removed_records);
         }
+    }
+    for (size_t v = 0; is_present && scope->signs && v < count; v++) {
+        esk_group_activity_serde(serde, &views[v]);
     }
 }
 
@@ -138,7 +142,7 @@ static void serde_description(struct esk_serde *serde, struct esk_rpc *rpc) {
     struct esk_group_description *description = description_of(rpc);
     if (esk_serde_number(serde, description->view.name != NULL) != 0) {
         serde_view(serde, &description->scope, &description->view);
-        serde_rates(serde, rpc, &description->view, 1);
+        serde_additions(serde, rpc, &description->scope, &description->view, 1);
     }
 }
 
@@ -237,7 +241,7 @@ static void serde_listing(struct esk_serde *serde, struct esk_rpc *rpc) {
     for (size_t i = 0; i < listing->count; i++) {
         serde_view(serde, &listing->scope, &listing->groups[i]);
     }
-    serde_rates(serde, rpc, listing->groups, listing->count);
+    serde_additions(serde, rpc, &listing->scope, listing->groups, listing->count);
 }
 
 static void run_listing_step(struct esk_mail *mail) {

@@ -31,7 +31,7 @@ static void add_event(struct round_events *events, enum esk_rebalance_cause caus
                                ? eski_member_session_timeout_ms(events->group, &state)
                                : state.rebalance_timeout_ms;
     }
-    esk_rebalance_history_add(&events->group->history, &event);
+    eski_consumer_group_add_event(events->group, &event);
     events->count++;
 }
 

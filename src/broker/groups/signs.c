@@ -6,7 +6,10 @@
 #include "broker/groups/coordinator_private.h"
 #include "broker/groups/views.h"
 #include "broker/offsets/offsets_view.h"
+#include "groups/consumer_protocol.h"
+#include "groups/member_state.h"
 #include "groups/offsets/notes.h"
+#include "model/client_id.h"
 
 #define REBALANCES_LISTED 20
 
@@ -50,6 +53,46 @@ static void add_removals(const struct esk_broker_shard *shard,
     }
 }
 
+static void add_readers(const struct esk_consumer_group_state *state,
+                        const struct eski_consumer_group *group, struct esk_arena *arena,
+                        struct esk_group_view *view) {
+    struct esk_group_signs *signs = &view->signs;
+    signs->readers = esk_arena_alloc_array(arena, view->member_count, sizeof(*signs->readers));
+    if (eski_has_classic_members(group)) {
+        ESK_CLASSIC_EACH(member, group->classic) {
+            signs->readers[signs->reader_count++] =
+                esk_client_key(member->about.client_id, member->about.host);
+        }
+        return;
+    }
+    for (uint32_t m = 0; m < view->member_count; m++) {
+        const struct esk_member_state member = esk_member_state_of(&state->membership.members[m]);
+        if (member.attributes[ESK_ATTRIBUTE_HOST].size > 0) {
+            signs->readers[signs->reader_count++] = esk_client_key(
+                member.attributes[ESK_ATTRIBUTE_CLIENT], member.attributes[ESK_ATTRIBUTE_HOST]);
+        }
+    }
+}
+
+static void mark_unsubscribed(const struct esk_broker_shard *shard,
+                              const struct esk_consumer_group_state *state,
+                              const struct eski_consumer_group *group,
+                              struct esk_group_view *view) {
+    if (eski_has_classic_members(group) &&
+        (!esk_slice_equal(view->protocol_type, esk_slice_text(ESK_CONSUMER_PROTOCOL_TYPE)) ||
+         !eski_classic_subscriptions_are_valid(group->classic))) {
+        return; /* The subscriptions are unknown. */
+    }
+    struct esk_u64_map topics = {0};
+    eski_consumer_group_subscribed_topics(shard, state, group, &topics);
+    for (size_t i = 0; i < view->offset_count; i++) {
+        struct esk_offset_view *offset = &view->offsets[i];
+        uint64_t id = esk_topic_or_view_named(shard, esk_slice_text(offset->topic))->topic_id;
+        offset->is_unsubscribed = esk_u64_map_get(&topics, id) == NULL;
+    }
+    esk_u64_map_fini(&topics);
+}
+
 void esk_group_signs_add(const struct esk_broker_shard *shard,
                          const struct esk_consumer_group_state *state,
                          const struct eski_consumer_group *group, bool lists_rebalances,
@@ -58,13 +101,22 @@ void esk_group_signs_add(const struct esk_broker_shard *shard,
         shard, esk_offsets_partition(esk_slice_text(view->name),
                                      shard->broker->options.offset_partitions));
     if (group != NULL) {
+        const struct esk_rebalance_event *last =
+            esk_rebalance_history_before(&group->history, NULL);
+        view->signs.rebalanced_ms = last != NULL ? last->time_ms : 0;
+        view->signs.is_new = last != NULL && last->lacks_commits;
+        view->signs.restarts = esk_rebalance_history_restarts(&group->history);
         add_rebalances(&group->history, lists_rebalances, arena, &view->signs);
     }
-    if (state == NULL || lists_rebalances) {
+    if (state == NULL) {
         return;
     }
     if (state->is_queue) {
         shard->broker->add_queue_signs(shard, state, arena, view);
+    }
+    if (view->kind != ESK_GROUP_SHARE && view->member_count > 0) {
+        add_readers(state, group, arena, view);
+        mark_unsubscribed(shard, state, group, view);
     }
     add_removals(shard, state, arena, view);
 }
@@ -109,5 +161,25 @@ void esk_group_signs_serde(struct esk_serde *serde, struct esk_group_view *view)
             *signs = *signs != NULL ? *signs : esk_serde_allocate(serde, 1, sizeof(**signs));
             serde_partition(serde, *signs);
         }
+    }
+}
+
+void esk_group_activity_serde(struct esk_serde *serde, struct esk_group_view *view) {
+    struct esk_group_signs *signs = &view->signs;
+    if (esk_serde_is_decoding(serde) && esk_reader_left(&serde->in) == 0) {
+        return;
+    }
+    ESK_SERDE(serde, signs->rebalanced_ms);
+    ESK_SERDE(serde, signs->is_new);
+    ESK_SERDE(serde, signs->restarts.count);
+    ESK_SERDE(serde, signs->restarts.since_ms);
+    ESK_SERDE(serde, signs->restarts.last_ms);
+    ESK_SERDE_ARRAY(serde, signs->readers, signs->reader_count);
+    for (size_t i = 0; i < signs->reader_count; i++) {
+        ESK_SERDE(serde, signs->readers[i]);
+    }
+    for (size_t i = 0; i < view->offset_count; i++) {
+        ESK_SERDE(serde, view->offsets[i].unchanged_ms);
+        ESK_SERDE(serde, view->offsets[i].is_unsubscribed);
     }
 }

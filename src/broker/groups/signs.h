@@ -24,6 +24,12 @@ struct esk_group_signs {
     size_t rebalance_count;
     int64_t now_ms; /* By the clock of those events. */
     struct esk_slice dead_letter_error;
+    /* The group's activity. It is all zero if the coordinator runs release 0.7. */
+    int64_t rebalanced_ms; /* The time of the last event, or 0. */
+    bool is_new;           /* The group had no commits at that time. */
+    struct esk_restarts restarts;
+    uint64_t *readers; /* esk_client_key of each member that uses Kafka's protocol. */
+    size_t reader_count;
 };
 
 struct esk_broker_shard;
@@ -38,5 +44,8 @@ void esk_group_signs_add(const struct esk_broker_shard *shard,
                          const struct eski_consumer_group *group, bool lists_rebalances,
                          struct esk_arena *arena, struct esk_group_view *view);
 void esk_group_signs_serde(struct esk_serde *serde, struct esk_group_view *view);
+/* Encodes or decodes the activity of the group and its offsets. It must come last in a response,
+ * where older nodes ignore it. */
+void esk_group_activity_serde(struct esk_serde *serde, struct esk_group_view *view);
 
 #endif

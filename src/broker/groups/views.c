@@ -279,6 +279,7 @@ static void view_offsets(const struct viewing *viewing, const struct esk_commits
                 .negative_offset = commit->negative_offset,
                 .time_ms = commit->time_ms,
                 .offsets_per_s = esk_committed_rate(commit, now_ms),
+                .unchanged_ms = esk_committed_unchanged_ms(commit, now_ms),
                 .removed_records = removed != NULL ? removed->offset : 0,
                 .metadata = keep_bytes(viewing, commit->metadata),
             };

@@ -39,6 +39,9 @@ struct esk_offset_view {
     double offsets_per_s;     /* The rate at which the commit has recently advanced. */
     uint64_t removed_records; /* The offsets that were deleted before the group had read them. */
     struct esk_partition_signs *signs; /* NULL if there are none. */
+    /* The next two fields are part of the group's activity; see signs.h. */
+    uint64_t unchanged_ms; /* See esk_committed_unchanged_ms. */
+    bool is_unsubscribed;  /* The group has members, and none subscribes to the topic. */
 };
 
 /* One member of a group. A field that the member lacks has NULL data. */
@@ -80,7 +83,7 @@ const struct esk_offset_view *esk_group_view_offset(const struct esk_group_view 
 
 struct esk_view_scope {
     bool members, topics, offsets;
-    bool signs; /* Needs ESK_LEVEL_GROUP_SIGNS. With `members`, it adds only the rebalances. */
+    bool signs; /* Needs ESK_LEVEL_GROUP_SIGNS. */
     /* Report an offset with a pending transactional commit as ESK_UNSTABLE_COMMIT. */
     bool marks_unstable;
     /* Include commits of negative offsets. Supported only for a single group. */

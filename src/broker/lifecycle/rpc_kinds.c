@@ -16,6 +16,7 @@
 #include "broker/offsets/queries.h"
 #include "broker/produce/produce.h"
 #include "broker/produce/producers.h"
+#include "broker/progress/fetch_positions.h"
 #include "broker/progress/overtaken.h"
 #include "broker/queues/call.h"
 #include "broker/queues/redrive.h"
@@ -40,6 +41,7 @@ const struct esk_rpc_kind *const eski_rpc_kinds[ESK_RPC_NUMBER_LIMIT] = {
     [ESK_RPC_CONSUME] = &esk_consume_rpc,
     [ESK_RPC_OFFSETS] = &esk_offsets_rpc,
     [ESK_RPC_STATS] = &esk_stats_rpc,
+    [ESK_RPC_FETCHES] = &esk_fetches_rpc,
     [ESK_RPC_REMOVALS] = &esk_removals_rpc,
     [ESK_RPC_COMMIT] = &eski_commit_rpc,
     [ESK_RPC_GROUP] = &eski_group_rpc,

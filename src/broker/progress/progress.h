@@ -12,8 +12,11 @@
 #include "broker/groups/views.h"
 #include "broker/progress/partition_lag.h"
 
-/* The lag at one commit. It is zeroed if the partition's leader did not respond. */
+/* The lag at one commit. */
 struct esk_commit_lag {
+    bool is_known; /* The partition's leader has responded. Otherwise, no other field has a meaning.
+                    */
+    bool has_readable; /* The commit is below the last stable offset. */
     struct esk_lag lag;
     uint64_t start_offset;
     int64_t undelivered_age_ms; /* The age of the first job that a share group has not delivered. */
@@ -28,11 +31,7 @@ struct esk_group_lag {
     /* Partitions that the total omits because their leaders did not respond. */
     uint32_t unavailable_partitions;
     bool is_unconfirmed; /* No leader has confirmed some log end that this operation used. */
-    /* Of the commits that do not advance although records can be read, the one that has held up its
-     * next record for the longest time, and that time. NULL if there is none. */
-    const struct esk_offset_view *idle_commit;
-    int64_t idle_age_ms;
-    struct esk_commit_lag *commits; /* Indexed like the view's offsets; NULL without with_signs. */
+    struct esk_commit_lag *commits; /* Indexed like the view's offsets. Totals need with_signs. */
 };
 
 struct esk_progress_row {

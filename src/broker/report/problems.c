@@ -26,6 +26,26 @@ static void append_argument(struct esk_buffer *out, const char *name,
     esk_buffer_append_text(out, quote);
 }
 
+/* Appends a value that describes a record. Returns false if `name` is no such value. */
+static bool append_place(struct esk_buffer *out, struct esk_slice name,
+                         struct esk_slice placeholder, const struct esk_problem_values *values) {
+    const char *topic = values->about.topic != NULL ? values->about.topic : "";
+    if (esk_slice_equal(name, esk_slice_text("topic"))) {
+        esk_buffer_append_text(out, topic);
+    } else if (esk_slice_equal(name, esk_slice_text("topic_argument"))) {
+        append_argument(out, topic, placeholder);
+    } else if (esk_slice_equal(name, esk_slice_text("partition"))) {
+        esk_buffer_format(out, "%" PRIu32, values->partition);
+    } else if (esk_slice_equal(name, esk_slice_text("offset"))) {
+        esk_buffer_format(out, "%" PRIu64, values->offset);
+    } else if (esk_slice_equal(name, esk_slice_text("next_offset"))) {
+        esk_buffer_format(out, "%" PRIu64, values->offset + 1);
+    } else {
+        return false;
+    }
+    return true;
+}
+
 /* Appends what the braces around `field` stand for. Returns false if the value is unknown. */
 static bool append_field(struct esk_buffer *out, const char *field,
                          const struct esk_problem_values *values) {
@@ -34,6 +54,9 @@ static bool append_field(struct esk_buffer *out, const char *field,
     const struct esk_slice second = esk_slice(rest, strcspn(rest, "}"));
     struct esk_slice text = values->is_plural ? second : first;
     if (field[first.size] != '|') {
+        if (append_place(out, first, second, values)) {
+            return values->about.topic != NULL;
+        }
         if (esk_slice_equal(first, esk_slice_text("count"))) {
             esk_buffer_format(out, "%" PRIu64, values->count);
             return values->count > 1;

@@ -20,6 +20,8 @@ struct esk_problem_values {
     uint64_t count;
     bool is_plural; /* The subject is plural. */
     struct esk_problem_objects about;
+    uint32_t partition; /* With `offset`, a record of about.topic. */
+    uint64_t offset;
 };
 
 /* The most cases of one reason that are put into words. The others are only counted. */
@@ -40,7 +42,8 @@ struct esk_problems {
         size_t count;
     } by_reason[ESK_REASON_COUNT];
     uint64_t unlisted_count; /* The cases beyond ESK_PROBLEM_CASES_MAX, of all reasons. */
-    /* Inputs: unless they are empty, only the cases about this topic or client address are added. */
+    /* Inputs: unless they are empty, only the cases about this topic or client address are added.
+     */
     struct esk_slice only_topic, only_address;
 };
 

@@ -48,11 +48,12 @@ static void on_oldest(struct esk_transaction_listing *listing, enum esk_err err)
                                        ? esk_arena_text(listing->arena, found.topics[i].name)
                                        : "more topics");
         }
-        const struct esk_problem_values values = {.subject =
-                                                      esk_arena_text(listing->arena, listing->id),
-                                                  .time = time.text,
-                                                  .detail = esk_problem_text(&topics),
-                                                  .count = job->hanging_count};
+        const struct esk_problem_values values = {
+            .subject = esk_arena_text(listing->arena, listing->id),
+            .time = time.text,
+            .detail = esk_problem_text(&topics),
+            .count = job->hanging_count,
+            .about.topic = count > 0 ? esk_arena_text(listing->arena, found.topics[0].name) : NULL};
         esk_problems_add(&job->checks->query->problems, ESK_REASON_TRANSACTION_HANGING, &values);
         esk_buffer_fini(&topics);
     }
@@ -86,9 +87,10 @@ static void on_orphans(struct esk_orphan_listing *listing) {
         if (orphan->age_ms >= job->checks->query->stuck_after_ms) {
             uint32_t partition;
             const struct esk_time_in_words time = esk_time_in_words(orphan->age_ms);
+            const char *topic =
+                esk_broker_orphan_topic(job->checks->home, orphan->group_id, &partition);
             const struct esk_problem_values values = {
-                .time = time.text,
-                .detail = esk_broker_orphan_topic(job->checks->home, orphan->group_id, &partition)};
+                .time = time.text, .detail = topic, .about.topic = topic};
             esk_problems_add(&job->checks->query->problems, ESK_REASON_TRANSACTION_ORPHANED,
                              &values);
             break;

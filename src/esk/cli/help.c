@@ -14,6 +14,10 @@
 #define OPTION_COLUMN 30  /* where an option's description begins */
 #define NARROW_COLUMN 8   /* Where summaries and descriptions begin on a narrow terminal. */
 #define NARROW_WIDTH 70   /* A terminal with fewer columns is narrow. */
+#define SHORT_EXAMPLES_MAX 3
+#define INTRODUCTION                                                                               \
+    "Usage: esk COMMAND [--option VALUE]... [ARGUMENT]...\n\n"                                     \
+    "The command-line tool of Esker, an event-streaming log.\n"
 
 static size_t width(void) {
     return esk_terminal_width(STDOUT_FILENO);
@@ -103,9 +107,11 @@ bool esk_help_group(const char *word, struct esk_buffer *out) {
 }
 
 void esk_help_all(struct esk_buffer *out) {
-    append_paragraphs(out, "Usage: esk COMMAND [--option VALUE]... [ARGUMENT]...\n\n"
-                           "The command-line tool of Esker, an event-streaming log.\n\n");
+    append_paragraphs(out, INTRODUCTION);
     for (unsigned i = 0; i < ESK_TOOL_COMMAND_COUNT; i++) {
+        if (esk_tool_commands[i].heading != NULL) {
+            esk_buffer_format(out, "\n%s:\n", esk_tool_commands[i].heading);
+        }
         append_summary(out, &esk_tool_commands[i]);
     }
     append_globals(out);
@@ -115,13 +121,60 @@ void esk_help_all(struct esk_buffer *out) {
                       "broker failed or answered with an error, 2 the command line is wrong.\n");
 }
 
-void esk_help_command(const struct esk_tool_command *command, struct esk_buffer *out) {
+static void append_usage(const struct esk_tool_command *command, struct esk_buffer *out) {
     char *usage =
         esk_text_format("Usage: esk %s%s%s%s\n\n%s\n", command->name,
                         command->option_count ? " [--option VALUE]..." : "",
                         *command->arguments ? " " : "", command->arguments, command->summary);
     append_paragraphs(out, usage);
     free(usage);
+}
+
+/* Appends the first word of each command, once. */
+static void append_first_words(struct esk_buffer *out) {
+    struct esk_slice last = {0};
+    for (unsigned i = 0; i < ESK_TOOL_COMMAND_COUNT; i++) {
+        const char *name = esk_tool_commands[i].name;
+        const struct esk_slice word = esk_slice(name, strcspn(name, " "));
+        if (!esk_slice_equal(word, last)) {
+            esk_buffer_format(out, "%s %.*s", i > 0 ? "," : "", (int)word.size, name);
+        }
+        last = word;
+    }
+}
+
+void esk_help_short(const struct esk_tool_command *command, struct esk_buffer *out) {
+    static const char *const first_steps[] = {
+        "esk topic create orders", "echo hello | esk produce orders", "esk consume orders", NULL};
+    const char *const *examples = command != NULL ? command->examples : first_steps;
+    struct esk_buffer names = {0};
+    if (command == NULL) {
+        append_paragraphs(out, INTRODUCTION);
+        esk_buffer_append_text(&names, "\nCommands:");
+        append_first_words(&names);
+    } else {
+        append_usage(command, out);
+        for (unsigned i = 0; i < command->option_count; i++) {
+            esk_buffer_format(&names, "%s --%s",
+                              i > 0 ? "," : "\nOptions:", command->options[i].name);
+        }
+    }
+    esk_buffer_u8(&names, 0);
+    append_paragraphs(out, (const char *)names.data);
+    esk_buffer_fini(&names);
+    esk_buffer_append_text(out, "\nExamples:\n");
+    for (unsigned i = 0; i < SHORT_EXAMPLES_MAX && examples[i] != NULL; i++) {
+        append_example(out, examples[i]);
+    }
+    append_paragraphs(out,
+                      command != NULL
+                          ? "\n--help explains the command and all its options."
+                          : "\n--server URL selects the broker, and esk status shows its health. "
+                            "esk help COMMAND explains a command, and esk --help lists them all.");
+}
+
+void esk_help_command(const struct esk_tool_command *command, struct esk_buffer *out) {
+    append_usage(command, out);
     append_paragraphs(out, command->detail);
     if (command->option_count) {
         esk_buffer_append_text(out, "\nOptions:\n");

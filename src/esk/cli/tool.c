@@ -230,6 +230,15 @@ static int run_names(struct esk_session *session, int argc, char **argv) {
                                                         : ESK_EXIT_USAGE;
 }
 
+static bool wants_short_help(const struct esk_arguments *arguments, int argc, char **argv) {
+    bool wants =
+        esk_arguments_number(arguments, "help") && (arguments->command || arguments->count == 0);
+    for (int i = 1; i < argc; i++) {
+        wants &= strcmp(argv[i], "--help") != 0;
+    }
+    return wants;
+}
+
 static int run_line(struct esk_session *session, int argc, char **argv) {
     struct esk_arguments *arguments = session->arguments;
     struct esk_error error;
@@ -245,6 +254,10 @@ static int run_line(struct esk_session *session, int argc, char **argv) {
     }
     if (esk_arguments_number(arguments, "version")) {
         esk_buffer_format(&session->out, "esk " ESK_VERSION " (%s)\n", esk_git_commit);
+        return esk_session_flush(session);
+    }
+    if (wants_short_help(arguments, argc, argv)) {
+        esk_help_short(arguments->command, &session->out);
         return esk_session_flush(session);
     }
     if (!arguments->command) {

@@ -228,7 +228,7 @@ static void print_overview(struct esk_buffer *out, const struct esk_json_value *
     }
 }
 
-/* The commands that change the cluster wait with the same code, but expect no new node. */
+/* The commands that change the cluster wait with the same code, but ask no new node. */
 static bool is_nodes_command(const struct esk_session *session) {
     return session->arguments->command == &esk_tool_commands[ESK_TOOL_CLUSTER_NODES];
 }
@@ -241,8 +241,8 @@ static bool has_expected_nodes(const struct esk_session *session,
     for (struct esk_json_value node; esk_json_next_element(&nodes, &node);) {
         lists_itself |= esk_json_field_number(&node, "node") == esk_json_field_number(root, "node");
     }
-    return !is_nodes_command(session) ||
-           (lists_itself && count_nodes(root) >= esk_arguments_number(session->arguments, "count"));
+    return (lists_itself || !is_nodes_command(session)) &&
+           count_nodes(root) >= esk_arguments_number(session->arguments, "count");
 }
 
 /* Gives a node that has just been started until --timeout to open its port and to become ready.
@@ -272,6 +272,9 @@ static int await_start(struct esk_session *session) {
 int esk_cluster_nodes(struct esk_session *session) {
     struct esk_json_value root;
     bool waits = esk_arguments_given(session->arguments, "wait");
+    if (!waits && esk_arguments_given(session->arguments, "count")) {
+        esk_print_error(ESK_EXIT_DONE, "warning: --count has no effect without --wait");
+    }
     if (waits && is_nodes_command(session) && await_start(session) != ESK_EXIT_DONE) {
         return ESK_EXIT_FAILED;
     }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements `esk group offsets` and `esk group commit`. */
+/* Implements `esk group offsets`, `esk group delete-offsets` and `esk group commit`. */
 #include "base/min_max.h"
 #include "esk/cli/session.h"
 #include "esk/commands/commands.h"
@@ -120,6 +120,17 @@ int esk_group_offsets(struct esk_session *session) {
         free(commits.items[i].topic);
     }
     free(commits.items);
+    return code;
+}
+
+int esk_group_delete_offsets(struct esk_session *session) {
+    const char **arguments = session->arguments->arguments;
+    char *offsets = esk_path("/groups/", arguments[0], "/offsets/");
+    char *path = esk_path(offsets, arguments[1], "");
+    int code = esk_listing_do(session, "DELETE", path, esk_slice(NULL, 0),
+                              "%s now has no offsets for %s", arguments[0], arguments[1]);
+    free(path);
+    free(offsets);
     return code;
 }
 

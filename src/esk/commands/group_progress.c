@@ -5,11 +5,13 @@
 #include "esk/commands/commands.h"
 #include "esk/http/refusal.h"
 #include "esk/output/listing.h"
+#include "esk/output/sanitize.h"
 #include "esk/output/table.h"
 #include "esk/output/terminal.h"
 #include "wire/json/copy.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #define RETENTION_WARNING_PERCENT 80 /* As in the alert EskerGroupNearRetention. */
@@ -71,7 +73,9 @@ static void print_pace(struct esk_buffer *out, const struct esk_json_value *root
     esk_buffer_format(out, "\n%-12s", "consumed/s");
     esk_listing_value(out, &consumed);
     esk_buffer_format(out, "\n%-12s", "caught up");
-    if (esk_json_field_number(root, "lag") == 0) {
+    if (esk_json_field_number(root, "unavailable_partitions") > 0) {
+        esk_buffer_append_text(out, "unknown");
+    } else if (esk_json_field_number(root, "lag") == 0) {
         esk_buffer_append_text(out, "yes");
     } else if (left.type == ESK_JSON_NULL && consumed.type != ESK_JSON_NULL) {
         esk_buffer_append_text(out, "not at these rates");
@@ -95,6 +99,28 @@ static void print_summary(struct esk_buffer *out, const struct esk_json_value *r
     }
     print_pace(out, root);
     esk_buffer_append_text(out, "\n");
+}
+
+static void print_sentences(struct esk_buffer *out, const char *label, struct esk_slice text) {
+    esk_buffer_format(out, "%-12s", label);
+    esk_sanitize_append(out, text, ESK_SANITIZE_CELL);
+    esk_buffer_u8(out, '\n');
+}
+
+static void print_diagnosis(struct esk_buffer *out, const struct esk_json_value *root) {
+    struct esk_json_iterator each = esk_json_field_elements(root, "problems");
+    struct esk_json_value item;
+    while (esk_json_next_element(&each, &item)) {
+        esk_buffer_u8(out, '\n');
+        print_sentences(out, "warning", esk_json_field_text(&item, "cause"));
+        print_sentences(out, "effect", esk_json_field_text(&item, "effect"));
+        print_sentences(out, "remedy", esk_json_field_text(&item, "remedy"));
+    }
+    for (each = esk_json_field_elements(root, "remarks");
+         esk_json_next_element(&each, &item) && item.type == ESK_JSON_STRING;) {
+        esk_buffer_u8(out, '\n');
+        print_sentences(out, "remark", item.string);
+    }
 }
 
 static void print_members(struct esk_buffer *out, const struct esk_json_value *members) {
@@ -142,7 +168,12 @@ int esk_group_describe(struct esk_session *session) {
         {">AGE", "lag_ms", true},
         {0},
     };
-    char *path = esk_path("/groups/", session->arguments->arguments[0], "");
+    char query[48] = "";
+    if (esk_arguments_given(session->arguments, "stuck-after")) {
+        snprintf(query, sizeof(query), "?stuck_after_ms=%" PRIu64,
+                 esk_arguments_number(session->arguments, "stuck-after"));
+    }
+    char *path = esk_path("/groups/", session->arguments->arguments[0], query);
     struct esk_json_value root;
     int code = esk_session_get(session, path, &root);
     free(path);
@@ -157,6 +188,7 @@ int esk_group_describe(struct esk_session *session) {
     }
     esk_listing_table(&session->out, &root, "partitions", columns);
     print_rebalances(&session->out, &root);
+    print_diagnosis(&session->out, &root);
     code = esk_session_flush(session);
     return code ? code
                 : esk_print_refused_clients(session, "group", session->arguments->arguments[0]);

@@ -43,6 +43,7 @@ int esk_queue_describe(struct esk_session *session) {
     }
     struct esk_slice topic = esk_json_field_text(&root, "dead_letter_topic");
     struct esk_slice error = esk_json_field_text(&root, "dead_letter_error");
+    esk_warn_of_lag(&root);
     esk_listing_table(&session->out, &root, "partitions", columns);
     if (topic.size > 0) {
         esk_buffer_format(&session->out, "\ndead letters go to %.*s\n", (int)topic.size,

@@ -121,16 +121,31 @@ static void remove_marked(struct esk_commits *commits) {
  * begins a new history. */
 static struct esk_committed with_history(struct esk_committed next,
                                          const struct esk_committed *old) {
-    next.recent_offsets = next.recent_ms = 0;
+    next.recent_offsets = 0;
+    next.recent_ms = next.repeated_s = 0;
     if (old->time_ms > 0 && next.time_ms >= old->time_ms && next.offset >= old->offset &&
         next.offset - old->offset < ESK_RESTORE_GAP) {
         float elapsed_ms = (float)(next.time_ms - old->time_ms);
-        float kept_ms = ESK_MIN(old->recent_ms, ESK_MAX(ESK_RATE_WINDOW_MS - elapsed_ms, 0.0F));
-        float kept = kept_ms < old->recent_ms ? kept_ms / old->recent_ms : 1;
+        float old_ms = old->recent_ms;
+        float kept_ms = ESK_MIN(old_ms, ESK_MAX(ESK_RATE_WINDOW_MS - elapsed_ms, 0.0F));
+        float kept = kept_ms < old_ms ? kept_ms / old_ms : 1;
         next.recent_offsets = kept * old->recent_offsets + (float)(next.offset - old->offset);
-        next.recent_ms = kept_ms + elapsed_ms;
+        next.recent_ms = (uint16_t)ESK_MIN(kept_ms + elapsed_ms, (float)UINT16_MAX);
+        if (elapsed_ms > UINT16_MAX) {
+            next.recent_offsets *= UINT16_MAX / elapsed_ms; /* The rate stays the same. */
+        }
+        if (next.offset == old->offset) {
+            int64_t repeated_s = old->repeated_s + next.time_ms / 1000 - old->time_ms / 1000;
+            next.repeated_s = (uint16_t)ESK_MIN(repeated_s, (int64_t)UINT16_MAX);
+        }
     }
     return next;
+}
+
+uint64_t esk_committed_unchanged_ms(const struct esk_committed *commit, int64_t now_ms) {
+    uint64_t age_ms = now_ms > commit->time_ms ? (uint64_t)now_ms - (uint64_t)commit->time_ms : 0;
+    return commit->repeated_s == UINT16_MAX ? INT64_MAX
+                                            : age_ms + commit->repeated_s * UINT64_C(1000);
 }
 
 double esk_committed_rate(const struct esk_committed *commit, int64_t now_ms) {

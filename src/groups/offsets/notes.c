@@ -35,7 +35,7 @@ void esk_partition_note_removal(struct esk_partition_note *note, uint64_t count,
  * its offset to either end of the log, so its previous rate is the best evidence. */
 static uint64_t likely_read(const struct esk_committed *old, const struct esk_committed *next,
                             uint64_t removed_end_offset) {
-    if (old->recent_offsets <= 0 || old->recent_ms <= 0) {
+    if (old->recent_offsets <= 0 || old->recent_ms == 0) {
         return next->offset - ESK_MIN(next->offset, removed_end_offset);
     }
     double elapsed_ms = ESK_MAX((double)next->time_ms - (double)old->time_ms, 0.0);

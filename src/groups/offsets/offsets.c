@@ -382,9 +382,9 @@ static enum esk_err apply_assigned(struct esk_offsets *offsets,
     return ESK_OK;
 }
 
-/* The entry has two forms. After a rebalance, `membership` holds the members and the partitions that
- * each shall get (the target assignment of KIP-848), and a new generation begins. Otherwise it is
- * empty, and only the states of existing members change as they move towards that target. */
+/* The entry has two forms. After a rebalance, `membership` holds the members and the partitions
+ * that each shall get (the target assignment of KIP-848), and a new generation begins. Otherwise it
+ * is empty, and only the states of existing members change as they move towards that target. */
 static enum esk_err apply_server_assigned(struct esk_offsets *offsets,
                                           const struct esk_offsets_served_changed *change,
                                           struct esk_error *error) {

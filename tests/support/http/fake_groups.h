@@ -8,6 +8,7 @@
 #include "broker/groups/settings.h"
 #include "broker/progress/progress.h"
 #include "broker/queues/take.h"
+#include "broker/report/groups/review.h"
 #include "broker/topics/topics.h"
 #include "support/http/fake_broker.h"
 
@@ -91,6 +92,13 @@ const struct esk_group_settings *esk_broker_group_settings(const struct esk_brok
 static inline void group_request_done(void *context, enum esk_err err) {
     struct esk_group_request *request = context;
     request->done(request, err);
+}
+void esk_broker_commit_batch(struct esk_broker_shard *shard, struct esk_commit_batch *batch) {
+    answer_later(shard, &batch->request, ESK_OK, group_request_done);
+}
+void esk_broker_review_groups(struct esk_broker_shard *shard, struct esk_group_review *review) {
+    (void)shard;
+    review->done(review);
 }
 void esk_broker_queue_take(struct esk_broker_shard *shard, struct esk_queue_take *take) {
     answer_later(shard, &take->request, ESK_OK, group_request_done);

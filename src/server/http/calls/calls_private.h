@@ -36,6 +36,11 @@ void eski_write_placement(struct esk_json_writer *writer,
 /* cluster_health.c: writes the member "health", and frees the query's outputs. */
 struct esk_health_query;
 void eski_write_health(struct esk_json_writer *writer, struct esk_health_query *query);
+/* Writes strings that each end with a zero byte as an array, unless there are none. */
+void eski_write_texts(struct esk_json_writer *writer, const char *key,
+                      const struct esk_buffer *texts);
+struct esk_problems;
+void eski_write_problems(struct esk_json_writer *writer, struct esk_problems *problems);
 
 /* partial.c: interprets the query parameter `partial`. */
 enum esk_err eski_partial_read(const struct esk_query_parameter *given, bool *is_partial,

@@ -58,6 +58,7 @@ struct esk_kafka_session {
     struct esk_u64_map unwritten_batches; /* See records/batch_order_private.h. */
     void *fetch;                          /* The fetch session, or NULL; freed by end_fetch. */
     void (*end_fetch)(struct esk_kafka_session *session);
+    struct esk_fetch_reader *reader; /* NULL before the first Fetch. */
 };
 
 /* Makes `caller` the connection's identity, and takes ownership of it. The connection closes when

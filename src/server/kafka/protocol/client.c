@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/time_units.h"
+#include "broker/progress/fetch_positions.h"
 #include "server/connection/description.h"
 #include "server/connection/listener.h"
 
@@ -101,6 +102,7 @@ void eski_kafka_client_release(struct eski_kafka_client *client) {
     if (client->session.fetch != NULL) {
         client->session.end_fetch(&client->session);
     }
+    esk_fetch_reader_destroy(client->session.reader);
     free(client);
     esk_connection_release(connection);
 }

@@ -12,6 +12,8 @@
 #include "broker/consume/fetch.h"
 #include "broker/core/memory.h"
 #include "broker/metadata/replica_set.h"
+#include "broker/progress/fetch_positions.h"
+#include "model/client_id.h"
 #include "observe/limits.h"
 #include "server/connection/connection.h"
 #include "server/kafka/protocol/accounting.h"
@@ -324,6 +326,31 @@ static int32_t settle_quota(struct eski_fetch *fetch) {
     return throttle_ms;
 }
 
+static void note_positions(const struct eski_fetch *fetch) {
+    const struct esk_kafka_call *call = fetch->call;
+    struct esk_kafka_session *session = call->session;
+    if (session->reader == NULL) {
+        session->reader = esk_fetch_reader_create(
+            call->broker, esk_client_key(call->client_id, esk_slice_text(session->client_host)));
+    }
+    bool notes_all = esk_fetch_reader_begin(session->reader, !fetch->broker_fetch.is_continued);
+    for (const struct esk_fetch_item *item = fetch->broker_fetch.examined; item != NULL;
+         item = item->next) {
+        bool is_refused = item->err != ESK_OK || item->preferred_node != 0;
+        if (notes_all || item->bytes > 0 || is_refused) {
+            uint64_t asked = (uint64_t)row_of(fetch, item)->entry->offset;
+            const struct esk_fetch_note note = {.group_id = item->group_id,
+                                                .asked_offset = asked,
+                                                .next_offset =
+                                                    item->bytes > 0 ? item->offset : asked,
+                                                .start_offset = item->start_offset,
+                                                .stable_offset = item->stable_offset,
+                                                .is_refused = is_refused};
+            esk_fetch_reader_note(session->reader, &note);
+        }
+    }
+}
+
 static void answer_fetch(struct esk_kafka_call *call) {
     struct eski_fetch *fetch = call->state;
     struct esk_kafka_fetch_response response = {.throttle_time_ms = settle_quota(fetch),
@@ -362,6 +389,7 @@ static void answer_fetch(struct esk_kafka_call *call) {
     if (!fetch->broker_fetch.is_continued || !fetch->broker_fetch.is_caught_up) {
         rotate_entries(fetch);
     }
+    note_positions(fetch);
     esk_kafka_count_fetched(call, &response);
     esk_kafka_hold_records(call, &fetch->broker_fetch.memory);
     esk_kafka_send_records(call, &response, send_item);

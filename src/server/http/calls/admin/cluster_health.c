@@ -18,16 +18,21 @@ static void write_unless_empty(struct esk_json_writer *writer, const char *key,
     }
 }
 
-static void write_objects(struct esk_json_writer *writer, struct esk_problem *problem) {
-    const char *names = (const char *)problem->groups.data;
-    if (problem->groups.size > 0) {
-        esk_json_write_key(writer, "groups");
+void eski_write_texts(struct esk_json_writer *writer, const char *key,
+                      const struct esk_buffer *texts) {
+    const char *first = (const char *)texts->data;
+    if (texts->size > 0) {
+        esk_json_write_key(writer, key);
         esk_json_open_array(writer);
-        for (size_t at = 0; at < problem->groups.size; at += strlen(names + at) + 1) {
-            esk_json_write_text(writer, names + at);
+        for (size_t at = 0; at < texts->size; at += strlen(first + at) + 1) {
+            esk_json_write_text(writer, first + at);
         }
         esk_json_close_array(writer);
     }
+}
+
+static void write_objects(struct esk_json_writer *writer, struct esk_problem *problem) {
+    eski_write_texts(writer, "groups", &problem->groups);
     write_unless_empty(writer, "topic", &problem->topic);
     write_unless_empty(writer, "client_id", &problem->client_id);
     write_unless_empty(writer, "user", &problem->user);
@@ -51,7 +56,7 @@ static void write_problem(struct esk_json_writer *writer, enum esk_reason reason
 
 /* Writes the member "problems", worst first, unless there is none. The worst case of each reason
  * precedes all second cases, so that many cases of one reason do not hide another reason. */
-static void write_problems(struct esk_json_writer *writer, struct esk_problems *problems) {
+void eski_write_problems(struct esk_json_writer *writer, struct esk_problems *problems) {
     size_t count = 0;
     for (int status = ESK_HEALTH_UNAVAILABLE; status >= ESK_HEALTH_HEALTHY; status--) {
         for (size_t i = 0; i < (size_t)ESK_PROBLEM_CASES_MAX * ESK_REASON_COUNT; i++) {
@@ -92,7 +97,7 @@ static void write_members(struct esk_json_writer *writer, struct esk_health_quer
         }
     }
     esk_json_close_array(writer);
-    write_problems(writer, &query->problems);
+    eski_write_problems(writer, &query->problems);
     esk_health_query_fini(query);
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The routes that list consumer groups and describe one group with its members and partitions.
  * Responses are encoded row by row. */
-#include "broker/progress/progress.h"
+#include "broker/report/groups/review.h"
 #include "server/http/calls/calls_private.h"
 
 #include "groups/consumer_protocol.h"
@@ -50,12 +50,14 @@ static void write_rate(struct esk_json_writer *writer, const char *key, bool is_
     esk_json_write_raw(writer, esk_slice_text(is_known ? text : "null"));
 }
 
+/* A lag that leaves out unavailable partitions is only a lower bound, so 0 means unknown. */
 static void write_lag(struct esk_json_writer *writer, const struct esk_group_view *view,
-                      const struct esk_lag *lag) {
-    bool has_times = view->topic_count > 0 && !lag->lacks_times;
+                      const struct esk_lag *lag, bool is_partial) {
+    bool is_known = view->topic_count > 0 && !(is_partial && lag->records == 0);
+    bool has_times = is_known && !lag->lacks_times;
     bool has_rates = has_times && view->has_rates;
-    int64_t catch_up_ms = esk_lag_catch_up_ms(lag);
-    write_if_known(writer, "lag", view->topic_count > 0, lag->records);
+    int64_t catch_up_ms = is_partial ? -1 : esk_lag_catch_up_ms(lag);
+    write_if_known(writer, "lag", is_known, lag->records);
     write_if_known(writer, "lag_ms", has_times, lag->age_ms);
     write_rate(writer, "produced_per_s", has_times, lag->produced_per_s);
     write_rate(writer, "consumed_per_s", has_rates, lag->consumed_per_s);
@@ -78,7 +80,7 @@ static void write_state(struct esk_json_writer *writer, const struct esk_group_v
     };
     write_label(writer, "kind", null_if_empty(esk_slice_text(kinds[view->kind])));
     write_label(writer, "state", esk_slice_text(phases[view->phase]));
-    write_lag(writer, view, &lag.total);
+    write_lag(writer, view, &lag.total, lag.unavailable_partitions > 0);
     uint64_t removed = 0;
     for (size_t i = 0; i < view->offset_count; i++) {
         removed += view->offsets[i].removed_records;
@@ -170,6 +172,10 @@ void eski_group_list_run(struct esk_request *request) {
 struct group_call {
     struct esk_request *request;
     struct esk_group_progress progress;
+    uint64_t stuck_after_ms;
+    struct esk_group_review review;
+    struct esk_problems problems;
+    struct esk_buffer remarks;
     /* The progress of the response. */
     struct esk_json_writer writer;
     uint32_t member;
@@ -182,6 +188,8 @@ struct group_call {
 static void clean_group(struct esk_request *request) {
     struct group_call *call = esk_request_call(request, sizeof *call);
     esk_group_progress_fini(&call->progress);
+    esk_problems_fini(&call->problems);
+    esk_buffer_fini(&call->remarks);
 }
 
 /* Drops the leading slash, which is there for Kafka's tools. */
@@ -209,7 +217,8 @@ static void write_rebalances(struct esk_json_writer *writer, const struct esk_gr
     esk_json_close_array(writer);
 }
 
-static void write_head(struct esk_json_writer *writer, const struct esk_group_progress *progress) {
+static void write_head(struct esk_json_writer *writer, struct group_call *call) {
+    const struct esk_group_progress *progress = &call->progress;
     const struct esk_group_view *view = &progress->description.view;
     esk_json_open_object(writer);
     write_label(writer, "group", esk_slice_text(view->name));
@@ -217,6 +226,8 @@ static void write_head(struct esk_json_writer *writer, const struct esk_group_pr
     write_number(writer, "generation", view->generation);
     write_label(writer, "protocol_type", null_if_empty(view->protocol_type));
     write_label(writer, "protocol", null_if_empty(view->protocol));
+    eski_write_problems(writer, &call->problems);
+    eski_write_texts(writer, "remarks", &call->remarks);
     if (view->signs.rebalance_count > 0) {
         write_rebalances(writer, &view->signs, progress->caller->admin);
     }
@@ -274,7 +285,7 @@ static void write_row(struct esk_json_writer *writer, const struct esk_group_vie
     write_label(writer, "metadata", commit->metadata);
     write_number(writer, "start_offset", row->start_offset);
     write_number(writer, "high_watermark", row->high_watermark);
-    write_lag(writer, view, &row->lag);
+    write_lag(writer, view, &row->lag, false);
     esk_json_close_object(writer);
 }
 
@@ -284,7 +295,7 @@ static bool fill_group(struct esk_request *request, struct esk_buffer *out) {
     struct esk_json_writer *writer = &call->writer;
     writer->buffer = out;
     if (request->position++ == 0) {
-        write_head(writer, progress);
+        write_head(writer, call);
     }
     while (call->member < progress->description.view.member_count) {
         write_of_member(call);
@@ -308,15 +319,41 @@ static bool fill_group(struct esk_request *request, struct esk_buffer *out) {
     return true;
 }
 
+static void reviewed(struct esk_group_review *review) {
+    struct group_call *call = ESK_CONTAINER(review, struct group_call, review);
+    call->request->clean = clean_group;
+    call->request->response.is_unconfirmed |= call->progress.lag.is_unconfirmed;
+    esk_respond_fill(call->request, fill_group);
+}
+
 static void described(struct esk_group_progress *progress, enum esk_err err) {
-    struct esk_request *request = ESK_CONTAINER(progress, struct group_call, progress)->request;
-    request->clean = clean_group;
+    struct group_call *call = ESK_CONTAINER(progress, struct group_call, progress);
+    struct esk_request *request = call->request;
     if (err) {
+        request->clean = clean_group;
         esk_respond_error(request, err, &progress->description.request.error);
-    } else {
-        request->response.is_unconfirmed |= progress->lag.is_unconfirmed;
-        esk_respond_fill(request, fill_group);
+        return;
     }
+    call->review = (struct esk_group_review){.views = &progress->description.view,
+                                             .lags = &progress->lag,
+                                             .count = 1,
+                                             .stuck_after_ms = call->stuck_after_ms,
+                                             .is_for_admin = request->caller.admin,
+                                             .problems = &call->problems,
+                                             .remarks = &call->remarks,
+                                             .done = reviewed};
+    esk_broker_review_groups(request->broker, &call->review);
+}
+
+enum esk_err eski_group_describe_read(struct esk_request *request,
+                                      const struct esk_json_value *body, struct esk_error *error) {
+    struct group_call *call = esk_request_call(request, sizeof *call);
+    struct esk_query_parameter stuck = {.name = "stuck_after_ms", .low = 1, .high = INT64_MAX};
+    (void)body;
+    enum esk_err err = esk_request_group(request, error);
+    err = err ? err : esk_query_read(request, &stuck, 1, error);
+    call->stuck_after_ms = stuck.is_given ? (uint64_t)stuck.number : ESK_STUCK_AFTER_MS_USUAL;
+    return err;
 }
 
 void eski_group_describe_run(struct esk_request *request) {

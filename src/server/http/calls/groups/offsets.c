@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The routes that commit and fetch the offsets of consumer groups. */
+/* The routes that commit, fetch and delete the offsets of consumer groups. */
 #include "server/http/calls/calls_private.h"
 
+#include "broker/groups/commit_batch.h"
 #include "model/names.h"
+#include "wire/http/target.h"
 
 #include <inttypes.h>
 
@@ -138,4 +140,68 @@ void eski_offsets_run(struct esk_request *request) {
     call->fetch.caller = &request->caller;
     call->fetch.done = fetched;
     esk_broker_offset_fetch(request->broker, &call->fetch);
+}
+
+/* --- Deleting the offsets of one topic --- */
+
+struct deletion_call {
+    struct esk_request *request;
+    struct esk_commit_batch batch;
+};
+
+enum esk_err eski_offsets_delete_read(struct esk_request *request,
+                                      const struct esk_json_value *body, struct esk_error *error) {
+    enum esk_err err = eski_group_read(request, body, error);
+    struct esk_slice decoded;
+    if (esk_http_percent_decode(request->parameters[1], &request->arena, &decoded)) {
+        request->parameters[1] = decoded; /* Otherwise, its percent sign fails the check. */
+    }
+    return err ? err : esk_topic_name_check(request->parameters[1], error);
+}
+
+static void deleted(struct esk_group_request *deletion, enum esk_err err) {
+    struct deletion_call *call = ESK_CONTAINER(deletion, struct deletion_call, batch.request);
+    const struct esk_commit_item *first = call->batch.items; /* All fail for the same reason. */
+    if (err == ESK_ERR_NOT_FOUND) {
+        call->request->error_resource = "group";
+    } else if (err == ESK_OK && first->err != ESK_OK) {
+        err = esk_fail(&deletion->error, first->err, "the offsets for %.*s cannot be deleted: %s",
+                       (int)first->topic.size, (const char *)first->topic.data,
+                       first->err == ESK_ERR_GROUP_READS_TOPIC
+                           ? "members of the group subscribe to that topic; stop them first"
+                           : "the topic no longer exists");
+    }
+    if (err) {
+        esk_respond_error(call->request, err, &deletion->error);
+    } else {
+        esk_respond_empty(call->request);
+    }
+}
+
+void eski_offsets_delete_run(struct esk_request *request) {
+    struct deletion_call *call = esk_request_call(request, sizeof *call);
+    const struct esk_slice name = request->parameters[1];
+    struct esk_topic_view topic;
+    if (!esk_request_authorize(request, name) ||
+        !eski_topic_find_or_refuse(request, name, &topic)) {
+        return;
+    }
+    call->batch = (struct esk_commit_batch){
+        .request = {request->parameters[0], request->group_access.owner,
+                    request->group_access.admin, .done = deleted},
+        .rule = ESK_COMMIT_REMOVAL,
+        .items = esk_arena_alloc_array(&request->arena, topic.partition_count,
+                                       sizeof(struct esk_commit_item)),
+        .count = topic.partition_count,
+    };
+    if (call->batch.items == NULL) {
+        struct esk_error *error = &call->batch.request.error;
+        esk_respond_error(request, esk_request_out_of_memory(error), error);
+        return;
+    }
+    for (uint32_t p = 0; p < topic.partition_count; p++) {
+        call->batch.items[p] = (struct esk_commit_item){
+            .topic = name, .partition = p, .leader_epoch = -1, .offset = ESK_NO_COMMIT};
+    }
+    esk_broker_commit_batch(request->broker, &call->batch);
 }

@@ -35,11 +35,17 @@ static void count_row(const struct describe_call *call, size_t index, uint64_t *
                                             : 0);
 }
 
-static void write_counts(struct esk_json_writer *writer, const uint64_t *counts) {
+/* Counts that leave out unavailable partitions are only lower bounds, so 0 means unknown. */
+static void write_counts(struct esk_json_writer *writer, const uint64_t *counts, bool is_partial) {
     static const char *const names[STATE_COUNT] = {"waiting",   "in_flight", "delayed",
                                                    "archiving", "dead",      "removed"};
     for (size_t i = 0; i < STATE_COUNT; i++) {
-        eski_write_number(writer, names[i], counts[i]);
+        esk_json_write_key(writer, names[i]);
+        if (is_partial && counts[i] == 0) {
+            esk_json_write_null(writer);
+        } else {
+            esk_json_write_uint64(writer, counts[i]);
+        }
     }
 }
 
@@ -58,7 +64,11 @@ static void write_head(const struct describe_call *call, struct esk_json_writer 
     write_text_or_null(writer, "group", call->progress.group);
     write_text_or_null(writer, "dead_letter_topic", call->queue_call.dead_letter_topic);
     write_text_or_null(writer, "dead_letter_error", call->queue_call.dead_letter_error);
-    write_counts(writer, totals);
+    write_counts(writer, totals, call->progress.lag.unavailable_partitions > 0);
+    if (call->progress.lag.unavailable_partitions > 0) {
+        eski_write_number(writer, "unavailable_partitions",
+                          call->progress.lag.unavailable_partitions);
+    }
     esk_json_write_key(writer, "partitions");
     esk_json_open_array(writer);
 }
@@ -76,7 +86,7 @@ static bool fill_counts(struct esk_request *request, struct esk_buffer *out) {
         esk_json_open_object(&writer);
         write_text_or_null(&writer, "topic", row->topic);
         eski_write_number(&writer, "partition", row->partition);
-        write_counts(&writer, counts);
+        write_counts(&writer, counts, false);
         esk_json_close_object(&writer);
         if (out->size > ESK_FILL_BYTES / 2) {
             return false;

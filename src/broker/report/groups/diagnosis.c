@@ -1,0 +1,457 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements diagnosis.h in two steps. The `find` functions note all that the facts show. Then
+ * `choose` keeps the findings that explain the others. */
+#include "broker/report/groups/diagnosis.h"
+
+#include "base/min_max.h"
+#include "broker/queues/redrive.h"
+#include "groups/consumer_protocol.h"
+#include "model/timeline.h"
+
+#define RETENTION_PERCENT_MAX 80
+#define HOT_LAG_MIN 100 /* A few records say nothing about a partition's traffic. */
+#define REFETCHES_MIN 3
+/* The rate of a consumer that keeps committing one offset only approaches 0. */
+#define IDLE_OFFSETS_PER_S 0.01
+#define RATE_AGE_MS_MAX (UINT64_C(2) * ESK_RATE_WINDOW_MS)
+/* Within this time after a rebalance began, members have moved to their new partitions. */
+#define HANDOVER_MS 20000
+/* The fetches are listed after the view, so their ages can be higher by about this time. */
+#define LISTING_MS 500
+/* Kafka's console consumer makes up such a group, and commits nothing for it. */
+#define CONSOLE_GROUP_PREFIX "console-consumer-"
+
+/* --- Reading the facts --- */
+
+static uint64_t age_of(const struct esk_group_facts *facts, int64_t time_ms) {
+    int64_t now_ms = facts->view->signs.now_ms;
+    return now_ms > time_ms ? (uint64_t)now_ms - (uint64_t)time_ms : 0;
+}
+
+static bool is_judged(const struct esk_group_facts *facts, size_t index) {
+    return facts->lag->commits[index].is_known && !facts->view->offsets[index].is_unsubscribed;
+}
+
+static uint64_t unchanged_ms(const struct esk_group_facts *facts,
+                             const struct esk_offset_view *commit) {
+    return ESK_MAX(commit->unchanged_ms, age_of(facts, commit->time_ms));
+}
+
+/* However short stuck_after_ms is, a commit that still has a rate is advancing. */
+static bool is_advancing(const struct esk_group_facts *facts,
+                         const struct esk_offset_view *commit) {
+    uint64_t still_ms = unchanged_ms(facts, commit);
+    return !facts->view->has_rates || still_ms < facts->stuck_after_ms ||
+           (commit->offsets_per_s >= IDLE_OFFSETS_PER_S && still_ms <= RATE_AGE_MS_MAX);
+}
+
+/* Returns for how long the commit has stood before a record that could be read, or 0. */
+static uint64_t waited_ms(const struct esk_group_facts *facts, size_t index) {
+    const struct esk_commit_lag *own = &facts->lag->commits[index];
+    return is_judged(facts, index) && own->has_readable && own->lag.records > 0
+               ? ESK_MIN(unchanged_ms(facts, &facts->view->offsets[index]),
+                         (uint64_t)own->lag.age_ms)
+               : 0;
+}
+
+/* Trouble is over once it has not recurred for three of its periods. */
+static bool recurs(const struct esk_group_facts *facts, int64_t last_ms, uint64_t period_ms) {
+    return age_of(facts, last_ms) <= ESK_MAX(3 * period_ms, facts->stuck_after_ms);
+}
+
+static struct esk_finding at_commit(const struct esk_offset_view *commit, uint64_t count,
+                                    uint64_t age_ms) {
+    return (struct esk_finding){true,           commit->topic, commit->partition,
+                                commit->offset, count,         age_ms};
+}
+
+static void keep_older(struct esk_finding *kept, struct esk_finding finding) {
+    *kept = !kept->is_found || finding.age_ms > kept->age_ms ? finding : *kept;
+}
+
+/* --- What the members' fetches show --- */
+
+int esk_group_fetch_compare(const void *a, const void *b) {
+    const struct esk_group_fetch *left = a, *right = b;
+    int order = strcmp(left->topic, right->topic);
+    return order != 0 ? order
+                      : (left->partition > right->partition) - (left->partition < right->partition);
+}
+
+struct reading {
+    bool is_reading;     /* A member keeps asking for the records after those that it got. */
+    uint64_t reading_ms; /* The time since it first got some. */
+    const struct esk_fetch_position *refetch; /* A member keeps going back to one offset. */
+};
+
+static bool was_handed_over(const struct esk_group_facts *facts,
+                            const struct esk_fetch_position *position) {
+    uint64_t rebalanced_ms = age_of(facts, facts->view->signs.rebalanced_ms);
+    return position->asked_ms >= facts->stuck_after_ms && position->opened_ms > rebalanced_ms &&
+           position->asked_ms + HANDOVER_MS > rebalanced_ms;
+}
+
+/* Judges the fetches of one partition, and advances *next past them. Another application on a
+ * member's host can have the same client id, such as "rdkafka", so only what holds for all such
+ * connections counts. `committed` is ESK_NO_COMMIT if there is no commit. */
+static struct reading reading_of(const struct esk_group_facts *facts,
+                                 const struct esk_group_fetch *partition, uint64_t committed,
+                                 size_t *next) {
+    struct reading all = {.is_reading = true, .reading_ms = UINT64_MAX};
+    size_t count = 0, refetch_count = 0;
+    for (int order; *next < facts->fetch_count &&
+                    (order = esk_group_fetch_compare(&facts->fetches[*next], partition)) <= 0;
+         ++*next) {
+        const struct esk_fetch_position *each = facts->fetches[*next].position;
+        uint64_t from = committed != ESK_NO_COMMIT ? committed : each->first_offset;
+        if (order < 0 || each->next_offset < from || was_handed_over(facts, each)) {
+            continue;
+        }
+        bool refetches = each->repeat_count >= REFETCHES_MIN && each->repeated_offset >= from &&
+                         each->repeated_ms < facts->stuck_after_ms;
+        count++;
+        refetch_count += refetches;
+        all.refetch = each;
+        all.is_reading &=
+            !refetches && each->asked_offset > from && each->asked_ms < facts->stuck_after_ms;
+        all.reading_ms = ESK_MIN(all.reading_ms, each->served_ms);
+    }
+    all.is_reading &= count > 0;
+    all.refetch = refetch_count == count ? all.refetch : NULL;
+    return all;
+}
+
+/* Topics must be passed in ascending order, with the same *next. */
+static bool has_commits(const struct esk_group_view *view, const char *topic, size_t *next) {
+    while (*next < view->offset_count && strcmp(view->offsets[*next].topic, topic) < 0) {
+        ++*next;
+    }
+    return *next < view->offset_count && strcmp(view->offsets[*next].topic, topic) == 0;
+}
+
+static void find_uncommitted(const struct esk_group_facts *facts, struct esk_finding *found) {
+    const struct esk_group_view *view = facts->view;
+    uint64_t stable_ms = age_of(facts, view->signs.rebalanced_ms);
+    if (stable_ms < facts->stuck_after_ms ||
+        strncmp(view->name, CONSOLE_GROUP_PREFIX, strlen(CONSOLE_GROUP_PREFIX)) == 0) {
+        return;
+    }
+    for (size_t next = 0, commit = 0; next < facts->fetch_count;) {
+        const struct esk_group_fetch *fetch = &facts->fetches[next];
+        const struct reading reading = reading_of(facts, fetch, ESK_NO_COMMIT, &next);
+        struct esk_finding finding = {true, fetch->topic, fetch->partition,
+                                      .age_ms = reading.reading_ms};
+        if (reading.reading_ms < facts->stuck_after_ms) {
+            continue;
+        }
+        if (reading.is_reading && !has_commits(view, fetch->topic, &commit)) {
+            keep_older(&found[ESK_FINDING_NEVER_COMMITS], finding);
+        } else if (reading.refetch != NULL &&
+                   esk_group_view_offset(view, esk_slice_text(fetch->topic), fetch->partition) ==
+                       NULL) {
+            finding.offset = reading.refetch->repeated_offset;
+            finding.count = reading.refetch->repeat_count;
+            keep_older(&found[ESK_FINDING_REFETCHES], finding);
+        }
+    }
+}
+
+/* Only connections that began to read just after a join without commits are evidence. */
+static void find_start_at_end(const struct esk_group_facts *facts, struct esk_finding *found) {
+    uint64_t joined_ms = age_of(facts, facts->view->signs.rebalanced_ms);
+    for (size_t next = 0; facts->view->signs.is_new && next < facts->fetch_count;) {
+        const struct esk_group_fetch *first = &facts->fetches[next];
+        struct esk_finding finding = {.topic = first->topic, .partition = first->partition};
+        bool all_agree = true;
+        for (; next < facts->fetch_count &&
+               esk_group_fetch_compare(&facts->fetches[next], first) == 0;
+             next++) {
+            const struct esk_fetch_position *each = facts->fetches[next].position;
+            if (each->opened_ms <= joined_ms + LISTING_MS &&
+                each->opened_ms + HANDOVER_MS > joined_ms) {
+                finding.is_found = true;
+                finding.offset = each->first_offset;
+                all_agree &= each->began_at_end && each->asked_offset >= each->first_offset;
+            }
+        }
+        if (finding.is_found && all_agree) {
+            keep_older(&found[ESK_FINDING_BEGAN_AT_END], finding);
+        }
+    }
+}
+
+bool esk_group_needs_fetches(const struct esk_group_facts *facts) {
+    const struct esk_group_view *view = facts->view;
+    bool needs = view->signs.restarts.count > 0 || (view->signs.is_new && view->members != NULL);
+    for (size_t t = 0, commit = 0; t < view->topic_count; t++) {
+        needs |= !has_commits(view, view->topics[t], &commit);
+    }
+    for (size_t i = 0; i < view->offset_count; i++) {
+        needs |= waited_ms(facts, i) >= facts->stuck_after_ms;
+    }
+    return needs && view->signs.reader_count > 0;
+}
+
+/* --- Consumer groups --- */
+
+static void find_rebalances(const struct esk_group_facts *facts,
+                            struct esk_group_diagnosis *diagnosis) {
+    const struct esk_group_signs *signs = &facts->view->signs;
+    for (size_t i = 0; i < signs->rebalance_count && diagnosis->rebalance == NULL; i++) {
+        const struct esk_rebalance_event *event = &signs->rebalances[i];
+        if (event->repeat_count >= 2 && event->cause != ESK_REBALANCE_JOINED &&
+            event->cause != ESK_REBALANCE_TOPICS_CHANGED &&
+            recurs(facts, event->time_ms, event->span_ms / (event->repeat_count - 1))) {
+            diagnosis->rebalance = event;
+        }
+    }
+}
+
+/* Returns the time that covers the whole lives of the last two consumers of a current series of
+ * restarts, or UINT64_MAX. A commit that is this old has been tried twice. */
+static uint64_t two_attempts_ms(const struct esk_group_facts *facts) {
+    const struct esk_restarts *restarts = &facts->view->signs.restarts;
+    uint64_t since_ms = age_of(facts, restarts->since_ms);
+    uint64_t span_ms = since_ms - ESK_MIN(since_ms, age_of(facts, restarts->last_ms));
+    return restarts->count > 0 && recurs(facts, restarts->last_ms, span_ms / 2) ? since_ms
+                                                                                : UINT64_MAX;
+}
+
+/* Returns the commit that has changed last, or NULL. */
+static const struct esk_offset_view *last_changed(const struct esk_group_facts *facts) {
+    const struct esk_offset_view *last = NULL;
+    for (size_t i = 0; i < facts->view->offset_count; i++) {
+        const struct esk_offset_view *each = &facts->view->offsets[i];
+        last = last == NULL || unchanged_ms(facts, each) < unchanged_ms(facts, last) ? each : last;
+    }
+    return last;
+}
+
+/* A partition is hot if it gets half of its topic's records, and far more than an even share. It
+ * must also hold most of the lag, because producers send records without a key in bursts. */
+static void find_hot_partition(const struct esk_group_facts *facts, size_t index,
+                               struct esk_finding *found) {
+    const struct esk_commit_lag *own = &facts->lag->commits[index];
+    if (facts->lag->unavailable_partitions > 0 || own->partition_count < 2 ||
+        own->topic_produced_per_s <= 0 || own->lag.records < HOT_LAG_MIN ||
+        own->lag.records <= facts->lag->total.records / 2 ||
+        (uint64_t)own->lag.age_ms < facts->stuck_after_ms) {
+        return;
+    }
+    double share = own->lag.produced_per_s / own->topic_produced_per_s;
+    if (share >= ESK_MAX(0.5, ESK_MIN(0.8, 2.0 / own->partition_count))) {
+        found[ESK_FINDING_HOT_PARTITION] = at_commit(
+            &facts->view->offsets[index], (uint64_t)(100 * share + 0.5), (uint64_t)own->lag.age_ms);
+    }
+}
+
+static void find_stalls(const struct esk_group_facts *facts,
+                        struct esk_group_diagnosis *diagnosis) {
+    const struct esk_group_view *view = facts->view;
+    const struct esk_offset_view *last = last_changed(facts);
+    struct esk_finding *found = diagnosis->findings;
+    uint64_t attempts_ms = two_attempts_ms(facts);
+    for (size_t i = 0, next = 0; last != NULL && i < view->offset_count; i++) {
+        const struct esk_offset_view *commit = &view->offsets[i];
+        uint64_t age_ms = waited_ms(facts, i);
+        if (!is_judged(facts, i) || !facts->lag->commits[i].has_readable) {
+            continue;
+        }
+        const struct esk_group_fetch partition = {.topic = commit->topic,
+                                                  .partition = commit->partition};
+        const struct reading reading = reading_of(facts, &partition, commit->offset, &next);
+        struct esk_finding finding = at_commit(commit, 0, age_ms);
+        finding.offset = ESK_MAX(commit->offset, facts->lag->commits[i].start_offset);
+        bool is_late = age_ms >= facts->stuck_after_ms;
+        /* A job that a timer starts restarts too, and may have given up this topic. */
+        bool reads_other_topic = view->member_count == 0 &&
+                                 unchanged_ms(facts, last) < attempts_ms &&
+                                 strcmp(last->topic, commit->topic) != 0;
+        bool has_steady_reader = reading.is_reading && reading.reading_ms >= attempts_ms;
+        enum esk_finding_kind kind = ESK_FINDING_STUCK;
+        if (is_late && reading.refetch != NULL) {
+            kind = ESK_FINDING_REFETCHES;
+            finding.offset = reading.refetch->repeated_offset;
+            finding.count = reading.refetch->repeat_count;
+        } else if (age_ms >= attempts_ms && (is_late || diagnosis->rebalance != NULL) &&
+                   !reads_other_topic && !has_steady_reader) {
+            kind = ESK_FINDING_RESTARTS;
+            finding.count = view->signs.restarts.count;
+        } else if (!is_late || is_advancing(facts, commit)) {
+            find_hot_partition(facts, i, found);
+            continue;
+        } else if (reading.is_reading) {
+            kind = ESK_FINDING_COMMITS_RARELY;
+        }
+        diagnosis->stalled_count += kind != ESK_FINDING_COMMITS_RARELY;
+        keep_older(&found[kind], finding);
+    }
+}
+
+static void find_unsubscribed(const struct esk_group_view *view, struct esk_finding *finding) {
+    for (size_t i = view->offset_count; i-- > 0;) {
+        const struct esk_offset_view *commit = &view->offsets[i];
+        if (commit->is_unsubscribed && commit->topic != finding->topic) {
+            *finding = at_commit(commit, finding->count + 1, 0);
+        }
+    }
+}
+
+static void find_idle_members(const struct esk_group_view *view, struct esk_finding *idle) {
+    uint64_t assigned = 0;
+    for (uint32_t m = 0; view->members != NULL && m < view->member_count; m++) {
+        uint64_t count = 0;
+        for (struct esk_consumer_topics held =
+                 esk_consumer_assignment(view->protocol_type, view->members[m].assignment);
+             esk_consumer_topics_next(&held);) {
+            count += held.partition_count;
+        }
+        assigned += count;
+        idle->count += count == 0;
+    }
+    idle->is_found = view->phase == ESK_GROUP_STABLE && view->topic_count > 0 && assigned > 0 &&
+                     assigned < view->member_count;
+}
+
+/* --- Retention --- */
+
+/* Returns the unread offsets that were deleted lately. A new coordinator has no count, but a group
+ * that stays before the log start is proof too, unless only a transaction's marker lies between. */
+static uint64_t removed_in(const struct esk_group_facts *facts, size_t index) {
+    const struct esk_offset_view *commit = &facts->view->offsets[index];
+    const struct esk_partition_signs *signs = commit->signs;
+    bool is_share = facts->view->kind == ESK_GROUP_SHARE;
+    uint64_t next = is_share && signs != NULL ? signs->next_offset : commit->offset;
+    uint64_t start = facts->lag->commits[index].start_offset;
+    uint64_t passed = start > next ? esk_offset_distance_estimate(next, start) : 0;
+    bool is_proof =
+        passed > 1 && (is_share ? signs != NULL : waited_ms(facts, index) >= facts->stuck_after_ms);
+    bool is_recent = signs != NULL && signs->removed_age_ms / 3 < facts->stuck_after_ms;
+    uint64_t counted = is_recent ? signs->removed_count : 0;
+    return is_proof ? ESK_MAX(counted, passed) : counted;
+}
+
+static void find_losses(const struct esk_group_facts *facts, struct esk_finding *found) {
+    struct esk_finding *lost = &found[ESK_FINDING_OVERTAKEN],
+                       *near = &found[ESK_FINDING_NEAR_RETENTION];
+    uint64_t total = 0;
+    for (size_t i = 0; i < facts->view->offset_count; i++) {
+        const struct esk_offset_view *commit = &facts->view->offsets[i];
+        const struct esk_lag *lag = &facts->lag->commits[i].lag;
+        if (!is_judged(facts, i)) {
+            continue;
+        }
+        uint64_t count = removed_in(facts, i);
+        total += count;
+        *lost = count > lost->count ? at_commit(commit, count, 0) : *lost;
+        if (lag->records > 0 && lag->retention_percent >= RETENTION_PERCENT_MAX &&
+            lag->retention_percent > near->count) {
+            *near = at_commit(commit, lag->retention_percent, 0);
+        }
+    }
+    lost->count = total;
+    near->is_found &= !lost->is_found;
+}
+
+/* --- Share groups: a worker is whoever asks for jobs or holds some, as HTTP has no members --- */
+
+static void find_waiting_jobs(const struct esk_group_facts *facts, struct esk_finding *found) {
+    const struct esk_group_view *view = facts->view;
+    uint64_t held = 0, archiving = 0;
+    bool is_asked = false;
+    for (size_t i = 0; i < view->offset_count; i++) {
+        const struct esk_partition_signs *signs = view->offsets[i].signs;
+        if (signs == NULL) {
+            continue;
+        }
+        held += signs->held;
+        archiving += signs->archiving;
+        is_asked |= signs->asked_age_ms < facts->stuck_after_ms;
+        /* A job has waited this long without any delivery from its partition. */
+        uint64_t age_ms = signs->available > 0
+                              ? signs->delivered_age_ms
+                              : ESK_MIN((uint64_t)facts->lag->commits[i].undelivered_age_ms,
+                                        signs->delivered_age_ms);
+        age_ms = signs->is_full ? age_ms : ESK_MIN(age_ms, signs->asked_age_ms);
+        if (is_judged(facts, i) && age_ms >= facts->stuck_after_ms) {
+            keep_older(
+                &found[signs->is_full ? ESK_FINDING_QUEUE_FULL : ESK_FINDING_WITHOUT_WORKERS],
+                at_commit(&view->offsets[i], 0, age_ms));
+        }
+    }
+    if (archiving > 0 && view->signs.dead_letter_error.size > 0) {
+        found[ESK_FINDING_DEAD_LETTERS_BLOCKED] = (struct esk_finding){true, .count = archiving};
+        found[ESK_FINDING_QUEUE_FULL].is_found = false;
+    }
+    /* Workers that are all busy with long jobs ask for none. */
+    found[ESK_FINDING_WITHOUT_WORKERS].is_found &= held == 0 || is_asked;
+}
+
+/* --- Choosing among the findings of a consumer group --- */
+
+/* Consumers that assign partitions themselves are no members, and only their commits show them. */
+static void choose_without_members(const struct esk_group_facts *facts,
+                                   struct esk_group_diagnosis *diagnosis) {
+    struct esk_finding *found = diagnosis->findings, *stuck = &found[ESK_FINDING_STUCK];
+    struct esk_finding *lost = &found[ESK_FINDING_OVERTAKEN],
+                       *near = &found[ESK_FINDING_NEAR_RETENTION];
+    bool has_advanced = false, has_consumers = false;
+    for (size_t i = 0; i < facts->view->offset_count; i++) {
+        const struct esk_offset_view *commit = &facts->view->offsets[i];
+        has_advanced |= is_advancing(facts, commit);
+        has_consumers |=
+            commit->time_ms > facts->view->signs.rebalanced_ms &&
+            (is_advancing(facts, commit) || age_of(facts, commit->time_ms) < facts->stuck_after_ms);
+    }
+    if (has_consumers || has_advanced) {
+        stuck->is_found &= has_consumers; /* Otherwise, the members have only just left. */
+        return;
+    }
+    found[ESK_FINDING_WITHOUT_MEMBERS] = stuck->is_found ? *stuck : lost->is_found ? *lost : *near;
+    found[ESK_FINDING_WITHOUT_MEMBERS].count = lost->count;
+    diagnosis->is_near_retention = near->is_found;
+    lost->is_found = near->is_found = false;
+}
+
+static void choose(const struct esk_group_facts *facts, struct esk_group_diagnosis *diagnosis) {
+    struct esk_finding *found = diagnosis->findings;
+    if (diagnosis->rebalance != NULL) {
+        found[ESK_FINDING_REBALANCES] = found[ESK_FINDING_STUCK];
+        found[ESK_FINDING_REBALANCES].is_found = true;
+        found[ESK_FINDING_REBALANCES].count = diagnosis->rebalance->repeat_count;
+    } else if (facts->view->member_count == 0 && !found[ESK_FINDING_RESTARTS].is_found) {
+        choose_without_members(facts, diagnosis);
+    }
+    bool is_explained = false;
+    for (size_t kind = 0; kind <= ESK_FINDING_HOT_PARTITION; kind++) {
+        found[kind].is_found &= !is_explained;
+        is_explained |= found[kind].is_found;
+    }
+    found[ESK_FINDING_COMMITS_RARELY].is_found &= !is_explained;
+}
+
+/* Such a group only marks where the next redrive begins. It has no consumers, and a seek would make
+ * that redrive skip jobs. */
+static bool is_redrive_progress(const struct esk_group_view *view) {
+    size_t size = strlen(view->name), suffix = strlen(ESK_REDRIVE_SUFFIX);
+    return view->generation == 0 && view->kind == ESK_GROUP_NO_MEMBERS && size > suffix &&
+           strcmp(view->name + size - suffix, ESK_REDRIVE_SUFFIX) == 0;
+}
+
+struct esk_group_diagnosis esk_group_diagnose(const struct esk_group_facts *facts) {
+    struct esk_group_diagnosis diagnosis = {0};
+    if (facts->view->kind == ESK_GROUP_SHARE) {
+        find_losses(facts, diagnosis.findings);
+        find_waiting_jobs(facts, diagnosis.findings);
+    } else if (!is_redrive_progress(facts->view)) {
+        find_losses(facts, diagnosis.findings);
+        find_rebalances(facts, &diagnosis);
+        find_stalls(facts, &diagnosis);
+        find_uncommitted(facts, diagnosis.findings);
+        find_start_at_end(facts, diagnosis.findings);
+        find_unsubscribed(facts->view, &diagnosis.findings[ESK_FINDING_UNSUBSCRIBED]);
+        find_idle_members(facts->view, &diagnosis.findings[ESK_FINDING_IDLE_MEMBERS]);
+        choose(facts, &diagnosis);
+    }
+    return diagnosis;
+}

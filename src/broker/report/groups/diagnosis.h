@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Judges one group from its subscriptions, members, commits, rebalances and fetches. The functions
+ * are pure: they read no clock and allocate nothing. A partition whose lag is unknown leads to no
+ * finding. */
+#ifndef ESK_BROKER_REPORT_GROUPS_DIAGNOSIS_H
+#define ESK_BROKER_REPORT_GROUPS_DIAGNOSIS_H
+
+#include "broker/progress/fetch_positions.h"
+#include "broker/progress/progress.h"
+
+/* A position of a connection that has the client id and the host of a member. */
+struct esk_group_fetch {
+    const char *topic;
+    uint32_t partition;
+    const struct esk_fetch_position *position;
+};
+/* Orders fetches by topic and then by partition, for qsort. */
+int esk_group_fetch_compare(const void *a, const void *b);
+
+struct esk_group_facts {
+    const struct esk_group_view *view;     /* With topics, offsets and signs. */
+    const struct esk_group_lag *lag;       /* With `commits`. */
+    const struct esk_group_fetch *fetches; /* Sorted. */
+    size_t fetch_count;
+    uint64_t stuck_after_ms;
+};
+
+/* Each comment says what the finding's `count` is. */
+enum esk_finding_kind {
+    /* Why a consumer group does not get on. It has at most one of these, the first that applies. */
+    ESK_FINDING_REFETCHES,       /* The times that a member has gone back to the offset. */
+    ESK_FINDING_RESTARTS,        /* The consumers that have ended one after the other. */
+    ESK_FINDING_REBALANCES,      /* The rebalances. A partition is named if it stands still. */
+    ESK_FINDING_WITHOUT_MEMBERS, /* The unread records that were deleted. */
+    ESK_FINDING_STUCK,
+    ESK_FINDING_NEVER_COMMITS,
+    ESK_FINDING_HOT_PARTITION, /* Its percentage of the topic's records. */
+    /* What retention does to the group meanwhile. It has at most one of these. */
+    ESK_FINDING_OVERTAKEN,      /* The deleted records. */
+    ESK_FINDING_NEAR_RETENTION, /* The percentage of the retention. */
+    /* Why a share group's jobs wait. */
+    ESK_FINDING_DEAD_LETTERS_BLOCKED, /* The jobs that wait for their letters. */
+    ESK_FINDING_QUEUE_FULL,
+    ESK_FINDING_WITHOUT_WORKERS,
+    /* The others are remarks, and raise no warning. */
+    ESK_FINDING_COMMITS_RARELY,
+    ESK_FINDING_UNSUBSCRIBED, /* The topics. */
+    ESK_FINDING_BEGAN_AT_END,
+    ESK_FINDING_IDLE_MEMBERS, /* The members without a partition. Needs the view's members. */
+    ESK_FINDING_COUNT,
+};
+
+/* The worst case of one kind. It borrows from the facts. */
+struct esk_finding {
+    bool is_found;
+    const char *topic; /* NULL if the finding is about no partition. */
+    uint32_t partition;
+    uint64_t offset, count, age_ms;
+};
+
+struct esk_group_diagnosis {
+    struct esk_finding findings[ESK_FINDING_COUNT];
+    const struct esk_rebalance_event *rebalance; /* For ESK_FINDING_REBALANCES. */
+    uint32_t stalled_count;                      /* The partitions whose commits do not advance. */
+    bool is_near_retention;                      /* For ESK_FINDING_WITHOUT_MEMBERS. */
+};
+
+struct esk_group_diagnosis esk_group_diagnose(const struct esk_group_facts *facts);
+/* Returns whether fetches could change the diagnosis. For most healthy groups they cannot. */
+bool esk_group_needs_fetches(const struct esk_group_facts *facts);
+
+#endif
