@@ -3,6 +3,7 @@
 import { isAdmin, nodeLabel, queryText } from './api.js';
 import { h, update } from './dom.js';
 import { count, duration, rate, size } from './format.js';
+import { ownWarnings, remarkNotices } from './health.js';
 import { listPanel } from './list.js';
 import { panel } from './panel.js';
 import { Table } from './table.js';
@@ -99,12 +100,14 @@ export function clientPage(page) {
 
   function show(answer) {
     // A URL cannot ask for the clients that have no id or no user.
-    const found = answer.clients.filter(client => (client_id || !client.client_id)
-      && (user || !client.user));
+    const named = answer.clients.filter(client => client_id || !client.client_id);
+    const exact = named.filter(client => user || !client.user);
+    const found = exact.length ? exact : named; // Some warnings do not know the user.
     update(summary, omissions(answer),
       !found.length && h('p.empty', 'This client was not active in the last 15 minutes.'),
       found.map(client => [
         client.throttling && h('p.notice.warn', client.throttling), refusalsOf(client),
+        remarkNotices(client),
         h('div.card', facts({ User: client.user, Address: client.address, Protocol: client.protocol,
           Software: client.software, Requests: rate(client.requests_per_sec),
           In: `${size(client.bytes_received_per_sec)}/s`,
@@ -113,7 +116,11 @@ export function clientPage(page) {
     errors.show(found.flatMap(client => client.errors), { empty: 'The client had no errors.' });
   }
 
-  return [heading(client_id ?? 'Client without an id'),
+  // The summary already has the refusals and the throttling. A trailing * stands for several ids.
+  const isOwn = problem => problem.address
+    && !['client_refused', 'client_throttled'].includes(problem.reason)
+    && (problem.client_id ?? '').startsWith((client_id ?? '').replace(/\*$/, ''));
+  return [heading(client_id ?? 'Client without an id'), ownWarnings(page, { address }, isOwn),
     panel(page, { request, show, polls: true }, summary, h('h2', 'Topics'), topics.node,
       h('h2', 'Errors'), errors.node, curlBox({}, request))];
 }

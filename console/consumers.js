@@ -13,7 +13,7 @@ export function consumersPage(page) {
     const { partitions } = await call({ path: path`/groups/${group.group}` }, signal);
     const lag = partitions.filter(row => row.topic === page.name && row.lag > 0)
       .reduce((sum, row) => sum + Number(row.lag), 0);
-    return { ...group, lag };
+    return { ...group, lag: group.unavailable_partitions && !lag ? null : lag };
   }
 
   const { name, lag, members, state, topics } = groupColumns;

@@ -5,6 +5,7 @@ import { refusedClients } from './clients.js';
 import { h, update } from './dom.js';
 import { count, duration, ranges, rate } from './format.js';
 import { removalDialog } from './forms.js';
+import { STATUS, problemNotice, remarkNotices } from './health.js';
 import { listPanel } from './list.js';
 import { Trends, panel } from './panel.js';
 import { sparkline } from './plot.js';
@@ -12,7 +13,9 @@ import { jobsPanel } from './queue.js';
 import { seekDialog } from './seek.js';
 import { Table } from './table.js';
 import { second } from './time.js';
-import { announce, badge, curlBox, facts, heading, link, soft, writeButton } from './widgets.js';
+import {
+  announce, badge, curlBox, facts, field, heading, link, soft, writeButton,
+} from './widgets.js';
 
 export const GROUPS = { path: '/groups', query: { totals: 1 } };
 export const NO_GROUPS =
@@ -27,15 +30,15 @@ export const withTrends = groups => groups.map(group =>
   ({ ...group, trend: group.lag === null ? null : lags.note(group.group, group.lag) }));
 
 function lagOf({ lag, unavailable_partitions }) {
-  if (lag === null) return soft('none');
+  if (lag === null) return soft(unavailable_partitions ? 'unknown' : 'none');
   if (lag < 0) return badge('bad', 'beyond the end');
   return unavailable_partitions ? `≥ ${count(lag)}` : count(lag);
 }
 
 /** The broker's rates decide, because the lag rises and falls between a group's commits. */
 function trendOf({ lag, lag_ms, trend, unavailable_partitions, produced_per_s, consumed_per_s }) {
-  if (lag === null) return soft('no topics');
   if (unavailable_partitions) return badge('warn', `${count(unavailable_partitions)} unreadable`);
+  if (lag === null) return soft('no topics');
   if (lag === 0) return badge('good', 'no lag');
   if (consumed_per_s == null) return soft('measuring…');
   const growth = (produced_per_s - consumed_per_s) / Math.max(produced_per_s, consumed_per_s);
@@ -52,8 +55,8 @@ function ageOf({ lag, lag_ms, retention_percent }) {
   return retention_percent >= RETENTION_WARNING_PERCENT ? badge('bad', age) : age;
 }
 
-function catchUpOf({ lag, catch_up_ms, consumed_per_s }) {
-  if (consumed_per_s == null || lag <= 0) return null;
+function catchUpOf({ lag, catch_up_ms, consumed_per_s, unavailable_partitions }) {
+  if (consumed_per_s == null || lag <= 0 || unavailable_partitions) return null;
   return catch_up_ms === null ? 'not at these rates'
     : `in ${duration(Math.ceil(catch_up_ms / 1000) * 1000)}`;
 }
@@ -64,7 +67,8 @@ const retentionOf = ({ retention_percent }) => retention_percent >= RETENTION_WA
 const removedOf = ({ removed_records }) =>
   removed_records ? badge('bad', count(removed_records)) : null;
 
-const stateOf = ({ state }) => badge({ stable: 'good', empty: 'plain' }[state] ?? 'warn', state);
+const stateOf = ({ state, problems }) => problems ? badge('warn', `${state}, with warnings`)
+  : badge({ stable: 'good', empty: 'plain' }[state] ?? 'warn', state);
 
 export const groupColumns = {
   name: { title: 'Group', kind: 'main', sort: 'group',
@@ -133,7 +137,8 @@ export function groupPage(page) {
     return [heading(page.name),
       h('p.empty', 'A browser cannot put this group name in a URL. Use esk group instead.')];
   }
-  const request = { path: path`/groups/${page.name}` };
+  const request = { path: path`/groups/${page.name}`, query: STATUS.query };
+  const notices = h('div.warnings');
   const summary = h('div.card');
   const actions = h('div.row');
   const jobs = h('div');
@@ -157,9 +162,28 @@ export function groupPage(page) {
     },
   });
 
+  const removeOffsets = topics => removalDialog({
+    label: 'Delete offsets',
+    name: page.name,
+    warning: 'The group loses its position in this topic. No member may subscribe to it.',
+    fields: field('Topic', h('select', { name: 'topic' }, topics.map(each => h('option', each)))),
+    request: ({ topic }) =>
+      ({ method: 'DELETE', path: path`/groups/${page.name}/offsets/${topic}` }),
+    done() {
+      announce('The offsets are deleted.');
+      if (topics.length > 1) body.refresh();
+      else page.go('/groups'); // The group may have gone with its last offsets.
+    },
+  });
+
   function show(answer) {
     const [group] = withTrends([answer]);
+    const topics = [...new Set(group.partitions.filter(row => row.committed !== null)
+      .map(row => row.topic))];
+    update(notices, group.problems?.map(problemNotice), remarkNotices(group));
     update(actions, writeButton('Delete…', remove, 'danger'),
+      group.kind !== 'share' && topics.length > 0
+        && writeButton('Delete offsets…', () => removeOffsets(topics), 'danger'),
       writeButton('Move offsets…', () => seekDialog(page, group, body.refresh), 'primary'));
     update(summary, facts({ Lag: lagOf(group), 'Oldest unread record': ageOf(group),
       Trend: trendOf(group), Produced: rate(group.produced_per_s),
@@ -176,7 +200,7 @@ export function groupPage(page) {
     history.hidden = !group.rebalances;
   }
 
-  const body = panel(page, { request, show, polls: true }, summary, jobs,
+  const body = panel(page, { request, show, polls: true }, notices, summary, jobs,
     h('h2', 'Members'), members.node, h('h2', 'Partitions'), partitions.node, history,
     curlBox({}, request));
   return [heading(page.name, actions), refusedClients(page, { group: page.name }), body];

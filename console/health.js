@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // What pages say about an unhealthy cluster and about results that are incomplete.
-import { call, session, unconfirmed } from './api.js';
+import { call, isAdmin, path, queryText, session, unconfirmed } from './api.js';
 import { h, update } from './dom.js';
 import { counted, ranges } from './format.js';
-import { POLL_MS } from './panel.js';
+import { POLL_MS, panel } from './panel.js';
 import { button, link } from './widgets.js';
 
 export const unavailableNotice = (numbers, retry) => numbers?.length > 0 && h('p.notice.warn',
@@ -14,18 +14,50 @@ export const unavailableNotice = (numbers, retry) => numbers?.length > 0 && h('p
 const toneOf = ({ severity }) => severity === 'unavailable' ? 'bad' : 'warn';
 const withCode = text => text.split('`').map((part, index) => index % 2 ? h('code', part) : part);
 
-const problemNotice = problem => h(`div.notice.diagnosis.${toneOf(problem)}`,
-  h('b', problem.cause), h('p', withCode(problem.effect)), h('p', withCode(problem.remedy)));
+const linksOf = ({ groups = [], topic, client_id, user, address }) => [
+  address && link(`/clients/details${queryText({ client_id, user, address })}`,
+    `Client ${client_id ?? address}`),
+  ...groups.map(group => link(path`/groups/${group}`, `Group ${group}`)),
+  topic && link(path`/topics/${topic}`, `Topic ${topic}`),
+].filter(Boolean);
 
-const WARNINGS_SHOWN = 5;
+const explanation = ({ effect, remedy }) => [h('p', withCode(effect)), h('p', withCode(remedy))];
 
-/** Shows all causes of a bad verdict and the worst warnings, and the others on request. */
-export function problemList({ problems = [], unlisted_warnings = 0 }, showsAll, showAll) {
-  const causes = problems.filter(each => each.severity !== 'warning').length;
-  const shown = showsAll ? problems : problems.slice(0, causes + WARNINGS_SHOWN);
-  const more = problems.length - shown.length + unlisted_warnings;
-  return [shown.map(problemNotice), more > 0 && h('p.row', `And ${counted(more, 'more warning')}.`,
-    shown.length < problems.length && button('Show more', showAll, 'small'))];
+export const problemNotice = problem =>
+  h(`div.notice.diagnosis.${toneOf(problem)}`, h('b', problem.cause), explanation(problem));
+
+export const remarkNotices = ({ remarks = [] }) =>
+  remarks.map(remark => h('p.notice.plain.remark', h('span', withCode(remark))));
+
+/** One line, which stays open while the warning's figures and its place in the list change. */
+function warningLine(problem, index, all) {
+  const keyOf = each => [each.reason, each.groups, each.topic, each.client_id, each.address].join();
+  const twins = all.slice(0, index).filter(each => keyOf(each) === keyOf(problem)).length;
+  const [first, ...others] = linksOf(problem);
+  return h('div.notice.warn.warning', { 'data-key': `${keyOf(problem)} ${twins}` },
+    h('details', { 'data-keeps-open': true }, h('summary', problem.cause), explanation(problem),
+      others.length > 0 && h('p.row', others)), first);
+}
+
+const isWarning = problem => problem.severity === 'warning';
+
+/** Shows the causes of a bad verdict in full, and a line for each warning. */
+export const problemList = ({ problems = [], unlisted_warnings }) => [
+  problems.filter(each => !isWarning(each)).map(problemNotice),
+  problems.some(isWarning) && h('div.warnings', { 'data-key': 'warnings' },
+    problems.filter(isWarning).map(warningLine),
+    unlisted_warnings && h('p', `And ${counted(unlisted_warnings, 'more warning')}.`)),
+];
+
+export const STATUS = { path: '/status', query: { stuck_after_ms: 300000 } };
+
+/** For admins, the warnings that the status selects for `query` and that `isWanted` accepts. */
+export function ownWarnings(page, query, isWanted) {
+  if (!isAdmin()) return null;
+  const lines = h('div.warnings');
+  const show = ({ health }) => update(lines, health.problems?.filter(isWanted).map(warningLine));
+  panel(page, { request: { ...STATUS, query: { ...STATUS.query, ...query } }, show, polls: true });
+  return lines;
 }
 
 const banner = ([worst, ...others]) => worst && h(`p.notice.summary.${toneOf(worst)}`,

@@ -4,7 +4,7 @@ import { isAdmin } from './api.js';
 import { h, update } from './dom.js';
 import { counted, duration, rate, size } from './format.js';
 import { GROUPS, NO_GROUPS, groupColumns, withTrends } from './groups.js';
-import { problemList } from './health.js';
+import { STATUS, problemList } from './health.js';
 import { CLUSTER, clusterLine } from './nodes.js';
 import { panel } from './panel.js';
 import { bar, plot } from './plot.js';
@@ -13,7 +13,6 @@ import { second } from './time.js';
 import { TOPICS, noTopics, topicColumns, withRates } from './topics.js';
 import { badge, curlBox, heading, soft } from './widgets.js';
 
-const STATUS = { path: '/status', query: { stuck_after_ms: 300000 } };
 const HISTORY = { path: '/history' };
 const TOP_ROWS = 5;
 
@@ -59,14 +58,10 @@ function cards({ disk, memory, topics, partitions, shards }) {
 
 function statusPanel(page) {
   const body = h('div.stack');
-  let showsAll = false;
   const show = status => update(body,
     h('p.row.verdict', verdicts(status),
       soft(`Esker ${status.version}, up since ${second(status.time_ms - status.uptime_ms)}`)),
-    problemList(status.health, showsAll, () => {
-      showsAll = true;
-      show(status);
-    }),
+    problemList(status.health),
     status.disk && cards(status));
   return panel(page, { request: STATUS, show, polls: true }, body);
 }

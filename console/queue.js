@@ -27,12 +27,14 @@ export function jobsPanel(page) {
 
   function show(queue) {
     const topic = queue.dead_letter_topic;
+    const total = number => number === null ? soft('unknown')
+      : `${queue.unavailable_partitions ? '≥ ' : ''}${count(number)}`;
     redrive.hidden = !topic;
     update(summary, facts({
       ...Object.fromEntries(Object.entries(STATES).map(([state, title]) =>
-        [title, count(queue[state])])),
-      'Awaiting a dead letter': count(queue.archiving),
-      'Removed by retention': count(queue.removed),
+        [title, total(queue[state])])),
+      'Awaiting a dead letter': total(queue.archiving),
+      'Removed by retention': total(queue.removed),
       'Dead letters': topic ? link(path`/topics/${topic}`, topic) : soft('off'),
     }));
     update(notices, queue.dead_letter_error &&

@@ -5,7 +5,7 @@ import { refusedClients } from './clients.js';
 import { h, update } from './dom.js';
 import { count, counted, rate, readDuration, size } from './format.js';
 import { actionDialog, dialog } from './forms.js';
-import { unavailableNotice } from './health.js';
+import { ownWarnings, remarkNotices, unavailableNotice } from './health.js';
 import { listPanel } from './list.js';
 import { Trends, panel } from './panel.js';
 import { produceDialog, unlessMirrored } from './produce.js';
@@ -103,6 +103,13 @@ export const topicSummary = topic => [counted(topic.partitions, 'partition'),
   `at most ${counted(topic.records_max, 'record')}`,
   `${size(topic.size_bytes)} on disk`].join(' · ');
 
+function topicRemarks(page) {
+  const notices = h('div.warnings');
+  panel(page, { request: { path: path`/topics/${page.name}`, query: { partial: true } },
+    show: topic => update(notices, remarkNotices(topic)) });
+  return notices;
+}
+
 /** `tab` is the end of the page's address. */
 export function topicHead(page, tab, { summary, produced }) {
   const { name } = page;
@@ -114,6 +121,9 @@ export function topicHead(page, tab, { summary, produced }) {
     heading(name, summary, unlessMirrored(page,
       mayWrite(name) && writeButton('Produce', produce, 'primary'), mirroredBadge())),
     refusedClients(page, { topic: name }),
+    ownWarnings(page, { topic: name },
+      warning => warning.topic === name && warning.reason !== 'client_refused'),
+    topicRemarks(page),
     h('nav.tabs', { 'aria-label': 'Topic' }, Object.entries(tabs).map(([end, label]) =>
       h('a', { href: path`#/topics/${name}` + end, 'aria-current': end === tab && 'page' },
         label))),

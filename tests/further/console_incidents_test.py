@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from harness.incidents import INCIDENTS, two_dead_nodes
+from harness.incidents import INCIDENTS, commit, refused_records, two_dead_nodes
 from harness.waiting import until
 
 pytest_plugins = ["console_fixtures"]
@@ -32,12 +32,60 @@ def test_the_overview_explains_an_incident(request, visit, stage):
 
     def is_stated_once():
         incident.traffic()
+        tab.run("document.querySelectorAll('.warning details').forEach(each => each.open = true)")
         text = tab.text
         return all(len(re.findall(pattern, text, re.MULTILINE)) == 1
                    for pattern in (incident.cause, incident.effect, incident.remedy))
 
     until(is_stated_once, lambda: tab.text)
     save(tab, stage.__name__)
+
+
+def test_each_warning_is_one_line_that_opens_and_leads_to_its_object(make_broker, visit):
+    broker = make_broker("--coord-member-timeout", "10m")
+    client = broker.client()
+    for topic in "orders", "old":
+        client.create_topic(topic)
+    client.produce("orders", "unread")
+    for group in "billing", "search", "audit", "abandoned":
+        commit(client, group, 0)
+    client.post("/groups/billing/commit", {"topic": "old", "partition": 0, "offset": 0})
+    for group in "billing", "search", "audit":
+        client.post(f"/groups/{group}/join", {"topics": ["orders"]})
+    tab = visit(broker, "/", hurry=True)
+    tab.run(STUCK_AT_ONCE)
+    tab.see("The group audit has stopped")
+    for phone in True, False:
+        tab.look(phone=phone)
+        tab.wait("[...document.querySelectorAll('.warning')].every(x => x.offsetHeight < 55)")
+        save(tab, f"warnings_{'phone' if phone else 'desktop'}")
+    assert "esk group seek" not in tab.text
+    tab.run("document.querySelector('[data-key*=billing] summary').click()")
+    commit(client, "audit", 1)
+    until(lambda: "The group audit" not in tab.text)
+    assert tab.text.count("esk group seek") == tab.text.count("esk group seek billing 1") == 1
+    save(tab, "warning_open")
+    tab.click("Topic orders")
+    tab.see("Consumers")
+    tab.see("The group billing has stopped")
+    save(tab, "warnings_of_topic")
+    tab.click("Group billing")
+    tab.see("stable, with warnings")
+    tab.see("No member subscribes to old")
+    save(tab, "warnings_of_group")
+    tab.click("Delete offsets…")
+    tab.submit(topic="old", name="billing")
+    until(lambda: list(client.get("/groups/billing/offsets").json["offsets"]) == ["orders"])
+
+
+def test_a_warning_leads_to_its_client(request, visit):
+    incident = refused_records(request.getfixturevalue)
+    tab = visit(incident.broker, "/", hurry=True)
+    tab.run(STUCK_AT_ONCE)
+    find_link = "document.querySelector('.warning > a[href*=clients]')?.hash.slice(1)"
+    tab.go(until(lambda: not incident.traffic() and tab.run(find_link)))
+    tab.see("MESSAGE_TOO_LARGE")
+    tab.see("Send smaller records")
 
 
 def test_pages_say_that_their_results_are_unconfirmed(request, visit):
