@@ -13,15 +13,19 @@ fi
 target=$1
 output=$root/build/fuzz/$target
 
+# Each commit tries other inputs. libFuzzer would replace a seed of 0 by a random one.
+commit=$(git -C "$root" rev-parse HEAD 2>/dev/null) || commit=0
+seed=${ESKER_FUZZ_SEED:-$((0x$(printf %.7s "$commit") + 1))}
+
 # The run is as repeatable as the target allows. A corpus folder would make libFuzzer's choices
 # depend on file order and timing, and -use_cmp would make them depend on addresses.
 seeds=$(find "$root/tests/fuzz/corpus" -type f -path "*/corpus/$target/*" | LC_ALL=C sort |
     paste -sd, -)
 printf %s "$seeds" >"$output.seeds"
-"$root/build/fuzz/tests/fuzz/${target}_fuzz" -timeout=10 -rss_limit_mb=4096 -seed=1 -runs=200000 \
-    -max_total_time="${ESKER_FUZZ_SECONDS:-5}" -artifact_prefix="$output-" \
+"$root/build/fuzz/tests/fuzz/${target}_fuzz" -timeout=10 -rss_limit_mb=4096 -seed="$seed" \
+    -runs=200000 -max_total_time="${ESKER_FUZZ_SECONDS:-5}" -artifact_prefix="$output-" \
     -use_cmp=0 ${seeds:+"-seed_inputs=@$output.seeds"} >"$output.log" 2>&1 || {
     tail -n 60 "$output.log"
-    echo "FAILED: ./do fuzz $target" >&2
+    echo "FAILED: ESKER_FUZZ_SEED=$seed sh tools/fuzz_briefly.sh $target" >&2
     exit 1
 }
