@@ -34,6 +34,17 @@ static void note_missing(struct esk_acl_change *change, const struct esk_change 
     }
 }
 
+static void skip_remaining_rows(struct esk_acl_change *change, enum esk_err err,
+                                const char *message) {
+    for (; change->first < change->rows.count; change->first++) {
+        struct esk_acl_row *row = &change->rows.items[change->first];
+        if (row->err == ESK_OK) {
+            row->err = err;
+            row->message = message;
+        }
+    }
+}
+
 /* Gives the result to the rows in progress, and continues with the rows after them. */
 static void end_rows(struct esk_acl_change *change, enum esk_err err,
                      const struct esk_change *submitted) {
@@ -49,6 +60,12 @@ static void end_rows(struct esk_acl_change *change, enum esk_err err,
         if (row->err == ESK_OK) {
             change->changed(change, row);
         }
+    }
+    if (err == ESK_ERR_NO_QUORUM || err == ESK_ERR_OUTCOME_UNKNOWN) {
+        skip_remaining_rows(change, ESK_ERR_NO_QUORUM, esk_err_meaning(ESK_ERR_NO_QUORUM));
+    } else if (change->is_stopping(change)) {
+        skip_remaining_rows(change, ESK_ERR_UNAVAILABLE,
+                            "this ACL was not changed, because the broker is stopping; try again");
     }
     start_next(change);
 }

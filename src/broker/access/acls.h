@@ -52,6 +52,9 @@ struct esk_acl_change {
     struct esk_arena *arena;         /* Holds the rows' messages; must have no limit. */
     /* Called for each row as soon as it has been added or removed. */
     void (*changed)(struct esk_acl_change *change, const struct esk_acl_row *row);
+    /* Returns whether the broker is stopping. The remaining rows then get ESK_ERR_UNAVAILABLE, as
+     * they get ESK_ERR_NO_QUORUM after a row has found no majority. */
+    bool (*is_stopping)(struct esk_acl_change *change);
     void (*done)(struct esk_acl_change *change);
     /* Output: the nodes that have not confirmed a new DENY, or the removal of an ALLOW or a grant.
      */

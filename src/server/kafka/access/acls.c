@@ -4,6 +4,7 @@
 #include "server/kafka/access/handlers.h"
 
 #include "broker/access/mirrored_acls.h"
+#include "server/connection/connection.h"
 #include "server/kafka/access/users_private.h"
 
 #define FILTERS_MAX 1000 /* Most filters in one DeleteAcls. */
@@ -68,14 +69,22 @@ static void audit_first_failure(struct esk_acl_change *change) {
     }
 }
 
+static bool is_stopping(struct esk_acl_change *change) {
+    const struct acl_call *own = ESK_CONTAINER(change, struct acl_call, change);
+    return esk_connection_stopping(own->call->session->connection);
+}
+
 static struct acl_call *open_call(struct esk_kafka_call *call,
                                   void (*done)(struct esk_acl_change *change)) {
     struct acl_call *own = call->state = esk_kafka_alloc(call, 1, sizeof *own);
     own->call = call;
     own->search = (struct esk_acl_search){
         .omits_subjects = true, .caller = call->caller, .arena = &call->arena};
-    own->change = (struct esk_acl_change){
-        .caller = call->caller, .arena = &call->arena, .changed = audit_row, .done = done};
+    own->change = (struct esk_acl_change){.caller = call->caller,
+                                          .arena = &call->arena,
+                                          .changed = audit_row,
+                                          .is_stopping = is_stopping,
+                                          .done = done};
     return own;
 }
 

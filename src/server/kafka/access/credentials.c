@@ -179,5 +179,5 @@ void esk_kafka_alter_user_scram_credentials(struct esk_kafka_call *call) {
     }
     response->results.count = (int32_t)alteration.by_user.count;
     esk_map_fini(&alteration.by_user);
-    eski_edits_run(call, response);
+    eski_edits_run(call, NULL, response);
 }

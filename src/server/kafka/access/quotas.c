@@ -183,7 +183,7 @@ struct alteration {
     struct esk_kafka_call *call;
     struct esk_kafka_alter_client_quotas_response response;
     altered_result *results;
-    int32_t index; /* The current entry. */
+    struct esk_kafka_entries entries;
     struct esk_client_quota_change operation;
     struct esk_key_edit key_edit; /* The current entry's rates, if they belong to a key. */
     bool edits_key;
@@ -255,12 +255,12 @@ static const char *read_rates(const altered_entry *entry, struct esk_client_quot
 
 static void quota_changed(struct esk_change *change, enum esk_err err);
 
-static void alter_next(struct alteration *own) {
+static bool alter_quota(struct esk_kafka_entries *entries) {
+    struct alteration *own = ESK_CONTAINER(entries, struct alteration, entries);
     struct esk_kafka_call *call = own->call;
     const struct esk_kafka_alter_client_quotas_request *request = call->request;
-    for (; own->index < request->entries.count; own->index++) {
-        const altered_entry *entry = &request->entries.items[own->index];
-        struct eski_entry_result entry_result = ESKI_ENTRY_RESULT(&own->results[own->index]);
+        const altered_entry *entry = &request->entries.items[entries->index];
+        struct eski_entry_result entry_result = ESKI_ENTRY_RESULT(&own->results[entries->index]);
         struct esk_client_quota_change *operation = &own->operation;
         struct esk_client_quota *quota = &operation->quota;
         *operation = (struct esk_client_quota_change){.is_dry_run = request->validate_only,
@@ -272,7 +272,7 @@ static void alter_next(struct alteration *own) {
             eski_entry_result_refuse(entry_result, ESK_KAFKA_ERR_INVALID_REQUEST, problem);
         }
         if (*entry_result.code != 0) {
-            continue;
+            return false;
         }
         own->edits_key = esk_broker_quota_is_of_key(call->broker, &quota->entity);
         if (own->edits_key) {
@@ -285,11 +285,20 @@ static void alter_next(struct alteration *own) {
         if (!own->edits_key || operation->changes_unenforced[0] ||
             operation->changes_unenforced[1]) {
             esk_broker_client_quota_change(call->broker, operation);
-            return;
+            return true;
         }
         *eski_edits_add(call, entry_result) = own->key_edit;
-    }
-    eski_edits_run(call, &own->response);
+    return false;
+}
+
+static void skip_quota(struct esk_kafka_entries *entries) {
+    struct alteration *own = ESK_CONTAINER(entries, struct alteration, entries);
+    eski_entry_result_skip(entries, ESKI_ENTRY_RESULT(&own->results[entries->index]));
+}
+
+static void edit_keys(struct esk_kafka_entries *entries) {
+    struct alteration *own = ESK_CONTAINER(entries, struct alteration, entries);
+    eski_edits_run(own->call, entries, &own->response);
 }
 
 /* Formats one part of an entity for the audit trail, as in "client-id=app". */
@@ -316,7 +325,7 @@ static void audit_quota(struct esk_kafka_call *call, const struct esk_quota_enti
 
 static void quota_changed(struct esk_change *change, enum esk_err err) {
     struct alteration *own = ESK_CONTAINER(change, struct alteration, operation.change);
-    altered_result *result = &own->results[own->index++];
+    altered_result *result = &own->results[own->entries.index];
     if (err != ESK_OK) {
         result->error_code = esk_kafka_fail(own->call, err, change->error.text);
         result->error_message = esk_kafka_format(own->call, "%s", change->error.text);
@@ -326,7 +335,7 @@ static void quota_changed(struct esk_change *change, enum esk_err err) {
     } else if (!own->operation.is_dry_run) {
         audit_quota(own->call, &own->operation.quota.entity, err);
     }
-    alter_next(own);
+    esk_kafka_entries_resume(&own->entries, err);
 }
 
 void esk_kafka_alter_client_quotas(struct esk_kafka_call *call) {
@@ -349,5 +358,7 @@ void esk_kafka_alter_client_quotas(struct esk_kafka_call *call) {
             echo[e].entity_name = entry->entity.items[e].entity_name;
         }
     }
-    alter_next(own);
+    static const struct esk_kafka_entries_ops steps = {alter_quota, skip_quota, .finish = edit_keys};
+    esk_kafka_entries_init(&own->entries, call, &steps, count);
+    esk_kafka_entries_run(&own->entries);
 }

@@ -15,6 +15,8 @@ struct queued_edit {
 struct edits {
     struct esk_kafka_call *call;
     struct esk_link queue;
+    int32_t count;
+    struct esk_kafka_entries entries;
     struct esk_key_editing editing; /* The running operation, for the first edit in `queue`. */
     const void *response;
 };
@@ -37,6 +39,13 @@ void eski_entry_result_refuse(struct eski_entry_result entry_result, int16_t cod
         *entry_result.code = code;
         *entry_result.message = esk_slice_text(text);
     }
+}
+
+void eski_entry_result_skip(const struct esk_kafka_entries *entries,
+                            struct eski_entry_result entry_result) {
+    const struct esk_error *refusal = &entries->refusal;
+    int16_t code = esk_kafka_fail(entries->call, refusal->code, refusal->text);
+    eski_entry_result_refuse(entry_result, code, refusal->text);
 }
 
 static enum esk_err check_caller(const struct esk_kafka_call *call, struct esk_error *error) {
@@ -84,26 +93,38 @@ struct esk_key_edit *eski_edits_add(struct esk_kafka_call *call,
                                     struct eski_entry_result entry_result) {
     struct queued_edit *queued = esk_kafka_alloc(call, 1, sizeof *queued);
     queued->entry_result = entry_result;
-    esk_list_append(&open_edits(call)->queue, &queued->link);
+    struct edits *edits = open_edits(call);
+    esk_list_append(&edits->queue, &queued->link);
+    edits->count++;
     return &queued->edit;
 }
 
-static void run_next_edit(struct edits *edits) {
-    struct esk_link *first;
-    while ((first = esk_list_first(&edits->queue)) != NULL) {
-        struct queued_edit *queued = ESK_CONTAINER(first, struct queued_edit, link);
-        /* The key may have been revoked meanwhile. */
-        eski_entry_result_require_admin(edits->call, queued->entry_result);
-        if (*queued->entry_result.code == 0) {
-            edits->editing.edit = &queued->edit;
-            /* Whoever sets an admin's password becomes that admin. */
-            edits->editing.spares_admins =
-                !edits->call->caller->admin && queued->edit.kind != ESK_KEY_SET_QUOTAS;
-            esk_broker_key_edit(edits->call->broker, &edits->editing);
-            return;
-        }
-        esk_list_remove(first);
+static bool begin_edit(struct esk_kafka_entries *entries) {
+    struct edits *edits = ESK_CONTAINER(entries, struct edits, entries);
+    struct queued_edit *queued = ESK_CONTAINER(edits->queue.next, struct queued_edit, link);
+    /* The key may have been revoked meanwhile. */
+    eski_entry_result_require_admin(edits->call, queued->entry_result);
+    if (*queued->entry_result.code != 0) {
+        esk_list_remove(&queued->link);
+        return false;
     }
+    edits->editing.edit = &queued->edit;
+    /* Whoever sets an admin's password becomes that admin. */
+    edits->editing.spares_admins =
+        !edits->call->caller->admin && queued->edit.kind != ESK_KEY_SET_QUOTAS;
+    esk_broker_key_edit(edits->call->broker, &edits->editing);
+    return true;
+}
+
+static void skip_edit(struct esk_kafka_entries *entries) {
+    struct edits *edits = ESK_CONTAINER(entries, struct edits, entries);
+    struct queued_edit *queued = ESK_CONTAINER(edits->queue.next, struct queued_edit, link);
+    eski_entry_result_skip(entries, queued->entry_result);
+    esk_list_remove(&queued->link);
+}
+
+static void answer_edits(struct esk_kafka_entries *entries) {
+    struct edits *edits = ESK_CONTAINER(entries, struct edits, entries);
     esk_kafka_answer(edits->call, edits->response);
 }
 
@@ -131,10 +152,11 @@ static void on_edited(struct esk_key_editing *editing, enum esk_err err) {
         esk_kafka_audit(edits->call, queued->edit.user, err);
     }
     esk_list_remove(&queued->link);
-    run_next_edit(edits);
+    esk_kafka_entries_resume(&edits->entries, err);
 }
 
-void eski_edits_run(struct esk_kafka_call *call, const void *response) {
+void eski_edits_run(struct esk_kafka_call *call, const struct esk_kafka_entries *earlier,
+                    const void *response) {
     struct edits *edits = open_edits(call);
     edits->response = response;
     edits->editing.done = on_edited;
@@ -142,5 +164,11 @@ void eski_edits_run(struct esk_kafka_call *call, const void *response) {
     if (check_caller(call, NULL) != ESK_OK) {
         esk_kafka_audit(edits->call, esk_slice_text(""), ESK_ERR_FORBIDDEN);
     }
-    run_next_edit(edits);
+    if (earlier != NULL) {
+        edits->entries = *earlier;
+    }
+    static const struct esk_kafka_entries_ops steps = {begin_edit, skip_edit,
+                                                       .finish = answer_edits};
+    esk_kafka_entries_init(&edits->entries, call, &steps, edits->count);
+    esk_kafka_entries_run(&edits->entries);
 }

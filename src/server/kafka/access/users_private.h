@@ -5,7 +5,7 @@
 #define ESK_SERVER_KAFKA_ACCESS_USERS_PRIVATE_H
 
 #include "broker/access/key_edit.h"
-#include "server/kafka/protocol/call.h"
+#include "server/kafka/protocol/entries.h"
 
 #define ESKI_USER_ENTRIES_MAX 10000 /* Most entries in one request. */
 
@@ -32,11 +32,17 @@ void eski_entry_result_require_admin(struct esk_kafka_call *call,
  * the connection. */
 bool eski_entries_admit(struct esk_kafka_call *call, int32_t count, int32_t most);
 
+/* Gives a skipped entry the reason, unless the entry already has an error. */
+void eski_entry_result_skip(const struct esk_kafka_entries *entries,
+                            struct eski_entry_result entry_result);
+
 /* Queues a key edit and returns it for the caller to fill in. Uses call->state. */
 struct esk_key_edit *eski_edits_add(struct esk_kafka_call *call,
                                     struct eski_entry_result entry_result);
 /* Runs, in order, the queued edits whose results have no error yet, then sends `response`. The
- * response and the results must be in the call's arena. */
-void eski_edits_run(struct esk_kafka_call *call, const void *response);
+ * response and the results must be in the call's arena. `earlier` is a loop that the call has
+ * finished, or NULL. */
+void eski_edits_run(struct esk_kafka_call *call, const struct esk_kafka_entries *earlier,
+                    const void *response);
 
 #endif

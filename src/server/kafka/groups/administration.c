@@ -5,7 +5,7 @@
 #include "broker/groups/membership.h"
 #include "broker/groups/visibility.h"
 #include "server/kafka/groups/translation_private.h"
-#include "server/kafka/protocol/steps.h"
+#include "server/kafka/protocol/entries.h"
 
 #include <strings.h>
 
@@ -33,7 +33,7 @@ static const char *const type_names[] = {
 struct describe_call {
     struct esk_kafka_call *call;
     struct esk_kafka_describe_groups_response_described_group *groups;
-    int32_t next;
+    struct esk_kafka_entries entries;
     size_t charged_bytes;
     /* Its arena holds the views of all described groups. */
     struct esk_group_description description;
@@ -60,13 +60,12 @@ static void show_group(struct esk_kafka_call *call, const struct esk_group_view 
     }
 }
 
-static void describe_next(struct describe_call *own);
-
 static void described(struct esk_group_request *request, enum esk_err err) {
     struct describe_call *own = ESK_CONTAINER(request, struct describe_call, description.request);
     struct esk_kafka_call *call = own->call;
     const struct esk_kafka_describe_groups_request *asked = call->request;
-    struct esk_kafka_describe_groups_response_described_group *group = &own->groups[own->next++];
+    struct esk_kafka_describe_groups_response_described_group *group =
+        &own->groups[own->entries.index];
     struct esk_arena *arena = &own->description.arena;
     if (err == ESK_OK && own->description.view.type > ESK_GROUP_TYPE_CONSUMER) {
         err = esk_fail(&request->error, ESK_ERR_NOT_FOUND,
@@ -87,21 +86,25 @@ static void described(struct esk_group_request *request, enum esk_err err) {
     }
     esk_kafka_charge(call, arena->bytes - own->charged_bytes);
     own->charged_bytes = arena->bytes;
-    describe_next(own);
+    esk_kafka_entries_resume(&own->entries, err);
 }
 
-static void describe_next(struct describe_call *own) {
-    const struct esk_kafka_describe_groups_request *request = own->call->request;
-    struct esk_arena arena = own->description.arena; /* Copied because responding frees `own`. */
-    if (own->next < request->groups.count && arena.bytes <= ESKI_GROUPS_ANSWER_BYTES_MAX &&
-        !esk_kafka_gives_up(own->call, own->next)) {
-        own->description.request =
-            eski_kafka_group_request(own->call, request->groups.items[own->next], described);
-        esk_broker_group_describe(own->call->broker, &own->description);
-        return;
+static bool describe_group(struct esk_kafka_entries *entries) {
+    struct describe_call *own = ESK_CONTAINER(entries, struct describe_call, entries);
+    if (own->description.arena.bytes > ESKI_GROUPS_ANSWER_BYTES_MAX) {
+        return false;
     }
+    own->description.request =
+        eski_kafka_group_request(own->call, own->groups[entries->index].group_id, described);
+    esk_broker_group_describe(own->call->broker, &own->description);
+    return true;
+}
+
+static void answer_described(struct esk_kafka_entries *entries) {
+    struct describe_call *own = ESK_CONTAINER(entries, struct describe_call, entries);
+    struct esk_arena arena = own->description.arena; /* Copied because responding frees `own`. */
     const struct esk_kafka_describe_groups_response response = {
-        .groups = {own->groups, request->groups.count}};
+        .groups = {own->groups, entries->count}};
     esk_kafka_answer(own->call, &response);
     esk_arena_fini(&arena);
 }
@@ -125,8 +128,9 @@ void esk_kafka_describe_groups(struct esk_kafka_call *call) {
     }
     own->call = call;
     own->description.scope.members = true;
-    esk_kafka_allow_giving_up(call);
-    describe_next(own);
+    static const struct esk_kafka_entries_ops steps = {describe_group, .finish = answer_described};
+    esk_kafka_entries_init(&own->entries, call, &steps, request->groups.count);
+    esk_kafka_entries_run(&own->entries);
 }
 
 /* --- ListGroups --- */
@@ -214,27 +218,33 @@ struct delete_call {
     struct esk_kafka_call *call;
     struct esk_kafka_delete_groups_response_deletable_group_result *results;
     bool has_failure;
-    int32_t next;
+    struct esk_kafka_entries entries;
     struct esk_member_operation operation;
 };
 
-static void delete_next(struct delete_call *own) {
+static void skip_deletion(struct esk_kafka_entries *entries) {
+    struct delete_call *own = ESK_CONTAINER(entries, struct delete_call, entries);
     const struct esk_kafka_delete_groups_request *request = own->call->request;
-    for (; own->next < request->groups_names.count && esk_kafka_gives_up(own->call, own->next);
-         own->next++) {
-        own->results[own->next].group_id = request->groups_names.items[own->next];
-        own->results[own->next].error_code = ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE;
-    }
-    if (own->next < request->groups_names.count) {
-        const struct esk_group_request asked =
-            eski_kafka_group_request(own->call, request->groups_names.items[own->next], NULL);
-        own->operation.group = asked.group;
-        own->operation.owner = asked.owner;
-        own->operation.admin = asked.admin;
-        esk_broker_group_delete(own->call->broker, &own->operation);
-        return;
-    }
-    const struct esk_kafka_delete_groups_response response = {.results = {own->results, own->next}};
+    own->results[entries->index].group_id = request->groups_names.items[entries->index];
+    own->results[entries->index].error_code = ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE;
+}
+
+static bool delete_group(struct esk_kafka_entries *entries) {
+    struct delete_call *own = ESK_CONTAINER(entries, struct delete_call, entries);
+    const struct esk_kafka_delete_groups_request *request = own->call->request;
+    const struct esk_group_request asked =
+        eski_kafka_group_request(own->call, request->groups_names.items[entries->index], NULL);
+    own->operation.group = asked.group;
+    own->operation.owner = asked.owner;
+    own->operation.admin = asked.admin;
+    esk_broker_group_delete(own->call->broker, &own->operation);
+    return true;
+}
+
+static void answer_deleted(struct esk_kafka_entries *entries) {
+    struct delete_call *own = ESK_CONTAINER(entries, struct delete_call, entries);
+    const struct esk_kafka_delete_groups_response response = {
+        .results = {own->results, entries->count}};
     esk_kafka_answer(own->call, &response);
 }
 
@@ -247,9 +257,10 @@ static void deleted(struct esk_member_operation *operation, enum esk_err err) {
         esk_kafka_audit(own->call, operation->group, err);
     }
     own->has_failure |= err != ESK_OK;
-    own->results[own->next].group_id = operation->group;
-    own->results[own->next++].error_code = eski_kafka_group_code(own->call, err, &operation->error);
-    delete_next(own);
+    own->results[own->entries.index].group_id = operation->group;
+    own->results[own->entries.index].error_code =
+        eski_kafka_group_code(own->call, err, &operation->error);
+    esk_kafka_entries_resume(&own->entries, err);
 }
 
 void esk_kafka_delete_groups(struct esk_kafka_call *call) {
@@ -260,6 +271,8 @@ void esk_kafka_delete_groups(struct esk_kafka_call *call) {
     own->call = call;
     own->operation.no_forwarding = true;
     own->operation.done = deleted;
-    esk_kafka_allow_giving_up(call);
-    delete_next(own);
+    static const struct esk_kafka_entries_ops steps = {delete_group, skip_deletion,
+                                                       .finish = answer_deleted};
+    esk_kafka_entries_init(&own->entries, call, &steps, request->groups_names.count);
+    esk_kafka_entries_run(&own->entries);
 }

@@ -6,7 +6,7 @@
 #include "broker/offsets/offsets_view.h"
 #include "broker/topics/topics.h"
 #include "server/kafka/groups/translation_private.h"
-#include "server/kafka/protocol/steps.h"
+#include "server/kafka/protocol/entries.h"
 #include "server/kafka/protocol/topic_lookup.h"
 
 /* Before this version, a group's error is repeated in each partition. */
@@ -26,8 +26,7 @@ struct fetch_call {
     struct esk_kafka_call *call;
     const asked_group *asked;
     found_group *found;
-    int32_t count;
-    int32_t next;
+    struct esk_kafka_entries entries;
     size_t bytes; /* The size of the response so far. */
     size_t viewed_bytes;
     struct esk_group_description description;
@@ -154,12 +153,10 @@ static void answer_one(struct esk_kafka_call *call, const found_group *found) {
 
 /* --- fetching one group at a time --- */
 
-static void fetch_next(struct fetch_call *own);
-
 static void fetched(struct esk_group_request *request, enum esk_err err) {
     struct fetch_call *own = ESK_CONTAINER(request, struct fetch_call, description.request);
-    const asked_group *asked = &own->asked[own->next];
-    found_group *found = &own->found[own->next++];
+    const asked_group *asked = &own->asked[own->entries.index];
+    found_group *found = &own->found[own->entries.index];
     bool has_no_commits = err == ESK_ERR_NOT_FOUND || err == ESK_ERR_GROUP_NAME;
     size_t bytes_before = own->bytes;
     found->group_id = asked->group_id;
@@ -176,29 +173,37 @@ static void fetched(struct esk_group_request *request, enum esk_err err) {
     esk_kafka_charge(own->call, own->bytes - bytes_before);
     own->viewed_bytes += own->description.arena.bytes;
     esk_arena_fini(&own->description.arena);
-    fetch_next(own);
+    esk_kafka_entries_resume(&own->entries, err);
 }
 
-static void fetch_next(struct fetch_call *own) {
-    struct esk_kafka_call *call = own->call;
-    bool is_spent = own->bytes > ESKI_GROUPS_ANSWER_BYTES_MAX ||
-                    own->viewed_bytes > VIEWED_BYTES_MAX || esk_kafka_gives_up(call, own->next);
-    for (; own->next < own->count && is_spent; own->next++) {
-        own->found[own->next].group_id = own->asked[own->next].group_id;
-        own->found[own->next].error_code = ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE;
+static void skip_group(struct esk_kafka_entries *entries) {
+    struct fetch_call *own = ESK_CONTAINER(entries, struct fetch_call, entries);
+    own->found[entries->index].group_id = own->asked[entries->index].group_id;
+    own->found[entries->index].error_code = ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE;
+}
+
+static bool fetch_group(struct esk_kafka_entries *entries) {
+    struct fetch_call *own = ESK_CONTAINER(entries, struct fetch_call, entries);
+    const asked_group *asked = &own->asked[entries->index];
+    if (own->bytes > ESKI_GROUPS_ANSWER_BYTES_MAX || own->viewed_bytes > VIEWED_BYTES_MAX) {
+        skip_group(entries);
+        return false;
     }
-    if (own->next < own->count) {
-        own->description.request =
-            eski_kafka_group_request(call, own->asked[own->next].group_id, fetched);
-        own->description.member =
-            (struct esk_member_identity){.id = own->asked[own->next].member_id,
-                                         .generation = own->asked[own->next].member_epoch};
-        esk_broker_group_describe(call->broker, &own->description);
-    } else if (call->version < MANY_GROUPS_VERSION) {
+    own->description.request = eski_kafka_group_request(own->call, asked->group_id, fetched);
+    own->description.member =
+        (struct esk_member_identity){.id = asked->member_id, .generation = asked->member_epoch};
+    esk_broker_group_describe(own->call->broker, &own->description);
+    return true;
+}
+
+static void answer_groups(struct esk_kafka_entries *entries) {
+    struct fetch_call *own = ESK_CONTAINER(entries, struct fetch_call, entries);
+    struct esk_kafka_call *call = own->call;
+    if (call->version < MANY_GROUPS_VERSION) {
         answer_one(call, own->found);
     } else {
         const struct esk_kafka_offset_fetch_response response = {
-            .groups = {own->found, own->count}};
+            .groups = {own->found, entries->count}};
         esk_kafka_answer(call, &response);
     }
 }
@@ -210,7 +215,7 @@ void esk_kafka_offset_fetch(struct esk_kafka_call *call) {
     ESK_KAFKA_NEW(call, own, 1);
     own->call = call;
     own->asked = is_one ? ask_one(call) : request->groups.items;
-    own->count = is_one ? 1 : request->groups.count;
+    int32_t count = is_one ? 1 : request->groups.count;
     own->description.scope = (struct esk_view_scope){
         .offsets = true,
         .marks_unstable = request->require_stable,
@@ -220,7 +225,9 @@ void esk_kafka_offset_fetch(struct esk_kafka_call *call) {
                                          esk_slice_text(ESK_OFFSETS_VIEW_NAME), NULL) == ESK_OK,
         .caller = call->caller,
     };
-    ESK_KAFKA_NEW(call, own->found, own->count);
-    esk_kafka_allow_giving_up(call);
-    fetch_next(own);
+    ESK_KAFKA_NEW(call, own->found, count);
+    static const struct esk_kafka_entries_ops steps = {fetch_group, skip_group,
+                                                       .finish = answer_groups};
+    esk_kafka_entries_init(&own->entries, call, &steps, count);
+    esk_kafka_entries_run(&own->entries);
 }

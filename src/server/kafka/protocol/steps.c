@@ -51,16 +51,3 @@ void esk_kafka_answer_entries(struct esk_kafka_call *call, int32_t count, const 
     call->state = (void *)(uintptr_t)response;
     esk_kafka_answer_listing(call, (size_t)count, response_of);
 }
-
-static void await_next_entry(struct esk_kafka_call *call) {
-    (void)call;
-}
-
-void esk_kafka_allow_giving_up(struct esk_kafka_call *call) {
-    call->expedite = await_next_entry;
-}
-
-bool esk_kafka_gives_up(const struct esk_kafka_call *call, int32_t handled_count) {
-    /* Expediting a call clears its callback. */
-    return call->expedite == NULL && handled_count >= ESK_KAFKA_STEP_ENTRIES;
-}

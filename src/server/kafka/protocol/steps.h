@@ -17,11 +17,4 @@ void esk_kafka_each(struct esk_kafka_call *call, int32_t count, void *context,
  */
 void esk_kafka_answer_entries(struct esk_kafka_call *call, int32_t count, const void *response);
 
-/* A handler that waits for one entry after another calls this first. Before each entry, it then
- * asks whether to give the remaining entries an error that the client may retry. That is so if the
- * call has been expedited and has handled many entries, because its memory may block other
- * requests. */
-void esk_kafka_allow_giving_up(struct esk_kafka_call *call);
-bool esk_kafka_gives_up(const struct esk_kafka_call *call, int32_t handled_count);
-
 #endif

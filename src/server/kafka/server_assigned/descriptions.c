@@ -4,11 +4,13 @@
  * until it is encoded. */
 #include "server/kafka/server_assigned/server_assigned_private.h"
 
+#include "server/kafka/protocol/entries.h"
+
 struct descriptions {
     struct esk_kafka_call *call;
     const struct eski_description_ops *ops;
     const struct esk_slice *names;
-    int32_t count, next;
+    struct esk_kafka_entries entries;
     uint8_t *groups;
     struct esk_server_assigned_operation operation;
     struct esk_buffer shown; /* Finished operations whose data the response points into. */
@@ -16,12 +18,10 @@ struct descriptions {
     size_t bytes_max; /* Limit on copied_bytes plus the size of the call's arena. */
 };
 
-static void show_next(struct descriptions *own, struct eski_outcome outcome) {
+static void show_group(struct descriptions *own, struct eski_outcome outcome) {
     own->ops->show(own->call, &own->operation, outcome,
-                   own->groups + (size_t)own->next++ * own->ops->group_bytes);
+                   own->groups + (size_t)own->entries.index * own->ops->group_bytes);
 }
-
-static void describe_next(struct descriptions *own);
 
 static void described(struct esk_group_request *request, enum esk_err err) {
     struct descriptions *own = ESK_CONTAINER(request, struct descriptions, operation.request);
@@ -35,7 +35,7 @@ static void described(struct esk_group_request *request, enum esk_err err) {
         err == ESK_OK ? eski_topology_require_readable(own->call, group_metadata.layout)
                       : eski_kafka_group_outcome(own->call, err, &request->error);
     size_t before = own->call->arena.bytes + own->copied_bytes;
-    show_next(own, outcome);
+    show_group(own, outcome);
     if (outcome.code == 0) {
         esk_buffer_append(&own->shown, &own->operation, sizeof(own->operation));
         own->copied_bytes +=
@@ -44,19 +44,30 @@ static void described(struct esk_group_request *request, enum esk_err err) {
     } else {
         esk_server_assigned_operation_fini(&own->operation);
     }
-    describe_next(own);
+    esk_kafka_entries_resume(&own->entries, err);
 }
 
-static void describe_next(struct descriptions *own) {
-    while (own->next < own->count) {
-        own->operation = (struct esk_server_assigned_operation){
-            .request = eski_kafka_group_request(own->call, own->names[own->next], described)};
-        if (own->call->arena.bytes + own->copied_bytes <= own->bytes_max) {
-            esk_broker_server_assigned_describe(own->call->broker, &own->operation);
-            return;
-        }
-        show_next(own, (struct eski_outcome){.code = ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE});
+static void skip_group(struct esk_kafka_entries *entries) {
+    struct descriptions *own = ESK_CONTAINER(entries, struct descriptions, entries);
+    own->operation =
+        (struct esk_server_assigned_operation){.request.group = own->names[entries->index]};
+    show_group(own, (struct eski_outcome){.code = ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE});
+}
+
+static bool describe_group(struct esk_kafka_entries *entries) {
+    struct descriptions *own = ESK_CONTAINER(entries, struct descriptions, entries);
+    if (own->call->arena.bytes + own->copied_bytes > own->bytes_max) {
+        skip_group(entries);
+        return false;
     }
+    own->operation = (struct esk_server_assigned_operation){
+        .request = eski_kafka_group_request(own->call, own->names[entries->index], described)};
+    esk_broker_server_assigned_describe(own->call->broker, &own->operation);
+    return true;
+}
+
+static void answer_groups(struct esk_kafka_entries *entries) {
+    struct descriptions *own = ESK_CONTAINER(entries, struct descriptions, entries);
     struct esk_buffer shown = own->shown; /* Copied because responding frees `own`. */
     struct esk_server_assigned_operation *operations = (void *)shown.data;
     own->ops->answer(own->call, own->groups);
@@ -70,8 +81,11 @@ void eski_describe_each(struct esk_kafka_call *call, const struct eski_descripti
                         const struct esk_slice *names, int32_t count) {
     struct descriptions *own;
     ESK_KAFKA_NEW(call, own, 1);
-    *own = (struct descriptions){.call = call, .ops = ops, .names = names, .count = count};
+    *own = (struct descriptions){.call = call, .ops = ops, .names = names};
     own->groups = esk_kafka_alloc(call, (size_t)count, ops->group_bytes);
     own->bytes_max = call->arena.bytes + ESKI_GROUPS_ANSWER_BYTES_MAX;
-    describe_next(own);
+    static const struct esk_kafka_entries_ops steps = {describe_group, skip_group,
+                                                       .finish = answer_groups};
+    esk_kafka_entries_init(&own->entries, call, &steps, count);
+    esk_kafka_entries_run(&own->entries);
 }

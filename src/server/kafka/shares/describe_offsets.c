@@ -8,6 +8,7 @@
 #include "broker/groups/views.h"
 #include "broker/offsets/queries.h"
 #include "broker/topics/topics.h"
+#include "server/kafka/protocol/entries.h"
 #include "server/kafka/protocol/steps.h"
 
 typedef struct
@@ -26,21 +27,19 @@ typedef struct
 struct offsets_call {
     struct esk_kafka_call *call;
     response_group *groups;
-    int32_t count;
+    struct esk_kafka_entries entries;
     /* State for the group being described: */
     struct esk_group_description description;
     struct esk_queue_call window_call;
     struct esk_offset_queries ends; /* Its items are parallel to window_call.items. */
 };
 
-static void describe_next_group(struct offsets_call *offsets_call);
-
 static void end_group(struct offsets_call *offsets_call, enum esk_err err,
                       const struct esk_error *error) {
-    response_group *group = &offsets_call->groups[offsets_call->count++];
+    response_group *group = &offsets_call->groups[offsets_call->entries.index];
     group->error_code = eski_kafka_group_code(offsets_call->call, err, error);
     group->error_message = eski_share_message(offsets_call->call, err, error);
-    describe_next_group(offsets_call);
+    esk_kafka_entries_resume(&offsets_call->entries, err);
 }
 
 static response_partition fill_window(const struct esk_queue_item *item,
@@ -61,10 +60,11 @@ static response_partition fill_window(const struct esk_queue_item *item,
 
 static void on_ends(struct esk_offset_queries *ends) {
     struct offsets_call *offsets_call = ESK_CONTAINER(ends, struct offsets_call, ends);
-    response_group *group = &offsets_call->groups[offsets_call->count];
+    response_group *group = &offsets_call->groups[offsets_call->entries.index];
     response_partition *partitions =
         esk_kafka_alloc(offsets_call->call, ends->count, sizeof *partitions);
     response_topic *topics, *topic = NULL;
+    bool lacks_leader = false;
     group->topics.items = ESK_KAFKA_NEW(offsets_call->call, topics, ends->count);
     for (size_t i = 0; i < ends->count; i++) {
         const struct esk_offset_query *end = &ends->items[i];
@@ -80,8 +80,10 @@ static void on_ends(struct esk_offset_queries *ends) {
         }
         partitions[i] = fill_window(&offsets_call->window_call.items[i], end);
         topic->partitions.count++;
+        lacks_leader |= end->err == ESK_ERR_NOT_LEADER;
     }
-    end_group(offsets_call, ESK_OK, &offsets_call->window_call.rpc.error);
+    group->error_code = ESK_KAFKA_ERR_NONE;
+    esk_kafka_entries_resume(&offsets_call->entries, lacks_leader ? ESK_ERR_NOT_LEADER : ESK_OK);
 }
 
 static void on_windows_described(struct esk_rpc *rpc, enum esk_err err) {
@@ -102,7 +104,7 @@ static void describe_windows(struct offsets_call *offsets_call, size_t count) {
     offsets_call->window_call = (struct esk_queue_call){
         .rpc = {.arena = &call->arena, .done = on_windows_described},
         .request = eski_kafka_group_request(
-            call, offsets_call->groups[offsets_call->count].group_id, NULL),
+            call, offsets_call->groups[offsets_call->entries.index].group_id, NULL),
         .action = ESK_QUEUE_DESCRIBE,
     };
     ESK_KAFKA_NEW(call, offsets_call->ends.items, count);
@@ -188,20 +190,29 @@ static void describe_group(struct offsets_call *offsets_call, const asked_group 
     query_windows(offsets_call);
 }
 
-static void describe_next_group(struct offsets_call *offsets_call) {
-    struct esk_kafka_call *call = offsets_call->call;
-    const struct esk_kafka_describe_share_group_offsets_request *request = call->request;
-    for (; offsets_call->count < request->groups.count; offsets_call->count++) {
-        const asked_group *asked = &request->groups.items[offsets_call->count];
-        offsets_call->groups[offsets_call->count] = (response_group){
-            .group_id = asked->group_id, .error_code = ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE};
-        if (call->arena.bytes <= ESKI_GROUPS_ANSWER_BYTES_MAX) {
-            describe_group(offsets_call, asked);
-            return;
-        }
+static void mark_unavailable(struct esk_kafka_entries *entries) {
+    struct offsets_call *offsets_call = ESK_CONTAINER(entries, struct offsets_call, entries);
+    const struct esk_kafka_describe_share_group_offsets_request *request = entries->call->request;
+    offsets_call->groups[entries->index] =
+        (response_group){.group_id = request->groups.items[entries->index].group_id,
+                         .error_code = ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE};
+}
+
+static bool begin_group(struct esk_kafka_entries *entries) {
+    struct offsets_call *offsets_call = ESK_CONTAINER(entries, struct offsets_call, entries);
+    const struct esk_kafka_describe_share_group_offsets_request *request = entries->call->request;
+    mark_unavailable(entries);
+    if (entries->call->arena.bytes > ESKI_GROUPS_ANSWER_BYTES_MAX) {
+        return false;
     }
-    esk_kafka_answer(call, &(struct esk_kafka_describe_share_group_offsets_response){
-                               .groups = {offsets_call->groups, offsets_call->count}});
+    describe_group(offsets_call, &request->groups.items[entries->index]);
+    return true;
+}
+
+static void answer_groups(struct esk_kafka_entries *entries) {
+    struct offsets_call *offsets_call = ESK_CONTAINER(entries, struct offsets_call, entries);
+    esk_kafka_answer(entries->call, &(struct esk_kafka_describe_share_group_offsets_response){
+                                        .groups = {offsets_call->groups, entries->count}});
 }
 
 void esk_kafka_describe_share_group_offsets(struct esk_kafka_call *call) {
@@ -209,5 +220,8 @@ void esk_kafka_describe_share_group_offsets(struct esk_kafka_call *call) {
     struct offsets_call *offsets_call = esk_kafka_alloc(call, 1, sizeof *offsets_call);
     offsets_call->call = call;
     ESK_KAFKA_NEW(call, offsets_call->groups, request->groups.count);
-    describe_next_group(offsets_call);
+    static const struct esk_kafka_entries_ops steps = {begin_group, mark_unavailable,
+                                                       .finish = answer_groups};
+    esk_kafka_entries_init(&offsets_call->entries, call, &steps, request->groups.count);
+    esk_kafka_entries_run(&offsets_call->entries);
 }

@@ -6,6 +6,7 @@
 #include "broker/queues/membership.h"
 #include "broker/topics/topics.h"
 #include "model/limits.h"
+#include "server/kafka/protocol/entries.h"
 
 #include <stdlib.h>
 
@@ -175,7 +176,7 @@ struct describing {
     struct esk_kafka_call *call;
     struct esk_queue_member_list member_list;
     response_group *groups;
-    int32_t count;
+    struct esk_kafka_entries entries;
 };
 
 /* Fills in one member. Returns NONE, or the Kafka error for the whole group. */
@@ -208,14 +209,12 @@ static int16_t fill_member(struct esk_kafka_call *call, const struct esk_queue_m
                : ESK_KAFKA_ERR_NONE;
 }
 
-static void describe_next_group(struct describing *describing);
-
 static void on_member_list(struct esk_group_request *asked, enum esk_err err) {
     struct describing *describing = ESK_CONTAINER(asked, struct describing, member_list.request);
     struct esk_kafka_call *call = describing->call;
     const struct esk_kafka_share_group_describe_request *request = call->request;
     const struct esk_queue_member_list *member_list = &describing->member_list;
-    response_group *group = &describing->groups[describing->count++];
+    response_group *group = &describing->groups[describing->entries.index];
     response_member *members = esk_kafka_alloc(call, member_list->count, sizeof *members);
     group->error_code = eski_kafka_group_code(call, err, &asked->error);
     group->error_message = eski_share_message(call, err, &asked->error);
@@ -232,29 +231,38 @@ static void on_member_list(struct esk_group_request *asked, enum esk_err err) {
                                            ? eski_kafka_group_operations(call, group->group_id)
                                            : INT32_MIN;
     }
-    describe_next_group(describing);
+    esk_kafka_entries_resume(&describing->entries, err);
 }
 
-static void describe_next_group(struct describing *describing) {
+static void mark_unavailable(struct esk_kafka_entries *entries) {
+    struct describing *describing = ESK_CONTAINER(entries, struct describing, entries);
+    const struct esk_kafka_share_group_describe_request *request = entries->call->request;
+    describing->groups[entries->index] =
+        (response_group){.error_code = ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE,
+                         .group_id = request->group_ids.items[entries->index],
+                         .group_state = esk_slice("", 0),
+                         .assignor_name = esk_slice("", 0),
+                         .authorized_operations = INT32_MIN};
+}
+
+static bool describe_group(struct esk_kafka_entries *entries) {
+    struct describing *describing = ESK_CONTAINER(entries, struct describing, entries);
     struct esk_kafka_call *call = describing->call;
-    const struct esk_kafka_share_group_describe_request *request = call->request;
-    for (; describing->count < request->group_ids.count; describing->count++) {
-        struct esk_slice name = request->group_ids.items[describing->count];
-        describing->groups[describing->count] =
-            (response_group){.error_code = ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE,
-                             .group_id = name,
-                             .group_state = esk_slice("", 0),
-                             .assignor_name = esk_slice("", 0),
-                             .authorized_operations = INT32_MIN};
-        if (call->arena.bytes <= ESKI_GROUPS_ANSWER_BYTES_MAX) {
-            describing->member_list = (struct esk_queue_member_list){
-                eski_kafka_group_request(call, name, on_member_list), .arena = &call->arena};
-            esk_broker_queue_members(call->broker, &describing->member_list);
-            return;
-        }
+    mark_unavailable(entries);
+    if (call->arena.bytes > ESKI_GROUPS_ANSWER_BYTES_MAX) {
+        return false;
     }
-    esk_kafka_answer(call, &(struct esk_kafka_share_group_describe_response){
-                               .groups = {describing->groups, describing->count}});
+    describing->member_list = (struct esk_queue_member_list){
+        eski_kafka_group_request(call, describing->groups[entries->index].group_id, on_member_list),
+        .arena = &call->arena};
+    esk_broker_queue_members(call->broker, &describing->member_list);
+    return true;
+}
+
+static void answer_described(struct esk_kafka_entries *entries) {
+    struct describing *describing = ESK_CONTAINER(entries, struct describing, entries);
+    esk_kafka_answer(entries->call, &(struct esk_kafka_share_group_describe_response){
+                                        .groups = {describing->groups, entries->count}});
 }
 
 void esk_kafka_share_group_describe(struct esk_kafka_call *call) {
@@ -262,5 +270,8 @@ void esk_kafka_share_group_describe(struct esk_kafka_call *call) {
     struct describing *describing = esk_kafka_alloc(call, 1, sizeof *describing);
     describing->call = call;
     ESK_KAFKA_NEW(call, describing->groups, request->group_ids.count);
-    describe_next_group(describing);
+    static const struct esk_kafka_entries_ops steps = {describe_group, mark_unavailable,
+                                                       .finish = answer_described};
+    esk_kafka_entries_init(&describing->entries, call, &steps, request->group_ids.count);
+    esk_kafka_entries_run(&describing->entries);
 }

@@ -8,16 +8,18 @@
 #include "base/list.h"
 
 static bool is_about_group(const struct eski_topic_series *series) {
-    return series->ops->subject_of(series->call, series->index).kind == ESKI_CONFIG_OF_GROUP;
+    return series->ops->subject_of(series->call, series->entries.index).kind ==
+           ESKI_CONFIG_OF_GROUP;
 }
 
 static bool is_about_subscription(const struct eski_topic_series *series) {
-    return series->ops->subject_of(series->call, series->index).kind ==
+    return series->ops->subject_of(series->call, series->entries.index).kind ==
            ESKI_CONFIG_OF_CLIENT_METRICS;
 }
 
 static bool is_about_broker(const struct eski_topic_series *series) {
-    return series->ops->subject_of(series->call, series->index).kind == ESKI_CONFIG_OF_BROKER;
+    return series->ops->subject_of(series->call, series->entries.index).kind ==
+           ESKI_CONFIG_OF_BROKER;
 }
 
 static void configure_resource(struct esk_broker_shard *shard,
@@ -36,7 +38,8 @@ static void configure_resource(struct esk_broker_shard *shard,
 }
 
 static struct eski_outcome begin_resource(struct eski_topic_series *series, bool is_dry_run) {
-    const struct eski_subject resource = series->ops->subject_of(series->call, series->index);
+    const struct eski_subject resource =
+        series->ops->subject_of(series->call, series->entries.index);
     if (resource.kind == ESKI_CONFIG_OF_TOPIC || is_about_group(series) ||
         is_about_broker(series) || is_about_subscription(series)) {
         series->operation.name = resource.name;
@@ -93,7 +96,8 @@ static struct eski_outcome add_edit(struct eski_topic_series *series, struct esk
  * that reassignment tools set and delete on every topic of their plan. */
 static struct eski_outcome end_resource(struct eski_topic_series *series,
                                         struct eski_outcome outcome) {
-    const struct eski_subject resource = series->ops->subject_of(series->call, series->index);
+    const struct eski_subject resource =
+        series->ops->subject_of(series->call, series->entries.index);
     if (outcome.code != 0 || resource.kind != ESKI_CONFIG_OF_TOPIC ||
         esk_offsets_view_groups(series->call->broker, resource.name).count == 0) {
         return outcome;
@@ -128,7 +132,7 @@ static struct eski_subject replaced_subject(const struct esk_kafka_call *call, i
 
 static struct eski_outcome prepare_replacement(struct eski_topic_series *series) {
     const struct esk_kafka_alter_configs_request *request = series->call->request;
-    const replaced_resource *resource = &request->resources.items[series->index];
+    const replaced_resource *resource = &request->resources.items[series->entries.index];
     series->replaces_configs = true;
     struct eski_outcome outcome = begin_resource(series, request->validate_only);
     for (int32_t i = 0; i < resource->configs.count && outcome.code == 0; i++) {
@@ -142,7 +146,7 @@ static struct eski_outcome prepare_replacement(struct eski_topic_series *series)
 }
 
 static void record_replacement(struct eski_topic_series *series, struct eski_outcome outcome) {
-    const struct eski_subject resource = replaced_subject(series->call, series->index);
+    const struct eski_subject resource = replaced_subject(series->call, series->entries.index);
     ((replaced_result *)series->results)[series->result_count] = (replaced_result){
         code_of(series, outcome), outcome.message, resource.kind, resource.name, NULL};
 }
@@ -181,7 +185,7 @@ static struct eski_subject edited_subject(const struct esk_kafka_call *call, int
 
 static struct eski_outcome prepare_edits(struct eski_topic_series *series) {
     const struct esk_kafka_incremental_alter_configs_request *request = series->call->request;
-    const edited_resource *resource = &request->resources.items[series->index];
+    const edited_resource *resource = &request->resources.items[series->entries.index];
     struct eski_outcome outcome = begin_resource(series, request->validate_only);
     for (int32_t i = 0; i < resource->configs.count && outcome.code == 0; i++) {
         const struct esk_kafka_incremental_alter_configs_request_alterable_config *config =
@@ -192,7 +196,7 @@ static struct eski_outcome prepare_edits(struct eski_topic_series *series) {
 }
 
 static void record_edits(struct eski_topic_series *series, struct eski_outcome outcome) {
-    const struct eski_subject resource = edited_subject(series->call, series->index);
+    const struct eski_subject resource = edited_subject(series->call, series->entries.index);
     ((edited_result *)series->results)[series->result_count] = (edited_result){
         code_of(series, outcome), outcome.message, resource.kind, resource.name, NULL};
 }

@@ -175,7 +175,7 @@ static struct eski_outcome count_partitions(struct eski_topic_series *series,
 static struct eski_outcome prepare_creation(struct eski_topic_series *series) {
     const struct esk_kafka_create_topics_request *request = series->call->request;
     series->operation.is_dry_run = request->validate_only;
-    return eski_prepare_creation(series, &request->topics.items[series->index]);
+    return eski_prepare_creation(series, &request->topics.items[series->entries.index]);
 }
 
 struct eski_outcome eski_prepare_creation(struct eski_topic_series *series,
@@ -213,7 +213,7 @@ static void record_creation(struct eski_topic_series *series, struct eski_outcom
     outcome = with_assignment_code(series, outcome);
     creation_result *result = (creation_result *)series->results + series->result_count;
     *result = (creation_result){
-        .name = new_subject(call, series->index).name,
+        .name = new_subject(call, series->entries.index).name,
         .error_code = outcome.code,
         .error_message = outcome.message,
         .num_partitions = -1,
@@ -229,7 +229,7 @@ static void record_creation(struct eski_topic_series *series, struct eski_outcom
     }
     result->num_partitions = (int32_t)series->operation.partition_count;
     const struct esk_kafka_create_topics_request *request = call->request;
-    int32_t factor = requested_factor(&request->topics.items[series->index]);
+    int32_t factor = requested_factor(&request->topics.items[series->entries.index]);
     result->replication_factor = eski_default_replicas(call);
     if (factor != BROKER_CHOOSES) {
         result->replication_factor = (int16_t)esk_replication_factor_rounded((uint32_t)factor);
@@ -277,7 +277,7 @@ static struct eski_subject growing_subject(const struct esk_kafka_call *call, in
 static struct eski_outcome prepare_growth(struct eski_topic_series *series) {
     struct esk_kafka_call *call = series->call;
     const struct esk_kafka_create_partitions_request *request = call->request;
-    const growing_topic *topic = &request->topics.items[series->index];
+    const growing_topic *topic = &request->topics.items[series->entries.index];
     struct esk_topic_view view;
     series->operation.name = topic->name;
     series->operation.partition_count = topic->count > 0 ? (uint32_t)topic->count : 0;
@@ -317,7 +317,7 @@ static void record_growth(struct eski_topic_series *series, struct eski_outcome 
         eski_log_rounded_factor(series->call, operation->name, operation->assignment.width);
     }
     ((growth_result *)series->results)[series->result_count] = (growth_result){
-        .name = growing_subject(series->call, series->index).name,
+        .name = growing_subject(series->call, series->entries.index).name,
         .error_code = outcome.code,
         .error_message = outcome.message,
     };

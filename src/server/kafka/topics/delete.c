@@ -27,7 +27,7 @@ static struct eski_subject deleted_subject(const struct esk_kafka_call *call, in
 
 static struct eski_outcome prepare_deletion(struct eski_topic_series *series) {
     struct esk_kafka_call *call = series->call;
-    const topic_to_delete topic = deleted_topic_at(call, series->index);
+    const topic_to_delete topic = deleted_topic_at(call, series->entries.index);
     struct esk_topic_view view;
     if ((topic.name.data == NULL) == esk_uuid_is_none(topic.topic_id.bytes)) {
         return eski_outcome_refused(call, ESK_KAFKA_ERR_INVALID_REQUEST,
@@ -47,7 +47,7 @@ static struct eski_outcome prepare_deletion(struct eski_topic_series *series) {
 }
 
 static void record_deletion(struct eski_topic_series *series, struct eski_outcome outcome) {
-    const topic_to_delete topic = deleted_topic_at(series->call, series->index);
+    const topic_to_delete topic = deleted_topic_at(series->call, series->entries.index);
     deletion_result *result = (deletion_result *)series->results + series->result_count;
     *result = (deletion_result){
         .name = topic.name,

@@ -142,7 +142,7 @@ static bool asks_for_creation(const struct esk_kafka_call *call, const asked_top
 static struct eski_outcome prepare_missing(struct eski_topic_series *series) {
     const struct esk_kafka_call *call = series->call;
     const struct esk_kafka_metadata_request *request = call->request;
-    const asked_topic *topic = &request->topics.items[series->index];
+    const asked_topic *topic = &request->topics.items[series->entries.index];
     if (series->partitions_made < CREATED_PARTITIONS_MAX && asks_for_creation(call, topic) &&
         esk_caller_may_describe(call->caller, topic->name) &&
         eski_authorize_creation(call, topic->name, NULL) == ESK_OK) {
@@ -152,7 +152,7 @@ static struct eski_outcome prepare_missing(struct eski_topic_series *series) {
         /* Kafka reports every topic as unknown to the request that creates it. A client that checks
          * a deletion depends on that, whereas any other client would only have to retry. */
         bool *is_reported_unknown = series->results;
-        is_reported_unknown[series->index] =
+        is_reported_unknown[series->entries.index] =
             esk_broker_topic_was_deleted(call->broker, topic->name);
     }
     return ESKI_ACCEPTED;

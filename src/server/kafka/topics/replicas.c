@@ -25,11 +25,10 @@ struct reassigning {
     struct esk_kafka_call *call;
     struct esk_kafka_alter_partition_reassignments_response response;
     topic_move *topics;
-    partition_move *results; /* The results of the current topic. */
-    int32_t topic, partition;
+    partition_move *results;          /* One for each entry. */
+    struct esk_kafka_entries entries; /* The partitions of all topics. */
+    int32_t topic, partition;         /* The next entry's position in the request. */
     struct esk_catalogue_barrier barrier;
-    struct esk_error barrier_error; /* If not ESK_OK, every move fails with this error. */
-    bool is_abandoned;
     bool has_logged_rounding; /* A rounded replication factor is logged once for each topic. */
     struct esk_move move;
     uint64_t group_id;           /* Of `move`. */
@@ -58,18 +57,11 @@ static struct eski_outcome prepare_move(struct reassigning *own, struct esk_slic
                           .partition = (uint32_t)asked->partition_index,
                           .only_cancels = asked->replicas.count < 0,
                           .may_change_factor = own->response.allow_replication_factor_change};
-    if (own->barrier_error.code != ESK_OK) {
-        return eski_outcome_of(call, own->barrier_error.code, &own->barrier_error, 0);
-    }
     if (outcome.code != 0 || !esk_kafka_find_topic(call, topic, &view)) {
         return outcome;
     }
     own->group_id = esk_partition_group(&view.groups, own->move.partition);
     const struct esk_replica_set replica_set = esk_broker_replica_set(call->broker, own->group_id);
-    if (own->is_abandoned) {
-        return eski_outcome_refused(call, ESK_KAFKA_ERR_REQUEST_TIMED_OUT,
-                                    "the reassignment was not started; repeat the request");
-    }
     if (asked->replicas.count >= 0) {
         outcome = eski_require_replicas(call, asked->replicas.items, asked->replicas.count,
                                         &own->move.nodes);
@@ -83,7 +75,7 @@ static struct eski_outcome prepare_move(struct reassigning *own, struct esk_slic
 }
 
 static void record_move(struct reassigning *own, struct eski_outcome outcome) {
-    own->results[own->partition++] =
+    own->results[own->entries.index] =
         (partition_move){(int32_t)own->move.partition, outcome.code, outcome.message, NULL};
 }
 
@@ -111,7 +103,8 @@ static void await_undoing(struct esk_timer *timer) {
     struct reassigning *own = ESK_CONTAINER(timer, struct reassigning, undo_timer);
     struct esk_broker_shard *shard = own->call->broker;
     struct esk_loop *loop = esk_broker_shard_loop(shard);
-    bool may_wait = !own->is_abandoned && esk_loop_now_ns(loop) < own->undo_deadline_ns;
+    bool may_wait = !esk_kafka_entries_are_expedited(&own->entries) &&
+                    esk_loop_now_ns(loop) < own->undo_deadline_ns;
     for (; may_wait && own->cancelled.size > 0; own->cancelled.size -= sizeof(uint64_t)) {
         uint64_t group_id =
             esk_load_u64(own->cancelled.data + own->cancelled.size - sizeof(uint64_t));
@@ -130,26 +123,37 @@ static void await_undoing(struct esk_timer *timer) {
     esk_rpc_round_start(shard, &own->propagation);
 }
 
-static void reassign_next(struct reassigning *own) {
+static const moved_partition *next_partition(struct reassigning *own) {
     const struct esk_kafka_alter_partition_reassignments_request *request = own->call->request;
-    for (; own->topic < request->topics.count; own->topic++, own->partition = 0) {
-        const moved_topic *topic = &request->topics.items[own->topic];
-        if (own->partition == 0) {
-            own->has_logged_rounding = false;
-            own->topics[own->topic].name = topic->name;
-            own->results =
-                ESKI_ITEMS(own->call, own->topics[own->topic].partitions, topic->partitions.count);
-        }
-        while (own->partition < topic->partitions.count) {
-            struct eski_outcome outcome =
-                prepare_move(own, topic->name, &topic->partitions.items[own->partition]);
-            if (own->move.done != NULL) {
-                esk_broker_move(own->call->broker, &own->move);
-                return;
-            }
-            record_move(own, outcome);
-        }
+    while (own->partition == request->topics.items[own->topic].partitions.count) {
+        own->topic++;
+        own->partition = 0;
+        own->has_logged_rounding = false;
     }
+    return &request->topics.items[own->topic].partitions.items[own->partition++];
+}
+
+static bool begin_move(struct esk_kafka_entries *entries) {
+    struct reassigning *own = ESK_CONTAINER(entries, struct reassigning, entries);
+    const moved_partition *asked = next_partition(own);
+    struct eski_outcome outcome = prepare_move(own, own->topics[own->topic].name, asked);
+    if (own->move.done == NULL) {
+        record_move(own, outcome);
+        return false;
+    }
+    esk_broker_move(own->call->broker, &own->move);
+    return true;
+}
+
+static void skip_move(struct esk_kafka_entries *entries) {
+    struct reassigning *own = ESK_CONTAINER(entries, struct reassigning, entries);
+    enum esk_err err = entries->is_interrupted ? ESK_ERR_TIMEOUT : entries->refusal.code;
+    own->move.partition = (uint32_t)next_partition(own)->partition_index;
+    record_move(own, eski_outcome_of(own->call, err, &entries->refusal, 0));
+}
+
+static void finish_moves(struct esk_kafka_entries *entries) {
+    struct reassigning *own = ESK_CONTAINER(entries, struct reassigning, entries);
     if (own->cancelled.size == 0) {
         esk_kafka_answer(own->call, &own->response);
         return;
@@ -180,33 +184,38 @@ static void move_decided(struct esk_move *move, enum esk_err err) {
                                  : eski_outcome_of(own->call,
                                                    err == ESK_ERR_CONFLICT ? ESK_ERR_INVALID : err,
                                                    &move->change.error, invalid_code));
-    reassign_next(own);
+    esk_kafka_entries_resume(&own->entries, err);
 }
 
-static void abandon_moves(struct esk_kafka_call *call) {
-    ((struct reassigning *)call->state)->is_abandoned = true;
-}
-
-static void begin_moves(struct esk_catalogue_barrier *barrier, enum esk_err err) {
+static void on_catalogue_current(struct esk_catalogue_barrier *barrier, enum esk_err err) {
     struct reassigning *own = ESK_CONTAINER(barrier, struct reassigning, barrier);
-    if (err != ESK_OK) {
-        esk_fail(&own->barrier_error, err, "%s", esk_err_meaning(err));
-    }
-    reassign_next(own);
+    esk_kafka_entries_run_after(&own->entries, err);
 }
 
 void esk_kafka_alter_partition_reassignments(struct esk_kafka_call *call) {
     const struct esk_kafka_alter_partition_reassignments_request *request = call->request;
-    struct reassigning *own = call->state = esk_kafka_alloc(call, 1, sizeof(*own));
+    struct reassigning *own = esk_kafka_alloc(call, 1, sizeof(*own));
     own->call = call;
     own->response.allow_replication_factor_change = request->allow_replication_factor_change;
     own->topics = ESKI_ITEMS(call, own->response.responses, request->topics.count);
-    call->expedite = abandon_moves;
+    int32_t count = 0;
+    for (int32_t t = 0; t < request->topics.count; t++) {
+        count += request->topics.items[t].partitions.count;
+    }
+    partition_move *results = ESK_KAFKA_NEW(call, own->results, count);
+    for (int32_t t = 0; t < request->topics.count; t++) {
+        const moved_topic *topic = &request->topics.items[t];
+        own->topics[t] = (topic_move){topic->name, {results, topic->partitions.count}, NULL};
+        results += topic->partitions.count;
+    }
+    static const struct esk_kafka_entries_ops steps = {begin_move, skip_move, finish_moves,
+                                                       .has_costly_entries = true};
+    esk_kafka_entries_init(&own->entries, call, &steps, count);
     if (esk_catalogue_barrier_is_needed(call->broker)) {
-        own->barrier.done = begin_moves;
+        own->barrier.done = on_catalogue_current;
         esk_catalogue_barrier_begin(call->broker, &own->barrier);
     } else {
-        reassign_next(own);
+        esk_kafka_entries_run(&own->entries);
     }
 }
 

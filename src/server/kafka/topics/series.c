@@ -6,7 +6,6 @@
 #include "base/hash.h"
 #include "base/list.h"
 #include "base/memory.h"
-#include "server/kafka/protocol/steps.h"
 
 #include <stdlib.h>
 
@@ -61,49 +60,6 @@ static void record_item(struct eski_topic_series *series, struct eski_outcome ou
     }
 }
 
-static void item_done(struct esk_topic_operation *operation, enum esk_err err);
-
-static struct eski_outcome prepare_item(struct eski_topic_series *series) {
-    const struct esk_error *error = &series->barrier_error;
-    return error->code == ESK_OK ? series->ops->prepare(series)
-                                 : eski_outcome_of(series->call, error->code, error, 0);
-}
-
-static void run_items(struct eski_topic_series *series) {
-    for (int32_t first = series->index; series->index < series->count; series->index++) {
-        if (series->index - first == ESK_KAFKA_STEP_ENTRIES) {
-            esk_post(&esk_broker_shard_loop(series->call->broker)->executor, &series->next_step);
-            return;
-        }
-        enum eski_mention mention = series->mentions[series->index];
-        if (mention == ESKI_MENTION_REPEATED) {
-            continue;
-        }
-        if (series->is_abandoned && series->has_waited) {
-            esk_kafka_close_after_response(series->call,
-                                           "a change of several topics was interrupted");
-            esk_kafka_answer(series->call, NULL);
-            return;
-        }
-        series->change = (struct esk_topic_config_change){0};
-        series->operation =
-            (struct esk_topic_operation){.config = &series->change, .done = item_done};
-        struct eski_outcome outcome =
-            mention == ESKI_MENTION_ONLY || series->ops->takes_repeats
-                ? prepare_item(series)
-                : eski_outcome_refused(series->call, ESK_KAFKA_ERR_INVALID_REQUEST,
-                                       "the request names this topic or resource more than once");
-        if (outcome.code == 0 && series->operation.name.data != NULL) {
-            series->has_waited = true;
-            series->ops->operate(series->call->broker, &series->operation);
-            return;
-        }
-        record_item(series, outcome);
-    }
-    series->call->expedite = NULL;
-    series->ops->finish(series);
-}
-
 static void item_done(struct esk_topic_operation *operation, enum esk_err err) {
     struct eski_topic_series *series =
         ESK_CONTAINER(operation, struct eski_topic_series, operation);
@@ -112,26 +68,60 @@ static void item_done(struct esk_topic_operation *operation, enum esk_err err) {
     }
     record_item(series,
                 eski_outcome_of(series->call, err, &operation->error, series->ops->invalid_code));
-    series->index++;
-    run_items(series);
+    esk_kafka_entries_resume(&series->entries, err);
 }
 
-static void on_next_step(struct esk_mail *mail) {
-    run_items(ESK_CONTAINER(mail, struct eski_topic_series, next_step));
+/* Resets the operation. Returns false if the item is already dealt with, as a repeated subject. */
+static bool open_item(struct eski_topic_series *series) {
+    enum eski_mention mention = series->mentions[series->entries.index];
+    series->change = (struct esk_topic_config_change){0};
+    series->operation = (struct esk_topic_operation){.config = &series->change, .done = item_done};
+    if (mention == ESKI_MENTION_FIRST && !series->ops->takes_repeats) {
+        record_item(series, eski_outcome_refused(
+                                series->call, ESK_KAFKA_ERR_INVALID_REQUEST,
+                                "the request names this topic or resource more than once"));
+        return false;
+    }
+    return mention != ESKI_MENTION_REPEATED;
 }
 
-static void abandon_items(struct esk_kafka_call *call) {
-    struct eski_topic_series *series = call->state;
-    series->is_abandoned = true;
+static bool begin_item(struct esk_kafka_entries *entries) {
+    struct eski_topic_series *series = ESK_CONTAINER(entries, struct eski_topic_series, entries);
+    if (!open_item(series)) {
+        return false;
+    }
+    struct eski_outcome outcome = series->ops->prepare(series);
+    if (outcome.code != 0 || series->operation.name.data == NULL) {
+        record_item(series, outcome);
+        return false;
+    }
+    series->ops->operate(series->call->broker, &series->operation);
+    return true;
+}
+
+static void skip_item(struct esk_kafka_entries *entries) {
+    struct eski_topic_series *series = ESK_CONTAINER(entries, struct eski_topic_series, entries);
+    if (entries->is_interrupted) {
+        series->has_dropped_items |= series->mentions[entries->index] != ESKI_MENTION_REPEATED;
+    } else if (series->ops->record != NULL && open_item(series)) {
+        record_item(series,
+                    eski_outcome_of(series->call, entries->refusal.code, &entries->refusal, 0));
+    }
+}
+
+static void finish_items(struct esk_kafka_entries *entries) {
+    struct eski_topic_series *series = ESK_CONTAINER(entries, struct eski_topic_series, entries);
+    if (series->has_dropped_items) {
+        esk_kafka_close_after_response(series->call, "a change of several topics was interrupted");
+        esk_kafka_answer(series->call, NULL);
+    } else {
+        series->ops->finish(series);
+    }
 }
 
 static void catalogue_is_current(struct esk_catalogue_barrier *barrier, enum esk_err err) {
     struct eski_topic_series *series = ESK_CONTAINER(barrier, struct eski_topic_series, barrier);
-    series->has_waited = true;
-    if (err != ESK_OK) {
-        esk_fail(&series->barrier_error, err, "%s", esk_err_meaning(err));
-    }
-    run_items(series);
+    esk_kafka_entries_run_after(&series->entries, err);
 }
 
 void eski_topic_series_run(struct esk_kafka_call *call, const struct eski_topic_series_ops *ops,
@@ -140,12 +130,11 @@ void eski_topic_series_run(struct esk_kafka_call *call, const struct eski_topic_
     struct eski_topic_series *series = esk_kafka_alloc(call, 1, sizeof(*series));
     series->call = call;
     series->ops = ops;
-    series->count = count;
-    series->next_step.run = on_next_step;
     series->results = esk_kafka_alloc(call, (size_t)count, ops->result_bytes);
     series->mentions = eski_mentions(call, count, ops->subject_of);
-    call->state = series;
-    call->expedite = abandon_items;
+    static const struct esk_kafka_entries_ops steps = {begin_item, skip_item, finish_items,
+                                                       .has_costly_entries = true};
+    esk_kafka_entries_init(&series->entries, call, &steps, count);
     /* `prepare` validates items against this shard's copy of the catalogue, so the copy must be
      * current. */
     if (ops->record != NULL &&
@@ -154,6 +143,6 @@ void eski_topic_series_run(struct esk_kafka_call *call, const struct eski_topic_
         series->barrier.done = catalogue_is_current;
         esk_catalogue_barrier_begin(call->broker, &series->barrier);
     } else {
-        run_items(series);
+        esk_kafka_entries_run(&series->entries);
     }
 }

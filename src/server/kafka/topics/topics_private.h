@@ -7,6 +7,7 @@
 #include "broker/metadata/catalogue_barrier.h"
 #include "broker/topics/partition_stats.h"
 #include "broker/topics/topics.h"
+#include "server/kafka/protocol/entries.h"
 #include "server/kafka/protocol/nodes.h"
 #include "server/kafka/protocol/server.h"
 #include "server/kafka/topics/handlers.h"
@@ -89,7 +90,7 @@ struct eski_topic_series_ops {
 
 struct eski_topic_series {
     struct esk_kafka_call *call;
-    int32_t index; /* The index of the current item. */
+    struct esk_kafka_entries entries;
     struct esk_topic_operation operation;
     struct esk_topic_config_change change;
     struct eski_group_edits *group_edits; /* Used instead of `change` if the item is a group. */
@@ -103,17 +104,11 @@ struct eski_topic_series {
     const enum eski_mention *mentions;
     const struct eski_topic_series_ops *ops;
     /* The remaining members are private to series.c. */
-    int32_t count;
     struct esk_catalogue_barrier barrier;
-    /* The result of the read barrier that brings the catalogue's copy up to date. If it is an
-     * error, every item fails with it. */
-    struct esk_error barrier_error;
-    struct esk_mail next_step;
-    bool has_waited; /* A series that has only computed so far is not abandoned. */
-    bool is_abandoned;
+    bool has_dropped_items;
     bool has_audited_refusal;
 };
-/* Processes `count` items in order, using call->state. If the client disconnects or the broker
+/* Processes `count` items in order. If the client disconnects or the broker
  * stops, the remaining items are dropped. */
 void eski_topic_series_run(struct esk_kafka_call *call, const struct eski_topic_series_ops *ops,
                            int32_t count);

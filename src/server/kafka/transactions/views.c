@@ -5,6 +5,7 @@
 #include "server/kafka/transactions/handlers.h"
 
 #include "base/regex.h"
+#include "server/kafka/protocol/entries.h"
 #include "server/kafka/transactions/coordinator_call.h"
 
 #include <stdlib.h>
@@ -25,7 +26,7 @@ struct viewing {
     struct esk_transaction_listing listing;
     struct esk_kafka_call *call;
     described_id *described;
-    int32_t count;
+    struct esk_kafka_entries entries;
     struct esk_kafka_list_transactions_response list;
     unsigned phases; /* The phases that ListTransactions requests, as a bit mask. */
 };
@@ -69,34 +70,43 @@ static void describe_state(struct esk_kafka_call *call, const struct esk_transac
     }
 }
 
-static void describe_next(struct viewing *viewing) {
+static void mark_unavailable(struct esk_kafka_entries *entries) {
+    struct viewing *viewing = ESK_CONTAINER(entries, struct viewing, entries);
+    const struct esk_kafka_describe_transactions_request *request = entries->call->request;
+    viewing->described[entries->index] = (described_id){
+        .error_code = ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE,
+        .transactional_id = request->transactional_ids.items[entries->index],
+        .transaction_state = esk_slice_text(""),
+    };
+}
+
+static bool describe_id(struct esk_kafka_entries *entries) {
+    struct viewing *viewing = ESK_CONTAINER(entries, struct viewing, entries);
     struct esk_kafka_call *call = viewing->call;
-    const struct esk_kafka_describe_transactions_request *request = call->request;
-    while (viewing->count < request->transactional_ids.count) {
-        viewing->listing.id = request->transactional_ids.items[viewing->count];
-        viewing->described[viewing->count++] = (described_id){
-            .error_code = viewing->listing.id.size == 0 ? ESK_KAFKA_ERR_INVALID_REQUEST
-                                                        : ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE,
-            .transactional_id = viewing->listing.id,
-            .transaction_state = esk_slice_text(""),
-        };
-        if (esk_rule_refuses(
-                esk_kafka_authorize_transactional_id(call, viewing->listing.id, NULL))) {
-            viewing->described[viewing->count - 1].error_code =
-                esk_kafka_transaction_code(call, ESK_ERR_FORBIDDEN, NULL);
-        } else if (viewing->listing.id.size > 0 && call->arena.bytes < DESCRIBED_BYTES_MAX) {
-            esk_broker_transaction_list(call->broker, &viewing->listing);
-            return;
-        }
+    described_id *described = &viewing->described[entries->index];
+    mark_unavailable(entries);
+    viewing->listing.id = described->transactional_id;
+    if (esk_rule_refuses(esk_kafka_authorize_transactional_id(call, viewing->listing.id, NULL))) {
+        described->error_code = esk_kafka_transaction_code(call, ESK_ERR_FORBIDDEN, NULL);
+    } else if (viewing->listing.id.size == 0) {
+        described->error_code = ESK_KAFKA_ERR_INVALID_REQUEST;
+    } else if (call->arena.bytes < DESCRIBED_BYTES_MAX) {
+        esk_broker_transaction_list(call->broker, &viewing->listing);
+        return true;
     }
+    return false;
+}
+
+static void answer_described(struct esk_kafka_entries *entries) {
+    struct viewing *viewing = ESK_CONTAINER(entries, struct viewing, entries);
     const struct esk_kafka_describe_transactions_response response = {
-        .transaction_states = {viewing->described, viewing->count}};
-    esk_kafka_answer(call, &response);
+        .transaction_states = {viewing->described, entries->count}};
+    esk_kafka_answer(viewing->call, &response);
 }
 
 static void on_described(struct esk_transaction_listing *listing, enum esk_err err) {
     struct viewing *viewing = (struct viewing *)listing;
-    described_id *described = &viewing->described[viewing->count - 1];
+    described_id *described = &viewing->described[viewing->entries.index];
     if (err == ESK_OK && listing->count == 0) {
         err = ESK_ERR_NOT_FOUND;
     } else if (err == ESK_OK &&
@@ -107,14 +117,17 @@ static void on_described(struct esk_transaction_listing *listing, enum esk_err e
         describe_state(viewing->call, &listing->views->state, described);
     }
     described->error_code = esk_kafka_transaction_code(viewing->call, err, NULL);
-    describe_next(viewing);
+    esk_kafka_entries_resume(&viewing->entries, err);
 }
 
 void esk_kafka_describe_transactions(struct esk_kafka_call *call) {
     const struct esk_kafka_describe_transactions_request *request = call->request;
     struct viewing *viewing = begin_viewing(call, on_described);
     ESK_KAFKA_NEW(call, viewing->described, request->transactional_ids.count);
-    describe_next(viewing);
+    static const struct esk_kafka_entries_ops steps = {describe_id, mark_unavailable,
+                                                       .finish = answer_described};
+    esk_kafka_entries_init(&viewing->entries, call, &steps, request->transactional_ids.count);
+    esk_kafka_entries_run(&viewing->entries);
 }
 
 /* --- ListTransactions --- */

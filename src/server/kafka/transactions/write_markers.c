@@ -6,6 +6,7 @@
 #include "server/kafka/transactions/handlers.h"
 
 #include "broker/topics/topics.h"
+#include "server/kafka/protocol/entries.h"
 #include "server/kafka/transactions/coordinator_call.h"
 
 typedef struct esk_kafka_write_txn_markers_request_writable_txn_marker asked_marker;
@@ -31,10 +32,9 @@ struct aborting {
     struct topic_partition *topic_partitions;
     /* The transactional id of that partition's producer; NULL if there is none. */
     struct esk_transaction_view *view;
-    bool gives_up; /* The remaining partitions get an error that the client may retry. */
+    struct esk_kafka_entries entries;
+    int32_t partition_count;
 };
-
-static void abort_next(struct aborting *aborting);
 
 static void end_topic_partition(struct aborting *aborting, int16_t code) {
     *aborting->topic_partitions->code =
@@ -43,7 +43,8 @@ static void end_topic_partition(struct aborting *aborting, int16_t code) {
                     aborting->view != NULL ? aborting->view->id : aborting->topic_partitions->topic,
                     code == 0 ? ESK_OK : ESK_ERR_CONFLICT);
     aborting->topic_partitions = aborting->topic_partitions->next;
-    abort_next(aborting);
+    bool is_unavailable = code == ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE;
+    esk_kafka_entries_resume(&aborting->entries, is_unavailable ? ESK_ERR_UNAVAILABLE : ESK_OK);
 }
 
 static void on_cancelled(struct esk_kafka_call *call, const struct esk_transaction_request *result,
@@ -72,15 +73,8 @@ static struct esk_transaction_view *find_producer(const struct esk_transaction_l
     return NULL;
 }
 
-static void abort_next(struct aborting *aborting) {
-    for (; aborting->gives_up && aborting->topic_partitions != NULL;
-         aborting->topic_partitions = aborting->topic_partitions->next) {
-        *aborting->topic_partitions->code = ESK_KAFKA_ERR_NOT_LEADER_OR_FOLLOWER;
-    }
-    if (aborting->topic_partitions == NULL) {
-        esk_kafka_answer(aborting->call, &aborting->response);
-        return;
-    }
+static bool begin_abort(struct esk_kafka_entries *entries) {
+    struct aborting *aborting = ESK_CONTAINER(entries, struct aborting, entries);
     const asked_marker *marker = aborting->topic_partitions->marker;
     const struct esk_transaction_view *view = aborting->view =
         find_producer(&aborting->listing, marker->producer_id);
@@ -89,7 +83,7 @@ static void abort_next(struct aborting *aborting) {
             .action = ESK_TRANSACTION_CANCEL,
             .producer = {marker->producer_id, marker->producer_epoch}};
         esk_kafka_transact(aborting->call, view->id, command, on_cancelled);
-        return;
+        return true;
     }
     aborting->marking = (struct esk_marker_request){
         .rpc = {.group_id = aborting->topic_partitions->group_id,
@@ -99,16 +93,17 @@ static void abort_next(struct aborting *aborting) {
         .is_for_orphan = true,
     };
     esk_broker_write_marker(aborting->call->broker, &aborting->marking);
+    return true;
 }
 
 static void on_ids_listed(struct esk_transaction_listing *listing, enum esk_err err) {
     struct aborting *aborting = ESK_CONTAINER(listing, struct aborting, listing);
-    aborting->gives_up |= err != ESK_OK;
-    abort_next(aborting);
+    esk_kafka_entries_run_after(&aborting->entries, err);
 }
 
-static void give_up(struct esk_kafka_call *call) {
-    ((struct aborting *)call->state)->gives_up = true;
+static void answer_aborts(struct esk_kafka_entries *entries) {
+    struct aborting *aborting = ESK_CONTAINER(entries, struct aborting, entries);
+    esk_kafka_answer(aborting->call, &aborting->response);
 }
 
 static void add_topic_partition(struct aborting *aborting, const asked_marker *marker,
@@ -132,6 +127,8 @@ static void add_topic_partition(struct aborting *aborting, const asked_marker *m
                                                     esk_partition_group(&topic.groups, partition),
                                                     &result->error_code};
         aborting->topic_partitions = topic_partition;
+        aborting->partition_count++;
+        result->error_code = ESK_KAFKA_ERR_NOT_LEADER_OR_FOLLOWER; /* Stays if it is skipped. */
     }
 }
 
@@ -165,7 +162,9 @@ void esk_kafka_write_txn_markers(struct esk_kafka_call *call) {
         esk_kafka_answer(call, &aborting->response);
         return;
     }
-    call->expedite = give_up;
+    static const struct esk_kafka_entries_ops steps = {begin_abort, .finish = answer_aborts,
+                                                       .has_costly_entries = true};
+    esk_kafka_entries_init(&aborting->entries, call, &steps, aborting->partition_count);
     aborting->listing.arena = &call->arena;
     aborting->listing.done = on_ids_listed;
     esk_broker_transaction_list(call->broker, &aborting->listing);

@@ -4,6 +4,7 @@
 #include "server/http/calls/admin/acls_private.h"
 
 #include "broker/access/refusals.h"
+#include "server/connection/connection.h"
 
 #define ADDED_MAX 10000
 #define FILTERS_MAX 1000
@@ -288,12 +289,20 @@ static void clean(struct esk_request *request) {
     esk_arena_fini(&call->arena);
 }
 
+static bool is_stopping(struct esk_acl_change *change) {
+    const struct acl_call *own = ESK_CONTAINER(change, struct acl_call, change);
+    return esk_connection_stopping(own->request->connection);
+}
+
 static struct acl_call *begin(struct esk_request *request) {
     struct acl_call *call = esk_request_call(request, sizeof *call);
     esk_arena_init(&call->arena, 0);
     request->clean = clean;
-    call->change = (struct esk_acl_change){
-        .caller = &request->caller, .arena = &call->arena, .changed = audit_row, .done = changed};
+    call->change = (struct esk_acl_change){.caller = &request->caller,
+                                           .arena = &call->arena,
+                                           .changed = audit_row,
+                                           .is_stopping = is_stopping,
+                                           .done = changed};
     call->search = (struct esk_acl_search){
         .filters = call->given, .caller = &request->caller, .arena = &call->arena};
     return call;
