@@ -17,8 +17,15 @@ struct entries {
     unsigned count;
 };
 
+/* Writes a key such as "0000000007.00000002=". The zeros make keys sort as text by field number,
+ * and the values of a repeated field by their position. */
+static void write_sort_key(struct esk_buffer *out, const char *prefix, uint32_t field_number,
+                           unsigned position) {
+    esk_buffer_format(out, "%s%010u.%08u=", prefix, (unsigned)field_number, position);
+}
+
 static void begin_entry(struct entries *entries, uint32_t number) {
-    esk_buffer_format(&entries->lines.text, " %010" PRIu32 ".%08u=", number, entries->count++);
+    write_sort_key(&entries->lines.text, " ", number, entries->count++);
 }
 
 /* --- Custom options in descriptors --- */
@@ -335,8 +342,7 @@ static const struct eski_proto_field *follow_name(const struct reader *reader,
         at = end + is_extension;
         if (at < name.size) { /* A dot and another component follow. */
             at++;
-            esk_buffer_format(out, "%s%010" PRIu32 ".00000000=", *open > 0 ? "{ " : "",
-                              field->number);
+            write_sort_key(out, *open > 0 ? "{ " : "", field->number, 0);
             (*open)++;
         }
     }
@@ -359,7 +365,7 @@ static bool normalize_text(struct eski_proto_file *file, const struct eski_proto
     const struct eski_proto_field *field = follow_name(&reader, option->name, out, &open);
     bool is_known = field != NULL && advance(&reader);
     if (is_known) {
-        esk_buffer_format(out, "%s%010" PRIu32 ".00000000=", open > 0 ? "{ " : "", field->number);
+        write_sort_key(out, open > 0 ? "{ " : "", field->number, 0);
         is_known = write_value(&reader, out, field, 0) && reader.parser.kind == ESKI_TOKEN_END;
     }
     for (; open > 0; open--) {
