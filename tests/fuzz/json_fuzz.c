@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Fuzzes the JSON parser. It must agree with the validator, an error must name a position inside
- * the text, and a parsed value must survive being written and parsed again. */
+ * the text, and a parsed value must survive being written and parsed again. Any bytes must
+ * be valid JSON when they are written as a string. */
 #include "fuzz.h"
 
 #include "base/assert.h"
@@ -49,6 +50,15 @@ static void check_base64(struct esk_slice text) {
     free(bytes);
 }
 
+static void check_as_string(struct esk_slice bytes) {
+    struct esk_buffer out = {0};
+    struct esk_json_writer writer = esk_json_writer(&out);
+    struct esk_json_fault fault;
+    esk_json_write_string(&writer, bytes);
+    ESK_ASSERT(esk_json_validate(esk_buffer_slice(&out), &fault));
+    esk_buffer_fini(&out);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     static struct esk_json_document *document;
     document = document ? document : esk_json_document_create();
@@ -69,5 +79,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         check_accepted(document, root);
     }
     check_base64(esk_slice(data, size));
+    check_as_string(esk_slice(data, size));
     return 0;
 }

@@ -86,6 +86,7 @@ def test_esk_refuses_an_acl_that_no_topic_can_match(broker, client):
                           (["*", *prefixed], "leave out"), (["pay roll"], "letters, digits")]:
         result = deny("--topic", "fine", "--topic", *words)
         assert result.returncode == 2 and advice in result.stderr
+    assert "--group is not UTF-8" in deny("--group", "caf\udce9").stderr
     assert client.get("/admin/acls").json["acls"] == []
     assert deny("--topic", "*").returncode == deny("--topic", ".", *prefixed).returncode == 0
     assert "one exact name" in deny("--group", "a,b").stderr

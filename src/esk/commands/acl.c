@@ -301,6 +301,11 @@ static int check_names(const struct esk_arguments *arguments) {
         const struct esk_tool_value *names = esk_arguments_value(arguments, others[i][0]);
         for (uint32_t n = 0; n < names->count; n++) {
             const char *name = names->texts[n];
+            if (!esk_utf8_valid(esk_slice_text(name))) {
+                return esk_print_error(ESK_EXIT_USAGE,
+                                       "--%s is not UTF-8; check the terminal's encoding",
+                                       others[i][0]);
+            }
             if (strstr(name, others[i][1]) != NULL ||
                 (strchr(name, '*') != NULL && strcmp(name, "*") != 0 &&
                  strcmp(name, "User:*") != 0)) {

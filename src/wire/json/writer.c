@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements the JSON writer. Strings are copied in blocks of 16 bytes, and each block is checked
- * for characters to escape during the copy. Only an escape interrupts the copy, so plain text is
- * written at memory speed. */
+ * for characters to escape during the copy. Only an escape or a byte outside ASCII
+ * interrupts the copy, so plain text is written at memory speed. */
 #include "wire/json/writer.h"
 
 #include "base/min_max.h"
@@ -14,7 +14,12 @@
 
 #define BLOCK_BYTES 16
 #define ESCAPE_BYTES_MAX 6 /* The longest escape has the form \u001f. */
+#define UTF8_RUN_BYTES 512 /* The text that is validated at once, from a byte outside ASCII on. */
+#define REPLACEMENT "\xef\xbf\xbd" /* U+FFFD */
 #define NUMBER_BYTES_MAX 20
+#define CHARACTER_BYTES_MAX 4
+_Static_assert(ESK_JSON_ESCAPE_ROOM_MIN == CHARACTER_BYTES_MAX * ESCAPE_BYTES_MAX,
+               "the shortest run");
 
 struct esk_json_writer esk_json_writer(struct esk_buffer *buffer) {
     return (struct esk_json_writer){buffer, false};
@@ -90,9 +95,9 @@ static inline bool needs_escape(uint8_t c) {
     return c < 32 || c == '"' || c == '\\';
 }
 
-/* Copies up to the first byte that needs an escape and returns the number of bytes before it. May
- * also copy some later bytes. */
-static inline size_t copy_plain(uint8_t *to, const uint8_t *from, size_t size) {
+/* Copies up to the first byte that needs an escape, or that is outside ASCII unless `is_utf8` is
+ * known. Returns the number of bytes before it. May also copy some later bytes. */
+static inline size_t copy_plain(uint8_t *to, const uint8_t *from, size_t size, bool is_utf8) {
     size_t i = 0;
 #ifdef __SSE2__
     for (; i + BLOCK_BYTES <= size; i += BLOCK_BYTES) {
@@ -103,51 +108,32 @@ static inline size_t copy_plain(uint8_t *to, const uint8_t *from, size_t size) {
         __m128i quote = _mm_cmpeq_epi8(block, _mm_set1_epi8('"'));
         __m128i slash = _mm_cmpeq_epi8(block, _mm_set1_epi8('\\'));
         int mask = _mm_movemask_epi8(_mm_or_si128(control, _mm_or_si128(quote, slash)));
+        mask |= is_utf8 ? 0 : _mm_movemask_epi8(block);
         if (mask) {
             return i + (size_t)__builtin_ctz((unsigned)mask);
         }
     }
 #endif
-    while (i < size && !needs_escape(from[i])) {
+    while (i < size && !needs_escape(from[i]) && (is_utf8 || from[i] < 0x80)) {
         to[i] = from[i];
         i++;
     }
     return i;
 }
 
-/* Appends the text with escapes and without quotes. */
-static void append_escaped(struct esk_buffer *buffer, struct esk_slice text) {
-    const uint8_t *from = text.data;
-    size_t left = text.size;
-    for (;;) {
-        uint8_t *at = esk_buffer_grow(buffer, left + ESCAPE_BYTES_MAX);
-        size_t copied = copy_plain(at, from, left);
-        at += copied;
-        from += copied;
-        left -= copied;
-        if (left > 0) {
-            at = store_escape(at, *from++);
-            left--;
-        }
-        buffer->size = (size_t)(at - buffer->data);
-        if (left == 0) {
-            return;
-        }
-    }
-}
-
-size_t esk_json_escape(struct esk_slice text, uint8_t **at, const uint8_t *end_of_room) {
+static inline size_t escape_run(struct esk_slice text, bool is_utf8, uint8_t **at,
+                                const uint8_t *end_of_room) {
     const uint8_t *from = text.data;
     size_t left = text.size;
     uint8_t *to = *at;
     for (;;) {
         size_t room = (size_t)(end_of_room - to);
         size_t size = ESK_MIN(left, room);
-        size_t copied = copy_plain(to, from, size);
+        size_t copied = copy_plain(to, from, size, is_utf8);
         to += copied;
         from += copied;
         left -= copied;
-        if (copied == size || room - copied < ESCAPE_BYTES_MAX) {
+        if (copied == size || room - copied < ESCAPE_BYTES_MAX || (!is_utf8 && *from >= 0x80)) {
             break;
         }
         to = store_escape(to, *from++);
@@ -155,6 +141,42 @@ size_t esk_json_escape(struct esk_slice text, uint8_t **at, const uint8_t *end_o
     }
     *at = to;
     return text.size - left;
+}
+
+size_t esk_json_escape_utf8(struct esk_slice text, uint8_t **at, const uint8_t *end_of_room) {
+    return escape_run(text, true, at, end_of_room);
+}
+
+size_t esk_json_escape(struct esk_slice text, uint8_t **at, const uint8_t *end_of_room) {
+    size_t done = 0;
+    while (done < text.size) {
+        done += escape_run(esk_slice(text.data + done, text.size - done), false, at, end_of_room);
+        /* A run must fit even if it is all escapes, because it must not end inside a character. */
+        size_t fitting = (size_t)(end_of_room - *at) / ESCAPE_BYTES_MAX;
+        if (done == text.size || fitting < CHARACTER_BYTES_MAX) {
+            break;
+        }
+        fitting = ESK_MIN(fitting, UTF8_RUN_BYTES);
+        struct esk_slice run = esk_slice(text.data + done, ESK_MIN(text.size - done, fitting));
+        run.size = esk_utf8_valid_size(run);
+        if (run.size > 0) {
+            done += esk_json_escape_utf8(run, at, end_of_room);
+        } else {
+            *at = mempcpy(*at, REPLACEMENT, strlen(REPLACEMENT));
+            done++;
+        }
+    }
+    return done;
+}
+
+/* Appends the text with escapes and without quotes. */
+static void append_escaped(struct esk_buffer *buffer, struct esk_slice text) {
+    while (text.size > 0) {
+        uint8_t *at = esk_buffer_grow(buffer, text.size + ESK_JSON_ESCAPE_ROOM_MIN);
+        size_t done = esk_json_escape(text, &at, at + text.size + ESK_JSON_ESCAPE_ROOM_MIN);
+        buffer->size = (size_t)(at - buffer->data);
+        text = esk_slice(text.data + done, text.size - done);
+    }
 }
 
 static void quoted(struct esk_json_writer *writer, struct esk_slice text) {
@@ -181,20 +203,7 @@ void esk_json_write_string(struct esk_json_writer *writer, struct esk_slice text
 }
 
 void esk_json_write_text(struct esk_json_writer *writer, const char *text) {
-    struct esk_slice rest = esk_slice_text(text);
-    uint8_t *at = begin_value(writer, 1);
-    *at++ = '"';
-    end(writer, at, true);
-    while (rest.size > 0) {
-        size_t valid = esk_utf8_valid_size(rest);
-        append_escaped(writer->buffer, esk_slice(rest.data, valid));
-        if (valid < rest.size) {
-            esk_buffer_append(writer->buffer, "\xef\xbf\xbd", 3);
-            valid++;
-        }
-        rest = esk_slice(rest.data + valid, rest.size - valid);
-    }
-    esk_buffer_u8(writer->buffer, '"');
+    quoted(writer, esk_slice_text(text));
 }
 
 void esk_json_write_base64(struct esk_json_writer *writer, struct esk_slice bytes) {

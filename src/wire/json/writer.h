@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Appends JSON without white space to a buffer. The writer inserts commas. The caller must balance
  * opening and closing calls and write keys only inside objects. A writer has one owner and is not
- * thread-safe. */
+ * thread-safe.
+ *
+ * Strings may hold any bytes: each byte that is not part of valid UTF-8 becomes U+FFFD. A caller
+ * that must not lose such bytes checks with esk_utf8_valid, and refuses them or writes base64. */
 #ifndef ESK_WIRE_JSON_WRITER_H
 #define ESK_WIRE_JSON_WRITER_H
 
@@ -25,13 +28,11 @@ void esk_json_write_plain_key(struct esk_json_writer *writer, const char *key, s
 static inline void esk_json_write_key(struct esk_json_writer *writer, const char *key) {
     esk_json_write_plain_key(writer, key, strlen(key));
 }
-/* Writes a key, which must be valid UTF-8, with escaping. */
+/* Writes a key with escaping. */
 void esk_json_write_key_bytes(struct esk_json_writer *writer, struct esk_slice key);
 
-/* Writes an escaped string, or null if text.data is NULL. The caller must have checked the text
- * with esk_utf8_valid. */
+/* Writes an escaped string, or null if text.data is NULL. */
 void esk_json_write_string(struct esk_json_writer *writer, struct esk_slice text);
-/* Writes a human-readable string, such as an error message, replacing invalid UTF-8 with U+FFFD. */
 void esk_json_write_text(struct esk_json_writer *writer, const char *text);
 /* Writes the bytes as a base64 string, or null if bytes.data is NULL. */
 void esk_json_write_base64(struct esk_json_writer *writer, struct esk_slice bytes);
@@ -39,10 +40,13 @@ void esk_json_write_int64(struct esk_json_writer *writer, int64_t number);
 void esk_json_write_uint64(struct esk_json_writer *writer, uint64_t number);
 void esk_json_write_bool(struct esk_json_writer *writer, bool truth);
 void esk_json_write_null(struct esk_json_writer *writer);
-/* Escapes as much of `text` (valid UTF-8) as fits between *at and `end`, without quotes, and
- * advances *at. Returns the number of input bytes consumed. Used for responses that are written in
- * chunks. */
+
+#define ESK_JSON_ESCAPE_ROOM_MIN 24 /* With less room, esk_json_escape may consume nothing. */
+/* Escapes as much of `text` as fits between *at and `end`, without quotes, and advances *at.
+ * Returns the number of input bytes consumed. Used for responses that are written in chunks. */
 size_t esk_json_escape(struct esk_slice text, uint8_t **at, const uint8_t *end);
+/* The same for a record that the caller has validated as UTF-8. It may stop inside a character. */
+size_t esk_json_escape_utf8(struct esk_slice text, uint8_t **at, const uint8_t *end);
 
 /* Writes a value that is already encoded as JSON. */
 void esk_json_write_raw(struct esk_json_writer *writer, struct esk_slice json);

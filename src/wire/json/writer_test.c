@@ -72,6 +72,8 @@ static void every_byte_has_its_escape_at_every_place(void **state) {
                     size += (size_t)sprintf(expected + size, "\\%c", named[1]);
                 } else if (escaped) {
                     size += (size_t)sprintf(expected + size, "\\u%04x", text[i]);
+                } else if (text[i] >= 0x80) {
+                    size += (size_t)sprintf(expected + size, "\xef\xbf\xbd");
                 } else {
                     expected[size++] = (char)text[i];
                 }
@@ -111,6 +113,35 @@ static void invalid_utf8_is_replaced(void **state) {
     esk_json_write_text(&w, "a\xff\xc3\xa4\n\xc3");
     expect_text(&buffer, "\"a\xef\xbf\xbd\xc3\xa4\\n\xef\xbf\xbd\"");
     esk_buffer_fini(&buffer);
+}
+
+static void keys_and_chunks_are_valid_wherever_they_are_split(void **state) {
+    (void)state;
+    struct esk_buffer text = {0}, expected = {0}, out = {0};
+    for (int i = 0; i < 200; i++) {
+        /* Long valid runs, and then a surrogate and a truncated character. */
+        esk_buffer_append_text(&text,
+                               i % 99 ? "\xf0\x9f\x98\x80\x01x\xe2\x82\xac" : "\xed\xa0\x80\xf0");
+        esk_buffer_append_text(&expected, i % 99 ? "\xf0\x9f\x98\x80\\u0001x\xe2\x82\xac"
+                                                 : "\ufffd\ufffd\ufffd\ufffd");
+    }
+    for (size_t room = ESK_JSON_ESCAPE_ROOM_MIN; room < 100; room++) {
+        for (size_t done = 0, count; done < text.size; done += count) {
+            uint8_t *start = esk_buffer_grow(&out, room), *at = start;
+            count = esk_json_escape(esk_slice(text.data + done, text.size - done), &at, at + room);
+            assert_true(count > 0 && at <= start + room);
+            out.size += (size_t)(at - start);
+        }
+        assert_true(esk_slice_equal(esk_buffer_slice(&out), esk_buffer_slice(&expected)));
+        out.size = 0;
+    }
+    struct esk_json_writer w = esk_json_writer(&out);
+    esk_json_write_key_bytes(&w, esk_buffer_slice(&text));
+    assert_true(
+        esk_slice_equal(esk_slice(out.data + 1, out.size - 3), esk_buffer_slice(&expected)));
+    esk_buffer_fini(&text);
+    esk_buffer_fini(&expected);
+    esk_buffer_fini(&out);
 }
 
 static void numbers_are_printed_at_every_length(void **state) {
@@ -240,6 +271,7 @@ int main(void) {
         cmocka_unit_test(every_byte_has_its_escape_at_every_place),
         cmocka_unit_test(a_string_of_escapes_alone_grows_six_times),
         cmocka_unit_test(invalid_utf8_is_replaced),
+        cmocka_unit_test(keys_and_chunks_are_valid_wherever_they_are_split),
         cmocka_unit_test(numbers_are_printed_at_every_length),
         cmocka_unit_test(base64_has_the_vectors_of_the_rfc),
         cmocka_unit_test(base64_may_be_in_lines),

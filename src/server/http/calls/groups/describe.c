@@ -10,17 +10,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Writes a JSON member whose value a Kafka client chose, so it may be invalid UTF-8. A NULL slice
- * becomes null. */
+/* A NULL slice becomes null. */
 static void write_label(struct esk_json_writer *writer, const char *key, struct esk_slice bytes) {
     esk_json_write_key(writer, key);
-    if (bytes.data == NULL || esk_utf8_valid(bytes)) {
-        esk_json_write_string(writer, bytes);
-        return;
-    }
-    char *text = esk_text_format("%.*s", (int)bytes.size, (const char *)bytes.data);
-    esk_json_write_text(writer, text);
-    free(text);
+    esk_json_write_string(writer, bytes);
 }
 
 static struct esk_slice null_if_empty(struct esk_slice text) {

@@ -106,7 +106,7 @@ static bool write_token(struct eski_consume_encoder *encoder, uint8_t **at, cons
         encoder->is_token_open = true;
     }
     size_t taken = encoder->token == ESKI_TOKEN_STRING
-                       ? esk_json_escape(esk_slice(bytes, left), at, end - 1)
+                       ? esk_json_escape_utf8(esk_slice(bytes, left), at, end - 1)
                        : put_base64(bytes, left, at, end - 1);
     encoder->token_position += taken;
     if (taken < left) {
