@@ -178,7 +178,10 @@ static void begin_consume(struct eski_es01_client *client, uint32_t id, uint8_t 
     const struct esk_broker_options *limits = esk_broker_shard_options(client->shard->broker);
     struct eski_es01_request *request = eski_es01_request_create(client, id, opcode);
     err = eski_es01_set_topic(request, parsed.topic, &error);
-    ESK_ASSERT(err == ESK_OK); /* The topic name was validated above. */
+    if (err != ESK_OK) {
+        eski_es01_fail(request, err, error.text);
+        return;
+    }
     request->consume = (struct esk_consume){
         .topic = eski_es01_topic(request),
         .partition = parsed.partition,

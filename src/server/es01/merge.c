@@ -212,8 +212,7 @@ void eski_es01_merge_flush(struct eski_es01_shard *shard, struct esk_slice topic
 static struct eski_es01_merge *open_merge(struct eski_es01_shard *shard, struct esk_slice topic,
                                           const struct esk_caller *caller) {
     struct esk_topic_view view;
-    if (!esk_broker_topic_find(shard->broker, topic, &view) ||
-        view.config.mirror_phase == ESK_MIRROR_FOLLOWING) {
+    if (!esk_broker_topic_find(shard->broker, topic, &view)) {
         return NULL;
     }
     if (shard->merge_count == ESKI_ES01_MERGES_MAX) {
@@ -224,8 +223,10 @@ static struct eski_es01_merge *open_merge(struct eski_es01_shard *shard, struct 
     merge->produce.topic = esk_slice(merge->topic, topic.size);
     /* Expect the size of recent merges. */
     size_t guess = shard->merged_bytes / view.partition_count;
-    enum esk_err err = esk_produce_open(shard->broker, &merge->produce, guess, guess);
-    ESK_ASSERT(err == ESK_OK);
+    if (esk_produce_open(shard->broker, &merge->produce, guess, guess) != ESK_OK) {
+        give(merge);
+        return NULL; /* The frame is then handled alone, which reports the error. */
+    }
     merge->caller = esk_caller_retain(caller);
     merge->produce.caller = &merge->caller;
     merge->partition_count = view.partition_count;

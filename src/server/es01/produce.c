@@ -325,8 +325,8 @@ void eski_es01_produce_compressed(struct eski_es01_request *request) {
     struct eski_es01_shard *shard = request->shard;
     struct esk_slice topic;
     enum esk_err err = esk_es01_topic_parse(esk_buffer_slice(&shard->inflated), &topic);
-    ESK_ASSERT(err == ESK_OK); /* The topic was already parsed for authorisation. */
-    err = eski_es01_set_topic(request, topic, &request->error);
+    err = err == ESK_OK ? eski_es01_set_topic(request, topic, &request->error)
+                        : esk_fail(&request->error, ESK_ERR_INVALID, "the payload names no topic");
     if (err != ESK_OK) {
         eski_es01_fail(request, err, request->error.text);
         return;

@@ -186,8 +186,11 @@ static void fail(struct esk_request *request, enum esk_err err, const char *text
 
 void esk_respond_error(struct esk_request *request, enum esk_err err,
                        const struct esk_error *error) {
-    ESK_ASSERT(err != ESK_OK);
-    fail(request, err, error->text);
+    if (err == ESK_OK) {
+        fail(request, ESK_ERR_INTERNAL, "a handler has failed without an error code");
+    } else {
+        fail(request, err, error->text);
+    }
 }
 
 void esk_respond_error_text(struct esk_request *request, enum esk_err err, const char *format,

@@ -4,7 +4,6 @@
  * addresses have no quotas. */
 #include "server/kafka/access/handlers.h"
 
-#include "base/assert.h"
 #include "broker/access/client_quotas.h"
 #include "server/kafka/access/users_private.h"
 
@@ -72,7 +71,9 @@ static bool matches_filter(const struct esk_kafka_describe_client_quotas_request
         const struct esk_kafka_describe_client_quotas_request_component_data *component =
             &request->components.items[i];
         size_t type = (size_t)index_of_name(entity_types, component->entity_type);
-        ESK_ASSERT(type <= ENTITY_IP);
+        if (type > ENTITY_IP) {
+            return false;
+        }
         bool is_named =
             matches[type] == ESK_QUOTA_MATCH_NAME && esk_slice_equal(names[type], component->match);
         if (matches[type] == ESK_QUOTA_MATCH_NONE ||
@@ -259,35 +260,34 @@ static bool alter_quota(struct esk_kafka_entries *entries) {
     struct alteration *own = ESK_CONTAINER(entries, struct alteration, entries);
     struct esk_kafka_call *call = own->call;
     const struct esk_kafka_alter_client_quotas_request *request = call->request;
-        const altered_entry *entry = &request->entries.items[entries->index];
-        struct eski_entry_result entry_result = ESKI_ENTRY_RESULT(&own->results[entries->index]);
-        struct esk_client_quota_change *operation = &own->operation;
-        struct esk_client_quota *quota = &operation->quota;
-        *operation = (struct esk_client_quota_change){.is_dry_run = request->validate_only,
-                                                      .change.done = quota_changed};
-        eski_entry_result_require_admin(call, entry_result);
-        const char *problem = read_entity(entry, &quota->entity);
-        problem = problem != NULL ? problem : read_rates(entry, operation);
-        if (problem != NULL) {
-            eski_entry_result_refuse(entry_result, ESK_KAFKA_ERR_INVALID_REQUEST, problem);
-        }
-        if (*entry_result.code != 0) {
-            return false;
-        }
-        own->edits_key = esk_broker_quota_is_of_key(call->broker, &quota->entity);
-        if (own->edits_key) {
-            own->key_edit = (struct esk_key_edit){.kind = ESK_KEY_SET_QUOTAS,
-                                                  .user = quota->entity.user,
-                                                  .is_dry_run = request->validate_only,
-                                                  .rates = {quota->rates[0], quota->rates[1]}};
-            quota->rates[0] = quota->rates[1] = ESK_QUOTA_UNCHANGED;
-        }
-        if (!own->edits_key || operation->changes_unenforced[0] ||
-            operation->changes_unenforced[1]) {
-            esk_broker_client_quota_change(call->broker, operation);
-            return true;
-        }
-        *eski_edits_add(call, entry_result) = own->key_edit;
+    const altered_entry *entry = &request->entries.items[entries->index];
+    struct eski_entry_result entry_result = ESKI_ENTRY_RESULT(&own->results[entries->index]);
+    struct esk_client_quota_change *operation = &own->operation;
+    struct esk_client_quota *quota = &operation->quota;
+    *operation = (struct esk_client_quota_change){.is_dry_run = request->validate_only,
+                                                  .change.done = quota_changed};
+    eski_entry_result_require_admin(call, entry_result);
+    const char *problem = read_entity(entry, &quota->entity);
+    problem = problem != NULL ? problem : read_rates(entry, operation);
+    if (problem != NULL) {
+        eski_entry_result_refuse(entry_result, ESK_KAFKA_ERR_INVALID_REQUEST, problem);
+    }
+    if (*entry_result.code != 0) {
+        return false;
+    }
+    own->edits_key = esk_broker_quota_is_of_key(call->broker, &quota->entity);
+    if (own->edits_key) {
+        own->key_edit = (struct esk_key_edit){.kind = ESK_KEY_SET_QUOTAS,
+                                              .user = quota->entity.user,
+                                              .is_dry_run = request->validate_only,
+                                              .rates = {quota->rates[0], quota->rates[1]}};
+        quota->rates[0] = quota->rates[1] = ESK_QUOTA_UNCHANGED;
+    }
+    if (!own->edits_key || operation->changes_unenforced[0] || operation->changes_unenforced[1]) {
+        esk_broker_client_quota_change(call->broker, operation);
+        return true;
+    }
+    *eski_edits_add(call, entry_result) = own->key_edit;
     return false;
 }
 
@@ -358,7 +358,8 @@ void esk_kafka_alter_client_quotas(struct esk_kafka_call *call) {
             echo[e].entity_name = entry->entity.items[e].entity_name;
         }
     }
-    static const struct esk_kafka_entries_ops steps = {alter_quota, skip_quota, .finish = edit_keys};
+    static const struct esk_kafka_entries_ops steps = {alter_quota, skip_quota,
+                                                       .finish = edit_keys};
     esk_kafka_entries_init(&own->entries, call, &steps, count);
     esk_kafka_entries_run(&own->entries);
 }

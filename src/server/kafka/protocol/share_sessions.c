@@ -134,7 +134,9 @@ static int16_t step_session(struct eski_share_sessions *table, struct esk_kafka_
 int16_t esk_share_session_step(struct esk_kafka_call *call, struct esk_share_step *step) {
     struct eski_share_sessions *table =
         eski_kafka_request_of(call)->client->shard->kafka->share_sessions;
-    ESK_ASSERT(step->group.size <= ESK_ID_BYTES_MAX);
+    if (step->group.size > ESK_ID_BYTES_MAX) {
+        return ESK_KAFKA_ERR_INVALID_REQUEST;
+    }
     if (step->added.count > SESSION_PARTITIONS_MAX ||
         step->forgotten.count > SESSION_PARTITIONS_MAX) {
         esk_limit_refuse(ESK_LIMIT_SHARE_SESSIONS);

@@ -197,7 +197,9 @@ struct eski_outcome eski_setting_edit(struct esk_kafka_call *call, enum esk_sett
                                       const char *name, int8_t edit, struct esk_slice text,
                                       int16_t invalid, struct esk_topic_config_change *change) {
     const struct esk_setting *setting = &esk_topic_settings[id];
-    ESK_ASSERT(edit >= ESKI_CONFIG_SET && edit <= ESKI_CONFIG_SUBTRACT);
+    if (edit < ESKI_CONFIG_SET || edit > ESKI_CONFIG_SUBTRACT) {
+        return eski_outcome_refused(call, invalid, "%d is not a valid config operation", edit);
+    }
     if (edit == ESKI_CONFIG_DELETE) {
         change->reset |= ESK_SETTING_BIT(id);
         return ESKI_ACCEPTED;
