@@ -327,6 +327,9 @@ struct esk_slice esk_connection_input(const struct esk_connection *connection) {
 
 void esk_connection_consume(struct esk_connection *connection, size_t size) {
     ESK_ASSERT(size <= connection->input.size);
+    if (size == 0) {
+        return; /* Empty input may have no address. */
+    }
     connection->input.data += size;
     connection->input.size -= size;
 }
