@@ -64,6 +64,7 @@ struct esk_topic {
     bool serving; /* False, and hidden from clients, while the partitions are being created. */
     /* The topic is deleted, and stays as a tombstone while its files are being removed. */
     bool deleted;
+    bool is_automatic;              /* A Metadata request has created the topic. */
     struct esk_block *settings;     /* The explicitly set settings, in their stored form. */
     struct esk_topic_config config; /* Derived from `settings` and the cluster's defaults. */
     struct esk_topic_cursor *cursor;

@@ -6,6 +6,7 @@
 #include "model/limits.h"
 
 #ifdef __SSE2__
+#include <ctype.h>
 #include <emmintrin.h>
 #endif
 
@@ -129,4 +130,52 @@ enum esk_err esk_id_check(struct esk_slice id, const char *what, struct esk_erro
         }
     }
     return ESK_OK;
+}
+
+/* A shorter word is a code, such as a country's, in which another letter is no misspelling. */
+#define SPELT_WORD_BYTES_MIN 4
+
+/* A name in lower case, without its separators. */
+struct folded_name {
+    uint8_t bytes[256];
+    bool is_spelt[256]; /* The byte is a letter of a word that is no code. */
+    size_t size;
+};
+
+static void fold(struct esk_slice name, struct folded_name *folded) {
+    size_t letter_count = 0;
+    folded->size = 0;
+    for (size_t i = 0; i < name.size && folded->size < sizeof folded->bytes; i++) {
+        letter_count = isalpha(name.data[i]) ? letter_count + 1 : 0;
+        if (isalnum(name.data[i])) {
+            folded->is_spelt[folded->size] = false;
+            folded->bytes[folded->size++] = (uint8_t)tolower(name.data[i]);
+        }
+        if (letter_count >= SPELT_WORD_BYTES_MIN) {
+            memset(folded->is_spelt + folded->size - SPELT_WORD_BYTES_MIN, true,
+                   SPELT_WORD_BYTES_MIN);
+        }
+    }
+}
+
+bool esk_topic_names_are_close(struct esk_slice one, struct esk_slice other) {
+    struct folded_name both[2];
+    fold(one, &both[0]);
+    fold(other, &both[1]);
+    const struct folded_name *longer = &both[both[0].size < both[1].size];
+    const struct folded_name *shorter = &both[both[0].size >= both[1].size];
+    size_t added = longer->size - shorter->size, start = 0, end = shorter->size;
+    while (start < end && longer->bytes[start] == shorter->bytes[start]) {
+        start++;
+    }
+    while (start < end && longer->bytes[end - 1 + added] == shorter->bytes[end - 1]) {
+        end--;
+    }
+    size_t differing = end - start + added;
+    bool is_swap = added == 0 && differing == 2 &&
+                   longer->bytes[start] == shorter->bytes[start + 1] &&
+                   longer->bytes[start + 1] == shorter->bytes[start];
+    return differing == 0 ||
+           ((differing == 1 || is_swap) &&
+            (longer->is_spelt[start] || (added == 0 && shorter->is_spelt[start])));
 }

@@ -10,6 +10,10 @@
 /* Checks a topic name: 1 to 249 characters from A-Z a-z 0-9 . - _, but not "." or "..". `error` may
  * be NULL. */
 enum esk_err esk_topic_name_check(struct esk_slice name, struct esk_error *error);
+/* Returns whether two topic names differ only in case and separators, and in at most one letter
+ * that is added, changed or swapped with the next. Names of a series, such as "logs-1" and "logs-2"
+ * or "zone-a" and "zone-b", are not close. */
+bool esk_topic_names_are_close(struct esk_slice one, struct esk_slice other);
 
 /* Checks a group id or producer id: 1 to 200 bytes of UTF-8 without control characters (U+0000 to
  * U+001F, U+007F to U+009F). The error message begins with `what`, such as "group" or

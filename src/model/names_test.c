@@ -108,9 +108,38 @@ static void utf8_finds_the_first_bad_byte_at_every_place(void **state) {
     assert_true(esk_utf8_valid(esk_slice(NULL, 0)));
 }
 
+static void misspellings_are_close_and_series_are_not(void **state) {
+    (void)state;
+    static const struct {
+        const char *one, *other;
+        bool are_close;
+    } cases[] = {
+        {"orders", "order", true},
+        {"orders", "odrers", true},
+        {"orders", "orderz", true},
+        {"user-events", "User_Events", true},
+        {"user.events", "userevent", true},
+        {"logs", "log", true},
+        {"logs-1", "logs-2", false},
+        {"orders", "orders2", false},
+        {"zone-a", "zone-b", false},
+        {"orders.de", "orders.dk", false},
+        {"orders", "orders.dlq", false},
+        {"orders", "offers", false},
+        {"a", "b", false},
+        {"-", "orders", false},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        const struct esk_slice a = esk_slice_text(cases[i].one), b = esk_slice_text(cases[i].other);
+        assert_int_equal(esk_topic_names_are_close(a, b), cases[i].are_close);
+        assert_int_equal(esk_topic_names_are_close(b, a), cases[i].are_close);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(topic_names_have_their_alphabet_and_length),
+        cmocka_unit_test(misspellings_are_close_and_series_are_not),
         cmocka_unit_test(ids_are_text_without_control_characters),
         cmocka_unit_test(utf8_accepts_exactly_the_scalar_values),
         cmocka_unit_test(utf8_finds_the_first_bad_byte_at_every_place),

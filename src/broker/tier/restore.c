@@ -79,6 +79,7 @@ static enum esk_err restore_topic(struct eski_restore *restore, const struct esk
                                                  .partition_count = old->groups.count,
                                                  .config = &config,
                                                  .uuid = old->uuid,
+                                                 .is_automatic = old->is_automatic,
                                                  .is_restored = true};
     struct esk_topic_view topic = {0};
     ESK_ASSERT(esk_setting_values_read(esk_topic_stored_settings(old), &config.values, NULL) ==

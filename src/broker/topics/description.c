@@ -3,6 +3,7 @@
 #include "broker/core/broker_private.h"
 #include "broker/topics/partition_stats.h"
 #include "broker/topics/topics.h"
+#include "model/names.h"
 
 #include <stdlib.h>
 
@@ -45,6 +46,27 @@ bool esk_broker_topic_find_uuid(const struct esk_broker_shard *shard,
     }
     view_topic(topic, view);
     return true;
+}
+
+const char *
+esk_broker_topic_find_intended(const struct esk_broker_shard *shard, struct esk_slice name,
+                               bool (*sees)(const struct esk_caller *, struct esk_slice),
+                               const struct esk_caller *caller) {
+    const struct esk_topic *topic = eski_serving_topic(shard, name), *oldest = NULL;
+    if (topic == NULL || !topic->is_automatic) {
+        return NULL;
+    }
+    struct esk_slice other_name;
+    void *value;
+    for (size_t at = 0; esk_map_next(&shard->catalogue.by_name, &at, &other_name, &value);) {
+        const struct esk_topic *other = value;
+        if (other->serving && (!other->is_automatic || other->topic_id < topic->topic_id) &&
+            (oldest == NULL || other->topic_id < oldest->topic_id) &&
+            esk_topic_names_are_close(name, other_name) && sees(caller, other_name)) {
+            oldest = other;
+        }
+    }
+    return oldest != NULL ? oldest->name : NULL;
 }
 
 bool esk_broker_topic_was_deleted(const struct esk_broker_shard *shard, struct esk_slice name) {

@@ -217,6 +217,8 @@ static enum esk_err decide_creation(struct topic_job *job, const struct esk_topi
         .uuid_low = esk_uuid_low(operation->uuid),
         .name = operation->name,
         .settings = esk_buffer_slice(&job->settings),
+        .automatic = operation->is_automatic &&
+                     esk_broker_has_level(job->shard0->broker, ESK_LEVEL_AUTOMATIC_TOPICS),
     };
     return err;
 }

@@ -34,6 +34,13 @@ bool esk_broker_topic_find(const struct esk_broker_shard *shard, struct esk_slic
                            struct esk_topic_view *view);
 bool esk_broker_topic_find_uuid(const struct esk_broker_shard *shard,
                                 const uint8_t uuid[ESK_UUID_BYTES], struct esk_topic_view *view);
+struct esk_caller;
+/* If the named topic was created automatically, returns a topic that the caller `sees` and whose
+ * name it may be a misspelling of. Otherwise returns NULL. */
+const char *
+esk_broker_topic_find_intended(const struct esk_broker_shard *shard, struct esk_slice name,
+                               bool (*sees)(const struct esk_caller *, struct esk_slice),
+                               const struct esk_caller *caller);
 /* Returns whether a topic of this name was deleted recently. A restart may forget that. */
 bool esk_broker_topic_was_deleted(const struct esk_broker_shard *shard, struct esk_slice name);
 void esk_broker_topic_each(const struct esk_broker_shard *shard,
@@ -67,6 +74,7 @@ struct esk_topic_operation {
     bool is_dry_run;         /* Only validates, and changes nothing. */
     /* For create: the topic is restored from tiered storage, with the given uuid. */
     bool is_restored;
+    bool is_automatic; /* For create: a client has only asked for the topic's metadata. */
     /* Not 0 if this mirror makes the change. It fails unless the mirror follows the topic. */
     uint64_t mirror_id;
     struct esk_uuid source_uuid; /* For a mirror's create. */

@@ -193,7 +193,7 @@ static uint64_t add_topic(uint32_t count, int replicas) {
     revise((struct esk_catalogue_change){.kind = ESK_CATALOGUE_TOPIC_DEFINED,
                                          .topic_defined = {groups.first, count, 0, 0,
                                                            esk_slice_text(name),
-                                                           esk_slice_text(settings)}});
+                                                           esk_slice_text(settings), 0}});
     return groups.first;
 }
 

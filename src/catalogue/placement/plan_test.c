@@ -138,7 +138,7 @@ static struct esk_topic_groups add_topic(uint32_t count, int replicas) {
     revise((struct esk_catalogue_change){.kind = ESK_CATALOGUE_TOPIC_DEFINED,
                                          .topic_defined = {groups.first, count, 0, 0,
                                                            esk_slice_text(name),
-                                                           esk_slice_text(settings)}});
+                                                           esk_slice_text(settings), 0}});
     return groups;
 }
 

@@ -116,6 +116,7 @@ static enum esk_err apply_defined(struct esk_catalogue *catalogue,
     topic->partition_count = defined->partition_count;
     topic->groups =
         (struct esk_topic_groups){id, 0, topic->partition_count, topic->partition_count};
+    topic->is_automatic = defined->automatic != 0;
     topic->name_size = defined->name.size;
     memcpy(topic->name, defined->name.data, defined->name.size);
     err = replace_settings(catalogue, topic, defined->settings, error);

@@ -25,7 +25,8 @@ struct esk_catalogue_change esk_catalogue_creation(const struct esk_topic *topic
                           .uuid_high = esk_uuid_high(topic->uuid),
                           .uuid_low = esk_uuid_low(topic->uuid),
                           .name = esk_slice(topic->name, topic->name_size),
-                          .settings = esk_topic_stored_settings(topic)}};
+                          .settings = esk_topic_stored_settings(topic),
+                          .automatic = topic->is_automatic}};
 }
 
 static void emit_change(const struct output *output, const struct esk_catalogue_change *change) {

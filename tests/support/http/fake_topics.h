@@ -17,6 +17,14 @@ bool esk_broker_topic_find(const struct esk_broker_shard *shard, struct esk_slic
     esk_topic_config_init(&view->config);
     return is_orders(name);
 }
+const char *
+esk_broker_topic_find_intended(const struct esk_broker_shard *shard, struct esk_slice name,
+                               bool (*sees)(const struct esk_caller *, struct esk_slice),
+                               const struct esk_caller *caller) {
+    (void)shard, (void)name, (void)sees, (void)caller;
+    return NULL;
+}
+
 void esk_broker_topic_each(const struct esk_broker_shard *shard,
                            void (*visit)(void *context, const struct esk_topic_view *view),
                            void *context) {

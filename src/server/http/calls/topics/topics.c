@@ -223,6 +223,23 @@ static void write_partition(struct esk_json_writer *writer, const struct esk_par
     esk_json_close_object(writer);
 }
 
+static void write_remarks(struct esk_request *request, struct esk_json_writer *writer,
+                          struct esk_slice name) {
+    const char *intended = esk_broker_topic_find_intended(request->broker, name,
+                                                          esk_caller_sees_topic, &request->caller);
+    if (intended != NULL) {
+        char *remark =
+            esk_text_format("A Kafka client created this topic automatically, and its name is "
+                            "close to that of the topic %s. Check the client for a misspelt name.",
+                            intended);
+        esk_json_write_key(writer, "remarks");
+        esk_json_open_array(writer);
+        esk_json_write_text(writer, remark);
+        esk_json_close_array(writer);
+        free(remark);
+    }
+}
+
 /* Writes the next piece of the description. A topic may have 10,000 partitions, which need several
  * pieces. */
 static bool fill_description(struct esk_request *request, struct esk_buffer *out) {
@@ -252,6 +269,7 @@ static bool fill_description(struct esk_request *request, struct esk_buffer *out
     eski_topic_faults_write(&writer, &call->faults);
     esk_json_write_key(&writer, "config");
     write_config(request, &writer, &description->config);
+    write_remarks(request, &writer, description->name);
     esk_json_close_object(&writer);
     return true;
 }
