@@ -116,7 +116,7 @@ def page_text(row: Row, field: str) -> str:
     text = NUMBER.sub(r"\1", BRACKETS.sub("", row[field]))
     text = VALUE.sub(lambda value: value[1] or subject, text)
     text = re.sub(r"docs/(\w+/([\w-]+)\.md)", r"[\2](../\1)", text)
-    return text[0].upper() + text[1:]
+    return text[0].upper() + text[1:] if text else "It depends on the case."
 
 
 def page_row(row: Row) -> str:

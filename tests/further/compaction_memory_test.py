@@ -34,6 +34,7 @@ def test_the_journals_take_turns_to_compact_large_batches(data_root):
         client = write_dense_batches(site).client()
         assert client.post("/admin/run-compaction").json["records_removed"] >= 4 * 10
         assert site.peak_bytes < 192 * MIB
+        assert b"compaction_lacks_memory" not in client.get("/status?stuck_after_ms=1").body
 
 
 def test_a_batch_that_cannot_fit_is_skipped_with_a_warning(data_root):

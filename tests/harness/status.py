@@ -1,15 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The status without the warning about a nearly full disk, which the machine's own disk may be."""
+"""The status without the warnings that a test's set-up causes: the machine's own disk may be nearly
+full, and two nodes are the cheapest cluster."""
 import re
 from typing import Any
 
-DISK_WARNING = r"  warning +The disk of .* is \d+ % full\.\n  effect .*\n  remedy .*\n\n"
+SET_UP_REASONS = "disk_nearly_full", "two_nodes"
+SET_UP_WARNING = (r"  warning +(The disk of .* is \d+ % full|The cluster has two nodes.*)\.\n"
+                  r"  effect .*\n  remedy .*\n\n")
 
 
 def problems_in(health: dict[str, Any]) -> list[dict[str, str]]:
-    return [each for each in health.get("problems", []) if each["reason"] != "disk_nearly_full"]
+    return [each for each in health.get("problems", []) if each["reason"] not in SET_UP_REASONS]
 
 
 def status_text(broker: Any, *arguments: str) -> str:
-    text = re.sub(DISK_WARNING, "", broker.esk("status", *arguments, check=False).stdout)
+    text = re.sub(SET_UP_WARNING, "", broker.esk("status", *arguments, check=False).stdout)
     return text.replace("healthy, with warnings\nproduces", "healthy\nproduces")

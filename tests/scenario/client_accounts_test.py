@@ -167,6 +167,9 @@ def test_a_client_that_a_keys_quota_refuses_counts_as_throttled(make_broker):
     assert re.search("user loader.* throttled .*produce_bytes_per_sec of 1000", warning["cause"])
     [account] = [each for each in accounts(admin.http, "user=loader") if each["protocol"] == "http"]
     assert account["throttled_ms"] > 0 and account["refusals"] == 0
+    assert "loader" in broker.esk("quota", "list", "--key", admin.secret).stdout
+    broker.esk("quota", "set", "--user", "loader", "--produce-rate", "1GiB", "--key", admin.secret)
+    until(lambda: not is_reported())
 
 
 def test_any_node_shows_the_clients_of_all_and_counts_those_beyond_the_worst(cluster):

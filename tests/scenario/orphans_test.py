@@ -39,6 +39,8 @@ def test_an_orphan_is_listed_and_aborted_only_after_the_timeout(make_broker, dat
     assert broker.esk("txn", "list").stdout.count("orphaned") == 2
     assert orphaned_count(broker) == 2
     assert not broker.events("orphan-aborted")
+    assert "no coordinator knows" in broker.esk("status", "--stuck-after", "1ms").stdout
+    assert "no coordinator knows" not in broker.esk("status").stdout
 
     broker.restart(*SHORT)
     for topic in "t", "$offsets":
@@ -49,3 +51,4 @@ def test_an_orphan_is_listed_and_aborted_only_after_the_timeout(make_broker, dat
     assert stable_offset_of(broker.kafka(), group, "t") == (Errors.NONE, -1)
     assert broker.client().get("/admin/transactions").json["transactions"] == []
     assert orphaned_count(broker) == 0
+    assert "no coordinator knows" not in broker.esk("status", "--stuck-after", "1ms").stdout

@@ -283,6 +283,8 @@ def test_a_write_to_the_source_of_a_promoted_topic_is_reported(broker, make_brok
     source.client().produce("orders", "late")
     mirror.refresh()
     assert "the mirror prod has promoted" in cause(broker, "mirror_source_written")
+    broker.esk("mirror", "delete", "prod", "--yes")
+    until(lambda: not warnings(broker))
 
 
 @pytest.mark.slow

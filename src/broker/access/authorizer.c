@@ -217,7 +217,10 @@ enum esk_err esk_rule_refuse(enum esk_rule rule, const struct esk_caller *caller
         (operation == ESK_ACL_READ || operation == ESK_ACL_WRITE || operation == ESK_ACL_DESCRIBE ||
          operation == ESK_ACL_DESCRIBE_CONFIGS)) {
         return esk_fail(error, err, "the key has no grant to %s this topic",
-                        operation == ESK_ACL_WRITE ? "write" : "read");
+                        operation == ESK_ACL_WRITE      ? "write"
+                        : operation == ESK_ACL_READ     ? "read"
+                        : operation == ESK_ACL_DESCRIBE ? "describe"
+                                                        : "describe the configs of");
     }
     return esk_fail(error, err,
                     "the key needs admin on *, or an ACL that allows the operation %s on this %s",

@@ -144,7 +144,7 @@ struct esk_broker {
     atomic_int_fast64_t certificate_until_ms; /* When the first certificate expires; 0 if none. */
     /* The ESK_SETTING_BIT of each setting that --topic-default lacks. Only shard 0 uses it. */
     uint64_t defaults_not_given;
-    struct esk_referrals *referrals; /* See report/kafka_referrals.h. */
+    struct esk_referrals *referrals; /* See report/clients/referrals.h. */
     /* A standalone broker's advertised Kafka addresses, as in a node's entry of the catalogue. They
      * may be read once is_advertised is set. */
     char *advertised_kafka, *advertised_listeners;

@@ -17,7 +17,7 @@
 #include "base/min_max.h"
 #include "broker/mirror/control/leader.h"
 #include "broker/mirror/records/records.h"
-#include "broker/report/kafka_referrals.h"
+#include "broker/report/clients/referrals.h"
 #include "model/option_defaults.h"
 #include "observe/exposition.h"
 #include "partition/links.h"

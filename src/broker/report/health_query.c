@@ -67,6 +67,11 @@ static void run_step(struct esk_mail *mail) {
     esk_health_of(&job->overview, &query->health);
     eski_diagnose(job);
     if (query->stuck_after_ms > 0) {
+        if (job->overview.node_count == 2 &&
+            query->health.reasons[ESK_REASON_NODE_DOWN].count == 0) {
+            esk_problems_add(&query->problems, ESK_REASON_TWO_NODES,
+                             &(struct esk_problem_values){0});
+        }
         /* The report of an outage must not wait for RPCs to partitions that have no leader. */
         const uint32_t *faults = job->overview.faults;
         eski_warnings_collect(job->home, query,

@@ -228,7 +228,6 @@ static void on_limits(struct eski_visits *visits) {
     check_compaction(job);
     esk_mirror_control_each(job->shard, check_mirror, job);
     esk_leftover_defaults_each(job->shard, warn_of_default, job);
-    checks->uptime_ms = job->node_stats.uptime_ms;
     esk_topic_stats_fini(&job->topic_stats);
     free(job);
     checks->done(checks);

@@ -12,7 +12,6 @@ struct eski_node_checks {
     bool has_slow_disk;   /* The cluster's verdict says so already. */
     struct esk_problems *problems; /* Borrowed until `done`. */
     void (*done)(struct eski_node_checks *checks);
-    uint64_t uptime_ms; /* Output. */
 };
 /* Adds this node's warnings. This is an operation as described in broker.h, and cannot fail. It
  * must begin in shard 0. */

@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Asks each node for its own warnings (node_checks.c) and for what it has seen of Kafka clients
- * (kafka_referrals.h). A node that is down or hangs is skipped, since the verdict reports it. */
+/* Asks each node for its own warnings (node_checks.c). A node that is down or hangs is skipped,
+ * since the verdict reports it. */
 #include "broker/report/node_warnings.h"
 
-#include "base/time_units.h"
 #include "broker/core/broker_private.h"
 #include "broker/report/health_private.h"
-#include "broker/report/kafka_referrals.h"
 #include "broker/report/node_checks_private.h"
 
 #include <stdlib.h>
@@ -26,7 +24,6 @@ struct node_rpc {
     struct sent_problem *problems;
     size_t problem_count;
     uint64_t unlisted_count;
-    struct esk_referral_report referrals;
 };
 
 static struct node_rpc *call_of(struct esk_rpc *rpc) {
@@ -40,6 +37,24 @@ static void serde_request(struct esk_serde *serde, struct esk_rpc *rpc) {
     ESK_SERDE(serde, checks->has_slow_disk);
 }
 
+/* Release 0.7 expects its evidence on advertised addresses here: an uptime, a set of arrivals, and
+ * referrals. It is told that every client has arrived, and its own evidence is skipped. */
+static void serde_former_referrals(struct esk_serde *serde) {
+    uint8_t arrivals[1024];
+    memset(arrivals, 0xff, sizeof arrivals);
+    (void)esk_serde_number(serde, 0);
+    esk_serde_fixed(serde, arrivals, sizeof arrivals);
+    for (size_t count = esk_serde_count(serde, 0); count > 0; count--) {
+        for (const char *field = "nnttttnnn"; *field != '\0'; field++) { /* Numbers and texts. */
+            if (*field == 'n') {
+                (void)esk_serde_number(serde, 0);
+            } else {
+                esk_serde_bytes(serde, &(struct esk_slice){0});
+            }
+        }
+    }
+}
+
 static void serde_response(struct esk_serde *serde, struct esk_rpc *rpc) {
     struct node_rpc *call = call_of(rpc);
     ESK_SERDE_ARRAY(serde, call->problems, call->problem_count);
@@ -51,13 +66,12 @@ static void serde_response(struct esk_serde *serde, struct esk_rpc *rpc) {
         esk_serde_bytes(serde, &call->problems[i].remedy);
     }
     ESK_SERDE(serde, call->unlisted_count);
-    esk_referral_report_serde(serde, &call->referrals);
+    serde_former_referrals(serde);
 }
 
 static void on_checked(struct eski_node_checks *checks) {
     struct node_rpc *call = ESK_CONTAINER(checks, struct node_rpc, checks);
     struct esk_arena *arena = call->rpc.arena;
-    const struct esk_broker_shard *shard = call->rpc.server;
     size_t count = 0;
     for (size_t i = 0; i < ESK_REASON_COUNT; i++) {
         count += call->found.by_reason[i].count;
@@ -77,9 +91,6 @@ static void on_checked(struct eski_node_checks *checks) {
     }
     call->unlisted_count = call->found.unlisted_count;
     esk_problems_fini(&call->found);
-    uint64_t now_ns = esk_loop_now_ns(shard->loop);
-    esk_referrals_report(shard->broker->referrals, now_ns / ESK_NS_PER_MS, arena, &call->referrals);
-    call->referrals.uptime_ms = call->checks.uptime_ms;
     esk_rpc_respond(&call->rpc, ESK_OK);
 }
 
@@ -110,11 +121,7 @@ const struct esk_rpc_kind esk_node_warnings_rpc = {
 struct job {
     struct esk_rpc_round round;
     struct eski_checks *checks;
-    struct {
-        uint32_t id; /* 0 unless the node has responded. */
-        struct esk_arena arena;
-        struct esk_referral_report report;
-    } nodes[ESK_NODES_MAX];
+    struct esk_arena arenas[ESK_NODES_MAX];
 };
 
 static bool has_reason(const struct job *job, enum esk_reason reason, uint32_t node) {
@@ -127,7 +134,7 @@ static bool prepare(struct esk_rpc_round *round, size_t index, struct esk_rpc *r
         return false;
     }
     bool is_own = rpc->node == esk_broker_node(round->home);
-    rpc->arena = &job->nodes[index].arena;
+    rpc->arena = &job->arenas[index];
     call_of(rpc)->checks = (struct eski_node_checks){
         .stuck_after_ms = job->checks->query->stuck_after_ms,
         .checks_catalogue = is_own,
@@ -157,6 +164,7 @@ static void collect(struct esk_rpc_round *round, size_t index, struct esk_rpc *r
     struct job *job = ESK_CONTAINER(round, struct job, round);
     struct esk_problems *problems = &job->checks->query->problems;
     const struct node_rpc *call = call_of(rpc);
+    (void)index;
     if (err != ESK_OK) {
         return;
     }
@@ -164,51 +172,12 @@ static void collect(struct esk_rpc_round *round, size_t index, struct esk_rpc *r
         take_problem(problems, &call->problems[i]);
     }
     problems->unlisted_count += call->unlisted_count;
-    job->nodes[index].id = rpc->node;
-    job->nodes[index].report = call->referrals;
-}
-
-/* Names the client that has for the longest time been sent to the node in vain. */
-static void check_address(struct job *job, size_t target) {
-    const struct esk_broker_shard *home = job->checks->home;
-    uint32_t node = job->nodes[target].id;
-    const struct esk_referral *worst = NULL;
-    uint64_t longest_ms = job->checks->query->stuck_after_ms / 10;
-    for (size_t n = 0; n < ESK_NODES_MAX; n++) {
-        for (size_t i = 0; i < job->nodes[n].report.count; i++) {
-            const struct esk_referral *referral = &job->nodes[n].report.referrals[i];
-            uint64_t futile_ms = esk_referral_futile_ms(referral, &job->nodes[target].report);
-            if (referral->node == node && futile_ms > longest_ms) {
-                worst = referral;
-                longest_ms = futile_ms;
-            }
-        }
-    }
-    if (worst == NULL || has_reason(job, ESK_REASON_KAFKA_ADDRESS_SHARED, node)) {
-        return;
-    }
-    struct esk_buffer client = {0};
-    const struct esk_node_label label = esk_broker_node_label(home, node);
-    const struct esk_time_in_words time = esk_time_in_words(longest_ms);
-    const struct esk_problem_values values = {
-        .subject = esk_broker_is_standalone(home) ? "the broker" : label.text,
-        .detail = esk_client_in_words(worst->client_id, worst->client_host, &client),
-        .figure = esk_arena_text(&job->nodes[target].arena, worst->address),
-        .time = time.text};
-    esk_problems_add_case(&job->checks->query->problems, ESK_REASON_KAFKA_ADDRESS_UNREACHED,
-                          longest_ms, &values);
-    esk_buffer_fini(&client);
 }
 
 static void on_nodes(struct esk_rpc_round *round) {
     struct job *job = ESK_CONTAINER(round, struct job, round);
     for (size_t i = 0; i < ESK_NODES_MAX; i++) {
-        if (job->nodes[i].id != 0) {
-            check_address(job, i);
-        }
-    }
-    for (size_t i = 0; i < ESK_NODES_MAX; i++) {
-        esk_arena_fini(&job->nodes[i].arena);
+        esk_arena_fini(&job->arenas[i]);
     }
     eski_check_end(job->checks, NULL);
     free(job);

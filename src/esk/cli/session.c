@@ -146,6 +146,23 @@ enum esk_err esk_session_try(struct esk_session *session, const char *method, co
     return err;
 }
 
+bool esk_session_try_get(struct esk_session *session, const char *path,
+                         struct esk_json_value *root) {
+    const struct esk_http_answer *answer = &session->client.answer;
+    struct esk_error error;
+    bool was_sent;
+    return esk_session_try(session, "GET", path, esk_slice(NULL, 0), &was_sent, &error) == ESK_OK &&
+           answer->status == 200 &&
+           esk_json_document_parse(session->document, esk_buffer_slice(&answer->body), root,
+                                   &error) == ESK_OK;
+}
+
+bool esk_session_is_admin(struct esk_session *session) {
+    struct esk_json_value root, admin;
+    return esk_session_try_get(session, "/whoami", &root) &&
+           esk_json_find(&root, "admin", &admin) && admin.type == ESK_JSON_BOOL && admin.boolean;
+}
+
 int esk_session_print_error(const struct esk_session *session, enum esk_err err,
                             const struct esk_error *error) {
     bool is_new = err == ESK_ERR_UNAVAILABLE && !session->was_reached;

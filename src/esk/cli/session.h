@@ -51,6 +51,12 @@ int esk_print_error(int code, const char *format, ...) __attribute__((format(pri
  * executed the request. */
 enum esk_err esk_session_try(struct esk_session *session, const char *method, const char *path,
                              struct esk_slice body, bool *was_sent, struct esk_error *error);
+/* Gets and parses a document that the command can do without. Prints no error. */
+bool esk_session_try_get(struct esk_session *session, const char *path,
+                         struct esk_json_value *root);
+/* Asks the broker. A command calls this before an optional request that needs an admin, because a
+ * refusal would appear in the audit log and in the user's account. */
+bool esk_session_is_admin(struct esk_session *session);
 /* Prints an error from esk_session_try and returns ESK_EXIT_FAILED. */
 int esk_session_print_error(const struct esk_session *session, enum esk_err err,
                             const struct esk_error *error);

@@ -55,6 +55,17 @@ static void append_line(struct esk_buffer *out, const char *label, struct esk_sl
     esk_buffer_u8(out, '\n');
 }
 
+void esk_append_remark_lines(struct esk_buffer *out, const struct esk_json_value *object) {
+    struct esk_json_iterator each = esk_json_field_elements(object, "remarks");
+    const char *before = "\n";
+    for (struct esk_json_value remark; esk_json_next_element(&each, &remark); before = "") {
+        if (remark.type == ESK_JSON_STRING) {
+            esk_buffer_append_text(out, before);
+            append_line(out, "remark", remark.string);
+        }
+    }
+}
+
 static bool is_transient(const struct esk_json_value *error) {
     struct esk_json_value flag = esk_listing_find(error, "transient");
     return flag.type == ESK_JSON_BOOL && flag.boolean;
@@ -70,11 +81,31 @@ static bool append_refusals(struct esk_buffer *out, const struct esk_json_value 
         if (!is_transient(&error)) {
             esk_buffer_append_text(out, has_any ? "" : before);
             append_line(out, "refused", esk_json_field_text(&error, "explanation"));
-            append_line(out, "  remedy", esk_json_field_text(&error, "remedy"));
+            if (esk_json_field_text(&error, "remedy").size > 0) {
+                append_line(out, "  remedy", esk_json_field_text(&error, "remedy"));
+            }
             has_any = true;
         }
     }
     return has_any;
+}
+
+static bool has_elements(const struct esk_json_value *object, const char *name) {
+    struct esk_json_iterator each = esk_json_field_elements(object, name);
+    struct esk_json_value first;
+    return esk_json_next_element(&each, &first);
+}
+
+static void mention_remarks(const struct esk_json_value *root) {
+    struct esk_json_iterator each = esk_json_field_elements(root, "clients");
+    size_t count = 0;
+    for (struct esk_json_value client; esk_json_next_element(&each, &client);) {
+        count += has_elements(&client, "remarks");
+    }
+    if (count > 0) {
+        (void)esk_print_error(ESK_EXIT_DONE,
+                              "esk client describe has remarks on %zu of these clients", count);
+    }
 }
 
 int esk_client_list_command(struct esk_session *session) {
@@ -99,13 +130,9 @@ int esk_client_list_command(struct esk_session *session) {
         return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
     }
     esk_listing_table(&session->out, &root, "clients", columns);
-    return finish(session, &root, "--limit shows more");
-}
-
-static bool has_elements(const struct esk_json_value *object, const char *name) {
-    struct esk_json_iterator each = esk_json_field_elements(object, name);
-    struct esk_json_value first;
-    return esk_json_next_element(&each, &first);
+    code = esk_session_flush(session);
+    mention_remarks(&root);
+    return code != ESK_EXIT_DONE ? code : finish(session, &root, "--limit shows more");
 }
 
 static void append_summary(struct esk_buffer *out, const struct esk_json_value *client) {
@@ -164,6 +191,7 @@ static void append_client(struct esk_buffer *out, const struct esk_json_value *c
         esk_listing_table(out, client, "errors", error_columns);
     }
     (void)append_refusals(out, client, "\n");
+    esk_append_remark_lines(out, client);
 }
 
 int esk_client_describe_command(struct esk_session *session) {
@@ -192,17 +220,11 @@ int esk_client_describe_command(struct esk_session *session) {
 }
 
 int esk_print_refused_clients(struct esk_session *session, const char *kind, const char *name) {
-    const struct esk_http_answer *answer = &session->client.answer;
     char *path =
         with_parameter(esk_text_format("/admin/clients?limit=%d", NAMED_CLIENTS_MAX), kind, name);
     struct esk_json_value root, client;
-    struct esk_error error;
-    bool was_sent, has_any = false;
-    bool is_listed =
-        esk_session_try(session, "GET", path, esk_slice(NULL, 0), &was_sent, &error) == ESK_OK &&
-        answer->status == 200 &&
-        esk_json_document_parse(session->document, esk_buffer_slice(&answer->body), &root, NULL) ==
-            ESK_OK;
+    bool has_any = false;
+    bool is_listed = esk_session_is_admin(session) && esk_session_try_get(session, path, &root);
     free(path);
     if (!is_listed) {
         return ESK_EXIT_DONE;

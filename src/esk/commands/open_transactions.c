@@ -31,17 +31,6 @@ void esk_blocked_partitions_read(const struct esk_json_value *topic, struct esk_
     }
 }
 
-static bool get_quietly(struct esk_session *session, const char *path,
-                        struct esk_json_value *root) {
-    const struct esk_http_answer *answer = &session->client.answer;
-    struct esk_error error;
-    bool was_sent;
-    return esk_session_try(session, "GET", path, esk_slice(NULL, 0), &was_sent, &error) == ESK_OK &&
-           answer->status == 200 &&
-           esk_json_document_parse(session->document, esk_buffer_slice(&answer->body), root,
-                                   &error) == ESK_OK;
-}
-
 static int compare_ages(const void *a, const void *b) {
     const struct transaction *left = a;
     const struct transaction *right = b;
@@ -53,8 +42,7 @@ static int compare_ages(const void *a, const void *b) {
 static bool list_transactions(struct esk_session *session, struct esk_buffer *list) {
     struct esk_json_value root;
     struct esk_json_value value;
-    if (!get_quietly(session, "/whoami", &root) || !esk_json_find(&root, "admin", &value) ||
-        value.type != ESK_JSON_BOOL || !value.boolean || !get_quietly(session, PATH, &root)) {
+    if (!esk_session_is_admin(session) || !esk_session_try_get(session, PATH, &root)) {
         return false;
     }
     struct esk_json_iterator each = esk_json_field_elements(&root, "transactions");
@@ -85,7 +73,7 @@ static bool is_blocking(struct esk_session *session, const char *id, const char 
                         const struct esk_buffer *blocked) {
     struct esk_json_value root;
     char *path = esk_path(PATH "/", id, "");
-    bool is_known = get_quietly(session, path, &root);
+    bool is_known = esk_session_try_get(session, path, &root);
     free(path);
     if (!is_known) {
         return false;

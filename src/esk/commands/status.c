@@ -57,6 +57,9 @@ static bool has_text(const struct esk_json_value *object, const char *field, con
 
 static void print_field(struct esk_buffer *out, const struct esk_json_value *object,
                         const char *field, const char *heading) {
+    if (esk_json_field_text(object, field).size == 0) {
+        return;
+    }
     esk_buffer_format(out, "  %-12s", heading);
     esk_sanitize_append(out, esk_json_field_text(object, field), ESK_SANITIZE_CELL);
     esk_buffer_u8(out, '\n');

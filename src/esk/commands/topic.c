@@ -148,6 +148,7 @@ static int print_description(struct esk_session *session, const struct esk_json_
         esk_buffer_append_text(&session->out, "\n");
         esk_topic_settings_print(&session->out, &config, NULL);
     }
+    esk_append_remark_lines(&session->out, root);
     return esk_session_flush(session);
 }
 

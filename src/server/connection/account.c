@@ -38,6 +38,8 @@ static void open_account(struct esk_connection *connection, uint64_t now_ns) {
         .software = or_empty(connection->software),
         .address = address,
         .protocol = or_empty(connection->listener->protocol_name),
+        .is_unserved =
+            connection->meter.totals[ESK_TRAFFIC_REQUESTS] == 0 && connection->claimed_user == NULL,
     };
     connection->account =
         esk_clients_table_open(connection->shard->source.clients, &identity, now_ns);

@@ -246,7 +246,7 @@ void eski_connection_process(struct esk_connection *connection) {
         return; /* A connection in a handshake step is processed when the step ends. */
     }
     esk_connection_retain(connection);
-    if (!connection->is_aborted && has_state(connection, ESKI_TLS_WAITING)) {
+    if (has_state(connection, ESKI_TLS_WAITING)) {
         eski_tls_handshake(connection);
     }
     bool has_session =

@@ -117,18 +117,20 @@ static void refuse_plain(struct esk_connection *connection) {
  * arrived, or if the connection was refused or aborted. */
 static bool begin_session(struct esk_connection *connection) {
     struct eski_tls *tls = connection->tls;
-    uint8_t first;
-    ssize_t count = recv(connection->fd, &first, 1, MSG_PEEK);
+    uint8_t head[16];
+    ssize_t count = recv(connection->fd, head, sizeof head, MSG_PEEK);
     /* No byte yet, or the client left without sending one, as a port probe does. */
     if (count <= 0) {
         connection->readable = false;
         connection->is_aborted |= count == 0 || (errno != EAGAIN && errno != EINTR);
         return false;
     }
-    if (first != RECORD_OF_HANDSHAKE) {
+    if (head[0] != RECORD_OF_HANDSHAKE) {
+        eski_tls_count_plain(connection, esk_slice(head, (size_t)count));
         refuse_plain(connection);
         return false;
     }
+    tls->offers_tls = count >= 3 && head[1] == 3 && head[2] > 0;
     const char *alpn_name = connection->protocol->alpn;
     gnutls_datum_t name = {(unsigned char *)(uintptr_t)alpn_name,
                            alpn_name ? (unsigned)strlen(alpn_name) : 0};
@@ -149,6 +151,9 @@ static void on_stepped(struct esk_mail *mail) {
     struct eski_tls *tls = ESK_CONTAINER(mail, struct eski_tls, mail);
     struct esk_connection *connection = tls->connection;
     tls->state = ESKI_TLS_WAITING;
+    if (tls->result < 0 && tls->result != GNUTLS_E_AGAIN) {
+        eski_tls_count_failure(connection);
+    }
     if (tls->result == 0) {
         tls->state = ESKI_TLS_ESTABLISHED;
         tls->reads_ahead = true;
@@ -211,18 +216,33 @@ static void on_step(struct esk_mail *mail) {
     esk_post(&tls->connection->shard->loop->executor, mail);
 }
 
+/* A client that sends an alert and closes with unread input resets the connection. Its alert can
+ * still be read, so an aborted connection gets one more step for that. */
+static bool takes_last_step(struct eski_tls *tls) {
+    uint8_t next;
+    bool is_first = !tls->has_stepped_after_abort;
+    tls->has_stepped_after_abort = true;
+    return is_first && tls->result == GNUTLS_E_AGAIN &&
+           recv(tls->connection->fd, &next, 1, MSG_PEEK) == 1 && next != RECORD_OF_HANDSHAKE;
+}
+
+static bool can_step(struct esk_connection *connection) {
+    struct eski_tls *tls = connection->tls;
+    if (!tls->session && !(connection->readable && begin_session(connection))) {
+        return false;
+    }
+    bool waits_for_room =
+        tls->result == GNUTLS_E_AGAIN && gnutls_record_get_direction(tls->session) == 1;
+    return waits_for_room ? connection->writable : connection->readable;
+}
+
 void eski_tls_handshake(struct esk_connection *connection) {
     struct eski_tls *tls = connection->tls;
     if (connection->shard->is_stopping) {
         connection->is_aborted = true;
         return;
     }
-    if (!tls->session && !(connection->readable && begin_session(connection))) {
-        return;
-    }
-    bool waits_for_room =
-        tls->result == GNUTLS_E_AGAIN && gnutls_record_get_direction(tls->session) == 1;
-    if (waits_for_room ? !connection->writable : !connection->readable) {
+    if (connection->is_aborted ? !takes_last_step(tls) : !can_step(connection)) {
         return;
     }
     /* Events that arrive during the step set these flags again. */

@@ -29,6 +29,9 @@ struct eski_tls {
     int result;                         /* The GnuTLS result of the last step. */
     int socket_errno;                   /* The errno of the last failed socket call. */
     bool has_blocked;                   /* The last failed socket call failed with EAGAIN. */
+    bool offers_tls;                    /* The client's first record has a version above SSL 3.0. */
+    bool has_stepped_after_abort;
+    uint8_t plain_alert; /* The client's unencrypted fatal alert; 0 if none. */
 
     /* Read state, used in the loop. Socket bytes are read ahead into the shard's tls_window. */
     uint8_t *ahead; /* The read-ahead bytes that GnuTLS has not taken yet. */
@@ -62,6 +65,11 @@ void eski_tls_destroy(struct eski_tls *tls);
 /* Advances an unfinished handshake without blocking. Afterwards the connection may be aborted, may
  * be finishing (possibly with connection->tls NULL), or may have a step running on the helper. */
 void eski_tls_handshake(struct esk_connection *connection);
+
+/* tls_failure.c: both count a failed handshake in the client's account. `head` has the first bytes
+ * of a client that does not use TLS. The second function needs the failed session. */
+void eski_tls_count_plain(struct esk_connection *connection, struct esk_slice head);
+void eski_tls_count_failure(struct esk_connection *connection);
 
 /* tls_record.c: reads and writes on an established session, with the return values of socket.c. */
 void eski_tls_set_transport(struct eski_tls *tls);

@@ -40,10 +40,25 @@ static ssize_t receive(struct eski_tls *tls, void *bytes, size_t size) {
     return count < 0 ? fail_with(tls, errno) : count;
 }
 
+/* OpenSSL rejects a certificate with an unencrypted alert even in TLS 1.3, where GnuTLS reports
+ * only that it cannot decrypt the record. So the alert is read here, once its header has arrived.
+ */
+static ssize_t receive_handshake(struct eski_tls *tls, void *bytes, size_t size) {
+    static const uint8_t alert_header[] = {0x15, 3, 3, 0, 2};
+    uint8_t alert[2];
+    ssize_t count = receive(tls, bytes, size);
+    if (count == sizeof alert_header && memcmp(bytes, alert_header, sizeof alert_header) == 0 &&
+        recv(tls->connection->fd, alert, sizeof alert, MSG_PEEK) == sizeof alert &&
+        alert[0] == GNUTLS_AL_FATAL) {
+        tls->plain_alert = alert[1];
+    }
+    return count;
+}
+
 static ssize_t pull(gnutls_transport_ptr_t context, void *bytes, size_t size) {
     struct eski_tls *tls = context;
     if (!tls->reads_ahead) {
-        return receive(tls, bytes, size);
+        return receive_handshake(tls, bytes, size);
     }
     if (tls->ahead_bytes == 0) {
         if (tls->is_drained || tls->allowance == 0) {

@@ -1,16 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tells transient errors from refusals, and explains both; see advice.h. An error that the tables
- * here lack is judged by its protocol's flag for retries, and gets a general remedy. */
+/* Tells transient errors from refusals, and explains both; see advice.h. An error that the list
+ * here lacks is judged by its protocol's flag for retries. */
 #include "broker/report/clients/advice.h"
 
 #include "base/min_max.h"
+#include "broker/report/clients/advice_private.h"
 #include "broker/report/problems.h"
 #include "security/principal.h"
 
 #include <inttypes.h>
 
-/* Protocols call these final, but clients recover from them or cause them on purpose. Each list of
- * kinds has a space before and after every name. */
+#define REFUSAL_MS 2000 /* The response to a failed login has been sent within this time. */
+
+/* Protocols call these final, but clients recover from them or cause them on purpose. */
 static const char transient_kinds[] =
     /* Membership changes: */
     " REBALANCE_IN_PROGRESS MEMBER_ID_REQUIRED UNKNOWN_MEMBER_ID ILLEGAL_GENERATION"
@@ -23,64 +25,8 @@ static const char transient_kinds[] =
     /* Tests of whether something exists, and conditional changes: */
     " NOT_FOUND GROUP_ID_NOT_FOUND RESOURCE_NOT_FOUND TRANSACTIONAL_ID_NOT_FOUND CONFLICT"
     " TOPIC_ALREADY_EXISTS OFFSET_MISMATCH NO_REASSIGNMENT_IN_PROGRESS NON_EMPTY_GROUP ";
-static const char login_kinds[] = " UNAUTHENTICATED SASL_AUTHENTICATION_FAILED ";
 
-enum argument { NONE, TOPIC, GROUP, USER };
-/* The sentences have the syntax of definitions/health.toml. */
-static const struct {
-    const char *kinds;
-    enum argument argument;
-    const char *remedy;
-} remedies[] = {
-    {login_kinds, NONE,
-     "Give the client the right password, key or token, and the settings that its listener needs."},
-    {" UNSUPPORTED_SASL_MECHANISM ILLEGAL_SASL_STATE ", NONE,
-     "Change the client's `sasl.mechanism` or `security.protocol`."},
-    /* A misspelt topic gets this error too, if the client may not create topics. */
-    {" TOPIC_AUTHORIZATION_FAILED ", USER,
-     "Check that the topic's name is right and that it exists. If the user should have this right,"
-     " add it with `esk acl add`. `esk acl check {argument=USER} OPERATION topic:NAME` shows the"
-     " rule that refuses."},
-    {" FORBIDDEN GROUP_AUTHORIZATION_FAILED TRANSACTIONAL_ID_AUTHORIZATION_FAILED"
-     " CLUSTER_AUTHORIZATION_FAILED ",
-     USER,
-     "If the user should have this right, add it with `esk acl add`. `esk acl check {argument=USER}"
-     " OPERATION RESOURCE` shows the rule that refuses."},
-    /* The topic's limit applies only to Kafka's clients. */
-    {" TOO_LARGE ", NONE,
-     "Send smaller records or requests, or raise that limit. A new `--max-record-bytes` or"
-     " `--max-request-body-bytes` needs a restart of each node."},
-    {" MESSAGE_TOO_LARGE RECORD_LIST_TOO_LARGE ", TOPIC,
-     "Send smaller records or batches, or raise that limit. A topic's limit changes with `esk topic"
-     " config {argument=TOPIC} max_message_bytes=SIZE`."},
-    {" INVALID_TIMESTAMP ", TOPIC,
-     "Correct the producer's clock or timestamps, or raise `timestamp_before_max_ms` or"
-     " `timestamp_after_max_ms` with `esk topic config {argument=TOPIC}`."},
-    {" SCHEMA_VIOLATION INVALID_RECORD ", TOPIC,
-     "Correct the records. `esk topic config {argument=TOPIC}` shows the topic's rules: compaction"
-     " needs a key, and `schema_validation` needs a registered schema. The producer's own error has"
-     " the details."},
-    {" NOT_FOUND UNKNOWN_TOPIC_OR_PARTITION ", TOPIC,
-     "Correct the name in the client, or run `esk topic create {argument=TOPIC}`."},
-    {" PRODUCER_FENCED INVALID_PRODUCER_EPOCH PRODUCER_EPOCH ", NONE,
-     "Give each producer a `transactional.id` of its own, and end each transaction within"
-     " `transaction.timeout.ms`."},
-    {" FENCED_INSTANCE_ID UNRELEASED_INSTANCE_ID FENCED_MEMBER INSTANCE_IN_USE ", NONE,
-     "Give each consumer a `group.instance.id` of its own."},
-    {" INCONSISTENT_GROUP_PROTOCOL GROUP_PROTOCOL UNSUPPORTED_ASSIGNOR GROUP_KIND ", GROUP,
-     "Give the client the protocol and assignor that `esk group describe {argument=GROUP}` shows,"
-     " or another group."},
-    {" INVALID_SESSION_TIMEOUT SESSION_TIMEOUT ", NONE,
-     "Set the client's `session.timeout.ms` between the broker's `--group-min-session-timeout` and"
-     " `--group-max-session-timeout`."},
-    {" INVALID_TRANSACTION_TIMEOUT TRANSACTION_TIMEOUT ", NONE,
-     "Lower the client's `transaction.timeout.ms`, or raise `--max-transaction-timeout`."},
-    {" UNSUPPORTED UNSUPPORTED_VERSION UNSUPPORTED_COMPRESSION_TYPE ", NONE,
-     "Upgrade the client, or turn off the feature that needs this."},
-    {" INTERNAL UNKNOWN_SERVER_ERROR ", NONE, "Look for the cause in the broker's log."},
-};
-
-static bool is_among(const char *kinds, const char *kind) {
+bool eski_kind_is_among(const char *kinds, const char *kind) {
     size_t size = strlen(kind);
     const char *at = size > 0 ? strstr(kinds, kind) : NULL;
     while (at != NULL && (at == kinds || at[-1] != ' ' || at[size] != ' ')) {
@@ -90,7 +36,7 @@ static bool is_among(const char *kinds, const char *kind) {
 }
 
 bool esk_clients_error_is_transient(const char *kind, bool is_retriable) {
-    return is_retriable || is_among(transient_kinds, kind);
+    return is_retriable || eski_kind_is_among(transient_kinds, kind);
 }
 
 bool esk_clients_error_lasts(const struct esk_clients_error_row *error, uint64_t lasting_ms) {
@@ -101,6 +47,56 @@ bool esk_clients_error_lasts(const struct esk_clients_error_row *error, uint64_t
     /* A client that backs off must not look cured between its attempts. */
     uint64_t mean_gap_ms = (error->streak_ms - error->last_ms) / (error->streak_count - 1);
     return error->last_ms <= ESK_MAX(lasting_ms, 3 * mean_gap_ms);
+}
+
+bool esk_clients_error_recurs(const struct esk_clients_error_row *error) {
+    uint64_t gap_ms = 0;
+    for (size_t i = 1; i < error->attempt_count; i++) {
+        gap_ms = ESK_MAX(gap_ms, error->attempts_ms[i] - error->attempts_ms[i - 1]);
+    }
+    /* A supervisor may double its delay before the next attempt. */
+    return !error->is_transient && error->attempt_count == ESK_CLIENTS_ATTEMPTS &&
+           gap_ms <= ESK_CLIENTS_ATTEMPT_GAP_MS_MAX &&
+           error->attempts_ms[0] <= ESK_MIN(3 * gap_ms, ESK_CLIENTS_ATTEMPT_GAP_MS_MAX);
+}
+
+static bool is_handshake(const struct esk_clients_error_row *error) {
+    return strcmp(error->operation, ESK_CLIENTS_HANDSHAKE) == 0;
+}
+
+/* A failed login may lack its user, as when a client renews a token only after a refusal. A failed
+ * handshake lacks the client id too, so only an account that is new since then counts. But a
+ * browser rejects a certificate on each new connection, and then connects again to accept it. */
+static bool may_be_same_client(const struct esk_clients_row *row,
+                               const struct esk_clients_error_row *error,
+                               const struct esk_clients_row *other) {
+    bool is_new = other->first_ms <= error->last_ms ||
+                  (is_handshake(error) && strcmp(row->protocol, "http") == 0);
+    return strcmp(row->address, other->address) == 0 &&
+           strcmp(row->protocol, other->protocol) == 0 &&
+           (strcmp(row->stem, other->stem) == 0 || (is_new && row->stem[0] == '\0')) &&
+           (strcmp(row->user, other->user) == 0 || row->user[0] == '\0');
+}
+
+bool esk_clients_has_recovered(const struct esk_clients_row *row,
+                               const struct esk_clients_error_row *error,
+                               const struct esk_clients_rows *all) {
+    /* A client that was let in may send further requests while it shuts down. */
+    uint64_t ending_ms = is_handshake(error) || eski_kind_is_among(ESKI_LOGIN_KINDS, error->kind)
+                             ? REFUSAL_MS
+                             : ESK_CLIENTS_LASTING_MS;
+    for (size_t i = 0; i < all->count; i++) {
+        const struct esk_clients_row *other = &all->rows[i];
+        bool works = other->idle_ms <= error->last_ms && may_be_same_client(row, error, other);
+        for (size_t e = 0; works && e < other->error_count; e++) {
+            works = other->errors[e].is_transient ||
+                    other->idle_ms + ending_ms < other->errors[e].last_ms;
+        }
+        if (works && other->traffic[ESK_TRAFFIC_REQUESTS].total > 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool esk_clients_throttling_lasts(const struct esk_clients_row *row, uint64_t lasting_ms) {
@@ -130,8 +126,9 @@ static void append_client(struct esk_buffer *out, const struct esk_clients_row *
     if (strcmp(row->stem, ESK_CLIENTS_OTHERS) == 0) {
         esk_buffer_append_text(out, "One of many clients");
     } else if (row->client_id[0] == '\0' && !row->has_several_ids) {
-        esk_buffer_append_text(out, strcmp(row->protocol, "binary") == 0
-                                        ? "An ES01 client"
+        esk_buffer_append_text(out, strcmp(row->protocol, "binary") == 0 ? "An ES01 client"
+                                    : row->traffic[ESK_TRAFFIC_REQUESTS].total == 0
+                                        ? "A client"
                                         : "A client without an id");
     } else {
         esk_clients_append_id(out, row);
@@ -168,49 +165,35 @@ static void end_sentence(struct esk_buffer *out) {
 void esk_clients_explain_error(struct esk_buffer *out, const struct esk_clients_row *row,
                                const struct esk_clients_error_row *error) {
     uint64_t count = error->records > 0 ? error->records : error->count;
-    const char *noun = error->records > 0                   ? "record"
-                       : is_among(login_kinds, error->kind) ? "login"
-                                                            : "request";
+    const char *noun = error->records > 0                                  ? "record"
+                       : is_handshake(error)                               ? "failed TLS handshake"
+                       : eski_kind_is_among(ESKI_LOGIN_KINDS, error->kind) ? "login"
+                                                                           : "request";
     append_client(out, row);
     esk_buffer_append_text(out, " had ");
     append_number(out, count);
-    esk_buffer_format(out, " %s%s refused", noun, count == 1 ? "" : "s");
+    esk_buffer_format(out, " %s%s%s", noun, count == 1 ? "" : "s",
+                      is_handshake(error) ? "" : " refused");
     append_place(out, "for", "topic", error->topic);
     append_place(out, error->topic[0] != '\0' ? "and" : "for", "group", error->group);
-    esk_buffer_format(out,
-                      " in the last %s: ", esk_time_in_words(ESK_MAX(error->first_ms, 2000)).text);
+    esk_buffer_format(out, " in the last %s",
+                      esk_time_in_words(ESK_MAX(error->first_ms, 2000)).text);
+    if (error->last_ms >= ESK_CLIENTS_ATTEMPT_GAP_MS_MIN) {
+        esk_buffer_format(out, ", most recently %s ago", esk_time_in_words(error->last_ms).text);
+    }
+    esk_buffer_append_text(out, ": ");
     esk_buffer_append_text(out, error->text[0] != '\0' ? error->text : error->kind);
     end_sentence(out);
 }
 
 void esk_clients_describe_effect(struct esk_buffer *out,
                                  const struct esk_clients_error_row *error) {
-    esk_buffer_append_text(
-        out, is_among(login_kinds, error->kind) ? "It can neither write nor read with that login."
-             : error->records > 0               ? "The refused records were not stored."
-                                  : "These requests have no effect, and return no data.");
-}
-
-void esk_clients_advise_on_error(struct esk_buffer *out, const struct esk_clients_row *row,
-                                 const struct esk_clients_error_row *error) {
-    const char *names[] = {
-        [NONE] = "", [TOPIC] = error->topic, [GROUP] = error->group, [USER] = row->user};
-    if (error->is_transient) {
-        esk_buffer_append_text(out, "Healthy clients meet this error too, and handle it.");
-        return;
+    /* Java's producer splits a batch that is too large, and so may lose nothing. */
+    if (error->records > 0) {
+        esk_buffer_format(
+            out, "The refused records were not stored, unless the client sent them again%s.",
+            strstr(error->kind, "TOO_LARGE") != NULL ? " in smaller batches" : "");
     }
-    for (size_t i = 0; i < sizeof remedies / sizeof *remedies; i++) {
-        const char *name = names[remedies[i].argument];
-        if (is_among(remedies[i].kinds, error->kind) &&
-            (remedies[i].argument != TOPIC || name[0] != '\0')) {
-            /* A name that looks like an option makes the sentence keep its placeholder. */
-            bool is_known = name[0] != '\0' && strcmp(name, ESK_CLIENTS_OTHERS) != 0;
-            esk_sentences_append(out, remedies[i].remedy,
-                                 &(struct esk_problem_values){.subject = is_known ? name : "-"});
-            return;
-        }
-    }
-    esk_buffer_append_text(out, "Change the client or its settings as the message says.");
 }
 
 void esk_clients_explain_throttling(struct esk_buffer *out, const struct esk_clients_row *row) {

@@ -9,6 +9,7 @@
  * their own limit, so that an election in many topics does not hide a refusal. */
 #define NAMED_ERRORS_MAX 16
 #define LOG_INTERVAL_NS ESK_NS_PER_S
+#define SIZE_LOG_BURST 10
 
 void eski_client_errors_expire(struct esk_client_account *account, uint64_t oldest_ns) {
     for (struct eski_client_error **at = &account->errors; *at != NULL;) {
@@ -96,12 +97,38 @@ static void log_if_lasting(const struct esk_client_account *account,
             esk_field_u64("count", entry->streak_count));
 }
 
+/* Kafka limits only the compressed batch, so it would have stored a record that passes the topic's
+ * limit. Most clients drop the broker's message, so even a single such record is logged. */
+static void log_if_oversized(const struct esk_client_account *account,
+                             struct eski_client_error *entry) {
+    struct esk_clients_table *table = account->table;
+    if (entry->is_size_logged || strcmp(entry->kind, "MESSAGE_TOO_LARGE") != 0 ||
+        strstr(entry->text, "(max.message.bytes)") != NULL ||
+        table->sizes_logged_ns > entry->last_ns + SIZE_LOG_BURST * LOG_INTERVAL_NS) {
+        return;
+    }
+    entry->is_size_logged = true;
+    table->sizes_logged_ns = ESK_MAX(table->sizes_logged_ns, entry->last_ns) + LOG_INTERVAL_NS;
+    ESK_LOG(table->log, ESK_LOG_WARN, "record-too-large", entry->text,
+            esk_field_text("client_id", entry->client_id), esk_field_text("user", account->user),
+            esk_field_text("peer", account->address), esk_field_text("topic", entry->topic));
+}
+
+static void count_attempt(struct eski_client_error *entry, uint64_t now_ns) {
+    if (entry->attempt_count == 0 ||
+        now_ns >= entry->last_ns + ESK_CLIENTS_ATTEMPT_GAP_MS_MIN * ESK_NS_PER_MS) {
+        memmove(entry->attempts_ns + 1, entry->attempts_ns,
+                sizeof entry->attempts_ns - sizeof *entry->attempts_ns);
+        entry->attempts_ns[0] = now_ns;
+        entry->attempt_count += entry->attempt_count < ESK_CLIENTS_ATTEMPTS;
+    }
+}
+
 void esk_clients_count_error(struct esk_client_account *account, const char *client_id,
                              const struct esk_clients_error *error, uint64_t now_ns) {
     char topic[ESKI_CLIENT_NAME_BYTES], group[ESKI_CLIENT_NAME_BYTES];
     account->active_ns = now_ns;
-    eski_client_errors_expire(account,
-                              now_ns - ESK_MIN(now_ns, ESK_CLIENTS_WINDOW_MS * ESK_NS_PER_MS));
+    eski_client_errors_expire(account, now_ns - ESK_MIN(now_ns, ESKI_ERRORS_KEPT_NS));
     eski_client_keep_text(topic, sizeof topic, error->topic);
     eski_client_keep_text(group, sizeof group, error->group);
     struct eski_client_error *entry = find(account, error, topic, group, NAMED_ERRORS_MAX);
@@ -117,8 +144,9 @@ void esk_clients_count_error(struct esk_client_account *account, const char *cli
     } else if (now_ns > entry->last_ns + ESK_CLIENTS_STREAK_GAP_MS * ESK_NS_PER_MS) {
         entry->streak_ns = now_ns;
         entry->streak_count = 0;
-        entry->is_logged = false;
+        entry->is_logged = entry->is_size_logged = false;
     }
+    count_attempt(entry, now_ns);
     entry->streak_count++;
     entry->last_ns = now_ns;
     entry->operation = error->operation;
@@ -127,5 +155,6 @@ void esk_clients_count_error(struct esk_client_account *account, const char *cli
     eski_client_keep_text(entry->client_id, sizeof entry->client_id, esk_slice_text(client_id));
     eski_client_keep_text(entry->text, sizeof entry->text,
                           error->is_of_write ? without_contents(error->text) : error->text);
+    log_if_oversized(account, entry);
     log_if_lasting(account, entry);
 }

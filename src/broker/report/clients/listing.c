@@ -3,12 +3,17 @@
  * listing therefore holds only one response of each node, and waits only once for silent nodes. */
 #include "broker/report/clients/listing.h"
 
+#include "base/time_units.h"
 #include "broker/core/broker_private.h"
 
 #include <stdlib.h>
 
 uint64_t esk_broker_client_table_bytes(const struct esk_broker_shard *shard) {
     return shard->broker->budgets.client_table_bytes;
+}
+
+struct esk_referrals *esk_broker_referrals(const struct esk_broker_shard *shard) {
+    return shard->broker->referrals;
 }
 
 /* --- The RPC that lists one shard's clients --- */
@@ -19,6 +24,7 @@ struct shard_rpc {
     struct esk_clients_query query;
     uint32_t shard_count; /* The responding node's number of shards. */
     struct esk_clients_rows clients;
+    struct esk_referral_report report; /* From the last shard; otherwise its node is 0. */
 };
 
 static void serde_query(struct esk_serde *serde, struct esk_rpc *rpc) {
@@ -36,6 +42,21 @@ static void serde_answer(struct esk_serde *serde, struct esk_rpc *rpc) {
     struct shard_rpc *call = (struct shard_rpc *)rpc;
     ESK_SERDE(serde, call->shard_count);
     esk_clients_rows_serde(serde, &call->clients);
+    /* Release 0.7 neither sends nor reads the rest. */
+    if (!esk_serde_is_decoding(serde) || esk_reader_left(&serde->in) > 0) {
+        esk_clients_attempts_serde(serde, &call->clients);
+        esk_referral_report_serde(serde, &call->report);
+    }
+}
+
+static void report_referrals(struct shard_rpc *call) {
+    const struct esk_broker_shard *shard = call->rpc.server;
+    const struct esk_broker *broker = shard->broker;
+    uint64_t uptime_ns = esk_monotonic_ns(broker->options.platform) - broker->started_ns;
+    call->report =
+        esk_referrals_report(broker->referrals, uptime_ns / ESK_NS_PER_MS,
+                             esk_loop_now_ns(shard->loop) / ESK_NS_PER_MS, call->rpc.arena);
+    call->report.node = esk_broker_node(shard);
 }
 
 static void serve(struct esk_rpc *rpc, struct esk_partition *partition) {
@@ -46,6 +67,10 @@ static void serve(struct esk_rpc *rpc, struct esk_partition *partition) {
     if (source != NULL) {
         call->clients = esk_clients_table_read(source->clients, &call->query,
                                                esk_loop_now_ns(rpc->server->loop), rpc->arena);
+    }
+    if (source != NULL && rpc->server->index + 1 == call->shard_count &&
+        !esk_clients_query_selects_errors(&call->query)) {
+        report_referrals(call);
     }
     esk_rpc_respond(rpc, ESK_OK);
 }
@@ -65,7 +90,10 @@ const struct esk_rpc_kind esk_clients_rpc = {
 struct job {
     struct esk_broker_shard *home;
     struct esk_clients_listing *listing;
-    uint32_t walk_count; /* The nodes that have not finished. */
+    uint32_t node_count,
+        walk_count; /* All nodes that are asked, and those that have not finished. */
+    struct esk_referral_report reports[ESK_NODES_MAX]; /* They point into the last responses. */
+    size_t report_count;
     struct node_walk {
         struct shard_rpc call;
         struct esk_arena response;
@@ -80,6 +108,10 @@ static void end_job(struct job *job) {
     if (listing->clients.count > listing->query.limit) {
         listing->clients.count = listing->query.limit;
         listing->clients.is_truncated = true;
+    }
+    listing->unreached = esk_unreached_find(job->reports, job->report_count, &listing->arena);
+    for (uint32_t i = 0; i < job->node_count; i++) {
+        esk_arena_fini(&job->walks[i].response);
     }
     free(job);
     listing->done(listing);
@@ -97,10 +129,15 @@ static void on_shard_listed(struct esk_rpc *rpc, enum esk_err err) {
         esk_arena_fini(&listing->arena);
         listing->arena = arena;
     }
-    esk_arena_fini(&walk->response);
     if (err == ESK_OK && rpc->group_id + 1 < walk->call.shard_count) {
+        esk_arena_fini(&walk->response);
         ask_shard(walk, rpc->node, rpc->group_id + 1);
-    } else if (--walk->job->walk_count == 0) {
+        return;
+    }
+    if (err == ESK_OK && walk->call.report.node != 0) {
+        walk->job->reports[walk->job->report_count++] = walk->call.report;
+    }
+    if (--walk->job->walk_count == 0) {
         end_job(walk->job);
     }
 }
@@ -132,7 +169,7 @@ void esk_broker_list_clients(struct esk_broker_shard *shard, struct esk_clients_
     struct job *job = esk_alloc_zeroed(1, sizeof *job + asked.count * sizeof *job->walks);
     job->home = shard;
     job->listing = listing;
-    job->walk_count = asked.count;
+    job->node_count = job->walk_count = asked.count;
     for (uint32_t i = 0; i < asked.count; i++) {
         job->walks[i].job = job;
         ask_shard(&job->walks[i], asked.nodes[i], 0);

@@ -4,10 +4,12 @@
 #ifndef ESK_BROKER_REPORT_CLIENTS_LISTING_H
 #define ESK_BROKER_REPORT_CLIENTS_LISTING_H
 
-#include "broker/report/clients/rows.h"
+#include "broker/report/clients/unreached.h"
 
 /* Returns the memory that the table of one shard may use. */
 uint64_t esk_broker_client_table_bytes(const struct esk_broker_shard *shard);
+/* Returns the table that all shards share. */
+struct esk_referrals *esk_broker_referrals(const struct esk_broker_shard *shard);
 
 struct esk_clients_listing {
     struct esk_clients_query query;
@@ -15,6 +17,8 @@ struct esk_clients_listing {
     /* Output; the caller zeroes it first, and frees the arena after `done`. */
     struct esk_arena arena;
     struct esk_clients_rows clients;
+    /* Of all clients, whatever the filters. It is empty if the query names a topic or group. */
+    struct esk_unreached_list unreached;
     /* The nodes whose clients are missing, because they did not respond or because the cluster has
      * not reached ESK_LEVEL_CLIENT_ACCOUNTS. */
     struct esk_node_set missed;

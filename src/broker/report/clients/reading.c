@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Turns the accounts of a table into rows; see esk_clients_table_read. */
-#include "broker/report/clients/rows_private.h"
+#include "broker/report/clients/rows.h"
 #include "broker/report/clients/table_private.h"
 #include "model/client_id.h"
 
 struct reading {
     const struct esk_clients_query *query;
     uint64_t now_ns;
+    uint64_t window_ms; /* Older accounts and errors are left out. */
     struct esk_arena scratch;
 };
 
@@ -47,12 +48,12 @@ static void read_errors(struct reading *reading, const struct esk_client_account
     for (const struct eski_client_error *at = account->errors; at != NULL; at = at->next) {
         uint64_t last_ms = age_ms(reading, at->last_ns);
         bool is_current = last_ms <= ESK_CLIENTS_STREAK_GAP_MS;
-        if (last_ms > ESK_CLIENTS_WINDOW_MS ||
-            !matches(filters[ESK_CLIENTS_ERROR_TOPIC], at->topic) ||
+        if (last_ms > reading->window_ms || !matches(filters[ESK_CLIENTS_ERROR_TOPIC], at->topic) ||
             !matches(filters[ESK_CLIENTS_ERROR_GROUP], at->group)) {
             continue;
         }
-        row->errors[row->error_count++] = (struct esk_clients_error_row){
+        struct esk_clients_error_row *copy = &row->errors[row->error_count++];
+        *copy = (struct esk_clients_error_row){
             .kind = at->kind,
             .topic = at->topic,
             .group = at->group,
@@ -66,7 +67,11 @@ static void read_errors(struct reading *reading, const struct esk_client_account
             .last_ms = last_ms,
             .streak_ms = is_current ? age_ms(reading, at->streak_ns) : 0,
             .streak_count = is_current ? at->streak_count : 0,
+            .attempt_count = at->attempt_count,
         };
+        for (size_t i = 0; i < at->attempt_count; i++) {
+            copy->attempts_ms[i] = age_ms(reading, at->attempts_ns[i]);
+        }
     }
 }
 
@@ -104,18 +109,18 @@ static void read_throttle(const struct reading *reading, struct eski_client_thro
 }
 
 static bool is_troubled(const struct esk_clients_row *row) {
-    bool has_streak = row->throttle_streak_ms > 0;
+    bool has_refusal = false;
     for (size_t i = 0; i < row->error_count; i++) {
-        has_streak |= !row->errors[i].is_transient && row->errors[i].streak_count > 0;
+        has_refusal |= !row->errors[i].is_transient;
     }
-    return has_streak;
+    return has_refusal || row->throttle_streak_ms > 0;
 }
 
 /* Returns false if the query does not select the account. The row borrows the account's texts. */
 static bool read_account(struct reading *reading, struct esk_client_account *account,
                          struct esk_clients_row *row) {
     const struct esk_clients_query *query = reading->query;
-    if (age_ms(reading, account->active_ns) > ESK_CLIENTS_WINDOW_MS ||
+    if (age_ms(reading, account->active_ns) > reading->window_ms ||
         !matches(query->filters[ESK_CLIENTS_USER], account->user) ||
         !matches(query->filters[ESK_CLIENTS_ADDRESS], account->address) ||
         !matches_id(query->filters[ESK_CLIENTS_ID], account)) {
@@ -132,9 +137,8 @@ static bool read_account(struct reading *reading, struct esk_client_account *acc
                                     .idle_ms = age_ms(reading, account->active_ns)};
     read_errors(reading, account, row);
     read_throttle(reading, &account->throttle, row);
-    bool needs_errors = query->filters[ESK_CLIENTS_ERROR_TOPIC].data != NULL ||
-                        query->filters[ESK_CLIENTS_ERROR_GROUP].data != NULL;
-    if ((needs_errors && row->error_count == 0) || (query->only_troubled && !is_troubled(row))) {
+    if ((esk_clients_query_selects_errors(query) && row->error_count == 0) ||
+        (query->only_troubled && !is_troubled(row))) {
         return false;
     }
     for (unsigned t = 0; t < ESK_TRAFFIC_COUNT; t++) {
@@ -146,17 +150,28 @@ static bool read_account(struct reading *reading, struct esk_client_account *acc
     return true;
 }
 
+static struct esk_clients_rows read_accounts(struct reading *reading,
+                                             const struct esk_map *accounts) {
+    struct esk_clients_rows all = {
+        .rows = esk_arena_alloc_array(&reading->scratch, accounts->count, sizeof *all.rows)};
+    void *account;
+    for (size_t at = 0; esk_map_next(accounts, &at, NULL, &account);) {
+        all.count += read_account(reading, account, &all.rows[all.count]);
+    }
+    return all;
+}
+
 struct esk_clients_rows esk_clients_table_read(struct esk_clients_table *table,
                                                const struct esk_clients_query *query,
                                                uint64_t now_ns, struct esk_arena *arena) {
-    struct reading reading = {.query = query, .now_ns = now_ns};
-    struct esk_clients_rows all = {
-        .rows = esk_arena_alloc_array(&reading.scratch, table->accounts.count, sizeof *all.rows)};
-    void *account;
-    for (size_t at = 0; esk_map_next(&table->accounts, &at, NULL, &account);) {
-        all.count += read_account(&reading, account, &all.rows[all.count]);
-    }
-    all = eski_client_rows_keep(all, query->limit, arena);
+    struct reading reading = {.query = query,
+                              .now_ns = now_ns,
+                              .window_ms = query->only_troubled ? ESKI_ERRORS_KEPT_MS
+                                                                : ESK_CLIENTS_WINDOW_MS};
+    const struct esk_clients_rows served = read_accounts(&reading, &table->accounts);
+    const struct esk_clients_rows unserved = read_accounts(&reading, &table->unserved->accounts);
+    const struct esk_clients_rows all =
+        esk_clients_rows_merge(&served, &unserved, query->limit, arena);
     esk_arena_fini(&reading.scratch);
     return all;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Orders, copies, adds up and serializes the rows of clients; see rows.h. */
-#include "broker/report/clients/rows_private.h"
+#include "broker/report/clients/rows.h"
 #include "broker/report/clients/series_private.h"
 
 #include <stdlib.h>
@@ -116,8 +116,10 @@ static void copy_text(void *arena, const char **text) {
     *text = esk_arena_text(arena, esk_slice_text(*text));
 }
 
-struct esk_clients_rows eski_client_rows_keep(struct esk_clients_rows all, uint32_t limit,
-                                              struct esk_arena *arena) {
+/* Sorts the rows, keeps the first `limit`, and copies these with all that they point to into the
+ * arena. Reorders the lists of the originals. */
+static struct esk_clients_rows keep_first(struct esk_clients_rows all, uint32_t limit,
+                                          struct esk_arena *arena) {
     for (size_t i = 0; i < all.count; i++) {
         sort(all.rows[i].errors, all.rows[i].error_count, sizeof *all.rows->errors, compare_errors);
     }
@@ -169,10 +171,29 @@ static void add_topic(void *item, const void *other, struct esk_arena *scratch) 
     }
 }
 
+static int compare_ages(const void *left, const void *right) {
+    return compare_falling(*(const uint64_t *)right, *(const uint64_t *)left);
+}
+
+/* One attempt may have reached several shards and nodes. */
+static void add_attempts(struct esk_clients_error_row *sum,
+                         const struct esk_clients_error_row *more, struct esk_arena *scratch) {
+    size_t count = sum->attempt_count + more->attempt_count;
+    uint64_t *ages = join(scratch, sum->attempts_ms, sum->attempt_count, more->attempts_ms,
+                          more->attempt_count, sizeof *ages);
+    sort(ages, count, sizeof *ages, compare_ages);
+    sum->attempt_count = 0;
+    for (size_t i = 0; i < count && sum->attempt_count < ESK_CLIENTS_ATTEMPTS; i++) {
+        if (i == 0 || ages[i] - ages[i - 1] >= ESK_CLIENTS_ATTEMPT_GAP_MS_MIN) {
+            sum->attempts_ms[sum->attempt_count++] = ages[i];
+        }
+    }
+}
+
 static void add_error(void *item, const void *other, struct esk_arena *scratch) {
     struct esk_clients_error_row *sum = item;
     const struct esk_clients_error_row *more = other;
-    (void)scratch;
+    add_attempts(sum, more, scratch);
     if (more->last_ms < sum->last_ms) {
         sum->last_ms = more->last_ms;
         sum->operation = more->operation;
@@ -240,7 +261,7 @@ struct esk_clients_rows esk_clients_rows_merge(const struct esk_clients_rows *on
         .is_truncated = one->is_truncated || other->is_truncated};
     all.count = add_up(all.rows, one->count + other->count, sizeof *all.rows, compare_keys, add_row,
                        &scratch);
-    all = eski_client_rows_keep(all, limit, arena);
+    all = keep_first(all, limit, arena);
     esk_arena_fini(&scratch);
     return all;
 }
@@ -294,5 +315,18 @@ void esk_clients_rows_serde(struct esk_serde *serde, struct esk_clients_rows *ro
     ESK_SERDE_ARRAY(serde, rows->rows, rows->count);
     for (size_t i = 0; i < rows->count; i++) {
         serde_row(serde, &rows->rows[i]);
+    }
+}
+
+void esk_clients_attempts_serde(struct esk_serde *serde, struct esk_clients_rows *rows) {
+    for (size_t i = 0; i < rows->count; i++) {
+        for (size_t e = 0; e < rows->rows[i].error_count; e++) {
+            struct esk_clients_error_row *error = &rows->rows[i].errors[e];
+            ESK_SERDE(serde, error->attempt_count);
+            esk_serde_require(serde, error->attempt_count <= ESK_CLIENTS_ATTEMPTS);
+            for (size_t a = 0; a < ESK_CLIENTS_ATTEMPTS; a++) {
+                ESK_SERDE(serde, error->attempts_ms[a]);
+            }
+        }
     }
 }

@@ -24,7 +24,9 @@ struct esk_clients_error_row {
     bool is_transient;
     uint64_t count, records;
     uint64_t first_ms, last_ms;
-    uint64_t streak_ms, streak_count; /* Both are 0 if the last streak has ended. */
+    uint64_t streak_ms, streak_count;           /* Both are 0 if the last streak has ended. */
+    uint64_t attempts_ms[ESK_CLIENTS_ATTEMPTS]; /* When the last ones began, newest first. */
+    size_t attempt_count;
 };
 
 struct esk_clients_row {
@@ -53,10 +55,14 @@ enum esk_clients_filter {
 };
 struct esk_clients_query {
     struct esk_slice filters[ESK_CLIENTS_FILTER_COUNT]; /* Each must match, unless it is NULL. */
-    bool only_troubled; /* Selects the clients with a streak of refusals or of throttling. */
+    bool only_troubled; /* Selects the clients with refusals, or with a streak of throttling. */
     bool with_topics;
     uint32_t limit; /* 1 to ESK_CLIENTS_ROWS_MAX. */
 };
+static inline bool esk_clients_query_selects_errors(const struct esk_clients_query *query) {
+    return query->filters[ESK_CLIENTS_ERROR_TOPIC].data != NULL ||
+           query->filters[ESK_CLIENTS_ERROR_GROUP].data != NULL;
+}
 
 /* Clients with refusals come first, then throttled ones, and then the busiest. */
 struct esk_clients_rows {
@@ -73,7 +79,9 @@ struct esk_clients_rows esk_clients_table_read(struct esk_clients_table *table,
 struct esk_clients_rows esk_clients_rows_merge(const struct esk_clients_rows *one,
                                                const struct esk_clients_rows *other, uint32_t limit,
                                                struct esk_arena *arena);
+/* The first function leaves out the errors' attempts, and the second adds them. */
 void esk_clients_rows_serde(struct esk_serde *serde, struct esk_clients_rows *rows);
+void esk_clients_attempts_serde(struct esk_serde *serde, struct esk_clients_rows *rows);
 
 /* Returns the amount per second, rounded up so that a slow client differs from an idle one. */
 uint64_t esk_clients_rate(const struct esk_clients_row *row, struct esk_clients_amount amount);

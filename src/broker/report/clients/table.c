@@ -19,15 +19,21 @@
 #define FULL_IDLE_NS (2 * ESKI_MINUTE_NS)
 #define KEY_BYTES_MAX (3 * ESKI_CLIENT_NAME_BYTES)
 
-struct esk_clients_table *esk_clients_table_create(uint64_t bytes_max, const struct esk_log *log) {
+static struct esk_clients_table *create(uint64_t bytes_max, const struct esk_log *log) {
     struct esk_clients_table *table = esk_alloc_zeroed(1, sizeof *table);
     table->bytes_max = bytes_max;
     table->log = log;
     return table;
 }
 
+struct esk_clients_table *esk_clients_table_create(uint64_t bytes_max, const struct esk_log *log) {
+    struct esk_clients_table *table = create(bytes_max - bytes_max / 8, log);
+    table->unserved = create(bytes_max / 8, log);
+    return table;
+}
+
 uint64_t esk_clients_table_bytes(const struct esk_clients_table *table) {
-    return table->bytes;
+    return table->bytes + table->unserved->bytes;
 }
 
 bool eski_client_table_charge(struct esk_clients_table *table, size_t bytes, unsigned eighths) {
@@ -85,16 +91,21 @@ static void set_source_accounts(struct esk_clients_table *table, uint64_t source
     }
 }
 
-/* Removes the accounts that have been idle since before `idle_ns`, and from the others whatever
- * happened before `oldest_ns`. */
-static void sweep(struct esk_clients_table *table, uint64_t idle_ns, uint64_t oldest_ns) {
+static uint64_t before(uint64_t now_ns, uint64_t span_ns) {
+    return now_ns - ESK_MIN(now_ns, span_ns);
+}
+
+/* Removes the idle accounts, and from the others whatever is too old. */
+static void sweep(struct esk_clients_table *table, uint64_t now_ns) {
+    bool is_full = table->bytes > table->bytes_max / 8 * (ACCOUNT_EIGHTHS - 1);
     struct esk_slice key;
     void *value;
     for (size_t at = 0; esk_map_next(&table->accounts, &at, &key, &value);) {
         struct esk_client_account *account = value;
-        bool is_idle = account->active_ns < idle_ns;
-        expire_topics(account, is_idle ? UINT64_MAX : oldest_ns);
-        eski_client_errors_expire(account, is_idle ? UINT64_MAX : oldest_ns);
+        uint64_t kept_ns = account->errors != NULL ? ESKI_ERRORS_KEPT_NS : WINDOW_NS;
+        bool is_idle = account->active_ns < before(now_ns, is_full ? FULL_IDLE_NS : kept_ns);
+        expire_topics(account, is_idle ? UINT64_MAX : before(now_ns, WINDOW_NS));
+        eski_client_errors_expire(account, is_idle ? UINT64_MAX : before(now_ns, kept_ns));
         if (is_idle) {
             (void)esk_map_remove(&table->accounts, esk_slice(account->key, key.size));
             set_source_accounts(table, account->source,
@@ -106,21 +117,17 @@ static void sweep(struct esk_clients_table *table, uint64_t idle_ns, uint64_t ol
     }
 }
 
-static uint64_t before(uint64_t now_ns, uint64_t span_ns) {
-    return now_ns - ESK_MIN(now_ns, span_ns);
-}
-
 static void sweep_if_due(struct esk_clients_table *table, uint64_t now_ns) {
     if (now_ns >= table->swept_ns + SWEEP_INTERVAL_NS) {
-        bool is_full = table->bytes > table->bytes_max / 8 * (ACCOUNT_EIGHTHS - 1);
         table->swept_ns = now_ns;
-        sweep(table, before(now_ns, is_full ? FULL_IDLE_NS : WINDOW_NS), before(now_ns, WINDOW_NS));
+        sweep(table, now_ns);
     }
 }
 
 void esk_clients_table_destroy(struct esk_clients_table *table) {
     if (table != NULL) {
-        sweep(table, UINT64_MAX, UINT64_MAX);
+        esk_clients_table_destroy(table->unserved);
+        sweep(table, UINT64_MAX);
         esk_map_fini(&table->accounts);
         esk_u64_map_fini(&table->sources);
         free(table);
@@ -188,6 +195,7 @@ struct esk_clients_handle esk_clients_table_open(struct esk_clients_table *table
                                                  uint64_t now_ns) {
     struct esk_client_account *account = NULL;
     char id[ESKI_CLIENT_ID_BYTES];
+    table = identity->is_unserved ? table->unserved : table;
     sweep_if_due(table, now_ns);
     for (unsigned fallbacks = 0; account == NULL; fallbacks++) {
         account = find(table, identity, fallbacks, now_ns);

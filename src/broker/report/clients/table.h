@@ -6,7 +6,8 @@
  * The table never exceeds its budget, and a flood does not displace active clients. One user at one
  * address gets a limited number of accounts, and its further client ids share the account "*". In a
  * full table, new clients share one account whose names are all "*", until others have been idle
- * for two minutes. Only the shard's loop may call these functions, none of which can fail. */
+ * for two minutes. Clients that fail before their first request have an eighth of the budget, and
+ * cannot use the rest. Only the shard's loop may call these functions, none of which can fail. */
 #ifndef ESK_BROKER_REPORT_CLIENTS_TABLE_H
 #define ESK_BROKER_REPORT_CLIENTS_TABLE_H
 
@@ -18,6 +19,12 @@
 /* A problem lasts if its streak is this long, and if a streak of errors has this many. */
 #define ESK_CLIENTS_LASTING_MS UINT64_C(20000)
 #define ESK_CLIENTS_LASTING_COUNT 5
+/* An error after a pause this long begins a new attempt, such as a restart of the client. */
+#define ESK_CLIENTS_ATTEMPT_GAP_MS_MIN UINT64_C(30000)
+/* Kubernetes restarts a failing container after five minutes, and the client needs time to start.
+ */
+#define ESK_CLIENTS_ATTEMPT_GAP_MS_MAX UINT64_C(420000)
+#define ESK_CLIENTS_ATTEMPTS 3 /* So many failed attempts in a row are a problem. */
 #define ESK_CLIENTS_OTHERS "*" /* The name for all that did not fit. */
 
 struct esk_clients_table;
@@ -32,6 +39,7 @@ uint64_t esk_clients_table_bytes(const struct esk_clients_table *table);
 struct esk_clients_identity {
     const char *user, *client_id, *software, *address;
     const char *protocol; /* A static string. */
+    bool is_unserved;     /* The connection has failed before its first request. */
 };
 
 /* A connection's cached account. It is valid while `*current` equals `generation`, which changes

@@ -8,6 +8,9 @@
 
 #define ESKI_CLIENT_ID_BYTES 160
 #define ESKI_CLIENT_NAME_BYTES 256
+/* An attempt may have reached any shard, so each keeps its errors for a whole row of attempts. */
+#define ESKI_ERRORS_KEPT_MS (ESK_CLIENTS_ATTEMPTS * ESK_CLIENTS_ATTEMPT_GAP_MS_MAX)
+#define ESKI_ERRORS_KEPT_NS (ESKI_ERRORS_KEPT_MS * ESK_NS_PER_MS)
 
 struct eski_client_topic {
     struct eski_series flows[ESK_CLIENTS_FLOW_COUNT];
@@ -19,9 +22,11 @@ struct eski_client_topic {
 struct eski_client_error {
     struct eski_client_error *next;
     const char *kind, *operation;
-    bool is_transient, is_logged;
+    bool is_transient, is_logged, is_size_logged;
     struct eski_series count, records;
     uint64_t first_ns, last_ns, streak_ns, streak_count;
+    uint64_t attempts_ns[ESK_CLIENTS_ATTEMPTS]; /* When the last ones began, newest first. */
+    size_t attempt_count;
     char topic[ESKI_CLIENT_NAME_BYTES], group[ESKI_CLIENT_NAME_BYTES];
     char client_id[ESKI_CLIENT_ID_BYTES], text[ESK_ERROR_TEXT_BYTES]; /* Of the last error. */
 };
@@ -56,6 +61,8 @@ struct esk_clients_table {
     uint64_t bytes, bytes_max;
     uint64_t generation;
     uint64_t swept_ns, logged_ns;
+    uint64_t sizes_logged_ns; /* Each line about a record's size advances it by a second. */
+    struct esk_clients_table *unserved; /* Owned. It is NULL in that table itself. */
     const struct esk_log *log;
 };
 

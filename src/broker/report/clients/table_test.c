@@ -41,7 +41,7 @@ static int tear_down(void **state) {
 }
 
 static struct esk_client_account *account(const char *id, const char *address) {
-    const struct esk_clients_identity identity = {"shop", id, "java/4.1", address, "kafka"};
+    const struct esk_clients_identity identity = {"shop", id, "java/4.1", address, "kafka", false};
     return esk_clients_table_open(table, &identity, now_ns()).account;
 }
 
@@ -189,6 +189,86 @@ static void a_streak_is_judged_over_all_shards(void **state) {
     assert_string_equal(sum.rows->errors->text, "the last");
 }
 
+/* Judges the client as the status does, over several shards. */
+static bool is_looping(struct esk_clients_table **shards, size_t count) {
+    struct esk_clients_rows sums[2] = {0};
+    for (size_t i = 0; i < 2 * count; i++) {
+        const struct esk_clients_query query = {.only_troubled = i % 2 == 0, .limit = 10};
+        const struct esk_clients_rows more =
+            esk_clients_table_read(shards[i / 2], &query, now_ns(), &arena);
+        sums[i % 2] = esk_clients_rows_merge(&sums[i % 2], &more, 10, &arena);
+    }
+    return sums[0].count > 0 && esk_clients_error_recurs(sums[0].rows->errors) &&
+           !esk_clients_has_recovered(sums[0].rows, sums[0].rows->errors, &sums[1]);
+}
+
+static void a_crash_loop_is_reported_without_gaps_until_the_client_works(void **state) {
+    (void)state;
+    struct esk_clients_table *shards[5] = {table};
+    for (unsigned i = 1; i < 5; i++) {
+        shards[i] = esk_clients_table_create(TABLE_BYTES, NULL);
+    }
+    for (unsigned attempt = 0; attempt < 8; attempt++) {
+        for (unsigned connection = 0; connection < 2; connection++, now_s++) {
+            table = shards[(2 * attempt + connection) % 5];
+            refuse("orders", "too large", false);
+        }
+        produce("api", "10.0.3.7", 1);
+        for (unsigned step = 0; step < 34; step++, now_s += 10) {
+            table = shards[step % 5];
+            produce("neighbour", "10.0.3.7", 1);
+            produce("api", "10.0.3.8", 1);
+            assert_int_equal(is_looping(shards, 5), attempt >= 2);
+        }
+    }
+    table = shards[0];
+    produce("api", "10.0.3.7", 1);
+    assert_false(is_looping(shards, 5));
+    for (unsigned i = 1; i < 5; i++) {
+        esk_clients_table_destroy(shards[i]);
+    }
+}
+
+static void rare_errors_are_no_crash_loop_and_a_loop_expires(void **state) {
+    (void)state;
+    for (unsigned i = 0; i < 8; i++, now_s += i < 6 ? 480 : 300) {
+        refuse("orders", "too large", false);
+        assert_int_equal(is_looping(&table, 1), i == 7);
+    }
+    now_s += 121;
+    assert_false(is_looping(&table, 1));
+}
+
+static void a_client_that_renews_its_token_after_a_refusal_has_recovered(void **state) {
+    (void)state;
+    const struct esk_clients_identity nameless = {"", "api", "", "10.0.3.7", "kafka", false};
+    const struct esk_clients_error error = {.kind = "UNAUTHENTICATED", .operation = "none"};
+    for (unsigned i = 0; i < 5; i++, now_s += 300) {
+        esk_clients_count_error(esk_clients_table_open(table, &nameless, now_ns()).account, "api",
+                                &error, now_ns());
+        produce("api", "10.0.3.7", 1);
+        assert_false(is_looping(&table, 1));
+    }
+}
+
+static void failed_handshakes_displace_no_account(void **state) {
+    (void)state;
+    const struct esk_clients_error error = {.kind = "TLS_REQUIRED",
+                                            .operation = ESK_CLIENTS_HANDSHAKE};
+    char address[32];
+    produce("idle", "10.0.3.7", 1);
+    for (unsigned i = 0; i < 10000; i++, now_s += i % 20 == 0) {
+        (void)snprintf(address, sizeof address, "2001:db8::%x", i);
+        const struct esk_clients_identity identity = {"", "", "", address, "kafka", true};
+        esk_clients_count_error(esk_clients_table_open(table, &identity, now_ns()).account, "",
+                                &error, now_ns());
+    }
+    produce("late", "10.9.9.9", 1);
+    assert_string_equal(listed("late").rows->address, "10.9.9.9");
+    assert_int_equal(listed("idle").count, 1);
+    assert_in_range(esk_clients_table_bytes(table), TABLE_BYTES / 32, TABLE_BYTES / 8);
+}
+
 static void only_throttling_most_of_the_time_lasts(void **state) {
     (void)state;
     for (unsigned i = 0; i < 240; i++, now_s++) {
@@ -231,6 +311,10 @@ int main(void) {
         TEST(a_refusal_lasts_after_20_seconds_and_ends_by_itself),
         TEST(transient_errors_never_last),
         TEST(a_streak_is_judged_over_all_shards),
+        TEST(a_crash_loop_is_reported_without_gaps_until_the_client_works),
+        TEST(rare_errors_are_no_crash_loop_and_a_loop_expires),
+        TEST(a_client_that_renews_its_token_after_a_refusal_has_recovered),
+        TEST(failed_handshakes_displace_no_account),
         TEST(only_throttling_most_of_the_time_lasts),
         TEST(texts_lose_record_contents_and_control_characters),
     };

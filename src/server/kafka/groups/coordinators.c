@@ -57,7 +57,7 @@ find(struct coordinator_call *own, int8_t type, struct esk_slice key) {
         found.error_message = esk_slice_text(call->version < MANY_KEYS_VERSION ? "NONE" : "");
         if (!esk_node_set_has(&own->referred, (uint32_t)node->id)) {
             esk_node_set_add(&own->referred, (uint32_t)node->id);
-            esk_kafka_note_referral(call, node, true);
+            esk_kafka_note_referral(call, node, ESK_REFERRAL_COORDINATOR);
         }
     }
     return found;

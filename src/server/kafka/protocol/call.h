@@ -27,8 +27,8 @@ struct esk_connection;
 /* Per-connection state that handlers can use. */
 struct esk_kafka_session {
     struct esk_connection *connection;
-    uint64_t number;  /* Identifies the connection in traces and in a group's rebalances. */
-    bool has_arrived; /* See esk_kafka_note_arrival. */
+    uint64_t number;          /* Identifies the connection in traces and in a group's rebalances. */
+    uint64_t next_arrival_ns; /* See esk_kafka_note_arrival. */
     /* The client's permissions: none before esk_kafka_session_admit, or all if authentication is
      * off. */
     struct esk_caller caller;

@@ -125,7 +125,7 @@ void eski_kafka_dispatch(struct eski_kafka_request *request) {
     enum esk_err err = decode_frame(request, &error);
     call->arena.limit_bytes = 0;
     eski_kafka_trace_request(request, err == ESK_OK ? NULL : error.text);
-    if (!client->session.has_arrived && err == ESK_OK) {
+    if (request->started_ns >= client->session.next_arrival_ns && err == ESK_OK) {
         esk_kafka_note_arrival(call, request->key);
     }
     if (err != ESK_OK) {

@@ -3,7 +3,8 @@
  * addresses in the catalogue; a standalone broker uses the address in the client's session. */
 #include "server/kafka/protocol/nodes.h"
 
-#include "broker/report/kafka_referrals.h"
+#include "base/time_units.h"
+#include "broker/report/clients/listing.h"
 #include "catalogue/nodes/node_listeners.h"
 #include "server/connection/listener.h"
 
@@ -104,11 +105,19 @@ bool esk_kafka_name_leader(const struct esk_kafka_call *call, uint64_t group_id,
     return replica_set.leader != 0;
 }
 
-static struct esk_slice listener_of(const struct esk_kafka_call *call) {
-    return esk_slice_text(esk_connection_listener(call->session->connection)->name);
+static struct esk_referred_client client_of(const struct esk_kafka_call *call) {
+    return (struct esk_referred_client){
+        .listener = esk_slice_text(esk_connection_listener(call->session->connection)->name),
+        .id = call->client_id,
+        .host = esk_slice_text(call->session->client_host + 1)};
+}
+
+static uint64_t now_ms(const struct esk_kafka_call *call) {
+    return esk_loop_now_ns(esk_broker_shard_loop(call->broker)) / ESK_NS_PER_MS;
 }
 
 void esk_kafka_note_arrival(struct esk_kafka_call *call, int16_t api_key) {
+    enum { INIT_PRODUCER_ID_KEY = 22 };
     /* A client sends these to its bootstrap address: Metadata, FindCoordinator, SaslHandshake,
      * ApiVersions, SaslAuthenticate, DescribeCluster and the two APIs for telemetry. */
     static const int16_t bootstrap_keys[] = {3, 10, 17, 18, 36, 60, 71, 72};
@@ -117,21 +126,25 @@ void esk_kafka_note_arrival(struct esk_kafka_call *call, int16_t api_key) {
             return;
         }
     }
-    call->session->has_arrived = true;
-    esk_broker_note_arrival(call->broker, listener_of(call), call->client_id);
+    const struct esk_kafka_init_producer_id_request *init =
+        api_key == INIT_PRODUCER_ID_KEY ? call->request : NULL;
+    if (init != NULL && init->transactional_id.data == NULL) {
+        return; /* Any node serves an idempotent producer's first request. */
+    }
+    const struct esk_referred_client client = client_of(call);
+    call->session->next_arrival_ns = (now_ms(call) + ESK_ARRIVAL_INTERVAL_MS) * ESK_NS_PER_MS;
+    esk_referrals_arrive(esk_broker_referrals(call->broker), &client, now_ms(call));
 }
 
 void esk_kafka_note_referral(struct esk_kafka_call *call, const struct esk_kafka_node *node,
-                             bool is_to_coordinator) {
+                             enum esk_referral_kind kind) {
     bool is_v6 = memchr(node->host.data, ':', node->host.size) != NULL;
     const struct esk_referral referral = {
         .node = (uint32_t)node->id,
-        .is_to_coordinator = is_to_coordinator,
-        .listener = listener_of(call),
-        .client_id = call->client_id,
-        .client_host = esk_slice_text(call->session->client_host),
+        .kind = kind,
+        .client = client_of(call),
         .address = esk_kafka_format(call, is_v6 ? "[%.*s]:%d" : "%.*s:%d", (int)node->host.size,
                                     (const char *)node->host.data, node->port),
     };
-    esk_broker_refer(call->broker, &referral);
+    esk_referrals_add(esk_broker_referrals(call->broker), &referral, now_ms(call));
 }

@@ -7,6 +7,7 @@
 #define ESK_SERVER_KAFKA_PROTOCOL_NODES_H
 
 #include "broker/metadata/replica_set.h"
+#include "broker/report/clients/referrals.h"
 #include "server/kafka/protocol/call.h"
 
 struct esk_kafka_node {
@@ -54,11 +55,11 @@ const struct esk_node_set *esk_kafka_nodes_in_rack(struct esk_kafka_call *call,
 bool esk_kafka_name_leader(const struct esk_kafka_call *call, uint64_t group_id, enum esk_err err,
                            int32_t *leader, int32_t *epoch);
 
-/* Both gather evidence on the advertised addresses; see broker/report/kafka_referrals.h. The first
- * is called for each request until session->has_arrived is set. The second is called when a
- * response names `node` as a coordinator or as a leader. */
+/* Both gather evidence on the advertised addresses; see broker/report/clients/referrals.h. The
+ * first is called for each request from session->next_arrival_ns on. The second is called when a
+ * response gives the address of `node`. */
 void esk_kafka_note_arrival(struct esk_kafka_call *call, int16_t api_key);
 void esk_kafka_note_referral(struct esk_kafka_call *call, const struct esk_kafka_node *node,
-                             bool is_to_coordinator);
+                             enum esk_referral_kind kind);
 
 #endif

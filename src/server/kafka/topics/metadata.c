@@ -68,18 +68,21 @@ static void fill_next_topic(void *context, int32_t index) {
     }
 }
 
-/* A client that works with the topics that it names, and keeps asking although nothing is wrong
- * with them, may be unable to reach one of their leaders. */
+/* An error is a reason to ask again and to go nowhere, so such a response is no referral. */
 static void note_referrals(const struct progress *own) {
     struct esk_kafka_call *call = own->listing->call;
     const struct esk_kafka_metadata_request *request = call->request;
-    if (!call->session->has_arrived || request->topics.count <= 0 || own->has_error) {
+    bool names_topics = request->topics.count > 0;
+    if (own->has_error) {
         return;
     }
     const struct esk_kafka_nodes *nodes = esk_kafka_nodes(call);
     for (int32_t i = 0; i < nodes->count; i++) {
-        if (esk_node_set_has(&own->leaders, (uint32_t)nodes->items[i].id)) {
-            esk_kafka_note_referral(call, &nodes->items[i], false);
+        uint32_t node = (uint32_t)nodes->items[i].id;
+        if (names_topics ? esk_node_set_has(&own->leaders, node)
+                         : node == esk_broker_node(call->broker)) {
+            esk_kafka_note_referral(call, &nodes->items[i],
+                                    names_topics ? ESK_REFERRAL_LEADER : ESK_REFERRAL_BROKER);
         }
     }
 }
@@ -147,6 +150,7 @@ static struct eski_outcome prepare_missing(struct eski_topic_series *series) {
         esk_caller_may_describe(call->caller, topic->name) &&
         eski_authorize_creation(call, topic->name, NULL) == ESK_OK) {
         series->operation.name = topic->name;
+        series->operation.is_automatic = true;
         series->operation.partition_count = call->options->auto_create_partitions;
         esk_setting_give(&series->change.values, ESK_SETTING_PARTITIONER, ESK_PARTITIONER_MURMUR2);
         /* Kafka reports every topic as unknown to the request that creates it. A client that checks

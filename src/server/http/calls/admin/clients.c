@@ -48,7 +48,8 @@ static void write_error(struct clients_call *call, struct esk_json_writer *write
     esk_clients_explain_error(&call->words, row, error);
     write_words(call, writer, "explanation");
     esk_clients_advise_on_error(&call->words, row, error);
-    write_words(call, writer, "remedy");
+    eski_write_text(writer, "remedy", esk_problem_text(&call->words));
+    call->words.size = 0;
     esk_json_close_object(writer);
 }
 
@@ -72,6 +73,19 @@ static void write_topics(struct esk_json_writer *writer, const struct esk_client
             write_amount(writer, row, names[f], row->topics[i].flows[f]);
         }
         esk_json_close_object(writer);
+    }
+    esk_json_close_array(writer);
+}
+
+static void write_remarks(struct clients_call *call, struct esk_json_writer *writer,
+                          const struct esk_clients_row *row) {
+    const struct esk_unreached_list own = esk_unreached_of_row(call->listing.unreached, row);
+    esk_json_write_key(writer, "remarks");
+    esk_json_open_array(writer);
+    for (size_t i = 0; i < own.count; i++) {
+        esk_unreached_explain(&call->words, &own.items[i]);
+        esk_json_write_text(writer, esk_problem_text(&call->words));
+        call->words.size = 0;
     }
     esk_json_close_array(writer);
 }
@@ -111,6 +125,7 @@ static void write_row(struct clients_call *call, struct esk_json_writer *writer,
     }
     esk_json_close_array(writer);
     eski_write_number(writer, "refusals", refusals);
+    write_remarks(call, writer, row);
     if (has_details) {
         write_topics(writer, row);
     }
