@@ -14,9 +14,13 @@ const FILE_BYTES_MAX = 256 * 2 ** 20;
 // Where a cell could begin with a formula. Spreadsheets that split at semicolons or tabs ignore the
 // quotes, so a cell may also begin after one of those, or after a line break.
 const FORMULA = /(^|[;\t\r\n])(?=(?:[^\S\t\r\n]|["\0])*[=+\-@＝＋－＠])/g;
+// A cell that is wholly a number, with a decimal point or a decimal comma, is no formula.
+const NUMBERS = [/^[+-](?=\.?\d)(\d*|[1-9]\d{0,2}(,\d{3})+)(\.\d*)?(e[+-]?\d+)?$/i,
+  /^[+-](?=,?\d)(\d*|[1-9]\d{0,2}(\.\d{3})+)(,\d*)?(e[+-]?\d+)?$/i];
 
+const guarded = text => NUMBERS.some(form => form.test(text)) ? text : text.replace(FORMULA, "$1'");
 const cellOf = value => typeof value === 'string'
-  ? `"${value.replace(FORMULA, "$1'").replaceAll('"', '""')}"` : value ?? '';
+  ? `"${guarded(value).replaceAll('"', '""')}"` : value ?? '';
 const rowOf = cells => cells.map(cellOf).join(',') + '\r\n';
 const FIELDS = ['partition', 'offset', 'timestamp_ms', 'key', 'key_encoding', 'value',
   'value_encoding'];

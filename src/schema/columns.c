@@ -44,7 +44,7 @@ static unsigned avro_takes(const struct eski_avro *type) {
                                        [ESKI_AVRO_FLOAT] = NUMBER,
                                        [ESKI_AVRO_DOUBLE] = NUMBER,
                                        [ESKI_AVRO_STRING] = ESK_COLUMN_TEXT,
-                                       [ESKI_AVRO_BYTES] = ESK_COLUMN_TEXT,
+                                       [ESKI_AVRO_BYTES] = ESK_COLUMN_BYTES,
                                        [ESKI_AVRO_RECORD] = ESK_COLUMN_NESTED,
                                        [ESKI_AVRO_ARRAY] = ESK_COLUMN_NESTED,
                                        [ESKI_AVRO_MAP] = ESK_COLUMN_NESTED,
@@ -87,8 +87,9 @@ static unsigned proto_takes(const struct eski_proto_member *field) {
     }
     switch (field->kind) {
     case ESKI_PROTO_STRING:
-    case ESKI_PROTO_BYTES:
         return ESK_COLUMN_TEXT;
+    case ESKI_PROTO_BYTES:
+        return ESK_COLUMN_BYTES;
     case ESKI_PROTO_BOOL:
         return ESK_COLUMN_BOOL;
     case ESKI_PROTO_FLOAT:
@@ -101,7 +102,9 @@ static unsigned proto_takes(const struct eski_proto_member *field) {
         const struct eski_proto_table *type = field->type;
         bool is_wrapper = type->form == ESKI_FORM_UNWRAPPED && type->count == 1 &&
                           type->members[0].kind != ESKI_PROTO_MESSAGE;
-        return is_wrapper ? proto_takes(&type->members[0]) : ESK_COLUMN_NESTED;
+        return is_wrapper                      ? proto_takes(&type->members[0])
+               : type->form == ESKI_FORM_VALUE ? ESK_COLUMN_NESTED | ESK_COLUMN_ANY
+                                               : ESK_COLUMN_NESTED;
     }
     default:
         return ESK_COLUMN_INTEGER;
@@ -115,9 +118,9 @@ static struct esk_slice proto_zero(const struct eski_proto_member *field, unsign
     const struct eski_proto_member *first =
         field->kind == ESKI_PROTO_ENUM ? eski_proto_member_of(field->type, 0) : NULL;
     return first != NULL ? first->name
-                         : esk_slice_text(takes == ESK_COLUMN_BOOL   ? "false"
-                                          : takes == ESK_COLUMN_TEXT ? ""
-                                                                     : "0");
+                         : esk_slice_text(takes == ESK_COLUMN_BOOL                       ? "false"
+                                          : takes & (ESK_COLUMN_TEXT | ESK_COLUMN_BYTES) ? ""
+                                                                                         : "0");
 }
 
 static bool list_proto(struct table *table, const struct eski_proto_tables *tables,
@@ -212,9 +215,9 @@ static void collect_json(struct table *table, const struct eski_json_node *node,
             const struct eski_json_child *child = &rule->children[i];
             if (rule->keyword == ESKI_KEY_PROPERTIES) {
                 unsigned takes = json_takes(table, child->node, 0);
-                add(table,
-                    (struct esk_schema_column){.name = child->name,
-                                               .takes = takes == ANY ? ESK_COLUMN_TEXT : takes});
+                add(table, (struct esk_schema_column){
+                               .name = child->name,
+                               .takes = takes == ANY ? ESK_COLUMN_TEXT | ESK_COLUMN_ANY : takes});
             } else if (has_branches(rule) || has_parts(rule)) {
                 collect_json(table, child->node, depth + 1);
             }

@@ -15,6 +15,8 @@ enum {
     ESK_COLUMN_BOOL = 8,
     ESK_COLUMN_NESTED = 16, /* An array or an object. */
     ESK_COLUMN_NULL = 32,
+    ESK_COLUMN_BYTES = 64, /* A string in base64. */
+    ESK_COLUMN_ANY = 128,  /* Every value. The other bits then say what a cell probably is. */
 };
 
 struct esk_schema_column {

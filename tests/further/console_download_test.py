@@ -7,6 +7,8 @@ import json
 
 import pytest
 
+from harness.csv_cells import SIGNED
+
 pytest_plugins = ["console_fixtures"]
 
 
@@ -68,7 +70,7 @@ def test_json_lines_keep_bytes_nulls_and_headers(broker, client, visit, download
 
 
 def test_no_text_in_a_csv_file_becomes_a_formula(broker, client, visit, download):
-    saved = {"=1+1": "'=1+1", "+1": "'+1", "-1": "'-1", "@A1": "'@A1", "  =1": "'  =1",
+    saved = {"=1+1": "'=1+1", "+A": "'+A", "-1-1": "'-1-1", "@A1": "'@A1", "  =1": "'  =1",
              "\t=1": "\t'=1", "\r=1": "\r'=1", "a\n=1": "a\n'=1", "a;=1": "a;'=1",
              'a;"=1': 'a;\'"=1', "＝1": "'＝1", 'a","b': 'a","b', "a-b=é": "a-b=é"}
     client.create_topic("t")
@@ -84,6 +86,15 @@ def test_no_text_in_a_csv_file_becomes_a_formula(broker, client, visit, download
     for delimiter in ",;\t":
         for row in csv.reader(io.StringIO(text, newline=""), delimiter=delimiter):
             assert not [cell for cell in row if cell.strip().startswith(tuple("=+-@"))]
+
+
+def test_a_number_in_a_csv_file_is_no_formula(broker, client, visit, download):
+    client.create_topic("t")
+    client.produce("t", *SIGNED)
+    tab = visit(broker, "/topics/t?order=oldest")
+    tab.rows("Records", len(SIGNED))
+    rows = csv.DictReader(io.StringIO(download(tab, format="csv")[1:], newline=""))
+    assert [row["value"] for row in rows] == list(SIGNED.values())
 
 
 def test_a_record_that_is_gone_fails_the_download(broker, client, visit):

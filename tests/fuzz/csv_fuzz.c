@@ -12,19 +12,22 @@
 #define INPUT_BYTES_MAX 4096
 
 static void convert(struct esk_slice cell, unsigned choice) {
-    const struct esk_schema_column column = {.name = esk_slice_text("a"), .takes = choice % 64};
+    const struct esk_schema_column column = {.name = esk_slice_text("a"), .takes = choice % 256};
     struct esk_buffer out = {0};
     struct esk_json_writer writer = esk_json_writer(&out);
     struct esk_json_fault fault;
     struct esk_error error;
     esk_json_open_object(&writer);
-    (void)esk_csv_cell_to_json(&column, cell, (enum esk_csv_mark)(choice / 64 % 4), &writer,
+    bool is_ambiguous;
+    const struct esk_csv_cell read = {cell, (enum esk_csv_quoting)(choice / 256 % 3)};
+    (void)esk_csv_cell_mark(&column, cell, &is_ambiguous);
+    (void)esk_csv_cell_to_json(&column, read, (enum esk_csv_mark)(choice / 1024 % 3), &writer,
                                &error);
     esk_json_close_object(&writer);
     /* A nested cell may be as deep as JSON allows, and then too deep as a field. */
-    ESK_ASSERT((column.takes & ESK_COLUMN_NESTED) != 0 ||
+    ESK_ASSERT((column.takes & (ESK_COLUMN_NESTED | ESK_COLUMN_ANY)) != 0 ||
                esk_json_validate(esk_buffer_slice(&out), &fault));
-    esk_csv_append_text(&out, cell);
+    esk_csv_append_text(&out, cell, true);
     ESK_ASSERT(out.size <= out.capacity);
     esk_buffer_fini(&out);
 }

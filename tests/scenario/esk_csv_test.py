@@ -3,11 +3,13 @@
 import csv
 import io
 import json
+import resource
 import subprocess
 
 import pytest
 
-from harness.broker import TIMEOUT_S, esk_binary
+from harness.broker import TIMEOUT_S, esk_binary, is_sanitized
+from harness.csv_cells import SIGNED
 
 CLEAN = 'id,name,note\n007,Zoë,"a, ""b""\nc"\n2,,=1+1\n'
 ROWS = [{"id": "007", "name": "Zoë", "note": 'a, "b"\nc'}, {"id": "2", "name": "", "note": "=1+1"}]
@@ -75,7 +77,7 @@ def test_an_ambiguous_file_gets_a_message_and_an_option_settles_it(client, send)
         assert send(content, options=options).returncode == 0
         assert objects(client)[-1] == row
     for content, why in [("a,a\n1,2\n", "two columns are named 'a'"), (b"PK\3\4", "save it as CSV"),
-                         (",a,b\n0,1,2\n", "cell 1 has no name")]:
+                         ("a,,b\n0,1,2\n", "cell 2 has no name")]:
         assert why in send(content).stderr
     assert "no column for --key-field .ID" in send(CLEAN, options=["--key-field", ".ID"]).stderr
     assert "ends before its --header-line" in send(CLEAN, options=["--header-line", "9"]).stderr
@@ -94,19 +96,19 @@ def test_a_bad_row_is_named_by_its_line_with_what_was_written(client, send):
         assert why in result.stderr
     assert [row["a"] for row in objects(client)] == ["1", "9"]
     result = send(b"a\n1\n2\n3\n\xff\n", options=["--batch", "2"])
-    assert "2 records were written, up to" in result.stderr and "0.csv, line 3;" in result.stderr
-    result = send("a,b\n1,2\n3", options=["--partition", "0", "--expected-offset", "4"])
-    assert result.returncode == 1 and len(objects(client)) == 4
+    assert "0.csv, line 5: it is not UTF-8" in result.stderr and "nothing was sent" in result.stderr
+    result = send("a,b\n1,2\n3", options=["--partition", "0", "--expected-offset", "2"])
+    assert result.returncode == 1 and len(objects(client)) == 2
 
 
 def test_an_avro_schema_gives_the_cells_their_types(broker, client, send):
     assert "no schema of the subject t-value" in send(HEADER, options=["--encode"]).stderr
     client.post("/subjects/t-value/versions", {"schema": AVRO})
     result = send(HEADER + '007;-9007199254740993;-1.234,5;TRUE;;2026-01-31;"[""a""]"\n'
-                  "8; 012 ;0,125;false;-x;;\n9;x;1;true;;;\n9;1;1.234;true;;;\n"
+                  "8; 012 ;0,125;false;-x;;\n9;x;1;true;;;\n9;1;1,2345;true;;;\n"
                   "9;1,2E+11;1;true;;;\n9;1;1;true;;46053;\n", options=["--encode"])
     assert result.stdout == "2 records written\n"
-    for why in ["line 4: ", "line 5: total: 1.234 could be 1.234 or 1234",
+    for why in ["line 4: ", "line 5: ",
                 "line 6: count: 1,2E+11 may have lost digits", "must be a date"]:
         assert why in result.stderr
     send(HEADER + "9;1;1.234;1;;;\n", options=["--encode", "--decimal-mark", "comma"])
@@ -134,9 +136,99 @@ def test_other_schemas_give_the_rows_back_too(broker, client, send, kind, schema
     assert broker.esk("consume", "t", "--csv", "--decode").stdout == text
 
 
+def register(client, **types):
+    fields = [{"name": name, "type": kind} for name, kind in types.items()]
+    client.post("/subjects/t-value/versions",
+                {"schema": json.dumps({"type": "record", "name": "R", "fields": fields})})
+
+
+def decoded(broker):
+    return [tuple(json.loads(line).values())
+            for line in broker.esk("consume", "t", "--decode").stdout.splitlines()]
+
+
+def test_a_file_has_one_decimal_mark(broker, client, send):
+    register(client, n="long", x="double")
+    commas, points = 'n,x\n2.000,1.250\n5,"12,50"\n', "n;x\n2,000;1,250\n5;12.5\n"
+    for text, why in [("n,x\n1,1\n2.000,1\n", "line 3: 2.000 could have a fraction or thousands"),
+                      ("n;x\n1;1.250\n", "1.250 could"), ("n\tx\n1\t1,250\n", "1,250 could"),
+                      ("n;x\n1;1.5\n1;1,5\n", "1,5 needs a decimal comma, but 1.5 on line 2")]:
+        refused = send(commas, text, options=["--encode", "--batch=1"])
+        assert refused.returncode == 1 and why in refused.stderr
+    assert send(commas, points, "n,x\n1,1.250\n", options=["--encode"]).stderr == ""
+    broker.esk("produce", "t", "--csv", "--encode", stdin=commas)
+    rows = [(2000, 1250), (5, 12.5)]
+    assert decoded(broker) == [*rows, *rows, (1, 1.25), *rows]
+    assert "line 2: x: 1.5 lacks the file's decimal comma" in send(
+        "n;x\n1;1.5\n", options=["--encode", "--decimal-mark=comma"]).stderr
+
+
+@pytest.mark.parametrize("is_piped", [False, True])
+@pytest.mark.parametrize(("last", "advice"), [("Müller,1250", ["--charset", "windows-1252"]),
+                                              ('x,"1,250"', ["--decimal-mark", "point"])])
+def test_the_advice_about_a_late_doubt_writes_each_row_once(broker, client, data_root, is_piped,
+                                                            last, advice):
+    def run(*options):
+        with path.open("rb") as file:
+            return subprocess.run(
+                [esk_binary(), "--server", broker.url, "produce", "t", "--csv", "--encode",
+                 "--batch=50", *options], capture_output=True, timeout=TIMEOUT_S, check=False,
+                **{"input": file.read()} if is_piped else {"stdin": file})
+
+    client.create_topic("t")
+    register(client, name="string", n="double")
+    path = data_root / "late.csv"
+    rows = "".join(f'"{"x" * 2000}\n",{n}\n' for n in range(200))
+    path.write_bytes(f"name,n\n{rows}{last}\n".encode("cp1252"))
+    words = run().stderr.decode().split()
+    assert advice[0] in words and ("--from-line" in words) == is_piped
+    assert run(*advice, *words[-2:] * is_piped).returncode == 0
+    assert [n for _, n in decoded(broker)] == [*range(200), 1250]
+
+
+def test_a_slow_pipe_is_not_held_for_ever_and_a_wrong_assumption_is_told(broker, client):
+    client.create_topic("t")
+    register(client, n="long", x="double")
+    with subprocess.Popen([esk_binary(), "--server", broker.url, "produce", "t", "--csv",
+                           "--encode"], stdin=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
+                          bufsize=1) as process:
+        process.stdin.write("n,x\n1,1.250\n")
+        assert client.consume("t", wait_ms=30000, encoding="base64")["records"]
+        said = process.communicate('2,"1,5"\n', TIMEOUT_S)[1]
+    assert "1.250 on line 2 was already read, perhaps wrongly" in said and "--from-line 3" in said
+
+
+def test_no_character_set_is_advised_for_a_file_with_two(send):
+    said = send("a\nZoë\n".encode() + "Zoë\n".encode("cp1252")).stderr
+    assert "line 3: it is not UTF-8, unlike line 2" in said and "--charset" not in said
+
+
+def test_the_unnamed_first_column_of_pandas_and_r_is_the_index(broker, client, send):
+    from_r = '"","city","n"\n"1","NA",NA\n"2",NA,5\n'
+    assert send(",city,index\n0,Oslo,5\n", ",city\n0,Rome\n", from_r).returncode == 0
+    assert objects(client)[:3] == [{"index_": "0", "city": "Oslo", "index": "5"},
+                                   {"index": "0", "city": "Rome"},
+                                   {"index": "1", "city": "NA", "n": "NA"}]
+    register(client, city=["null", "string"], n=["null", "int"])
+    assert "has no name, and is left out" in send(from_r, options=["--encode"]).stderr
+    assert decoded(broker)[4:] == [("NA", None), (None, 5)]
+
+
+def test_a_file_with_only_cr_is_read_in_pieces(broker, client, data_root):
+    def limit():
+        if not is_sanitized():
+            resource.setrlimit(resource.RLIMIT_DATA, (16 << 20, 16 << 20))
+
+    client.create_topic("t")
+    (data_root / "cr.csv").write_bytes(b"a,b\r" + (b"1," + b"x" * 997 + b"\r") * 17000 + b"2,y\r")
+    subprocess.run([esk_binary(), "--server", broker.url, "produce", "t", "--csv", "--from-line",
+                    "17002", data_root / "cr.csv"], preexec_fn=limit, check=True, timeout=TIMEOUT_S)
+    assert objects(client) == [{"a": "2", "b": "y"}]
+
+
 def test_formulas_stay_text_and_a_file_is_marked_as_utf8(broker, client, send, data_root):
     cells = {"=1": "'=1", " \u00a0+1": "' \u00a0+1", "a;@b\t-c\r\n＝": "a;'@b\t'-c\r\n'＝",
-             '"=1': "'\"=1", "a=b": "a=b", "": ""}
+             '"=1': "'\"=1", "a=b": "a=b", "": "", **SIGNED}
     client.produce("t", *[json.dumps({"=h": cell}) for cell in cells],
                    '{"=h":-1.50}', '{"=h":null}')
     path = data_root / "out.csv"
@@ -147,7 +239,7 @@ def test_formulas_stay_text_and_a_file_is_marked_as_utf8(broker, client, send, d
     assert path.read_bytes().startswith(b"\xef\xbb\xbf")
     assert table(path.read_bytes().decode("utf-8-sig")) == [[cell] for cell in expected]
     assert send(path.read_bytes()).returncode == 0
-    assert objects(client)[8:] == [{"'=h": cell} for cell in expected[1:]]
+    assert objects(client)[len(cells) + 2:] == [{"'=h": cell} for cell in expected[1:]]
 
 
 def test_a_record_that_does_not_fit_the_header_stops_the_output(broker, client):
@@ -164,6 +256,7 @@ def test_a_record_that_does_not_fit_the_header_stops_the_output(broker, client):
         ["4", "", "", "text"]]
     assert broker.esk("consume", "t", "--csv", "-o", "4").stdout == '"value"\n"text"\n'
     for wrong in (["consume", "t", "--csv", "--json"], ["consume", "t", "--columns", "a"],
+                  ["consume", "t", "--no-formula-guard"], ["produce", "t", "--from-line", "2"],
                   ["produce", "t", "--csv", "--records"], ["produce", "t", "--delimiter", ";"]):
         assert broker.esk(*wrong, check=False).returncode == 2
 

@@ -149,8 +149,9 @@ static enum esk_lines_state hand_out_line(struct esk_lines *lines, struct esk_sl
                                           struct esk_error *error) {
     struct esk_buffer *buffer = &lines->buffer;
     size_t left = buffer->size - lines->scanned;
-    const uint8_t *end = left ? memchr(buffer->data + lines->scanned, '\n', left) : NULL;
-    if (!end && !(lines->fd_ended && buffer->size > lines->begin)) {
+    const uint8_t *end =
+        left && !lines->gives_pieces ? memchr(buffer->data + lines->scanned, '\n', left) : NULL;
+    if (!end && !((lines->fd_ended || lines->gives_pieces) && buffer->size > lines->begin)) {
         lines->scanned = buffer->size;
         return ESK_LINES_WAIT;
     }

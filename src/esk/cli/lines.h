@@ -21,7 +21,9 @@ struct esk_lines {
     uint32_t path_index; /* The index of the next file to open. */
     int fd;              /* -1 if no file is open */
     bool keeps_bytes;    /* Disables text handling. Set it before the first read. */
-    bool offers_raw;     /* Error messages may suggest --raw. Set it before the first read. */
+    /* With keeps_bytes, each "line" is the result of one read, with any line feeds. */
+    bool gives_pieces;
+    bool offers_raw; /* Error messages may suggest --raw. Set it before the first read. */
     /* The file of the last line is treated as text, so its byte order mark and CRs are removed. */
     bool is_text;
     bool fd_ended;

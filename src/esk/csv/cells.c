@@ -10,6 +10,8 @@
 
 #define NUMBER_BYTES_MAX 1100 /* An Avro decimal has at most 1,000 digits. */
 #define DIGITS "0123456789"
+#define TAKES_NUMBER (ESK_COLUMN_INTEGER | ESK_COLUMN_FRACTION)
+#define TAKES_STRING (ESK_COLUMN_TEXT | ESK_COLUMN_BYTES)
 
 /* Returns the size of the first word of the list with which the text begins, or 0. */
 static size_t match(struct esk_slice text, const char *const *words) {
@@ -91,27 +93,28 @@ static bool read_number(const char *text, char mark, char *out) {
     return true;
 }
 
-/* Sets `number` to the JSON form of the text, or to "" if the text is no number. */
-static enum esk_err convert_number(const char *text, enum esk_csv_mark mark, bool takes_fraction,
-                                   char *number, struct esk_error *error) {
-    char other[NUMBER_BYTES_MAX + 4];
-    bool by_point = mark != ESK_CSV_MARK_COMMA && read_number(text, '.', number);
-    bool by_comma = mark != ESK_CSV_MARK_POINT && read_number(text, ',', other);
-    if (by_point && by_comma && strcmp(number, other) != 0 &&
-        (mark == ESK_CSV_MARK_DOUBT || strchr(text, ',') != NULL)) {
-        return esk_fail(error, ESK_ERR_INVALID,
-                        "%.40s could be %.40s or %.40s; choose with --decimal-mark point or comma",
-                        text, number, other);
+/* Returns the text without surrounding blanks, or NULL if it is too long for a number or has a NUL.
+ */
+static const char *word_of(struct esk_slice text, char room[NUMBER_BYTES_MAX]) {
+    if (text.size >= NUMBER_BYTES_MAX || memchr(text.data, 0, text.size) != NULL) {
+        return NULL;
     }
-    if (!by_point) {
-        (void)stpcpy(number, by_comma ? other : "");
-    }
-    if (!takes_fraction && strpbrk(number, "eE") != NULL) {
-        return esk_fail(error, ESK_ERR_INVALID,
-                        "%.40s may have lost digits; format the column as text, and save it again",
-                        text);
-    }
-    return ESK_OK;
+    *(char *)mempcpy(room, text.data, text.size) = '\0';
+    return esk_text_trim(room, ESK_BLANKS_INVISIBLE);
+}
+
+enum esk_csv_mark esk_csv_cell_mark(const struct esk_schema_column *column, struct esk_slice cell,
+                                    bool *is_ambiguous) {
+    char room[NUMBER_BYTES_MAX], one[NUMBER_BYTES_MAX + 4], other[NUMBER_BYTES_MAX + 4];
+    bool is_numeric = (column->takes & TAKES_NUMBER) != 0 && (column->takes & TAKES_STRING) == 0;
+    const char *word = is_numeric ? word_of(cell, room) : NULL;
+    bool has_mark = word != NULL && strpbrk(word, ".,") != NULL;
+    bool by_point = has_mark && read_number(word, '.', one);
+    bool by_comma = has_mark && read_number(word, ',', other);
+    *is_ambiguous = by_point && by_comma && strcmp(one, other) != 0;
+    return by_point == by_comma ? ESK_CSV_MARK_UNKNOWN
+           : by_point           ? ESK_CSV_MARK_POINT
+                                : ESK_CSV_MARK_COMMA;
 }
 
 /* --- Reading cells --- */
@@ -122,33 +125,94 @@ static const char *truth_of(const char *word) {
                                                                       : "";
 }
 
-enum esk_err esk_csv_cell_to_json(const struct esk_schema_column *column, struct esk_slice cell,
+static bool is_text(struct esk_slice text, const char *word) {
+    return esk_slice_equal(text, esk_slice_text(word));
+}
+
+bool esk_csv_reads_as_json(const struct esk_schema_column *column, struct esk_slice text) {
+    static const char *const openers[] = {"{", "[", "\"", NULL};
+    return (column->takes & (ESK_COLUMN_NESTED | ESK_COLUMN_ANY)) != 0 &&
+           ((column->takes & TAKES_STRING) == 0 || match(text, openers) > 0) && is_json(text);
+}
+
+/* Returns whether a cell of a typed file is the JSON of its value. Other numbers need their mark.
+ */
+static bool is_literal(const struct esk_schema_column *column, struct esk_csv_cell cell) {
+    if (cell.quoting != ESK_CSV_BARE) {
+        return cell.quoting == ESK_CSV_QUOTED && esk_csv_reads_as_json(column, cell.text);
+    }
+    unsigned type = is_text(cell.text, "null")                                  ? ESK_COLUMN_NULL
+                    : is_text(cell.text, "true") || is_text(cell.text, "false") ? ESK_COLUMN_BOOL
+                    : (column->takes & TAKES_STRING) && esk_csv_is_number(cell.text) ? TAKES_NUMBER
+                                                                                     : 0;
+    return type != 0 && (column->takes & (type | ESK_COLUMN_ANY)) != 0;
+}
+
+/* Returns the JSON of an empty cell, or NULL if its field is left out. */
+static const char *json_of_empty(const struct esk_schema_column *column,
+                                 enum esk_csv_quoting quoting) {
+    if (quoting == ESK_CSV_QUOTED && esk_csv_takes_empty_text(column)) {
+        return "\"\"";
+    }
+    if ((column->takes & ESK_COLUMN_NULL) != 0) {
+        return quoting == ESK_CSV_UNTYPED || !column->prefers_absence ? "null" : NULL;
+    }
+    return quoting == ESK_CSV_UNTYPED && (column->takes & TAKES_STRING) != 0 &&
+                   !column->prefers_absence
+               ? "\"\""
+               : NULL;
+}
+
+/* R writes a missing value as NA without quotes. */
+static bool is_missing_in_r(const struct esk_schema_column *column, struct esk_csv_cell cell) {
+    return is_text(cell.text, "NA") && (column->takes & ESK_COLUMN_NULL) != 0 &&
+           (cell.quoting == ESK_CSV_BARE ||
+            ((column->takes & TAKES_STRING) == 0 &&
+             (column->takes & (TAKES_NUMBER | ESK_COLUMN_BOOL)) != 0));
+}
+
+enum esk_err esk_csv_cell_to_json(const struct esk_schema_column *column, struct esk_csv_cell cell,
                                   enum esk_csv_mark mark, struct esk_json_writer *writer,
                                   struct esk_error *error) {
-    char copy[NUMBER_BYTES_MAX], scalar[NUMBER_BYTES_MAX + 4];
+    static const char *const guarded[] = {"'+", "'-", NULL};
+    char room[NUMBER_BYTES_MAX], number[NUMBER_BYTES_MAX + 4];
     unsigned takes = column->takes;
-    bool is_text = (takes & ESK_COLUMN_TEXT) != 0;
-    bool is_word = !is_text && cell.size < sizeof copy && memchr(cell.data, 0, cell.size) == NULL;
-    *(char *)mempcpy(copy, cell.data, is_word ? cell.size : 0) = scalar[0] = '\0';
-    const char *word = esk_text_trim(copy, ESK_BLANKS_INVISIBLE);
-    bool is_empty = is_word ? *word == '\0' : cell.size == 0;
-    if (is_empty && (takes & ESK_COLUMN_NULL) == 0 && (!is_text || column->prefers_absence)) {
+    bool is_string = (takes & (ESK_COLUMN_TEXT | ESK_COLUMN_ANY)) != 0;
+    /* Neither base64 nor a word such as -Infinity has an apostrophe of its own. */
+    size_t guard_size = !is_string && match(cell.text, guarded) > 0;
+    struct esk_slice text = esk_slice(cell.text.data + guard_size, cell.text.size - guard_size);
+    const char *word = is_string || (takes & ESK_COLUMN_BYTES) != 0 ? NULL : word_of(text, room);
+    const char *json = "";
+    text = word != NULL ? esk_slice_text(word) : text;
+    if (text.size == 0) {
+        json = json_of_empty(column, cell.quoting);
+    } else if (is_missing_in_r(column, cell)) {
+        json = "null";
+    } else if (word != NULL && (takes & TAKES_NUMBER) != 0 &&
+               read_number(word, mark == ESK_CSV_MARK_COMMA ? ',' : '.', number)) {
+        if ((takes & ESK_COLUMN_FRACTION) == 0 && strpbrk(number, "eE") != NULL) {
+            return esk_fail(
+                error, ESK_ERR_INVALID,
+                "%.40s may have lost digits; format the column as text, and save it again", word);
+        }
+        json = number;
+    } else if (word != NULL && (takes & TAKES_NUMBER) != 0 && esk_csv_is_number(text)) {
+        /* As a string, Protobuf and Avro's decimals would accept it. */
+        return esk_fail(error, ESK_ERR_INVALID, "%.40s lacks the file's decimal comma", word);
+    } else if (word != NULL && (takes & ESK_COLUMN_BOOL) != 0) {
+        json = truth_of(word);
+    }
+    if (json == NULL) {
         return ESK_OK;
     }
-    if (is_word && (takes & (ESK_COLUMN_INTEGER | ESK_COLUMN_FRACTION)) != 0 &&
-        convert_number(word, mark, takes & ESK_COLUMN_FRACTION, scalar, error) != ESK_OK) {
-        return ESK_ERR_INVALID;
-    }
-    const char *json = is_empty && (takes & ESK_COLUMN_NULL) != 0          ? "null"
-                       : *scalar == '\0' && (takes & ESK_COLUMN_BOOL) != 0 ? truth_of(word)
-                                                                           : scalar;
     esk_json_write_key_bytes(writer, column->name);
     if (*json != '\0') {
         esk_json_write_raw(writer, esk_slice_text(json));
-    } else if (!is_text && (takes & ESK_COLUMN_NESTED) != 0 && is_json(cell)) {
-        esk_json_write_raw(writer, cell);
+    } else if (is_literal(column, cell) ||
+               ((takes & TAKES_STRING) == 0 && esk_csv_reads_as_json(column, cell.text))) {
+        esk_json_write_raw(writer, cell.text);
     } else {
-        esk_json_write_string(writer, is_word ? esk_slice_text(word) : cell);
+        esk_json_write_string(writer, text);
     }
     return ESK_OK;
 }
@@ -173,15 +237,23 @@ static bool begins_formula(struct esk_slice text) {
     return match(text, signs) > 0;
 }
 
+static bool is_signed_number(struct esk_slice text) {
+    char room[NUMBER_BYTES_MAX], number[NUMBER_BYTES_MAX + 4];
+    bool has_sign = text.size > 0 && (text.data[0] == '-' || text.data[0] == '+');
+    const char *word = has_sign ? word_of(text, room) : NULL;
+    return word != NULL && strspn(word, DIGITS "+-.,eE") == text.size &&
+           (read_number(word, '.', number) || read_number(word, ',', number));
+}
+
 /* A spreadsheet that splits at semicolons or tabs ignores the quotes, so a cell may also begin
  * after one of those, or after a line break. */
-void esk_csv_append_text(struct esk_buffer *out, struct esk_slice text) {
+void esk_csv_append_text(struct esk_buffer *out, struct esk_slice text, bool guards) {
     uint8_t *start = esk_buffer_grow(out, 2 * text.size + 3), *at = start;
-    bool may_begin = true;
+    bool may_begin = !is_signed_number(text);
     *at++ = '"';
     for (size_t i = 0; i < text.size; i++) {
         uint8_t byte = text.data[i];
-        if (may_begin && begins_formula(esk_slice(text.data + i, text.size - i))) {
+        if (guards && may_begin && begins_formula(esk_slice(text.data + i, text.size - i))) {
             *at++ = '\'';
         }
         if (byte == '"') {

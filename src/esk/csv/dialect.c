@@ -9,6 +9,8 @@
  * off by a blank row. */
 #include "esk/csv/syntax_private.h"
 
+#include "esk/cli/text.h"
+
 #include <inttypes.h>
 
 #define ROWS_MAX 20 /* A delimiter is tried on so many rows. */
@@ -21,6 +23,7 @@ struct trial {
     uint64_t fit_line; /* The end of the first row that has the header's width; 0 if none. */
     unsigned title_count;
     bool has_doubtful_title;
+    bool has_first_cell;
     bool needs_more;
 };
 
@@ -32,9 +35,13 @@ static void take_row(struct trial *trial, const struct eski_csv_scanner *scanner
     }
     bool is_first = trial->first_line == 0;
     trial->first_line = is_first ? row->line : trial->first_line;
+    /* pandas writes a table with one column under a header such as ",price". */
+    bool is_indexed = is_first && row->count == 2 && row->cells[0].size == 0;
     if (trial->header_line != 0) {
+        trial->has_first_cell = !esk_text_is_blank(row->cells[0]);
         trial->fit_line = row->count == trial->width && !scanner->fault ? row->last_line : 0;
-    } else if (scanner->filled_count >= 2 && !scanner->fault && (is_first || !is_given)) {
+    } else if (scanner->filled_count + is_indexed >= 2 && !scanner->fault &&
+               (is_first || !is_given)) {
         trial->header_line = row->line;
         trial->width = row->count;
     } else {
@@ -77,7 +84,7 @@ static uint64_t rank_of(const struct trial *trial) {
 }
 
 enum esk_err eski_csv_detect(struct esk_slice text, bool is_whole, struct esk_csv_options *options,
-                             unsigned *title_count, struct esk_error *error) {
+                             struct eski_csv_layout *layout, struct esk_error *error) {
     const char given[] = {options->delimiter, '\0'};
     struct trial best = {0};
     char rival = '\0';
@@ -113,6 +120,7 @@ enum esk_err eski_csv_detect(struct esk_slice text, bool is_whole, struct esk_cs
     if (best.first_line != 0) { /* Otherwise the reader reports a given line that is missing. */
         options->header_line = is_single_column ? best.first_line : best.header_line;
     }
-    *title_count = is_single_column ? 0 : best.title_count;
+    layout->has_first_cell = best.has_first_cell;
+    layout->title_count = is_single_column ? 0 : best.title_count;
     return ESK_OK;
 }

@@ -25,6 +25,10 @@ struct esk_csv_reader {
     enum { AT_CHARSET, AT_DIALECT, AT_HEADER, AT_FIRST_ROW, AT_ROWS } place;
     bool is_whole;
     bool has_given_header;
+    bool doubts_header; /* The header looks like data, and no note has said so yet. */
+    struct eski_csv_layout layout;
+    struct esk_csv_dialect dialect;
+    uint64_t utf8_line;          /* The first line with valid UTF-8 beyond ASCII, or 0. */
     struct esk_buffer raw, text; /* The input before and after its conversion. */
     iconv_t converter;
     bool converts;
@@ -35,6 +39,7 @@ struct esk_csv_reader {
     struct esk_slice *header;        /* The names by position; empty for a column without a name. */
     size_t width;                    /* The positions up to the last name. */
     struct esk_slice *names, *cells; /* Only those of the named columns. */
+    bool *is_quoted;                 /* For each of `cells`. */
     size_t name_count;
 };
 
@@ -59,8 +64,8 @@ void esk_csv_reader_destroy(struct esk_csv_reader *reader) {
     free(reader);
 }
 
-char esk_csv_reader_delimiter(const struct esk_csv_reader *reader) {
-    return reader->options.delimiter;
+struct esk_csv_dialect esk_csv_reader_dialect(const struct esk_csv_reader *reader) {
+    return reader->dialect;
 }
 
 static void drop(struct esk_buffer *buffer, size_t size) {
@@ -132,8 +137,7 @@ static void convert(struct esk_csv_reader *reader) {
 
 /* --- The dialect and the header --- */
 
-static enum esk_err choose_dialect(struct esk_csv_reader *reader, unsigned *title_count,
-                                   struct esk_error *error) {
+static enum esk_err choose_dialect(struct esk_csv_reader *reader, struct esk_error *error) {
     struct esk_slice text = esk_buffer_slice(&reader->text);
     struct esk_csv_options options = reader->options;
     bool is_whole = reader->is_whole || reader->is_invalid || text.size >= SAMPLE_BYTES_MAX;
@@ -143,6 +147,7 @@ static enum esk_err choose_dialect(struct esk_csv_reader *reader, unsigned *titl
     }
     reader->tried_size = text.size;
     size_t start = esk_text_bom_size(text);
+    reader->utf8_line = start > 0;
     text = start > 0 ? esk_slice(text.data + start, text.size - start) : text;
     /* Excel takes the delimiter from a first line such as "sep=;". */
     bool is_declared = begins_with(text, "sep=", 4) && text.size > 5 && text.data[4] < 0x80 &&
@@ -153,7 +158,7 @@ static enum esk_err choose_dialect(struct esk_csv_reader *reader, unsigned *titl
         start += 5; /* The line remains as a blank one. */
         text = esk_slice(text.data + 5, text.size - 5);
     }
-    enum esk_err err = eski_csv_detect(text, is_whole, &options, title_count, error);
+    enum esk_err err = eski_csv_detect(text, is_whole, &options, &reader->layout, error);
     if (err == ESK_OK) {
         reader->options = options;
         reader->scanner = (struct eski_csv_scanner){.skips_space = true,
@@ -171,13 +176,34 @@ static bool looks_like_data(const char *name) {
     return name[strspn(name, "0123456789+-.,:/ ")] == '\0' && strpbrk(name, "0123456789") != NULL;
 }
 
+static bool is_all_quoted(const struct esk_csv_row *row) {
+    return memchr(row->is_quoted, false, row->count) == NULL;
+}
+
+/* pandas and R write the labels of the rows in a first column without a name. */
+static void name_index(struct esk_csv_reader *reader, const struct esk_map *taken) {
+    struct esk_buffer name = {0};
+    esk_buffer_append_text(&name, "index");
+    while (esk_map_get(taken, esk_buffer_slice(&name)) != NULL) {
+        esk_buffer_u8(&name, '_');
+    }
+    memmove(reader->names + 1, reader->names, reader->name_count++ * sizeof *reader->names);
+    reader->names[0] = esk_slice_text(esk_arena_text(&reader->arena, esk_buffer_slice(&name)));
+    reader->dialect.has_index = true;
+    esk_buffer_fini(&name);
+}
+
 static enum esk_err take_header(struct esk_csv_reader *reader, struct esk_error *error) {
     struct eski_csv_scanner *scanner = &reader->scanner;
     const struct esk_csv_row *row = &scanner->row;
     struct esk_map seen = {0};
     enum esk_err err =
         scanner->fault ? esk_fail(error, ESK_ERR_INVALID, "%s", scanner->fault) : ESK_OK;
-    bool is_doubtful = false;
+    bool is_typed = scanner->delimiter == ',' && !scanner->ends_in_cr &&
+                    scanner->space_count == 0 && is_all_quoted(row);
+    reader->dialect =
+        (struct esk_csv_dialect){.delimiter = scanner->delimiter, .is_typed = is_typed};
+    reader->is_quoted = esk_arena_alloc_array(&reader->arena, row->count, sizeof(bool));
     scanner->skips_space = scanner->space_count > 0 && scanner->space_count == row->count - 1;
     scanner->unifies_ends = scanner->ends_in_cr;
     reader->header = esk_arena_alloc_array(&reader->arena, 3 * row->count, sizeof *reader->header);
@@ -186,20 +212,24 @@ static enum esk_err take_header(struct esk_csv_reader *reader, struct esk_error 
     for (size_t i = 0; err == ESK_OK && i < row->count; i++) {
         char *copy = esk_arena_text(&reader->arena, row->cells[i]);
         struct esk_slice name = reader->header[i] =
-            esk_slice_text(esk_text_trim(copy, ESK_BLANKS_INVISIBLE));
+            esk_slice_text(is_typed ? copy : esk_text_trim(copy, ESK_BLANKS_INVISIBLE));
         if (name.size > 0 && esk_map_put(&seen, name, reader) != NULL) {
             err = esk_fail(error, ESK_ERR_INVALID,
                            "two columns are named '%.*s'; rename one, or add a header if the file "
                            "has none",
                            (int)(name.size < 80 ? name.size : 80), (const char *)name.data);
         } else if (name.size > 0) {
-            is_doubtful |= !reader->has_given_header && looks_like_data((const char *)name.data);
+            reader->doubts_header |=
+                !reader->has_given_header && looks_like_data((const char *)name.data);
             reader->names[reader->name_count++] = name;
             reader->width = i + 1;
         }
     }
+    if (reader->name_count > 0 && reader->header[0].size == 0 && reader->layout.has_first_cell) {
+        name_index(reader, &seen);
+    }
     esk_map_fini(&seen);
-    return err != ESK_OK || (!is_doubtful && reader->name_count > 0)
+    return err != ESK_OK || ((!reader->doubts_header || is_typed) && reader->name_count > 0)
                ? err
                : esk_fail(error, ESK_ERR_INVALID,
                           "it looks like data, and not like the names of columns; add a header, "
@@ -209,12 +239,18 @@ static enum esk_err take_header(struct esk_csv_reader *reader, struct esk_error 
 
 /* --- Rows --- */
 
-/* Files that were joined repeat their header, each with its byte order mark. */
+/* Files that were joined repeat their header, each with its byte order mark. The scanner takes the
+ * quotes after such a mark for text. */
 static bool repeats_header(const struct esk_csv_reader *reader, const struct esk_csv_row *row) {
     bool is_equal = reader->name_count > 1 && row->count >= reader->width;
     for (size_t i = 0; is_equal && i < reader->width; i++) {
         struct esk_slice cell = esk_text_without_bom(row->cells[i]);
-        is_equal = esk_slice_equal(cell, reader->header[i]);
+        bool has_mark = cell.size < row->cells[i].size;
+        if (has_mark && cell.size >= 2 && cell.data[0] == '"') {
+            cell = esk_slice(cell.data + 1, cell.size - 2);
+        }
+        is_equal = esk_slice_equal(cell, reader->header[i]) &&
+                   (!reader->dialect.is_typed || has_mark != row->is_quoted[i]);
     }
     return is_equal;
 }
@@ -234,7 +270,9 @@ static enum esk_csv_event take_row(struct esk_csv_reader *reader, struct esk_csv
         return ESK_CSV_NOTE;
     }
     for (size_t i = 0; i < row->count; i++) {
-        if (i < reader->width && reader->header[i].size > 0) {
+        if ((i < reader->width && reader->header[i].size > 0) ||
+            (i == 0 && reader->dialect.has_index)) {
+            reader->is_quoted[count] = row->is_quoted[i];
             reader->cells[count++] = row->cells[i];
         } else if (!esk_text_is_blank(row->cells[i])) {
             (void)esk_fail(error, ESK_ERR_INVALID,
@@ -251,20 +289,46 @@ static enum esk_csv_event take_row(struct esk_csv_reader *reader, struct esk_csv
         return ESK_CSV_BAD_ROW;
     }
     row->cells = reader->cells;
+    row->is_quoted = reader->is_quoted;
     row->count = count;
     return ESK_CSV_ROW;
+}
+
+static bool is_ascii(struct esk_slice text) {
+    uint8_t bits = 0;
+    for (size_t i = 0; i < text.size; i++) {
+        bits |= text.data[i];
+    }
+    return bits < 0x80;
+}
+
+/* No --charset is advised for a file that also has UTF-8, because it would garble that part. */
+static enum esk_err check_charset(struct esk_csv_reader *reader, const struct esk_csv_row *row,
+                                  struct esk_error *error) {
+    for (size_t i = 0; i < row->count; i++) {
+        if (is_ascii(row->cells[i])) {
+            continue;
+        }
+        if (!esk_utf8_valid(row->cells[i])) {
+            return reader->utf8_line != 0
+                       ? esk_fail(error, ESK_ERR_INVALID,
+                                  "it is not UTF-8, unlike line %" PRIu64
+                                  "; give the whole file one character set",
+                                  reader->utf8_line)
+                       : esk_fail(error, ESK_ERR_INVALID,
+                                  "it is not UTF-8; name the character set, as in --charset "
+                                  "windows-1252, or " ESK_TEXT_SAVE_AS);
+        }
+        reader->utf8_line = reader->utf8_line != 0 ? reader->utf8_line : row->line;
+    }
+    return ESK_OK;
 }
 
 static enum esk_csv_event take_scanned(struct esk_csv_reader *reader, struct esk_csv_row *row,
                                        struct esk_error *error) {
     *row = reader->scanner.row;
-    for (size_t i = 0; i < row->count; i++) {
-        if (!esk_utf8_valid(row->cells[i])) {
-            (void)esk_fail(error, ESK_ERR_INVALID,
-                           "it is not UTF-8; name the character set, as in --charset windows-1252, "
-                           "or " ESK_TEXT_SAVE_AS);
-            return ESK_CSV_FAILED;
-        }
+    if (check_charset(reader, row, error) != ESK_OK) {
+        return ESK_CSV_FAILED;
     }
     if (eski_csv_is_blank(&reader->scanner)) {
         return ESK_CSV_BLANK;
@@ -327,19 +391,27 @@ enum esk_csv_event esk_csv_reader_next(struct esk_csv_reader *reader, struct esk
     }
     convert(reader);
     if (reader->place == AT_DIALECT) {
-        unsigned title_count = 0;
-        enum esk_err err = choose_dialect(reader, &title_count, error);
+        enum esk_err err = choose_dialect(reader, error);
         if (err != ESK_OK) {
             return err == ESK_ERR_AGAIN ? ESK_CSV_WAIT : ESK_CSV_FAILED;
         }
         reader->place = AT_HEADER;
-        if (title_count > 0) {
+        if (reader->layout.title_count > 0) {
             (void)esk_fail(error, ESK_ERR_INVALID,
                            "the header is on line %" PRIu64 ", and the text above it is skipped; "
                            "--header-line chooses another line",
                            reader->options.header_line);
             return ESK_CSV_NOTE;
         }
+    }
+    if (reader->doubts_header) {
+        reader->doubts_header = false;
+        (void)esk_fail(
+            error, ESK_ERR_INVALID,
+            "line %" PRIu64
+            " looks like data, but its quoted cells are taken as the names of the columns",
+            reader->options.header_line);
+        return ESK_CSV_NOTE;
     }
     return next_row(reader, row, error);
 }

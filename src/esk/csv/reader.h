@@ -20,15 +20,25 @@ struct esk_csv_options {
 
 struct esk_csv_row {
     const struct esk_slice *cells; /* In UTF-8, without quotes. */
+    const bool *is_quoted;         /* For each cell. */
     size_t count;
     uint64_t line, last_line;
+};
+
+/* What the header tells about a file. */
+struct esk_csv_dialect {
+    char delimiter;
+    /* The header has commas, LF and only quoted names, as esk and R write it. In such a file,
+     * quotes tell text from numbers and from missing values. */
+    bool is_typed;
+    bool has_index; /* The first column had no name, and the reader has given it one. */
 };
 
 enum esk_csv_event {
     ESK_CSV_WAIT,    /* More input is needed, or the file has ended. */
     ESK_CSV_HEADER,  /* The row has the names, which stay valid until the reader is destroyed. */
     ESK_CSV_ROW,     /* The row has one cell for each name. */
-    ESK_CSV_BLANK,   /* Only the row's lines are set, as for the next two events. */
+    ESK_CSV_BLANK,   /* The row has any number of blank cells. */
     ESK_CSV_NOTE,    /* `error` says what else was skipped. */
     ESK_CSV_BAD_ROW, /* `error` says why. Reading can go on. */
     ESK_CSV_FAILED,  /* `error` says why and where. Reading cannot go on. */
@@ -42,6 +52,7 @@ void esk_csv_reader_feed(struct esk_csv_reader *reader, struct esk_slice bytes, 
 /* Returns the next event. The row is valid until the next call. */
 enum esk_csv_event esk_csv_reader_next(struct esk_csv_reader *reader, struct esk_csv_row *row,
                                        struct esk_error *error);
-char esk_csv_reader_delimiter(const struct esk_csv_reader *reader); /* Known after the header. */
+/* The dialect is known after ESK_CSV_HEADER. */
+struct esk_csv_dialect esk_csv_reader_dialect(const struct esk_csv_reader *reader);
 
 #endif

@@ -12,6 +12,7 @@ enum { ROW_START, CELL_START, AFTER_DELIMITER, PLAIN, QUOTED, AFTER_QUOTE, CLOSE
 void eski_csv_scanner_fini(struct eski_csv_scanner *scanner) {
     esk_buffer_fini(&scanner->bytes);
     esk_buffer_fini(&scanner->cells);
+    esk_buffer_fini(&scanner->quotes);
 }
 
 bool eski_csv_is_blank(const struct eski_csv_scanner *scanner) {
@@ -24,7 +25,8 @@ bool eski_csv_is_blank(const struct eski_csv_scanner *scanner) {
 static void begin_row(struct eski_csv_scanner *scanner) {
     scanner->row = (struct esk_csv_row){.line = scanner->line};
     scanner->bytes.size = scanner->cells.size = scanner->filled_count = scanner->space_count = 0;
-    scanner->has_quotes = false;
+    scanner->quotes.size = 0;
+    scanner->has_quotes = scanner->is_cell_quoted = false;
     scanner->fault = NULL;
     scanner->state = CELL_START;
 }
@@ -37,6 +39,8 @@ static void end_cell(struct eski_csv_scanner *scanner) {
         return;
     }
     esk_buffer_append(&scanner->cells, &cell, sizeof cell);
+    esk_buffer_append(&scanner->quotes, &scanner->is_cell_quoted, sizeof(bool));
+    scanner->is_cell_quoted = false;
     scanner->row.count++;
 }
 
@@ -51,6 +55,7 @@ static void end_row(struct eski_csv_scanner *scanner) {
         start = end;
     }
     scanner->row.cells = cells;
+    scanner->row.is_quoted = (const bool *)scanner->quotes.data;
     scanner->row.last_line = scanner->line;
     scanner->state = ROW_START;
 }
@@ -66,7 +71,7 @@ static void take_unquoted(struct eski_csv_scanner *scanner, uint8_t byte) {
         esk_buffer_u8(&scanner->bytes, byte);
         scanner->state = QUOTED;
     } else if (byte == '"' && (state == CELL_START || state == AFTER_DELIMITER)) {
-        scanner->has_quotes = true;
+        scanner->has_quotes = scanner->is_cell_quoted = true;
         scanner->state = QUOTED;
     } else if (byte == ' ' && (is_closed || (state == AFTER_DELIMITER && scanner->skips_space))) {
         scanner->space_count += !is_closed;

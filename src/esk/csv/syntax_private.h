@@ -25,7 +25,8 @@ struct eski_csv_scanner {
     /* Internal state: */
     int state;
     bool is_after_cr;
-    struct esk_buffer bytes, cells;
+    bool is_cell_quoted;
+    struct esk_buffer bytes, cells, quotes;
 };
 /* Scans to the end of a row, and returns false if the text has no further complete row. is_whole
  * means that the text will not grow. */
@@ -34,10 +35,13 @@ void eski_csv_scanner_fini(struct eski_csv_scanner *scanner);
 /* Returns whether the last row has nothing but delimiters and spaces. */
 bool eski_csv_is_blank(const struct eski_csv_scanner *scanner);
 
-/* Fills in the options' missing delimiter and header line from the beginning of a file, and sets
- * *title_count to the rows above the header that it decided to skip. Returns ESK_ERR_AGAIN if it
- * needs more text, and ESK_ERR_INVALID if the file is ambiguous. */
+struct eski_csv_layout {
+    unsigned title_count; /* The rows above the header that are to be skipped. */
+    bool has_first_cell;  /* The first row of data begins with a cell that is not blank. */
+};
+/* Fills in the options' missing delimiter and header line from the beginning of a file. Returns
+ * ESK_ERR_AGAIN if it needs more text, and ESK_ERR_INVALID if the file is ambiguous. */
 enum esk_err eski_csv_detect(struct esk_slice text, bool is_whole, struct esk_csv_options *options,
-                             unsigned *title_count, struct esk_error *error);
+                             struct eski_csv_layout *layout, struct esk_error *error);
 
 #endif

@@ -10,6 +10,7 @@
 #include "esk/schemas/list.h"
 #include "wire/json/source.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -20,6 +21,8 @@ static const char *const letter_names[] = {"key", "value", "partition", "offset"
 
 struct column {
     struct esk_schema_column field;
+    /* The field as the current record's own schema declares it, or NULL. */
+    const struct esk_schema_column *own;
     char letter; /* One of `letters`, or NUL for a field. */
     bool is_present;
     bool was_present;            /* Some record had the field. */
@@ -34,11 +37,14 @@ struct eski_csv_output {
     struct column **columns;
     size_t count, letter_count;
     struct esk_map by_name;
+    struct esk_map versions; /* Maps a schema id and a message to its struct esk_schema_columns. */
+    const struct esk_schema_columns *version; /* That of the current record. */
+    bool guards, names_unions;
     bool is_chosen; /* --columns is given. */
     bool has_header, has_warned;
     bool suggests_decode; /* --decode is neither given nor suggested yet. */
     struct esk_json_document *document;
-    struct esk_buffer text, nested;
+    struct esk_buffer text, nested, version_key;
 };
 
 /* --- Choosing the columns --- */
@@ -96,6 +102,8 @@ static void take_schema(struct eski_csv_output *csv, const struct esk_tool_schem
             struct esk_slice name = column->field.name;
             column->field = *field;
             column->field.name = name;
+        }
+        if (column != NULL && esk_map_get(&csv->by_name, field->json_name) == NULL) {
             esk_map_put(&csv->by_name, field->json_name, column);
         }
     }
@@ -106,6 +114,56 @@ static void take_schemas(struct eski_csv_output *csv, struct esk_slice message) 
     for (size_t i = csv->schemas.count; i-- > 0;) {
         if (csv->schemas.schemas[i]->is_of_values) {
             take_schema(csv, csv->schemas.schemas[i], message);
+        }
+    }
+}
+
+static const struct esk_schema_columns *find_version(struct eski_csv_output *csv, uint32_t id,
+                                                     struct esk_slice message) {
+    struct esk_buffer *key = &csv->version_key;
+    struct esk_error error;
+    key->size = 0;
+    esk_buffer_u32(key, id);
+    if (message.size > 0) {
+        esk_buffer_append(key, message.data, message.size);
+    }
+    struct esk_schema_columns *fields = esk_map_get(&csv->versions, esk_buffer_slice(key));
+    if (fields != NULL) {
+        return fields;
+    }
+    fields = esk_arena_alloc(&csv->arena, sizeof *fields);
+    *fields = (struct esk_schema_columns){0};
+    esk_map_put(&csv->versions, esk_buffer_slice(key), fields);
+    for (size_t i = 0; i < csv->schemas.count; i++) {
+        const struct esk_tool_schema *schema = csv->schemas.schemas[i];
+        if (schema->id == id) {
+            (void)esk_schema_columns(schema->type, esk_tool_schema_source(schema, &csv->arena),
+                                     message, &csv->arena, fields, &error);
+        }
+    }
+    return fields;
+}
+
+/* Protobuf's JSON leaves out a zero, but a record has that zero only if its version has the field.
+ */
+static void take_version(struct eski_csv_output *csv, const struct esk_json_value *record) {
+    struct esk_slice message = esk_json_field_text(record, "value_schema_message");
+    const struct esk_schema_columns *fields =
+        find_version(csv, (uint32_t)esk_json_field_number(record, "value_schema_id"), message);
+    if (!csv->has_header) {
+        take_schemas(csv, message);
+    }
+    if (fields == csv->version) {
+        return;
+    }
+    csv->version = fields;
+    for (size_t i = 0; i < csv->count; i++) {
+        csv->columns[i]->own = NULL;
+    }
+    for (size_t i = 0; i < fields->count; i++) {
+        struct column *column = esk_map_get(&csv->by_name, fields->columns[i].json_name);
+        if (column != NULL) {
+            column->own = &fields->columns[i];
         }
     }
 }
@@ -133,6 +191,9 @@ int eski_csv_output_check(const struct esk_arguments *arguments) {
             return esk_print_error(ESK_EXIT_USAGE, "--csv cannot be used with --%s", others[i]);
         }
     }
+    if (!is_csv && esk_arguments_given(arguments, "no-formula-guard")) {
+        return esk_print_error(ESK_EXIT_USAGE, "--no-formula-guard needs --csv");
+    }
     return !is_csv && esk_arguments_given(arguments, "columns")
                ? esk_print_error(ESK_EXIT_USAGE, "--columns needs --csv")
                : ESK_EXIT_DONE;
@@ -147,6 +208,8 @@ int eski_csv_output_begin(struct eski_consume_state *consumer) {
     struct eski_csv_output *csv = consumer->csv = esk_alloc_zeroed(1, sizeof *csv);
     csv->session = consumer->session;
     csv->document = esk_json_document_create();
+    csv->guards = !esk_arguments_number(arguments, "no-formula-guard");
+    csv->names_unions = esk_arguments_number(arguments, "unions") != 0;
     csv->is_chosen = chosen != NULL;
     csv->suggests_decode = !consumer->printer.decodes;
     int code = chosen != NULL ? take_chosen(csv, chosen) : ESK_EXIT_DONE;
@@ -163,59 +226,104 @@ static void put_header(struct eski_csv_output *csv) {
         esk_buffer_append_text(out, ESK_TEXT_BOM);
     }
     for (size_t i = 0; i < csv->count; i++) {
-        esk_csv_append_text(out, csv->columns[i]->field.name);
+        esk_csv_append_text(out, csv->columns[i]->field.name, csv->guards);
         esk_buffer_u8(out, i + 1 < csv->count ? ',' : '\n');
     }
     csv->has_header = true;
 }
 
-/* Protobuf's large integers and Avro's decimals are strings in JSON. */
-static void put_string(struct esk_buffer *out, const struct column *column, struct esk_slice text) {
-    unsigned takes = column->field.takes;
-    if ((takes & (ESK_COLUMN_INTEGER | ESK_COLUMN_TEXT)) == ESK_COLUMN_INTEGER &&
-        esk_csv_is_number(text)) {
-        esk_buffer_append(out, text.data, text.size);
-    } else if (text.data != NULL) {
-        esk_csv_append_text(out, text);
+static void put_text(struct eski_csv_output *csv, struct esk_slice text) {
+    if (text.data != NULL) {
+        esk_csv_append_text(&csv->session->out, text, csv->guards);
     }
+}
+
+/* Returns the field as `esk produce --encode` will see it. Without a schema, it takes nothing. */
+static struct esk_schema_column field_of(const struct eski_csv_output *csv,
+                                         const struct column *column) {
+    struct esk_schema_column field = column->own != NULL ? *column->own : column->field;
+    if (column->own == NULL) {
+        field.zero = esk_slice(NULL, 0);
+    }
+    if (field.json_name.data == NULL && csv->version != NULL && csv->version->is_open) {
+        field.takes = ESK_COLUMN_TEXT | ESK_COLUMN_ANY;
+    }
+    field.takes |= csv->names_unions ? ESK_COLUMN_NESTED : 0;
+    return field;
+}
+
+static bool takes_empty_text(const struct eski_csv_output *csv, const struct column *column) {
+    const struct esk_schema_column field = field_of(csv, column);
+    return column->letter == '\0' && esk_csv_takes_empty_text(&field);
 }
 
 static void put_field(struct eski_csv_output *csv, const struct column *column) {
     struct esk_buffer *out = &csv->session->out;
-    enum esk_json_type type = column->value.type;
-    if (!column->is_present && column->field.takes == ESK_COLUMN_BOOL && column->field.zero.data) {
-        esk_buffer_append_text(out, "false");
-    } else if (!column->is_present || type == ESK_JSON_STRING) {
-        put_string(out, column, column->is_present ? column->value.string : column->field.zero);
+    const struct esk_schema_column field = field_of(csv, column);
+    enum esk_json_type type = column->is_present ? column->value.type : ESK_JSON_STRING;
+    if (type == ESK_JSON_STRING) {
+        struct esk_slice text = column->is_present ? column->value.string : field.zero;
+        /* Protobuf's large integers and Avro's decimals are strings in JSON. */
+        bool is_number = (field.takes & ESK_COLUMN_INTEGER) != 0 &&
+                         !esk_csv_takes_empty_text(&field) && esk_csv_is_number(text);
+        if (is_number ||
+            (!column->is_present && text.size > 0 && (field.takes & ESK_COLUMN_BOOL))) {
+            esk_buffer_append(out, text.data, text.size);
+        } else {
+            put_text(csv, column->is_present && esk_csv_reads_as_json(&field, text) ? column->source
+                                                                                    : text);
+        }
     } else if (type == ESK_JSON_ARRAY || type == ESK_JSON_OBJECT) {
         uint8_t *room = esk_buffer_grow(&csv->nested, column->source.size);
-        esk_csv_append_text(out, esk_slice(room, esk_json_source_compact(column->source, room)));
-    } else if (type != ESK_JSON_NULL) {
+        put_text(csv, esk_slice(room, esk_json_source_compact(column->source, room)));
+    } else if (type != ESK_JSON_NULL ||
+               (!csv->guards && (field.prefers_absence || (field.takes & ESK_COLUMN_ANY)))) {
+        /* A program gets the word null where an empty cell would mean a missing field. */
         esk_buffer_append(out, column->source.data, column->source.size);
     }
+}
+
+/* `esk produce` skips a row that repeats the header with all its quotes. Returns the column whose
+ * cell must therefore go without quotes, or NULL. */
+static const struct column *find_bare_column(const struct eski_csv_output *csv) {
+    const struct column *bare = NULL;
+    for (size_t i = 0; i < csv->count; i++) {
+        const struct column *column = csv->columns[i];
+        const char *name = (const char *)column->field.name.data;
+        if (!column->is_present || column->value.type != ESK_JSON_STRING ||
+            !esk_slice_equal(column->value.string, column->field.name)) {
+            return NULL;
+        }
+        bare = isalnum((uint8_t)*name) && strpbrk(name, "\",;|\t\r\n") == NULL ? column : bare;
+    }
+    return bare;
 }
 
 static void put_row(struct eski_csv_output *csv, const struct esk_tool_record *record,
                     bool has_fields) {
     struct esk_buffer *out = &csv->session->out;
+    const struct column *bare = has_fields ? find_bare_column(csv) : NULL;
     size_t start = out->size;
     for (size_t i = 0; i < csv->count; i++) {
         const struct column *column = csv->columns[i];
         char letter = column->letter;
         if (letter == 'k' || letter == 's') {
-            put_string(out, column, letter == 'k' ? record->key : record->value);
+            put_text(csv, letter == 'k' ? record->key : record->value);
         } else if (letter != '\0') {
             esk_buffer_format(out, "%" PRId64,
                               letter == 'p'   ? record->partition
                               : letter == 'o' ? record->offset
                                               : record->timestamp_ms);
+        } else if (column == bare) {
+            esk_buffer_append_text(out, (const char *)column->field.name.data);
         } else if (has_fields) {
             put_field(csv, column);
         }
-        /* Readers skip a row that has nothing but delimiters. */
-        esk_buffer_append_text(out, i + 1 < csv->count       ? ","
-                                    : out->size == start + i ? "\"\"\n"
-                                                             : "\n");
+        /* Readers skip a row that has nothing but delimiters, so it gets "" unless that is a value.
+         */
+        bool needs_filler =
+            i + 1 == csv->count && out->size == start + i && !takes_empty_text(csv, column);
+        esk_buffer_append_text(out, i + 1 < csv->count ? "," : needs_filler ? "\"\"\n" : "\n");
     }
 }
 
@@ -294,10 +402,8 @@ int eski_csv_output_put(struct eski_csv_output *csv, const struct esk_tool_recor
             ": the value seems to begin with a schema id; add --decode to get its fields",
             record->partition, record->offset);
     }
-    if (!csv->has_header) {
-        take_schemas(csv, parse_object(csv, record->source, &root)
-                              ? esk_json_field_text(&root, "value_schema_message")
-                              : esk_slice(NULL, 0));
+    if (csv->schemas.count > 0 && parse_object(csv, record->source, &root)) {
+        take_version(csv, &root);
     }
     bool wants_fields = csv->count > csv->letter_count || csv->count == 0;
     bool has_fields = wants_fields && parse_object(csv, record->value, &root);
@@ -347,6 +453,8 @@ int eski_csv_output_end(struct eski_csv_output *csv, int code) {
     esk_schema_list_fini(&csv->schemas);
     esk_arena_fini(&csv->arena);
     esk_map_fini(&csv->by_name);
+    esk_map_fini(&csv->versions);
+    esk_buffer_fini(&csv->version_key);
     esk_json_document_destroy(csv->document);
     esk_buffer_fini(&csv->text);
     esk_buffer_fini(&csv->nested);

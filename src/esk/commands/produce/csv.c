@@ -1,38 +1,50 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Each file has its own dialect and header. With a schema, each row is also encoded here, so that a
- * row that does not fit is skipped like any other bad row instead of failing its whole request. */
+/* Each file has its own character set, dialect, header and decimal mark. A prescan settles these
+ * for all regular files before the first row is sent. A pipe cannot be read twice, so its prescan
+ * runs only a piece ahead, and a late fault is reported with the way to resume. */
 #include "esk/commands/produce/csv_private.h"
 
-#include "esk/cli/json_path.h"
-#include "esk/csv/cells.h"
-#include "esk/csv/reader.h"
-#include "esk/schemas/list.h"
+#include "esk/cli/interrupt.h"
+#include "esk/cli/timestamp.h"
+#include "esk/commands/produce/csv_table_private.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <strings.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* The rows of a pipe wait within these limits for a cell that shows the decimal mark. */
+#define HELD_BYTES_MAX (8 * 1024 * 1024)
+#define HELD_MS_MAX 2000
+
+struct file {
+    bool is_prescanned;
+    enum esk_csv_mark mark;
+};
 
 struct eski_csv_input {
     struct eski_produce_state *producer;
     eski_csv_take_row *take_row;
     struct esk_csv_options options;
-    struct esk_csv_reader *reader; /* NULL between files. */
-    const char *name;
-    uint64_t position;                 /* The input bytes that have been taken. */
-    struct esk_schema_column *columns; /* One for each name of the header. */
-    size_t column_count;
-    uint64_t total_line; /* The line of the last row if that looks like a sum; otherwise 0. */
-    enum esk_csv_mark mark;
-    struct esk_buffer json, encoded;
+    struct eski_csv_table *table;
+    struct file *files; /* One for each path. */
+    bool has_noted_version;
 
-    struct esk_schema_list schemas;
-    struct esk_tool_schema *schema; /* NULL without --encode. */
-    struct esk_schema_columns fields;
-    struct esk_slice message;
-    struct esk_schema_workspace workspace;
+    struct current {
+        const char *name;
+        struct esk_csv_reader *reader;   /* NULL between files. */
+        struct eski_csv_prescan prescan; /* It has a reader only for a pipe. */
+        bool has_header;
+        uint64_t from_line;
+        uint64_t total_line; /* The line of the last row if that looks like a sum; otherwise 0. */
+        uint64_t held_bytes, waited_ms;
+    } current;
 };
 
-/* --- Options and the schema --- */
+/* --- Options --- */
 
 static char delimiter_of(const char *text) {
     if (text != NULL && (strcmp(text, "\\t") == 0 || strcmp(text, "tab") == 0)) {
@@ -44,14 +56,17 @@ static char delimiter_of(const char *text) {
 }
 
 int eski_csv_check_options(const struct esk_arguments *arguments, bool encodes) {
-    static const char *const own[] = {"delimiter", "header-line", "charset", "decimal-mark"};
+    static const char *const own[] = {"delimiter", "header-line", "charset", "decimal-mark",
+                                      "from-line"};
     static const char *const others[] = {"records", "key-separator", "raw", "keep-partitions"};
     bool is_csv = esk_arguments_given(arguments, "csv");
     const char *delimiter = esk_arguments_text(arguments, "delimiter");
-    for (size_t i = 0; i < 4; i++) {
+    for (size_t i = 0; i < sizeof own / sizeof *own; i++) {
         if (!is_csv && esk_arguments_given(arguments, own[i])) {
             return esk_print_error(ESK_EXIT_USAGE, "--%s needs --csv", own[i]);
         }
+    }
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
         if (is_csv && esk_arguments_given(arguments, others[i])) {
             return esk_print_error(ESK_EXIT_USAGE, "--csv cannot be used with --%s", others[i]);
         }
@@ -66,271 +81,239 @@ int eski_csv_check_options(const struct esk_arguments *arguments, bool encodes) 
                                  "--delimiter: expected one ASCII character other than a quote");
 }
 
-static int fetch_schema(struct eski_csv_input *input) {
-    struct eski_produce_state *producer = input->producer;
-    struct esk_schema_frame frame = {.id = producer->request.schema_id};
-    struct esk_json_value root, value;
-    if (frame.id == 0) {
-        char *path = esk_path("/topics/", producer->topic, "");
-        int code = esk_retry_call(&producer->retry, "GET", path, esk_slice(NULL, 0), &root);
-        free(path);
-        path = esk_path("/subjects/", producer->topic, "-value/versions/latest");
-        code = code == ESK_EXIT_DONE
-                   ? esk_schema_list_call(&input->schemas, "GET", path, esk_slice(NULL, 0), &value)
-                   : code;
-        free(path);
-        if (code != ESK_EXIT_DONE) {
-            return code;
-        }
-        frame.id = (uint32_t)esk_json_field_number(&value, "id");
+/* --- Faults of a whole file --- */
+
+/* The pending rows are not sent, so that a short input can be corrected and sent again. */
+static int fail(const struct eski_csv_input *input, const struct esk_error *error) {
+    const struct eski_produce_state *producer = input->producer;
+    bool has_several = producer->lines.path_count > 1;
+    (void)esk_print_error(0, "%s%s %s", input->current.name,
+                          strncmp(error->text, "line ", 5) ? ":" : ",", error->text);
+    if (producer->done.name == NULL) {
+        return esk_print_error(ESK_EXIT_FAILED, "nothing was sent");
     }
-    if (frame.id == 0) {
-        return esk_print_error(ESK_EXIT_FAILED,
-                               "this key can read no schema of the subject %s-value; register one "
-                               "with esk schema register, or leave out --encode",
-                               producer->topic);
+    eski_produce_print_progress(producer, "stopped");
+    return esk_print_error(ESK_EXIT_FAILED,
+                           "to resume without duplicates, send the input again with that "
+                           "correction%s%s, and add --from-line %" PRIu64,
+                           has_several ? ", beginning with " : "",
+                           has_several ? producer->done.name : "", producer->done.line + 1);
+}
+
+static void hint_at_json(const struct eski_csv_input *input, struct esk_slice start) {
+    if (start.size >= 2 && memcmp(start.data, "{\"", 2) == 0) {
+        (void)esk_print_error(0, "%s looks like JSON Lines, which needs no --csv",
+                              input->current.name);
     }
-    producer->request.schema_id = frame.id;
-    int code = esk_schema_list_fetch_named(&input->schemas, &frame, &input->schema);
-    return code == ESK_EXIT_DONE && input->schema == NULL ? esk_schema_list_refuse(&input->schemas)
-                                                          : code;
+}
+
+static int prescan_file(struct eski_csv_input *input, const char *path, struct file *file) {
+    bool is_stdin = strcmp(path, "-") == 0;
+    struct esk_error error;
+    struct stat status;
+    if ((is_stdin ? fstat(STDIN_FILENO, &status) : stat(path, &status)) != 0 ||
+        !S_ISREG(status.st_mode)) {
+        return ESK_EXIT_DONE;
+    }
+    struct eski_csv_prescan prescan = {
+        .reader = esk_csv_reader_create(input->options), .table = input->table, .mark = file->mark};
+    int fd = is_stdin ? dup(STDIN_FILENO) : open(path, O_RDONLY | O_CLOEXEC);
+    uint8_t start[2];
+    input->current.name = is_stdin ? "standard input" : path;
+    if (fd >= 0 && pread(fd, start, sizeof start, 0) == sizeof start) {
+        hint_at_json(input, esk_slice(start, sizeof start));
+    }
+    enum esk_err err = fd < 0 ? esk_fail_errno(&error, ESK_ERR_IO, errno, "cannot open it")
+                              : eski_csv_prescan_file(&prescan, fd, &error);
+    if (fd >= 0) {
+        close(fd);
+    }
+    esk_csv_reader_destroy(prescan.reader);
+    *file = (struct file){true, prescan.mark};
+    return err == ESK_OK ? ESK_EXIT_DONE : fail(input, &error);
 }
 
 int eski_csv_input_create(struct eski_produce_state *producer, eski_csv_take_row *take_row,
                           struct eski_csv_input **result) {
-    static const enum esk_schema_unions unions[] = {ESK_UNIONS_STRICT, ESK_UNIONS_PLAIN,
-                                                    ESK_UNIONS_NAMED};
     const struct esk_arguments *arguments = producer->session->arguments;
-    const char *message = producer->request.message;
     struct eski_csv_input *input = *result = esk_alloc(sizeof *input);
-    struct esk_error error;
     *input = (struct eski_csv_input){
         .producer = producer,
         .take_row = take_row,
         .options = {delimiter_of(esk_arguments_text(arguments, "delimiter")),
                     esk_arguments_number(arguments, "header-line"),
                     esk_arguments_text(arguments, "charset")},
-        .schemas.retry = &producer->retry,
-        .fields.is_open = true,
-        .message = esk_slice_text(message != NULL ? message : ""),
-        .workspace.unions = unions[esk_arguments_number(arguments, "unions")],
+        .files = esk_alloc_zeroed(producer->lines.path_count, sizeof *input->files),
     };
-    int code = producer->request.encodes ? fetch_schema(input) : ESK_EXIT_DONE;
-    const struct esk_tool_schema *schema = input->schema;
-    struct esk_arena *arena = &input->schemas.arena;
-    if (schema != NULL &&
-        esk_schema_columns(schema->type, esk_tool_schema_source(schema, arena), input->message,
-                           arena, &input->fields, &error) != ESK_OK) {
-        return esk_print_error(ESK_EXIT_FAILED, "the schema with the id %u cannot take rows: %s",
-                               schema->id, error.text);
+    producer->lines.gives_pieces = true;
+    int code = eski_csv_table_create(producer, &input->table);
+    for (uint32_t i = 0; code == ESK_EXIT_DONE && i < producer->lines.path_count; i++) {
+        input->files[i].mark = (enum esk_csv_mark)esk_arguments_number(arguments, "decimal-mark");
+        code = prescan_file(input, producer->lines.paths[i], &input->files[i]);
     }
     return code;
 }
 
+static void close_current(struct eski_csv_input *input) {
+    esk_csv_reader_destroy(input->current.reader);
+    esk_csv_reader_destroy(input->current.prescan.reader);
+    input->current = (struct current){0};
+}
+
 void eski_csv_input_destroy(struct eski_csv_input *input) {
     if (input != NULL) {
-        esk_csv_reader_destroy(input->reader);
-        esk_buffer_fini(&input->json);
-        esk_buffer_fini(&input->encoded);
-        esk_schema_workspace_fini(&input->workspace);
-        esk_schema_list_fini(&input->schemas);
-        free(input->columns);
+        close_current(input);
+        eski_csv_table_destroy(input->table);
+        free(input->files);
         free(input);
     }
 }
 
-/* --- Headers --- */
+/* --- Rows --- */
 
 static bool is_word(struct esk_slice text, const char *word) {
     return text.size == strlen(word) && strncasecmp((const char *)text.data, word, text.size) == 0;
 }
 
-static struct esk_slice padded(struct esk_buffer *json) {
-    memset(esk_buffer_grow(json, ESK_JSON_PADDING), 0, ESK_JSON_PADDING);
-    return esk_buffer_slice(json);
+static int take_header(struct eski_csv_input *input, const struct esk_csv_row *row) {
+    struct esk_error error;
+    if (eski_csv_table_bind(input->table, row, esk_csv_reader_dialect(input->current.reader),
+                            &error) != ESK_OK) {
+        return fail(input, &error);
+    }
+    input->current.has_header = true;
+    return eski_csv_table_field(input->table, 0) != NULL
+               ? ESK_EXIT_DONE
+               : esk_print_error(ESK_EXIT_DONE,
+                                 "%s: the first column has no name, and is left out; to keep it, "
+                                 "give it the name of a field",
+                                 input->current.name);
 }
 
-/* A path into a nested value can be checked only in each row. */
-static enum esk_err check_key_column(struct eski_csv_input *input, struct esk_error *error) {
+static int take_value(struct eski_csv_input *input, const struct esk_csv_row *row,
+                      const struct eski_csv_value *value) {
     struct eski_produce_state *producer = input->producer;
-    const char *path = esk_arguments_text(producer->session->arguments, "key-field");
-    bool has_nested = false;
-    input->json.size = 0;
-    struct esk_json_writer writer = esk_json_writer(&input->json);
-    esk_json_open_object(&writer);
-    for (size_t i = 0; i < input->column_count; i++) {
-        has_nested |= (input->columns[i].takes & ESK_COLUMN_NESTED) != 0;
-        esk_json_write_key_bytes(&writer, input->columns[i].name);
-        esk_json_write_text(&writer, "");
+    bool is_sum = is_word(row->cells[0], "total") || is_word(row->cells[0], "grand total") ||
+                  is_word(row->cells[0], "sum");
+    input->current.total_line = is_sum ? row->line : 0;
+    if (value->older_version != 0 && !input->has_noted_version) {
+        input->has_noted_version = true;
+        (void)esk_print_error(0,
+                              "%s, line %" PRIu64
+                              " is written with the schema's older version %u, which it fits "
+                              "better; --schema-id gives all rows one version",
+                              input->current.name, row->line, value->older_version);
     }
-    esk_json_close_object(&writer);
-    struct esk_slice json = padded(&input->json), key;
-    struct esk_json_value root;
-    return path == NULL || has_nested ||
-                   (esk_json_document_parse(producer->document, json, &root, error) == ESK_OK &&
-                    esk_json_path_text(path, json, &root, &producer->arena, &key, error) == ESK_OK)
-               ? ESK_OK
-               : esk_fail(error, ESK_ERR_INVALID,
-                          "the header has no column for --key-field %s; letter case counts, and a "
-                          "name with a dot needs quotes, as in .\"a.b\"",
-                          path);
-}
-
-/* Another letter case matches only if the schema would refuse the name, and one field has it. */
-static const struct esk_schema_column *find_field(const struct esk_schema_columns *fields,
-                                                  struct esk_slice name) {
-    const struct esk_schema_column *similar = NULL;
-    size_t similar_count = 0;
-    for (size_t i = 0; i < fields->count; i++) {
-        const struct esk_schema_column *field = &fields->columns[i];
-        if (esk_slice_equal(field->name, name) || esk_slice_equal(field->json_name, name)) {
-            return field;
-        }
-        if (!fields->is_open && is_word(name, (const char *)field->name.data)) {
-            similar = field;
-            similar_count++;
-        }
-    }
-    return similar_count == 1 ? similar : NULL;
-}
-
-static enum esk_err take_header(struct eski_csv_input *input, const struct esk_csv_row *row,
-                                struct esk_error *error) {
-    uint64_t mark = esk_arguments_number(input->producer->session->arguments, "decimal-mark");
-    bool is_doubtful =
-        mark == ESK_CSV_MARK_DETECT && esk_csv_reader_delimiter(input->reader) == ';';
-    input->mark = is_doubtful ? ESK_CSV_MARK_DOUBT : (enum esk_csv_mark)mark;
-    input->column_count = row->count;
-    input->columns = esk_realloc(input->columns, row->count * sizeof *input->columns);
-    for (size_t i = 0; i < row->count; i++) {
-        struct esk_slice name = row->cells[i];
-        const struct esk_schema_column *field = find_field(&input->fields, name);
-        if (field == NULL && !input->fields.is_open) {
-            return esk_fail(
-                error, ESK_ERR_INVALID,
-                "the column '%.*s' is no field of version %u of %s; rename or remove it",
-                (int)name.size, (const char *)name.data, input->schema->version,
-                input->schema->subject);
-        }
-        input->columns[i] =
-            field != NULL ? *field
-                          : (struct esk_schema_column){.name = name, .takes = ESK_COLUMN_TEXT};
-        if (field != NULL && esk_slice_equal(field->json_name, name)) {
-            input->columns[i].name = name;
-        }
-    }
-    return check_key_column(input, error);
-}
-
-/* --- Rows --- */
-
-static enum esk_err convert_row(struct eski_csv_input *input, const struct esk_csv_row *row,
-                                struct esk_error *error) {
-    input->json.size = input->encoded.size = 0;
-    struct esk_json_writer writer = esk_json_writer(&input->json);
-    esk_json_open_object(&writer);
-    for (size_t i = 0; i < row->count; i++) {
-        struct esk_slice name = input->columns[i].name;
-        if (esk_csv_cell_to_json(&input->columns[i], row->cells[i], input->mark, &writer, error) !=
-            ESK_OK) {
-            esk_wrap(error, "%.*s", (int)name.size, (const char *)name.data);
-            return ESK_ERR_INVALID;
-        }
-    }
-    esk_json_close_object(&writer);
-    const struct esk_schema_codec *codec =
-        input->schema ? esk_tool_schema_codec(input->schema) : NULL;
-    return codec == NULL ? ESK_OK
-                         : esk_schema_encode(codec, &input->workspace, padded(&input->json),
-                                             input->message, &input->encoded, error);
-}
-
-/* The pending rows are not sent, so that a short file can be corrected and sent again. */
-static int fail(const struct eski_csv_input *input, const struct esk_error *error) {
-    (void)esk_print_error(0, "%s%s %s", input->name, strncmp(error->text, "line ", 5) ? ":" : ",",
-                          error->text);
-    eski_produce_print_progress(input->producer, "stopped");
-    return ESK_EXIT_FAILED;
+    /* A request names one schema. */
+    int code = value->schema_id != producer->request.schema_id ? eski_produce_send(producer)
+                                                               : ESK_EXIT_DONE;
+    producer->request.schema_id = value->schema_id;
+    return code == ESK_EXIT_DONE ? input->take_row(producer, value->json, NULL) : code;
 }
 
 static int take_event(struct eski_csv_input *input, enum esk_csv_event event,
                       const struct esk_csv_row *row, struct esk_error *error) {
     struct eski_produce_state *producer = input->producer;
-    const struct esk_slice none = esk_slice("", 0);
-    producer->origin = (struct eski_input_line){input->name, row->line};
+    const struct current *current = &input->current;
+    struct eski_csv_value value;
+    producer->origin = (struct eski_input_line){current->name, row->line};
     esk_arena_reset(&producer->arena);
-    if (event == ESK_CSV_ROW && convert_row(input, row, error) == ESK_OK) {
-        bool is_sum = is_word(row->cells[0], "total") || is_word(row->cells[0], "grand total") ||
-                      is_word(row->cells[0], "sum");
-        input->total_line = is_sum ? row->line : 0;
-        return input->take_row(producer, padded(&input->json), NULL);
+    if (event == ESK_CSV_HEADER || event == ESK_CSV_FAILED) {
+        return event == ESK_CSV_HEADER ? take_header(input, row) : fail(input, error);
     }
-    switch (event) {
-    case ESK_CSV_HEADER:
-        if (take_header(input, row, error) == ESK_OK) {
-            return ESK_EXIT_DONE;
-        }
-        esk_wrap(error, "line %" PRIu64, row->line);
-        return fail(input, error);
-    case ESK_CSV_BLANK:
-        return input->take_row(producer, none, NULL);
-    case ESK_CSV_NOTE:
-        return esk_print_error(ESK_EXIT_DONE, "%s: %s", input->name, error->text);
-    case ESK_CSV_FAILED:
-        return fail(input, error);
-    default:
-        if (row->last_line > row->line) {
-            esk_wrap(error, "in the row that ends on line %" PRIu64, row->last_line);
-        }
-        return input->take_row(producer, none, error->text);
+    if (event == ESK_CSV_NOTE) {
+        return esk_print_error(ESK_EXIT_DONE, "%s: %s", current->name, error->text);
     }
+    if (row->line < current->from_line) {
+        return ESK_EXIT_DONE;
+    }
+    if (event == ESK_CSV_BLANK) {
+        bool is_record =
+            current->has_header && eski_csv_table_convert_blank(input->table, row, &value);
+        return is_record ? take_value(input, row, &value)
+                         : input->take_row(producer, esk_slice("", 0), NULL);
+    }
+    if (event == ESK_CSV_ROW &&
+        eski_csv_table_convert(input->table, row, current->prescan.mark, &value, error) == ESK_OK) {
+        return take_value(input, row, &value);
+    }
+    if (row->last_line > row->line) {
+        esk_wrap(error, "in the row that ends on line %" PRIu64, row->last_line);
+    }
+    return input->take_row(producer, esk_slice("", 0), error->text);
 }
 
-static int take_events(struct eski_csv_input *input) {
+/* --- Pieces of input --- */
+
+/* Returns whether the pipe has more to read within the limits of holding rows back. */
+static bool awaits_more(struct eski_csv_input *input, size_t size) {
+    struct current *current = &input->current;
+    struct pollfd poller = {.fd = input->producer->lines.fd, .events = POLLIN};
+    uint64_t start_ms = esk_steady_ms();
+    current->held_bytes += size;
+    bool has_more = current->held_bytes < HELD_BYTES_MAX && current->waited_ms < HELD_MS_MAX &&
+                    esk_interrupt_poll(&poller, 1, (int)(HELD_MS_MAX - current->waited_ms)) != 0;
+    current->waited_ms += esk_steady_ms() - start_ms;
+    return has_more;
+}
+
+static int take_bytes(struct eski_csv_input *input, struct esk_slice bytes, bool is_last) {
+    struct eski_csv_prescan *prescan = &input->current.prescan;
     struct esk_csv_row row;
     struct esk_error error;
-    int code = ESK_EXIT_DONE;
+    esk_csv_reader_feed(input->current.reader, bytes, is_last);
+    if (prescan->reader != NULL &&
+        eski_csv_prescan_feed(prescan, bytes, is_last, &error) != ESK_OK) {
+        return fail(input, &error);
+    }
+    if (!is_last && eski_csv_prescan_is_in_doubt(prescan) && awaits_more(input, bytes.size)) {
+        return ESK_EXIT_DONE;
+    }
+    int code =
+        eski_csv_prescan_settle(prescan, &error) == ESK_OK ? ESK_EXIT_DONE : fail(input, &error);
     for (enum esk_csv_event event;
-         code == ESK_EXIT_DONE &&
-         (event = esk_csv_reader_next(input->reader, &row, &error)) != ESK_CSV_WAIT;) {
+         code == ESK_EXIT_DONE && !esk_interrupted() &&
+         (event = esk_csv_reader_next(input->current.reader, &row, &error)) != ESK_CSV_WAIT;) {
         code = take_event(input, event, &row, &error);
+    }
+    if (code == ESK_EXIT_DONE && esk_interrupted()) {
+        eski_produce_print_progress(input->producer, "interrupted");
+        return ESK_EXIT_FAILED;
     }
     return code;
 }
 
 int eski_csv_input_end(struct eski_csv_input *input) {
-    if (input->reader == NULL) {
-        return ESK_EXIT_DONE;
-    }
-    esk_csv_reader_feed(input->reader, esk_slice(NULL, 0), true);
-    int code = take_events(input);
-    if (code == ESK_EXIT_DONE && input->total_line != 0) {
+    const struct current *current = &input->current;
+    int code = current->reader ? take_bytes(input, esk_slice(NULL, 0), true) : ESK_EXIT_DONE;
+    if (code == ESK_EXIT_DONE && current->total_line != 0) {
         (void)esk_print_error(0,
                               "%s, line %" PRIu64 " looks like a sum, but it becomes a record too",
-                              input->name, input->total_line);
+                              current->name, current->total_line);
     }
-    esk_csv_reader_destroy(input->reader);
-    input->reader = NULL;
-    input->total_line = 0;
+    close_current(input);
     return code;
 }
 
-int eski_csv_input_take(struct eski_csv_input *input, struct esk_slice line) {
+int eski_csv_input_take(struct eski_csv_input *input, struct esk_slice piece) {
     const struct esk_lines *lines = &input->producer->lines;
     if (lines->number == 1) {
+        const struct file *file = &input->files[lines->path_index - 1];
+        uint64_t from_line = esk_arguments_number(input->producer->session->arguments, "from-line");
         int code = eski_csv_input_end(input);
         if (code != ESK_EXIT_DONE) {
             return code;
         }
-        input->reader = esk_csv_reader_create(input->options);
-        input->name = esk_lines_name(lines);
-        if (line.size >= 2 && memcmp(line.data, "{\"", 2) == 0) {
-            (void)esk_print_error(0, "%s looks like JSON Lines, which needs no --csv", input->name);
+        input->current = (struct current){
+            .name = esk_lines_name(lines),
+            .reader = esk_csv_reader_create(input->options),
+            .prescan = {.table = input->table, .mark = file->mark},
+            .from_line = file == input->files ? from_line : 0,
+        };
+        if (!file->is_prescanned) {
+            input->current.prescan.reader = esk_csv_reader_create(input->options);
+            hint_at_json(input, piece);
         }
     }
-    bool has_feed = lines->position > input->position + line.size;
-    input->position = lines->position;
-    esk_csv_reader_feed(input->reader, line, false);
-    esk_csv_reader_feed(input->reader, esk_slice("\n", has_feed), false);
-    return take_events(input);
+    return take_bytes(input, piece, false);
 }

@@ -13,13 +13,12 @@ typedef int eski_csv_take_row(struct eski_produce_state *producer, struct esk_sl
 
 struct eski_csv_input;
 int eski_csv_check_options(const struct esk_arguments *arguments, bool encodes);
-/* With producer->request.encodes, fetches the schema, and makes the requests name its id. Sets
- * *input even if it fails. */
+/* Fetches the schema for --encode, and checks all regular files. Sets *input even if it fails. */
 int eski_csv_input_create(struct eski_produce_state *producer, eski_csv_take_row *take_row,
                           struct eski_csv_input **input);
 void eski_csv_input_destroy(struct eski_csv_input *input); /* Accepts NULL. */
-/* Takes the line that producer->lines has just read with keeps_bytes. */
-int eski_csv_input_take(struct eski_csv_input *input, struct esk_slice line);
+/* Takes the piece that producer->lines has just read with keeps_bytes. */
+int eski_csv_input_take(struct eski_csv_input *input, struct esk_slice piece);
 /* Takes the remaining rows at the end of the input. */
 int eski_csv_input_end(struct eski_csv_input *input);
 
