@@ -122,6 +122,10 @@ def test_a_validated_topic_imports_under_any_name_with_its_history(broker, targe
     assert there.get("/subjects/common/versions").json == [1]
     assert there.get("/subjects/copy-value/versions/latest").json["schema"] == record("unused")
     assert there.get("/config/copy-value?defaultToGlobal=false").status == 404
+    assert there.get("/subjects/copy-value/versions").json == [2, 3, 4]
+    take(target, export(broker), REGISTER, "copy")  # The validation now needs the deleted version.
+    assert decoded(target, "copy") == 2 * decoded(broker, "t")
+    assert there.get("/subjects/copy-value/versions/latest").json["schema"] == record("unused")
     assert "registered" not in take(target, export(broker), REGISTER, "copy").stderr
 
 
@@ -142,6 +146,7 @@ def test_an_id_that_the_export_lacks_gets_a_warning_if_it_is_taken(broker, targe
     register(broker, "t-value", record("account", "amount"))
     text = export(broker)
     assert take(target, text, "early").stderr == ""
+    register(target, "other", '"int"')
     for arguments in [REGISTER], ["late"]:
         assert "id 1, which the export lacks" in take(target, text, *arguments).stderr
 
@@ -155,7 +160,7 @@ def test_keys_keep_their_bytes_and_their_ids(broker, target):
     text = export(broker)
     take(target, text, REGISTER)
     assert stored(target, "t", "key") == stored(broker, "t", "key")
-    assert stored(target, "t") != stored(broker, "t")
+    assert stored(target, "t") == stored(broker, "t")
     assert target.esk("consume", "t", "--decode", "-k", " ").stdout == f"4711 {PAID}"
     assert target.client().get("/mode/t-key").json == {"mode": "READWRITE"}
     take(target, text, REGISTER, "second")
@@ -214,6 +219,83 @@ def test_binary_numbers_are_no_ids_although_the_export_has_that_schema(broker, t
     for arguments in [REGISTER, "registered"], ["plain"]:
         assert take(target, sums, *arguments).stderr == ""
         assert stored(target, arguments[-1]) == numbers
+
+
+def test_the_command_in_the_warning_keeps_the_meaning_and_adds_no_record(broker, target):
+    register(broker, "other", '"int"')
+    text = payments(broker)
+    warning = take(target, text).stderr
+    assert "change their meaning" in warning
+    target.esk(*warning.split("run now: esk ")[1].split(), stdin=text)
+    assert register(target, "refunds-value", record("account", "amount"))["id"] == 3
+    assert decoded(target, "t") == PAID
+
+
+def test_a_new_id_leaves_room_for_the_keys_of_other_topics(broker, target):
+    payments(broker)
+    broker.client().create_topic("u")
+    put(broker, "u", b"v", key=framed(register(broker, "u-key", '"long"')["id"], b"\2"))
+    register(target, "other", '"int"')
+    for topic in "tu":
+        take(target, export(broker, topic), REGISTER)
+    assert target.esk("consume", "u", "--decode", "-k", " ").stdout == "1 v\n"
+    assert decoded(target, "t") == PAID
+
+
+def test_a_topic_in_use_gets_no_first_key_schema(broker, target):
+    payments(broker)
+    put(broker, "t", None, key=framed(register(broker, "t-key", '"long"')["id"], b"\2"))
+    payments(target)
+    assert "keys without a schema" in take(target, export(broker), REGISTER, check=False).stderr
+    target.esk("produce", "t", "--encode", "--record-key", "text", stdin=PAID)
+
+
+def test_a_key_that_may_not_choose_ids_gets_new_ones_and_demotes_no_schema(broker, make_broker):
+    register(broker, "other", '"int"')
+    payments(broker, schema_validation="id")
+    register(broker, "t-value", record("amount"))
+    target = make_broker("--auth", "required")
+    admin = target.admin()
+    key = admin.post("/admin/keys", {
+        "name": "w", "acls": [{"action": "write", "topic_prefix": "*"}]}).json
+    for operation, kind in ("Create", "--topic"), ("Write", "--subject"):
+        target.esk("--key", target.bootstrap_key(), "acl", "add", "--allow-principal", "User:*",
+                   "--operation", operation, kind, "*")
+    arguments = [export(broker), REGISTER, "--key", key["secret"]]
+    take(target, *arguments)
+    assert admin.consume("t", encoding="schema")["records"][0]["value"] == json.loads(PAID)
+    assert admin.get("/subjects/t-value/versions/latest").json["id"] == 2
+    assert admin.get("/topics/t/config").json["schema_validation"] == "id"
+
+    admin.post("/subjects/u-value/versions", {"schema": record("amount")})
+    assert "would replace the newest version" in take(target, *arguments, "u", check=False).stderr
+    assert admin.get("/subjects/u-value/versions").json == [1]
+    assert admin.get("/topics/u").status == 404
+    chosen = "/subjects/v/versions?import=true", {"schema": '"int"', "id": 77}
+    assert target.client(key=key["secret"]).post(*chosen).status == 422
+    admin.put("/mode/v", {"mode": "READONLY"})
+    assert admin.post(*chosen).status == 422
+
+
+def test_only_a_created_topic_gets_its_validation_and_after_its_history(broker, make_broker):
+    client = broker.client()
+    client.create_topic("t")
+    client.produce("t", "before the validation", "x" * 3000)
+    client.put("/topics/t/config", {"schema_validation": "full", "key_schema_validation": "id"})
+    text, target = export(broker), make_broker("--max-record-bytes", "2000")
+    assert "lacks its validation" in take(target, text, "--batch=1", check=False).stderr
+    target.stop()
+    target = make_broker(data_dir=target.data_dir)
+    assert take(target, text).stdout == "1 record written, and 1 by an earlier run\n"
+    assert take(target, text).stdout == "0 records written, and 2 by an earlier run\n"
+    there = target.client()
+    assert there.get("/topics/t/config").json == client.get("/topics/t/config").json
+    there.create_topic("own", schema_validation="off")
+    take(target, text, "own")
+    assert there.get("/topics/own/config").json["schema_validation"] == "off"
+    there.delete("/topics/t")
+    there.create_topic("t", schema_validation="id")
+    assert "has no schema id" in take(target, text, check=False).stderr
 
 
 def test_exports_with_and_without_schemas_stay_readable(broker):

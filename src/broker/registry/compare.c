@@ -97,6 +97,10 @@ static bool is_import(const struct esk_schema_operation *operation) {
            operation->work->settings.mode == ESK_SCHEMA_MODE_IMPORT;
 }
 
+static bool imports_id(const struct esk_schema_operation *operation) {
+    return is_import(operation) && operation->wanted_id != 0;
+}
+
 /* Returns whether the version has the id and version number that the request specifies, if any. */
 static bool is_as_wanted(const struct esk_schema_operation *operation,
                          const struct esk_schema *schema) {
@@ -115,7 +119,7 @@ static void collect_others(struct esk_schema_operation *operation) {
     if (wanted != NULL && may_be_same(operation, wanted)) {
         add(&work->others, schemas, (struct esk_schema *)wanted);
     }
-    for (size_t i = 0; i < 2 && !is_import(operation); i++) {
+    for (size_t i = 0; i < 2 && !imports_id(operation); i++) {
         const struct esk_schema_id *id = esk_schemas_with_fingerprint(schemas, fingerprints[i]);
         for (; id != NULL; id = id->next_with_fingerprint) {
             if (may_be_same(operation, id->first) && is_of_its_size(operation, id->first)) {
@@ -178,7 +182,7 @@ enum esk_err eski_schema_collect(struct esk_schema_operation *operation) {
     eski_schema_candidates_clear(&work->inlined);
     eski_schema_candidates_clear(&work->others);
     eski_schema_candidates_clear(&work->older);
-    work->settings = esk_schemas_settings(schemas, subject);
+    work->settings = eski_schema_settings_for(operation, schemas, subject);
     work->newest = newest != NULL ? newest->version : 0;
     work->live_count = subject != NULL ? subject->live_count : 0;
     work->next_id = schemas->next_id;
@@ -355,7 +359,7 @@ void eski_schema_compare(struct esk_schema_operation *operation) {
     }
     if (work->err == ESK_OK) {
         /* Older releases gave one id to texts with different `doc`. An import keeps each text. */
-        bool may_differ = is_import(operation) && operation->type == ESK_SCHEMA_AVRO;
+        bool may_differ = imports_id(operation) && operation->type == ESK_SCHEMA_AVRO;
         const struct esk_schema *same =
             find_like(operation, &work->others, may_differ ? EQUIVALENT : SAME);
         work->same_id = same != NULL ? same->id : 0;

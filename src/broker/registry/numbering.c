@@ -4,7 +4,26 @@
  * registry's ids stay readable. A request that specifies an id or version either gets exactly that
  * value or fails. */
 #include "broker/registry/schemas_private.h"
+
+#include "base/min_max.h"
+#include "broker/access/authorizer.h"
 #include "catalogue/mirrors/mirrored_metadata.h"
+
+bool esk_broker_schema_may_import(const struct esk_broker_shard *shard,
+                                  const struct esk_caller *caller) {
+    return esk_broker_has_level(shard->broker, ESK_LEVEL_REPAIR) &&
+           esk_authorize_cluster(caller, ESK_ACL_ALTER, NULL) == ESK_OK;
+}
+
+struct esk_schema_settings eski_schema_settings_for(const struct esk_schema_operation *operation,
+                                                    const struct esk_schemas *schemas,
+                                                    const struct esk_subject *subject) {
+    struct esk_schema_settings settings = esk_schemas_settings(schemas, subject);
+    if (operation->is_import && settings.mode == ESK_SCHEMA_MODE_READWRITE) {
+        settings.mode = ESK_SCHEMA_MODE_IMPORT;
+    }
+    return settings;
+}
 
 static enum esk_err not_permitted(struct esk_schema_operation *operation, enum esk_err err) {
     operation->fault = ESK_SCHEMA_FAULT_NOT_PERMITTED;
@@ -14,7 +33,7 @@ static enum esk_err not_permitted(struct esk_schema_operation *operation, enum e
 static enum esk_err number_import(struct esk_schema_operation *operation,
                                   const struct esk_schemas *schemas,
                                   const struct esk_subject *subject, struct esk_error *error) {
-    if (operation->wanted_id == 0) {
+    if (operation->wanted_id == 0 && !operation->is_import) {
         return not_permitted(operation,
                              esk_fail(error, ESK_ERR_FORBIDDEN,
                                       "the subject is in IMPORT mode, where a schema needs an id"));
@@ -24,7 +43,11 @@ static enum esk_err number_import(struct esk_schema_operation *operation,
                              esk_fail(error, ESK_ERR_FORBIDDEN, "id %u belongs to another schema",
                                       operation->wanted_id));
     }
-    operation->id = operation->wanted_id;
+    if (operation->wanted_id != 0) {
+        operation->id = operation->wanted_id;
+    } else if (operation->work->same_id == 0) {
+        operation->id = ESK_MAX(operation->id, operation->id_min);
+    }
     operation->version = operation->wanted_version ? operation->wanted_version : operation->version;
     if (esk_subject_version(subject, operation->version, true) != NULL) {
         return not_permitted(operation,

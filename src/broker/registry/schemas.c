@@ -77,13 +77,13 @@ static bool is_stale(const struct esk_schema_operation *operation,
                      const struct esk_schemas *schemas, const struct esk_subject *subject) {
     const struct eski_schema_work *work = operation->work;
     const struct esk_schema *newest = esk_subject_version(subject, 0, false);
-    struct esk_schema_settings settings = esk_schemas_settings(schemas, subject);
+    struct esk_schema_settings settings = eski_schema_settings_for(operation, schemas, subject);
     if (work->newest != (newest != NULL ? newest->version : 0) ||
         work->live_count != (subject != NULL ? subject->live_count : 0) ||
         work->settings.level != settings.level || work->settings.mode != settings.mode) {
         return true;
     }
-    if (settings.mode == ESK_SCHEMA_MODE_IMPORT) {
+    if (settings.mode == ESK_SCHEMA_MODE_IMPORT && operation->wanted_id != 0) {
         return work->was_id_taken != (esk_schemas_find(schemas, operation->wanted_id) != NULL);
     }
     return work->same_id > 0 ? esk_schemas_find(schemas, work->same_id) == NULL

@@ -98,6 +98,10 @@ bool esk_broker_schema_may_read_id(const struct esk_broker_shard *shard,
                                    const struct esk_caller *caller,
                                    const struct esk_schema_view *view);
 
+/* Returns whether the caller may set esk_schema_operation.is_import. */
+bool esk_broker_schema_may_import(const struct esk_broker_shard *shard,
+                                  const struct esk_caller *caller);
+
 enum esk_schema_action {
     ESK_SCHEMA_REGISTER,
     ESK_SCHEMA_LOOK_UP,
@@ -133,6 +137,8 @@ struct esk_schema_operation {
     bool any_version;
     /* When registering: the id and version that the request specifies, or 0. */
     uint32_t wanted_id, wanted_version;
+    bool is_import;           /* When registering: the mode READWRITE counts as IMPORT. */
+    uint32_t id_min;          /* With is_import and without wanted_id: a new id is at least this. */
     bool may_replace;         /* An import may take the place of a soft-deleted version. */
     bool moves_map_entries;   /* Register and look up: see esk_schema_move_map_entries. */
     bool has_confluent_rules; /* Register and check: see esk_schema_backward_confluent. */

@@ -114,5 +114,9 @@ enum esk_err eski_schema_collect(struct esk_schema_operation *operation);
 void eski_schema_compare(struct esk_schema_operation *operation);
 /* Also checks that the caller may read the subjects that the new text references (denials.c). */
 enum esk_err eski_schema_check_references(struct esk_schema_operation *operation);
+/* Returns the subject's settings as they apply to the operation. */
+struct esk_schema_settings eski_schema_settings_for(const struct esk_schema_operation *operation,
+                                                    const struct esk_schemas *schemas,
+                                                    const struct esk_subject *subject);
 
 #endif

@@ -335,7 +335,12 @@ static int copy_all(struct exporter *exporter) {
     for (size_t i = 0; code == ESK_EXIT_DONE && i < exporter->range_count; i++) {
         code = copy_partition(exporter, i);
     }
+    uint64_t id_max = 0;
+    code = code == ESK_EXIT_DONE ? eski_export_schemas_complete(&exporter->schemas, &id_max) : code;
     esk_buffer_format(&exporter->lines, "{\"" ESKI_EXPORT_END "\":%" PRIu64, exporter->records);
+    if (id_max > 0) {
+        esk_buffer_format(&exporter->lines, ",\"" ESKI_EXPORT_ID_MAX "\":%" PRIu64, id_max);
+    }
     if (exporter->schemas.carried.count > exporter->schemas.head_count) {
         write_schemas(exporter, exporter->schemas.head_count);
     }

@@ -11,6 +11,7 @@
 #define ESKI_EXPORT_HEAD "esker_export" /* The first line's field that holds the version. */
 #define ESKI_EXPORT_VERSION 1
 #define ESKI_EXPORT_END "esker_export_records" /* The last line's field that holds the count. */
+#define ESKI_EXPORT_ID_MAX "schema_id_max"     /* Its field with the registry's highest id. */
 
 /* --- Collecting the schemas of an export (export_schemas.c) --- */
 
@@ -37,13 +38,42 @@ int eski_export_schemas_fetch(struct eski_export_schemas *schemas);
  * so the record must not point into session->document. */
 int eski_export_schemas_note(struct eski_export_schemas *schemas,
                              const struct esk_tool_record *record);
+/* After the last record, adds the other versions of all carried subjects. Sets *id_max to the
+ * registry's highest id, or to 0 if no schema is carried. */
+int eski_export_schemas_complete(struct eski_export_schemas *schemas, uint64_t *id_max);
 
-/* --- Keeping their meaning in an import (import_schemas.c, import_register.c) --- */
+/* --- The topic of an import (import_topic.c) --- */
+
+struct eski_import_topic {
+    struct esk_retry *retry;
+    const char *name;
+    uint64_t partition_count;
+    uint64_t mark; /* Tells a topic that an import of this export has created and not finished. */
+    bool is_unfinished;
+    bool has_validation, has_mark_setting; /* These two describe the exported settings. */
+    /* JSON objects: the exported settings, those during the import, and the changes after it. */
+    struct esk_buffer exported, early, late;
+};
+void eski_import_topic_init(struct eski_import_topic *topic, struct esk_retry *retry,
+                            const char *name, struct esk_slice export_id, uint64_t partition_count,
+                            const struct esk_json_value *config);
+void eski_import_topic_fini(struct eski_import_topic *topic); /* Accepts a zeroed topic. */
+/* Creates the topic if it is missing. The description is valid until the next request. */
+int eski_import_topic_open(struct eski_import_topic *topic, struct esk_json_value *description);
+/* Applies the settings that had to wait for the last record. */
+int eski_import_topic_finish(struct eski_import_topic *topic);
+/* Returns whether a topic's description has validation of keys or values. */
+bool eski_topic_validates(const struct esk_json_value *description);
+
+/* --- Keeping the meaning of schemas in an import (import_schemas.c, import_register.c) --- */
 
 struct eski_import_schemas {
     struct esk_schema_list carried;
     struct esk_schema_list registry; /* What has been read from the broker. */
     const char *old_topic, *topic;   /* The exported topic, and the one that gets the records. */
+    const char *path;                /* The file, as the command line names it. */
+    uint64_t id_max;                 /* The highest id of the exported registry; 0 if unknown. */
+    bool revives;                    /* eski_import_schemas_revive is running. */
     bool is_old_export;              /* The export is from a release that carried no schemas. */
     bool uses_record_names;          /* The exported topic's subjects are named after types. */
     struct esk_map named[2]; /* By is_key: the keys are the ids and GUIDs that records name. */
@@ -65,6 +95,9 @@ bool eski_import_schemas_names(const struct eski_import_schemas *schemas,
 int eski_import_schemas_settle(struct eski_import_schemas *schemas);
 /* Registers the carried schemas, and sets their `copy`. */
 int eski_import_schemas_register(struct eski_import_schemas *schemas);
+/* An earlier import may have left a version deleted that records name. Registers it again with the
+ * same id, for a topic whose validation is about to see those records. */
+int eski_import_schemas_revive(struct eski_import_schemas *schemas);
 /* Gives the value its new id or GUID, if it has one. Changed bytes are allocated in the arena. */
 void eski_import_schemas_rewrite(const struct eski_import_schemas *schemas,
                                  struct esk_tool_record *record, struct esk_arena *arena);

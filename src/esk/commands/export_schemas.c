@@ -155,3 +155,28 @@ int eski_export_schemas_note(struct eski_export_schemas *schemas,
     int code = note_part(schemas, record, true);
     return code == ESK_EXIT_DONE ? note_part(schemas, record, false) : code;
 }
+
+/* With whole subjects, the first import gives a shared subject its true newest version, and later
+ * imports of other topics have nothing to add. */
+int eski_export_schemas_complete(struct eski_export_schemas *schemas, uint64_t *id_max) {
+    struct esk_schema_list *carried = &schemas->carried;
+    struct esk_map seen = {0};
+    struct esk_json_value root = {.type = ESK_JSON_NULL};
+    int code = ESK_EXIT_DONE;
+    for (size_t i = 0; code == ESK_EXIT_DONE && i < carried->count; i++) {
+        const struct esk_tool_schema *schema = carried->schemas[i];
+        struct esk_tool_versions versions;
+        if (esk_map_put(&seen, esk_slice_text(schema->subject), schemas) == NULL &&
+            !schema->is_of_keys && !schema->is_of_values) {
+            code = esk_schema_list_fetch_subject(carried, schema->subject, true, &versions);
+        }
+    }
+    esk_map_fini(&seen);
+    if (code == ESK_EXIT_DONE && carried->count > 0) {
+        char *path = esk_text_format("/schemas/ids/%u?fetchMaxId=true", carried->schemas[0]->id);
+        code = esk_schema_list_call(carried, "GET", path, esk_slice(NULL, 0), &root);
+        free(path);
+    }
+    *id_max = esk_json_field_number(&root, "maxId");
+    return code;
+}

@@ -9,7 +9,6 @@
 #include "esk/commands/commands.h"
 #include "esk/commands/export_private.h"
 #include "esk/commands/produce/produce_private.h"
-#include "wire/json/copy.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -25,6 +24,7 @@ struct importer {
     enum { AT_HEAD, AT_RECORDS, AT_END } place;
     char *own_topic; /* The topic named in the file. */
     struct eski_import_schemas schemas;
+    struct eski_import_topic topic;
     /* The options of `esk produce` for a file that is no export; NULL if none would fit. */
     const char *produce_options;
     /* The target topic has the partition count and partitioner of the exported topic. */
@@ -32,6 +32,7 @@ struct importer {
     bool is_compacted;     /* The target topic is compacted. */
     uint64_t empty_values; /* The number of records with a key and an empty value. */
     uint64_t records;      /* The number of records read so far. */
+    uint64_t total;        /* The number of records in the file, from the first pass. */
     uint64_t digest;       /* The digest of the lines read so far. */
     uint64_t whole_digest; /* The digest of the whole file, from the first pass. */
     bool is_checked;       /* The first pass, which validates the file, is complete. */
@@ -41,28 +42,6 @@ struct importer {
 static int refuse_line(const struct eski_produce_state *producer, const char *why) {
     return esk_print_error(ESK_EXIT_FAILED, "%s, line %" PRIu64 ": %s",
                            esk_lines_name(&producer->lines), producer->lines.number, why);
-}
-
-static int create_topic(struct eski_produce_state *producer, size_t partition_count,
-                        const struct esk_json_value *config) {
-    struct esk_buffer body;
-    struct esk_json_value root;
-    esk_buffer_init(&body);
-    struct esk_json_writer writer = esk_json_writer(&body);
-    esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "name");
-    esk_json_write_text(&writer, producer->topic);
-    esk_json_write_key(&writer, "partitions");
-    esk_json_write_uint64(&writer, partition_count);
-    esk_json_write_key(&writer, "config");
-    esk_json_copy(&writer, config, ESK_JSON_AS_READ);
-    esk_json_close_object(&writer);
-    int code = esk_retry_call(&producer->retry, "POST", "/topics", esk_buffer_slice(&body), &root);
-    esk_buffer_fini(&body);
-    return code == ESK_EXIT_DONE
-               ? code
-               : esk_print_error(code, "%s does not exist, and could not be created",
-                                 producer->topic);
 }
 
 static bool has_word(struct esk_slice text, const char *word) {
@@ -75,28 +54,53 @@ static bool is_compacted(const struct esk_json_value *topic) {
            has_word(esk_json_field_text(&config, "cleanup_policy"), "compact");
 }
 
-/* Looks up the target topic, creating it with the exported partition count and configuration if it
- * is missing. */
-static int open_topic(struct importer *importer, size_t partition_count,
-                      const struct esk_json_value *config) {
+/* The broker validates a record before it looks for duplicates, so a topic that got its validation
+ * after this import would refuse a repeated run. Only an admin key can see that nothing is left. */
+static int prepare_for_validation(struct importer *importer) {
+    struct eski_produce_state *producer = &importer->producer;
+    struct esk_json_value root, row, partition;
+    bool is_complete = false;
+    int code = esk_schema_list_call(&importer->schemas.registry, "GET", "/admin/producers",
+                                    esk_slice(NULL, 0), &root);
+    struct esk_json_iterator rows = esk_json_field_elements(&root, "producers");
+    while (!is_complete && esk_json_next_element(&rows, &row)) {
+        struct esk_json_iterator each = esk_json_field_elements(&row, "partitions");
+        uint64_t count = 0;
+        while (esk_json_next_element(&each, &partition)) {
+            count += esk_json_field_number(&partition, "last_sequence") + 1;
+        }
+        is_complete =
+            count == importer->total && esk_slice_equal(esk_json_field_text(&row, "producer_id"),
+                                                        esk_slice_text(producer->producer_id));
+    }
+    for (uint32_t i = 0; is_complete && i < producer->route.partition_count; i++) {
+        producer->destinations[i].known_below = INT64_MAX;
+    }
+    return code == ESK_EXIT_DONE && !is_complete ? eski_import_schemas_revive(&importer->schemas)
+                                                 : code;
+}
+
+static int open_topic(struct importer *importer, const struct esk_json_value *config) {
     struct eski_produce_state *producer = &importer->producer;
     struct eski_topic_route *route = &producer->route;
     struct esk_json_value root;
-    char *path = esk_path("/topics/", producer->topic, "");
-    int code = esk_retry_exchange(&producer->retry, "GET", path, esk_slice(NULL, 0));
-    if (code == ESK_EXIT_DONE && producer->session->client.answer.status == 404) {
-        code = create_topic(producer, partition_count, config);
-    }
-    if (code == ESK_EXIT_DONE) {
-        code = esk_retry_call(&producer->retry, "GET", path, esk_slice(NULL, 0), &root);
-    }
-    free(path);
+    int code = eski_import_topic_open(&importer->topic, &root);
     code = code == ESK_EXIT_DONE ? eski_produce_take_route(producer, &root) : code;
+    if (code != ESK_EXIT_DONE) {
+        return code;
+    }
     route->is_fixed = true;
-    importer->is_compacted = code == ESK_EXIT_DONE && is_compacted(&root);
-    importer->keeps_partitions = route->partition_count == partition_count &&
+    importer->is_compacted = is_compacted(&root);
+    importer->keeps_partitions = route->partition_count == importer->topic.partition_count &&
                                  route->partitioner == eski_produce_partitioner(config);
-    return code;
+    /* The producer id includes the partition count, because with another count the same sequences
+     * would denote different records. Rewritten schema ids make different records too. */
+    snprintf(producer->producer_id, sizeof(producer->producer_id),
+             "esk-import-%016" PRIx64 "-%08" PRIx32 "-%" PRIu32,
+             importer->whole_digest ^ importer->schemas.digest,
+             esk_fnv1a32(producer->topic, strlen(producer->topic)),
+             producer->route.partition_count);
+    return eski_topic_validates(&root) ? prepare_for_validation(importer) : code;
 }
 
 static int take_schemas(struct importer *importer, const struct esk_json_value *line) {
@@ -117,6 +121,7 @@ static int check_head(struct importer *importer, const struct esk_json_value *he
     producer->topic = *producer->topic ? producer->topic : importer->own_topic;
     schemas->old_topic = importer->own_topic;
     schemas->topic = producer->topic;
+    schemas->path = producer->lines.paths[0];
     schemas->is_old_export = !esk_json_find(head, "schemas", &list);
     schemas->uses_record_names =
         esk_slice_equal(esk_json_field_text(config, "subject_name_strategy"), by_type) ||
@@ -150,15 +155,9 @@ static int take_head(struct importer *importer, const struct esk_json_value *hea
         (void)esk_print_error(ESK_EXIT_DONE,
                               "this export may lack records: no leader had confirmed its end");
     }
-    int code = open_topic(importer, esk_json_count(&partitions), &config);
-    /* The producer id includes the partition count, because with another count the same sequences
-     * would denote different records. Rewritten schema ids make different records too. */
-    snprintf(producer->producer_id, sizeof(producer->producer_id),
-             "esk-import-%016" PRIx64 "-%08" PRIx32 "-%" PRIu32,
-             importer->whole_digest ^ importer->schemas.digest,
-             esk_fnv1a32(producer->topic, strlen(producer->topic)),
-             producer->route.partition_count);
-    return code;
+    eski_import_topic_init(&importer->topic, &producer->retry, producer->topic, id,
+                           esk_json_count(&partitions), &config);
+    return open_topic(importer, &config);
 }
 
 static int take_end(struct importer *importer, const struct esk_json_value *end) {
@@ -166,6 +165,8 @@ static int take_end(struct importer *importer, const struct esk_json_value *end)
     uint64_t count = esk_json_field_number(end, ESKI_EXPORT_END);
     bool has_schemas = esk_json_find(end, "schemas", &list);
     importer->place = AT_END;
+    importer->total = count;
+    importer->schemas.id_max = esk_json_field_number(end, ESKI_EXPORT_ID_MAX);
     importer->schemas.is_old_export &= !has_schemas;
     if (count == importer->records) {
         return take_schemas(importer, end);
@@ -322,9 +323,11 @@ static int send_file(struct importer *importer) {
                                "both versions of the file",
                                esk_lines_name(&producer->lines));
     }
-    if (code != ESK_EXIT_DONE && producer->records) {
-        (void)esk_print_error(code,
-                              "the import is incomplete; run the same command again to resume");
+    code = code == ESK_EXIT_DONE ? eski_import_topic_finish(&importer->topic) : code;
+    if (code != ESK_EXIT_DONE && (producer->records || importer->topic.is_unfinished)) {
+        (void)esk_print_error(
+            code, "the import is incomplete%s; run the same command again to resume",
+            importer->topic.is_unfinished ? ", and the topic lacks its validation" : "");
     }
     return code;
 }
@@ -352,6 +355,7 @@ int esk_topic_import(struct esk_session *session) {
     }
     code = eski_produce_finish(producer, code);
     eski_import_schemas_fini(&importer.schemas);
+    eski_import_topic_fini(&importer.topic);
     free(importer.own_topic);
     return code;
 }

@@ -138,6 +138,10 @@ static int compare(struct eski_import_schemas *schemas, struct esk_tool_schema *
     if (there != NULL && !esk_tool_schema_means_same(schema, there)) {
         findings->conflict_count++;
         findings->has_key_conflict |= is_key;
+        for (size_t i = 0; is_key && i < schemas->carried.count; i++) {
+            schemas->carried.schemas[i]->has_conflict |=
+                schemas->carried.schemas[i]->id == frame.id;
+        }
         (void)esk_print_error(0,
                               "the schema %s in %s means version %u of %s in the export, but "
                               "another schema on this broker: version %u of %s",
@@ -307,6 +311,18 @@ static int register_all(struct eski_import_schemas *schemas, struct findings *fi
     return code == ESK_EXIT_DONE ? judge(schemas, findings) : code;
 }
 
+/* The advised command keeps the ids, so it finds that the records are already written. */
+static void warn_of_unknown(const struct eski_import_schemas *schemas, const char *name) {
+    const char *quote = strpbrk(schemas->path, " ()&;") != NULL ? "\"" : "";
+    (void)esk_print_error(
+        0,
+        "records name the schema %s, which this broker lacks or hides from this key, so they "
+        "cannot be decoded; "
+        "the next schema that is registered may take their id, and would change their meaning; "
+        "to prevent that, run now: esk topic import %s %s%s%s --register-schemas",
+        name, schemas->topic, quote, schemas->path, quote);
+}
+
 int eski_import_schemas_settle(struct eski_import_schemas *schemas) {
     struct findings findings = {0};
     bool registers = has_option(schemas, "register-schemas");
@@ -321,11 +337,7 @@ int eski_import_schemas_settle(struct eski_import_schemas *schemas) {
     if (code == ESK_EXIT_DONE && registers) {
         code = register_all(schemas, &findings);
     } else if (code == ESK_EXIT_DONE && findings.unknown[0] != '\0') {
-        (void)esk_print_error(0,
-                              "records name the schema %s, which this broker lacks or hides from "
-                              "this key, so they cannot be decoded, or may be misread later; to "
-                              "bring the schemas, import into a new topic with --register-schemas",
-                              findings.unknown);
+        warn_of_unknown(schemas, findings.unknown);
     }
     return code == ESK_EXIT_DONE ? warn_of_uncarried(schemas) : code;
 }

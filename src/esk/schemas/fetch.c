@@ -88,6 +88,23 @@ int esk_schema_list_fetch_named(struct esk_schema_list *list, const struct esk_s
     return fetch(list, esk_text_format("/schemas/guids/%s?format=stored", guid), 0, schema);
 }
 
+/* The list may have a version from a look-up by id or GUID, whose response omits a deletion. */
+static int mark_deleted(struct esk_schema_list *list, const char *subject,
+                        const struct esk_tool_versions *versions) {
+    struct esk_json_value root, element;
+    char *path = esk_path("/subjects/", subject, "/versions?deletedOnly=true");
+    int code = esk_schema_list_call(list, "GET", path, esk_slice(NULL, 0), &root);
+    free(path);
+    struct esk_json_iterator each = esk_json_each(&root);
+    for (uint64_t number;
+         esk_json_next_element(&each, &element) && esk_json_uint64(&element, &number);) {
+        for (size_t i = 0; i < versions->count; i++) {
+            versions->schemas[i]->is_deleted |= versions->schemas[i]->version == number;
+        }
+    }
+    return code;
+}
+
 int esk_schema_list_fetch_subject(struct esk_schema_list *list, const char *subject,
                                   bool with_deleted, struct esk_tool_versions *versions) {
     struct esk_json_value root, element;
@@ -100,6 +117,7 @@ int esk_schema_list_fetch_subject(struct esk_schema_list *list, const char *subj
         return code;
     }
     size_t count = 0;
+    bool had_schemas = list->count > 0;
     uint64_t *numbers = esk_alloc_zeroed(esk_json_count(&root) + 1, sizeof *numbers);
     for (struct esk_json_iterator each = esk_json_each(&root);
          count < esk_json_count(&root) && esk_json_next_element(&each, &element);) {
@@ -113,5 +131,7 @@ int esk_schema_list_fetch_subject(struct esk_schema_list *list, const char *subj
         versions->count += *next != NULL;
     }
     free(numbers);
-    return code;
+    return code == ESK_EXIT_DONE && with_deleted && had_schemas && count > 0
+               ? mark_deleted(list, subject, versions)
+               : code;
 }

@@ -34,6 +34,7 @@ struct esk_tool_schema {
     struct esk_tool_reference *references;
     size_t reference_count;
     struct esk_tool_schema *copy; /* For an import: the same schema in the broker's registry. */
+    bool has_conflict; /* For an import: keys name its id, which is another schema's there. */
     /* Internal state: */
     unsigned depth; /* The length of its longest chain of references. */
     bool is_identified, is_compiled;

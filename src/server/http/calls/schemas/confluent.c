@@ -85,6 +85,23 @@ static void registered(struct esk_schema_operation *operation, enum esk_err err)
     eski_respond_id(ESK_CONTAINER(operation, struct eski_schema_call, operation)->request);
 }
 
+static void imported_as_deleted(struct esk_schema_operation *operation, enum esk_err err) {
+    registered(operation, operation->fault == ESK_SCHEMA_FAULT_VERSION_DELETED ? ESK_OK : err);
+}
+
+/* The deletion belongs to the request, so that a client that stops leaves no live version. */
+static void delete_imported(struct esk_schema_operation *operation, enum esk_err err) {
+    struct esk_request *request =
+        ESK_CONTAINER(operation, struct eski_schema_call, operation)->request;
+    if (err) {
+        eski_registry_fail_operation(operation, err);
+        return;
+    }
+    operation->against = operation->version;
+    operation->done = imported_as_deleted;
+    esk_broker_schema_delete(request->broker, operation);
+}
+
 /* Ends the look-up that replaces a registration. request->error says why the caller may not
  * register. */
 static void found_or_refused(struct esk_schema_operation *operation, enum esk_err err) {
@@ -121,15 +138,20 @@ void eski_subject_register_run(struct esk_request *request) {
     if (take_body(request) && eski_subject_take(request) &&
         eski_registry_query_take(request, &call->query)) {
         call->operation.moves_map_entries = call->query.is_normalized;
-        if (!authorize_or_look_up(request)) {
+        bool deletes = call->query.is_import && call->query.is_deleted;
+        if (!authorize_or_look_up(request) ||
+            (deletes && esk_request_refuse_if_denied(request, ESK_ACL_DELETE, ESK_RESOURCE_SUBJECT,
+                                                     call->operation.subject))) {
             return;
         }
         call->operation.may_replace =
             request->is_registry_client &&
             esk_authorize_cluster(&request->caller, ESK_ACL_ALTER, NULL) == ESK_OK;
+        call->operation.is_import = call->query.is_import;
+        call->operation.id_min = call->query.id_min;
         call->operation.any_version = true;
         call->operation.has_confluent_rules = true;
-        call->operation.done = registered;
+        call->operation.done = deletes ? delete_imported : registered;
         esk_broker_schema_register(request->broker, &call->operation);
     }
 }

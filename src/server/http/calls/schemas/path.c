@@ -104,6 +104,8 @@ enum {
     RECURSIVE,
     NORMALIZE,
     FETCH_MAX_ID,
+    IMPORT,
+    MIN_ID,
     RULES,
     FORMAT,
     PREFIX,
@@ -153,6 +155,8 @@ bool eski_registry_query_take(struct esk_request *request, struct eski_registry_
         [RECURSIVE] = {.name = "recursive", .is_text = true},
         [NORMALIZE] = {.name = "normalize", .is_text = true},
         [FETCH_MAX_ID] = {.name = "fetchMaxId", .is_text = true},
+        [IMPORT] = {.name = "import", .is_text = true},
+        [MIN_ID] = {.name = "min_id", .low = 0, .high = INT32_MAX},
         [RULES] = {.name = "rules", .is_text = true},
         [FORMAT] = {.name = "format", .is_text = true},
         [PREFIX] = {.name = "subjectPrefix", .is_text = true},
@@ -171,12 +175,16 @@ bool eski_registry_query_take(struct esk_request *request, struct eski_registry_
         !read_switch(&parameters[FORCE], &query->is_forced, &error) ||
         !read_switch(&parameters[NORMALIZE], &query->is_normalized, &error) ||
         !read_switch(&parameters[FETCH_MAX_ID], &query->fetches_max_id, &error) ||
+        !read_switch(&parameters[IMPORT], &query->is_import, &error) ||
         !read_switch(&parameters[RECURSIVE], &query->is_recursive, &error) ||
         !read_switch(&parameters[PERMANENT], &query->is_permanent, &error) ||
         !read_switch(&parameters[DEFAULT_TO_GLOBAL], &query->is_default_to_global, &error)) {
         eski_registry_fail(request, 400, 400, "%s", error.text);
         return false;
     }
+    query->is_import =
+        query->is_import && esk_broker_schema_may_import(request->broker, &request->caller);
+    query->id_min = (uint32_t)parameters[MIN_ID].number;
     query->is_serialized = esk_slice_equal(parameters[FORMAT].text, esk_slice_text("serialized"));
     query->is_text = esk_slice_equal(parameters[FORMAT].text, esk_slice_text("text"));
     query->is_resolved = esk_slice_equal(parameters[FORMAT].text, esk_slice_text("resolved"));

@@ -45,6 +45,8 @@ struct eski_registry_query {
     bool is_stored;       /* Return the text as it was registered. */
     bool is_normalized;
     bool fetches_max_id;
+    bool is_import; /* import=true, and the caller may import. */
+    uint32_t id_min;
     struct esk_slice prefix;
     struct esk_slice subject;
     uint64_t offset;

@@ -78,7 +78,8 @@ static void show(struct esk_request *request, bool is_mode) {
             "subject '%.*s' has no %s of its own", subject.size > 300 ? 300 : (int)subject.size,
             (const char *)subject.data, is_mode ? "mode" : "compatibility level");
     } else if (is_mode) {
-        respond_name(request, "mode", modes[in_force.mode]);
+        bool imports = query.is_import && in_force.mode == ESK_SCHEMA_MODE_READWRITE;
+        respond_name(request, "mode", modes[imports ? ESK_SCHEMA_MODE_IMPORT : in_force.mode]);
     } else {
         respond_config(request, "compatibilityLevel", in_force);
     }
