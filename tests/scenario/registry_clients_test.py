@@ -71,6 +71,29 @@ def test_a_schema_is_found_with_its_references_inlined(client):
     assert call(client, "POST", "/subjects/orders", {"schema": other}).status == 404
 
 
+def test_a_reference_to_another_subject_makes_a_new_version(client):
+    def look_up(references):
+        return call(client, "POST", "/subjects/orders", {
+            "schema": json.dumps(order("Address")), "references": references}).json["id"]
+
+    def add(subject, references, **more):
+        return register(client, subject, order("Address"), references=references, **more).json["id"]
+
+    moved = [TO_ADDRESS[0] | {"subject": "moved"}]
+    for subject in "address", "moved":
+        register(client, subject, ADDRESS)
+    first = add("orders", TO_ADDRESS)
+    assert look_up(moved) == first
+    second = add("orders", moved)
+    latest = client.get("/subjects/orders/versions/latest").json
+    assert (latest["version"], latest["references"]) == (2, moved)
+    for references, number in (TO_ADDRESS, first), (moved, second):
+        assert client.get(f"/schemas/ids/{number}").json["references"] == references
+        assert look_up(references) == add("orders", references) == add("more", references) == number
+    assert client.put("/mode/imported", {"mode": "IMPORT"}).status == 200
+    assert add("imported", moved, id=first) == first
+
+
 def field(number, value):
     if isinstance(value, int):
         return bytes([number << 3, value])

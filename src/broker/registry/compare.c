@@ -209,14 +209,39 @@ uint64_t eski_schema_fingerprint(const struct esk_schema_identity *identity) {
     return hash != 0 ? hash : 1;
 }
 
-enum likeness { DIFFERENT, EQUIVALENT, SAME }; /* See struct esk_schema_identity. */
+/* See struct esk_schema_identity. SAME_TEXT means that only the subjects or versions of references
+ * differ, and not their contents. */
+enum likeness { DIFFERENT, EQUIVALENT, SAME_TEXT, SAME };
+
+/* Returns whether the references of the same name have the same subject and version. Their order
+ * does not matter, and the first of a name counts, as in esk_schemas_resolve. */
+static bool have_same_targets(struct esk_slice ours, struct esk_slice theirs) {
+    struct esk_map by_name; /* Points to the encoded references in `ours`. */
+    struct esk_schema_link link, own;
+    bool is_same = true;
+    esk_map_init(&by_name);
+    for (struct esk_slice at = ours, rest = ours; esk_schema_link_next(&rest, &link); at = rest) {
+        if (esk_map_get(&by_name, link.name) == NULL) {
+            esk_map_put(&by_name, link.name, (void *)at.data);
+        }
+    }
+    while (is_same && esk_schema_link_next(&theirs, &link)) {
+        const uint8_t *at = esk_map_remove(&by_name, link.name);
+        struct esk_slice rest = esk_slice(at, at != NULL ? ours.size - (size_t)(at - ours.data) : 0);
+        is_same = !esk_schema_link_next(&rest, &own) ||
+                  (own.version == link.version && esk_slice_equal(own.subject, link.subject));
+    }
+    esk_map_fini(&by_name);
+    return is_same;
+}
 
 static bool is_equal(const struct esk_buffer *one, const struct esk_buffer *other) {
     return esk_slice_equal(esk_buffer_slice(one), esk_buffer_slice(other));
 }
 
-static enum likeness likeness_of(const struct eski_schema_work *work,
+static enum likeness likeness_of(const struct esk_schema_operation *operation,
                                  const struct eski_schema_candidate *candidate) {
+    const struct eski_schema_work *work = operation->work;
     struct esk_schema *schema = candidate->schema;
     struct esk_schema_identity identity = {0};
     enum likeness likeness = DIFFERENT;
@@ -231,6 +256,11 @@ static enum likeness likeness_of(const struct eski_schema_work *work,
         likeness = is_equal(&identity.details, &work->identity.details) ? SAME : EQUIVALENT;
     }
     esk_schema_identity_fini(&identity);
+    /* Older releases gave one id to such schemas, and an import must be able to repeat that. */
+    if (likeness == SAME && !is_import(operation) &&
+        !have_same_targets(operation->links, schema->links)) {
+        return SAME_TEXT;
+    }
     return likeness;
 }
 
@@ -247,7 +277,7 @@ static const struct esk_schema *find_like(const struct esk_schema_operation *ope
         bool is_preferred =
             found != NULL && schema->id == operation->wanted_id && found->id != schema->id;
         enum likeness likeness = best < SAME || is_preferred
-                                     ? likeness_of(operation->work, &candidates->list[i])
+                                     ? likeness_of(operation, &candidates->list[i])
                                      : DIFFERENT;
         if (likeness >= least && (likeness > best || (likeness == best && is_preferred))) {
             found = schema;
