@@ -53,7 +53,8 @@ def test_a_client_crosses_the_gaps_of_two_restores(make_broker, name):
 def test_a_client_passes_the_empty_batch_that_compaction_leaves(make_broker, name):
     broker = make_broker(*OPTIONS)
     client = broker.client()
-    client.create_topic("orders", cleanup_policy="compact", tombstone_retention_ms=0, segment_ms=0)
+    client.create_topic("orders", cleanup_policy="compact", tombstone_retention_ms=0, segment_ms=0,
+                        max_compaction_lag_ms=1)
     produce(broker, 0, *"012")
     produce(broker, 0, "x", size=0)
     until(lambda: client.post("/admin/run-compaction") and len(client.values("orders")) == 3)

@@ -74,6 +74,13 @@ class Log:
                      for offset in (first, end))
         return self.records[low:high]
 
+    @property
+    def last_record(self):
+        """The last committed record, which compaction keeps. Before a marker it may yet go, on a
+        replica that did not see the transaction being applied."""
+        return next((record for record in reversed(self.between(0, self.stable))
+                     if not record.is_aborted), None)
+
     def allow_compaction(self):
         """Notes what a compaction pass may remove now. Each replica compacts on its own, so a
         reader may get such a record or not."""
@@ -82,7 +89,8 @@ class Log:
         keys = set()
         for record in reversed(self.between(0, self.stable)):
             record.is_replaced = record.is_aborted or record.key in keys
-            record.has_expired |= record.value is None and not self.config["tombstone_retention_ms"]
+            record.has_expired |= (record.value is None and record.offset + 1 < self.end
+                                   and not self.config["tombstone_retention_ms"])
             if record.key is not None and not record.is_aborted:
                 keys.add(record.key)
 

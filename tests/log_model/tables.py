@@ -76,6 +76,7 @@ def rebuild_table(run, log):
         run.site.settle()
     upkeep.configure(run.site, log, tombstone_retention_ms=int(RETENTION_S * 1000))
     tombstone = write_key(run, log, value.key, None)
+    write_key(run, log, b"last", b"value")  # A tombstone stays while it is the last record.
     for each in [each for each in run.logs if each.topic == log.topic]:
         for record in each.records:
             record.has_expired |= record.value is None

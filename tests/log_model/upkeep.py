@@ -245,13 +245,14 @@ def compact(run, log):
     run.end_transactions()
     expires = run.site.running == run.site.brokers and not log.config["tombstone_retention_ms"]
     with sealing(run, log):
-        left = []
+        left, last = [], log.last_record
         for _ in attempts(lambda: f"the removal of {left} from {log}"):
             run_pass(run, "compaction")
             seen = {got.offset for got in
                     readers.read(run, run.site, log, readers.FETCH, log.start, False)}
             left[:] = [record.offset for record in log.records if record.offset in seen and
-                       (record.may_be_gone if expires else record.is_replaced)]
+                       (record.may_be_gone if expires else record.is_replaced)
+                       and record is not last]
             if not left:
                 break
 

@@ -6,10 +6,13 @@ import subprocess
 import pytest
 
 from harness.kafka import batch, batches, records_of
+from harness.transactions import Producer
+from harness.waiting import until
 
 
 def create(client, policy="compact"):
-    client.create_topic("t", cleanup_policy=policy, segment_ms=0, tombstone_retention_ms=0)
+    client.create_topic("t", cleanup_policy=policy, segment_ms=0, tombstone_retention_ms=0,
+                        max_compaction_lag_ms=1)
 
 
 def compact(client, count):
@@ -50,6 +53,35 @@ def test_empty_values_from_before_kafkas_first_batch_are_tombstones(broker, clie
     assert client.put("/topics/t/config", {"cleanup_policy": "compact"}).status == 200
     compact(client, 1)
     assert [record["key"] for record in client.consume("t")["records"]] == ["b", "c"]
+
+
+@pytest.mark.parametrize("retention_ms, in_transaction", [(0, False), (1, False), (0, True)])
+def test_the_last_record_stays_until_another_comes_or_the_lag_passes(broker, client, retention_ms,
+                                                                     in_transaction):
+    def await_only(key):
+        def left():
+            assert client.post("/admin/run-compaction").status == 200
+            return [(each["key"], each["value"]) for each in client.consume("t")["records"]]
+
+        until(lambda: len(left()) <= bool(key))
+        assert left() == [(key, None)] * bool(key)
+
+    client.create_topic("t", cleanup_policy="compact", segment_ms=0,
+                        tombstone_retention_ms=retention_ms)
+    records = [{"key": key, "value": value} for value in ("v", None) for key in "ab"]
+    if in_transaction:
+        Producer(broker.kafka()).run(True, "t", *records)
+        until(lambda: client.consume("t")["records"])
+    else:
+        client.produce("t", *records)
+    await_only("b")
+    client = broker.restart().client()
+    await_only("b")
+    assert client.post("/admin/run-compaction").json["segments_compacted"] == 0
+    client.produce("t", {"key": "c", "value": None})
+    await_only("c")
+    assert client.put("/topics/t/config", {"max_compaction_lag_ms": 1}).status == 200
+    await_only(None)
 
 
 def test_batches_keep_their_ends_and_the_last_one_stays(broker, client):

@@ -189,7 +189,7 @@ static struct esk_slice key_at(const struct model_log *log, uint64_t offset, uin
     return model_key(slot->request, slot->index, space);
 }
 
-/* Returns whether compaction may have removed the record: it is a tombstone, or its key has a newer
+/* Returns whether compaction may have removed the record: it is a tombstone before the last record, or its key has a newer
  * record. An unknown later record may have had any key. */
 static bool may_be_gone(const struct model_log *log, uint64_t offset, uint64_t end) {
     const struct model_slot *slot = &log->slots[offset];
@@ -199,7 +199,7 @@ static bool may_be_gone(const struct model_log *log, uint64_t offset, uint64_t e
         return false;
     }
     if (model_is_tombstone(slot->request, slot->index)) {
-        return true;
+        return offset + 1 < end;
     }
     for (uint64_t later = offset + 1; later < end; later++) {
         const struct model_slot *other = &log->slots[later];

@@ -7,6 +7,7 @@
 
 #include "base/min_max.h"
 #include "base/mutation.h"
+#include "partition/transactions.h"
 
 /* Returns the offset up to which the other replicas are compacted. Below ESK_LEVEL_REPAIR there is
  * no such limit, because replicas neither read from each other nor report all passes. */
@@ -15,6 +16,20 @@ static uint64_t others_cleaned_offset(const struct esk_partition *partition) {
                               esk_log_shard_has_level(partition->shard, ESK_LEVEL_REPAIR) &&
                               !ESK_MUTATED(TOMBSTONE_GOES_EARLY);
     return waits_for_replicas ? partition->replica->all_cleaned_offset : UINT64_MAX;
+}
+
+/* Returns the offset of the last committed record while that record must stay, or else UINT64_MAX.
+ * Clients such as Faust read until they get it. Kafka keeps it in the active segment, which only a
+ * write or max.compaction.lag.ms seals. */
+static uint64_t kept_last_offset(struct esk_partition *partition, int64_t now_ms) {
+    eski_timeline_update(partition);
+    uint64_t end = esk_timeline_records_end(&partition->times.timeline,
+                                            esk_partition_stable_offset(partition));
+    if (end <= partition->segments[0]->base_offset || ESK_MUTATED(LAST_BATCH_GOES)) {
+        return UINT64_MAX;
+    }
+    int64_t age_ms = now_ms - eski_segment_at(partition, end - 1)->timestamp_ms;
+    return age_ms > partition->settings.max_compaction_lag_ms ? UINT64_MAX : end - 1;
 }
 
 static bool has_tombstones_in(const struct eski_compaction *compaction, uint64_t from,
@@ -52,9 +67,10 @@ void eski_tombstones_plan(struct eski_compaction *compaction, int64_t now_ms) {
     struct eski_cleaned_state *cleaned = &compaction->partition->cleaned;
     int64_t retention_ms = compaction->partition->settings.tombstone_retention_ms;
     uint64_t others = others_cleaned_offset(compaction->partition);
+    uint64_t last = kept_last_offset(compaction->partition, now_ms);
     request_compaction_of_replicas(compaction, now_ms);
+    compaction->tombstones_stay_from = ESK_MIN(others, last);
     if (retention_ms == 0) {
-        compaction->tombstones_stay_from = others;
         return;
     }
     const struct esk_cleaned_step step = {ESK_MIN(others, cleaned->offset), now_ms};
@@ -64,7 +80,7 @@ void eski_tombstones_plan(struct eski_compaction *compaction, int64_t now_ms) {
         cleaned->is_history_unsaved |= has_tombstones_in(compaction, end, step.offset);
     }
     uint64_t expired = esk_cleaned_history_expired(cleaned->history, now_ms, retention_ms);
-    compaction->tombstones_stay_from = ESK_MIN(expired, others);
+    compaction->tombstones_stay_from = ESK_MIN(expired, compaction->tombstones_stay_from);
 }
 
 bool eski_tombstones_are_due(const struct eski_compaction *compaction,
