@@ -22,8 +22,9 @@ struct esk_tier_stats {
     uint64_t end_offset;
     uint64_t object_count, remote_bytes;
     uint64_t local_bytes;
-    uint64_t pending_bytes; /* The bytes of sealed segments that are not yet uploaded. */
-    int32_t remote_epoch;   /* The leader epoch of the last remote record; -1 if none. */
+    /* The bytes of sealed segments that are not yet uploaded, or whose manifest upload failed. */
+    uint64_t pending_bytes;
+    int32_t remote_epoch; /* The leader epoch of the last remote record; -1 if none. */
 };
 struct esk_tier_stats esk_partition_tier_stats(const struct esk_partition *partition);
 /* Appends the partition's manifest to `out` in the format of esk_uploaded_manifest_encode. Appends

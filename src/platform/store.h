@@ -67,6 +67,7 @@ struct esk_store {
                          struct esk_error *error);
     void (*destroy)(struct esk_store *store);
     const char *location;   /* A description of the store, for messages. */
+    bool limits_rewrites;   /* The store allows only one change of an object in a second. */
     atomic_bool is_closing; /* Any thread may set this. From then on, calls fail within a second. */
 };
 

@@ -133,6 +133,7 @@ void eski_cache_entry_load(struct eski_cache_entry *entry) {
     } else {
         err = load_range(entry, &error);
     }
+    esk_tier_record_read(entry->location.tier, err);
     if (err != ESK_OK) {
         entry->error = memcpy(esk_alloc(sizeof(error)), &error, sizeof(error));
         esk_tier_report_failure(entry->location.tier, &error);

@@ -43,6 +43,28 @@ const struct esk_manifest_item *esk_manifest_item_at(const struct esk_manifest *
     return is_open ? &open->at[esk_manifest_items_find(open, offset)] : item;
 }
 
+static bool knows_item(const struct esk_manifest *manifest, const struct esk_manifest_item *item) {
+    if (manifest == NULL) {
+        return false;
+    }
+    const struct esk_manifest_item *found = esk_manifest_item_at(manifest, item->end_offset - 1);
+    if (item->end_offset <= manifest->gone_offset) {
+        return true;
+    }
+    return found != NULL && found->name.base_offset < item->end_offset &&
+           (found->name.is_page || item->name.is_page || found->name.id == item->name.id);
+}
+
+const struct esk_manifest_item *esk_manifest_first_unknown(const struct esk_uploaded_manifest *copy,
+                                                           const struct esk_manifest *other) {
+    const struct esk_manifest_items *items = &copy->manifest->items;
+    size_t known = esk_manifest_items_find(items, copy->start_offset);
+    while (known < items->count && knows_item(other, &items->at[known])) {
+        known++;
+    }
+    return known < items->count ? &items->at[known] : NULL;
+}
+
 void esk_manifest_sum(const struct esk_manifest *manifest, uint64_t offset, uint64_t *batch_bytes,
                       uint64_t *object_count) {
     const struct esk_manifest_items *items = &manifest->items, *open = &manifest->open_page;
@@ -164,6 +186,7 @@ static void apply_forgotten(struct esk_manifest *manifest) {
     esk_manifest_items_fini(&manifest->open_page);
     manifest->begun_count = manifest->mark_count = manifest->orphan_count = 0;
     manifest->end_offset = manifest->released_offset;
+    manifest->listed_offset = 0;
     manifest->is_borrowed = false;
 }
 

@@ -60,6 +60,10 @@ struct esk_manifest {
     size_t orphan_count;
     /* The items of the manifest page that contains the log start, once loaded. Not replicated. */
     struct esk_manifest_items open_page;
+    /* The end offset of the last copy that this replica has uploaded, below which a restore finds
+     * the records; and whether its last upload of a copy has failed. Not replicated. */
+    uint64_t listed_offset;
+    bool has_copy_failed;
 };
 
 /* The operations of manifest entries, with the members that each uses. The values are stored on
@@ -126,6 +130,10 @@ size_t esk_manifest_page_count(const struct esk_manifest *manifest);
  * manifest page in open_page, returns the object within the page. */
 const struct esk_manifest_item *esk_manifest_item_at(const struct esk_manifest *manifest,
                                                      uint64_t offset);
+/* Returns the first item of `copy`, from its log start on, that `other` neither lists nor has
+ * deleted, or NULL. `other` may be NULL. */
+const struct esk_manifest_item *esk_manifest_first_unknown(const struct esk_uploaded_manifest *copy,
+                                                           const struct esk_manifest *other);
 /* Sums the batch bytes and the object counts of the items whose end offset is above `offset`. */
 void esk_manifest_sum(const struct esk_manifest *manifest, uint64_t offset, uint64_t *batch_bytes,
                       uint64_t *object_count);

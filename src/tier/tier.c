@@ -15,8 +15,9 @@
 /* A clock skew up to this counts as none, to allow for the Date header's whole seconds and for
  * latency. */
 #define DATE_MS_ERROR 2000
-#define FAILING_CALLS 3 /* This many failures in a row are reported in the cluster's health. */
-#define READS_MAX 3     /* How often bytes that arrive damaged are read. */
+/* Only clients repeat reads, so failed ones count for this many times interval_ms. */
+#define FAILED_READ_INTERVALS 2
+#define READS_MAX 3 /* How often bytes that arrive damaged are read. */
 /* The attempts at one call. The pauses between them add up to about 10 s, or 0.4 s if urgent. */
 #define ATTEMPTS_MAX 10
 #define URGENT_ATTEMPTS_MAX 5
@@ -88,6 +89,14 @@ int64_t esk_tier_horizon_ms(const struct esk_tier *tier, uint64_t age_ms) {
 
 /* --- Recording failures; a thread owns last_failure after swapping the pointer out --- */
 
+/* Returns true at most once in interval_ms. */
+static bool may_log(const struct esk_tier *tier, _Atomic uint64_t *next_ns) {
+    uint64_t now_ns = esk_monotonic_ns(tier->platform), due_ns = atomic_load(next_ns);
+    return now_ns >= due_ns &&
+           atomic_compare_exchange_strong(next_ns, &due_ns,
+                                          now_ns + tier->options.interval_ms * ESK_NS_PER_MS);
+}
+
 void esk_tier_report_failure(struct esk_tier *tier, const struct esk_error *error) {
     if (esk_tier_is_closing(tier)) {
         return;
@@ -96,9 +105,7 @@ void esk_tier_report_failure(struct esk_tier *tier, const struct esk_error *erro
     *last_failure = (struct esk_tier_failure){esk_wall_ms(tier->platform), *error};
     free(atomic_exchange(&tier->last_failure, last_failure));
     esk_tier_count(&tier->metrics.errors, 1);
-    uint64_t now_ns = esk_monotonic_ns(tier->platform);
-    if (now_ns >= atomic_load(&tier->silent_until_ns)) {
-        atomic_store(&tier->silent_until_ns, now_ns + tier->options.interval_ms * ESK_NS_PER_MS);
+    if (may_log(tier, &tier->failure_log_ns)) {
         esk_log_line(tier->log, ESK_LOG_WARN, "tier-failed", error->text, NULL, 0);
     }
 }
@@ -114,18 +121,43 @@ struct esk_tier_failure esk_tier_last_failure(struct esk_tier *tier) {
     return copy;
 }
 
-static void count_outcome(atomic_uint *failures, bool has_failed) {
-    if (has_failed) {
-        atomic_fetch_add(failures, 1);
+/* Adds failures to a series, or ends the series if `count` is 0. */
+static void count_failures(atomic_uint *failures, unsigned count) {
+    if (count > 0) {
+        atomic_fetch_add(failures, count);
     } else {
         atomic_store(failures, 0);
     }
 }
 
+enum esk_err esk_tier_record_duty(struct esk_tier *tier, enum esk_tier_duty duty,
+                                  enum esk_err err) {
+    atomic_store(&tier->has_failed[duty], err != ESK_OK && !esk_tier_is_closing(tier));
+    return err;
+}
+
+void esk_tier_record_read(struct esk_tier *tier, enum esk_err err) {
+    if (err != ESK_OK) {
+        atomic_store(&tier->read_failed_ns, esk_monotonic_ns(tier->platform));
+    }
+    count_failures(&tier->failed_reads, err != ESK_OK);
+}
+
+static bool are_reads_failing(const struct esk_tier *tier) {
+    uint64_t counts_ns = FAILED_READ_INTERVALS * tier->options.interval_ms * ESK_NS_PER_MS;
+    return atomic_load(&tier->failed_reads) >= ESK_TIER_FAILURES_MIN &&
+           esk_monotonic_ns(tier->platform) < atomic_load(&tier->read_failed_ns) + counts_ns;
+}
+
 bool esk_tier_is_failing(const struct esk_tier *tier) {
+    for (size_t duty = 0; duty < ESK_TIER_DUTY_COUNT; duty++) {
+        if (atomic_load(&tier->has_failed[duty])) {
+            return true;
+        }
+    }
     enum esk_tier_claim_state claim_state = atomic_load(&tier->claim_state);
-    return atomic_load(&tier->failed_calls) >= FAILING_CALLS ||
-           atomic_load(&tier->failed_puts) >= FAILING_CALLS || claim_state == ESK_TIER_CONTESTED ||
+    return atomic_load(&tier->failed_calls) >= ESK_TIER_FAILURES_MIN || are_reads_failing(tier) ||
+           atomic_load(&tier->failing_partitions) > 0 || claim_state == ESK_TIER_CONTESTED ||
            claim_state == ESK_TIER_MISSING;
 }
 
@@ -174,10 +206,6 @@ static enum esk_err attempt_call(struct esk_tier *tier, struct esk_store_call *c
     atomic_fetch_add(&tier->calls_out, 1);
     enum esk_err err = tier->options.store->call(tier->options.store, call, error);
     atomic_fetch_sub(&tier->calls_out, 1);
-    count_outcome(&tier->failed_calls, err != ESK_OK && err != ESK_ERR_NOT_FOUND);
-    if (call->method == ESK_STORE_PUT) {
-        count_outcome(&tier->failed_puts, err != ESK_OK);
-    }
     /* A long GET's Date header may be stale. */
     if (call->date_ms > 0 && call->method != ESK_STORE_GET) {
         atomic_store(&tier->clock_ms, call->date_ms - steady_ms(tier));
@@ -216,9 +244,13 @@ enum esk_err esk_tier_call(struct esk_tier *tier, struct esk_store_call *call,
         if (err == ESK_OK || !call->is_transient ||
             is_exhausted(tier, call, err, attempts, now_ns - first_failure_ns) ||
             (call->receive != NULL && !call->rewind(call))) {
+            bool is_fine = err == ESK_OK || err == ESK_ERR_NOT_FOUND || esk_tier_is_closing(tier);
+            count_failures(&tier->failed_calls, is_fine ? 0 : attempts);
             return err;
         }
-        esk_tier_report_failure(tier, error);
+        if (may_log(tier, &tier->retry_log_ns)) {
+            esk_log_line(tier->log, ESK_LOG_INFO, "tier-retried", error->text, NULL, 0);
+        }
         pause_ns = longer_pause_ns(tier, pause_ns);
         wait_for_turn(tier, end_of_pause_ns(tier, pause_ns));
         if (needs_claim && !esk_tier_is_writable(tier)) {

@@ -15,6 +15,7 @@
 #define ESK_TIER_SKEW_MS_MAX 900000
 #define ESK_TIER_UPLOADERS 4
 #define ESK_TIER_READERS 8
+#define ESK_TIER_FAILURES_MIN 3 /* This many failures in a row show in the cluster's health. */
 
 struct esk_tier_options {
     struct esk_store *store; /* Borrowed. */
@@ -50,6 +51,16 @@ enum esk_tier_claim_state {
     ESK_TIER_MISSING, /* The store no longer has any claim of this cluster. */
 };
 
+/* The work whose failures are judged apart, so that no success hides another's failure. */
+enum esk_tier_duty {
+    ESK_TIER_DUTY_LIST_CLAIMS,
+    ESK_TIER_DUTY_WRITE_CLAIM,
+    ESK_TIER_DUTY_COPY_CATALOGUE,
+    ESK_TIER_DUTY_COPY_COMMITS,
+    ESK_TIER_DUTY_CLEAR_TOPICS,
+    ESK_TIER_DUTY_COUNT,
+};
+
 /* Any thread may update these metrics. */
 struct esk_tier_metrics {
     struct esk_counter uploads, uploaded_bytes, downloaded_bytes, deletions, errors;
@@ -71,15 +82,19 @@ struct esk_tier {
     /* Set to make the tier manager write a new claim, which checks the cluster's ownership before
      * objects are deleted. */
     atomic_bool wants_claim;
+    atomic_bool has_failed[ESK_TIER_DUTY_COUNT]; /* Whether each duty's last run has failed. */
+    /* The partitions with a task that keeps failing. Each shard's tier scheduler adds its own. */
+    atomic_uint failing_partitions;
     /* Private to tier.c: */
     atomic_uint calls_out;
-    atomic_uint failed_calls, failed_puts; /* Since the last one that succeeded. */
+    atomic_uint failed_calls, failed_reads; /* Since the last one that succeeded. */
+    _Atomic uint64_t read_failed_ns;
     _Atomic uint64_t pause_ns, paused_until_ns;
     _Atomic int64_t clock_ms; /* The store's clock minus the monotonic clock; 0 if unknown. */
     /* Added to the monotonic clock, this gives a lower bound on the current time that a majority of
      * nodes confirms; 0 if unknown. */
     _Atomic int64_t cluster_ms;
-    _Atomic uint64_t silent_until_ns;
+    _Atomic uint64_t failure_log_ns, retry_log_ns; /* When the next such line may be logged. */
     _Atomic(struct esk_tier_failure *) last_failure;
 };
 
@@ -109,6 +124,11 @@ static inline uint64_t esk_tier_tick_ns(const struct esk_tier *tier) {
     uint64_t interval_ms = tier->options.interval_ms;
     return ESK_MIN(interval_ms, 1000) * ESK_NS_PER_MS;
 }
+/* Returns the least time between the end of one change of an object and the next. It is a second
+ * if the store demands that, unless --tier-interval asks for more frequent uploads. */
+static inline uint64_t esk_tier_rewrite_pause_ns(const struct esk_tier *tier) {
+    return tier->options.store->limits_rewrites ? esk_tier_tick_ns(tier) : 0;
+}
 
 /* Sets *skew_ms to the machine's clock minus the store's. Returns false if the store's time is not
  * known yet. */
@@ -128,12 +148,16 @@ int64_t esk_tier_horizon_ms(const struct esk_tier *tier, uint64_t age_ms);
 /* Counts a failure and keeps it for the status. Logs at most one failure per interval_ms. */
 void esk_tier_report_failure(struct esk_tier *tier, const struct esk_error *error);
 struct esk_tier_failure esk_tier_last_failure(struct esk_tier *tier);
-/* Returns whether the latest calls or uploads have all failed, or the store's claim forbids
- * uploads. */
+/* Records the outcome of a duty for the health, and returns `err`. */
+enum esk_err esk_tier_record_duty(struct esk_tier *tier, enum esk_tier_duty duty, enum esk_err err);
+/* Records the outcome of a download for a consumer. */
+void esk_tier_record_read(struct esk_tier *tier, enum esk_err err);
+/* Returns whether the calls, the recent reads, a duty or a partition's task keep failing, or the
+ * store's claim forbids uploads. */
 bool esk_tier_is_failing(const struct esk_tier *tier);
 
 /* Calls the object store from a worker, after waiting out any throttling backoff. Repeats the call
- * after a transient failure, with growing pauses, and reports each failure that it repeats. It
+ * after a transient failure, with growing pauses. Only the last outcome counts. It
  * gives up after ten attempts, or when failures have lasted for twice the timeout; an urgent call
  * does so sooner. A write is not repeated after the claim was lost. An error names the object. */
 enum esk_err esk_tier_call(struct esk_tier *tier, struct esk_store_call *call,

@@ -105,7 +105,8 @@ class TokenHandler(http.server.BaseHTTPRequestHandler):
             code, answer = 200, granted | {"access_token": tokens.token, "token_type": "Bearer"}
         body = json.dumps(answer).encode()
         self.send_response_only(code)
-        self.send_header("Content-Length", len(body))
+        for name, text in (tokens.headers | {"Content-Length": len(body)}).items():
+            self.send_header(name, text)
         self.end_headers()
         self.wfile.write(body)
 
@@ -119,7 +120,7 @@ class Tokens(http.server.HTTPServer):
     def __init__(self):
         super().__init__(("127.0.0.1", 0), TokenHandler)
         self.token, self.pod_token, self.lifetime_s = "hush-1", "hush+pod", 3600
-        self.requests, self.failures = [], []
+        self.requests, self.failures, self.headers = [], [], {}
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.environment = confined(self.url)
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()

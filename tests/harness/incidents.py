@@ -238,7 +238,8 @@ def throttled_client(fixture: Fixture) -> Incident:
 def unreachable_object_store(fixture: Fixture) -> Incident:
     store = bucket.Bucket()
     fixture("request").addfinalizer(store.__exit__)
-    broker = fixture("make_broker")(*store.options, *bucket.QUICK, environment=store.environment)
+    broker = fixture("make_broker")(*store.options, *bucket.QUICK, "--tier-timeout", "1s",
+                                    environment=store.environment)
     client = broker.client()
     client.create_topic("t", **bucket.COLD)
     broker.wait_for_event("tier-claimed")

@@ -152,7 +152,7 @@ def test_failed_uploads_go_again_with_the_same_name_and_bytes(broker, bucket, cl
                lambda call: sent.append((call.name, call.body)) or faults.pop(0)(call))
     freeze(client, 0, 8)
     assert sent == [sent[0]] * 5 and bucket.objects[sent[0][0]] == sent[0][1]
-    assert "503 SlowDown, request id R42" in broker.wait_for_event("tier-failed")["text"]
+    assert "503 SlowDown, request id R42" in broker.wait_for_event("tier-retried")["text"]
     assert "not for the log" not in broker.log_text() and bucket.secret not in broker.log_text()
 
 

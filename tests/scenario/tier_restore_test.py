@@ -7,6 +7,7 @@ import pty
 import random
 import select
 import subprocess
+import threading
 
 import pytest
 
@@ -121,12 +122,30 @@ def test_a_repeat_skips_the_finished_partitions(start, bucket, query):
     bucket.behave = bucket.honestly
     bucket.calls.clear()
     result = client.post("/admin/tier/restore" + query, {}).json
-    assert (result["objects"], result["skipped_partitions"]) == (4, 2)
-    assert {name.split("/")[3] for _, name, _ in bucket.calls if "list." in name} == {"2", "3"}
+    assert (result["objects"], result["skipped_partitions"]) == (4, 3)
+    assert {name.split("/")[3] for _, name, _ in bucket.calls if "list." in name} == {"2"}
     assert [client.values("t", n) for n in range(4)] == [[value(n) * 3] for n in range(4)]
     # The commit within the restored records stays, and the one beyond them moves to the new end.
     assert client.get("/groups/g/offsets").json["offsets"] == {
         "t": {"0": 1, "1": figures(client, "t", 1)["high_watermark"]}}
+
+
+def test_partitions_of_all_topics_are_restored_and_adopted_concurrently(start, bucket):
+    def answer_together(call):
+        if call.command == "GET" and call.name.startswith(source) and "list.a" in call.name:
+            barrier.wait()
+        return bucket.honestly(call)
+
+    old, barrier = start(*QUICK), threading.Barrier(12, timeout=60)
+    for topic in "tuv":
+        old.client().create_topic(topic, 4, **COLD)
+        freeze(old.client(), 0, 8, topic)
+    source = status(old.client())["cluster"]
+    old.kill9()
+    new, bucket.behave = start("--tier-timeout", "10m"), answer_together
+    result = new.client().post("/admin/tier/restore", {}).json
+    assert (result["objects"], result["empty_partitions"]) == (3, 9)
+    new.esk("tier", "adopt")
 
 
 def test_a_restore_shows_its_progress(start, bucket):

@@ -5,12 +5,13 @@ import base64
 import contextlib
 import json
 import os
+import time
 import types
 
 import pytest
 
 from harness import clouds
-from harness.bucket import COLD, QUICK, Bucket, freeze, refusal, status
+from harness.bucket import COLD, QUICK, Bucket, fill, freeze, refusal, status
 from harness.clouds import AzureContainer, GoogleBucket, HostStyleBucket, Tokens
 from harness.store_contract import check_contract
 from harness.waiting import until
@@ -191,6 +192,56 @@ def test_a_revoked_token_is_replaced_through_a_busy_token_service(start, make_st
 def test_azure_s_metadata_service_is_asked_again_during_its_update(start, make_store, tokens):
     tokens.failures = [404, 410]
     assert start(make_store("az"), *ON).client().post("/admin/tier/claim").status == 200
+
+
+def test_the_longest_token_of_google_is_accepted(start, make_store, tokens):
+    tokens.token = "t" * 12288
+    start(make_store("gs"), *ON).esk("tier", "check")
+
+
+@pytest.mark.parametrize("headers", [
+    {"Retry-After": "600"},
+    {"Retry-After": "Tue, 01 Jan 2030 00:10:00 GMT", "Date": "Tue, 01 Jan 2030 00:00:00 GMT"}])
+def test_a_token_service_is_not_asked_before_its_retry_after(start, make_store, tokens, headers):
+    tokens.failures, tokens.headers = [429] * 9, headers
+    broker = start(make_store("az"), *ON, "--tier-timeout", "1s")
+    # A call fails after 2 s of retries, and without the header the service is asked each second.
+    assert "status 429" in last_error(broker, "waiting 600 s")
+    count = len(tokens.requests)
+    assert not broker.client().post("/admin/tier/check").json["ok"]
+    assert len(tokens.requests) == count
+
+
+@pytest.mark.parametrize("scheme, is_for_token", [("http", False), ("https", False),
+                                                  ("https", True)])
+def test_a_proxy_that_wants_a_login_is_named(start, make_store, tokens, data_root, scheme,
+                                             is_for_token):
+    store, proxy = make_store("gs" if is_for_token else "s3"), tokens.url.removeprefix("http://")
+    tokens.failures, url = [407] * 100000, f"{scheme}://behind.invalid"
+    options = ("--tier-keys", tokens.account_file(data_root / "account", token_uri=url + "/token")
+               ) if is_for_token else ("--tier-endpoint", url)
+    broker = start(store, *options, **store.environment,
+                   **{f"{scheme}_proxy": f"http://user:hush@{proxy}"})
+    assert f"the proxy {proxy} in {scheme}_proxy refused {url} " in last_error(broker, "status 407")
+    assert "hush" not in broker.log_text()
+
+
+def test_changes_of_one_object_at_google_are_spaced(start, make_store):
+    def limit(call):
+        if call.command != "GET" and ("/list." in call.name or "/checks/" in call.name):
+            if time.monotonic() < allowed.get(call.name, 0):
+                refused.append(call.name)
+            allowed[call.name] = time.monotonic() + 0.2
+        return store.honestly(call)
+
+    store, allowed, refused = make_store("gs"), {}, []
+    store.behave = limit
+    broker = start(store, *ON, "--tier-interval", "200ms")  # It stands for Google's second.
+    client = broker.client()
+    client.create_topic("t", **COLD)
+    until(lambda: fill(client, 0, 4) or store.count("PUT", "list.b") >= 4)
+    broker.esk("tier", "check")
+    assert not refused
 
 
 def test_a_check_outlasts_google_s_limit_on_changes_of_one_object(start, make_store):

@@ -189,8 +189,8 @@ static struct esk_slice key_at(const struct model_log *log, uint64_t offset, uin
     return model_key(slot->request, slot->index, space);
 }
 
-/* Returns whether compaction may have removed the record: it is a tombstone before the last record, or its key has a newer
- * record. An unknown later record may have had any key. */
+/* Returns whether compaction may have removed the record: it is a tombstone before the last record,
+ * or its key has a newer record. An unknown later record may have had any key. */
 static bool may_be_gone(const struct model_log *log, uint64_t offset, uint64_t end) {
     const struct model_slot *slot = &log->slots[offset];
     uint8_t space[8], other_space[8];

@@ -227,7 +227,8 @@ static bool have_same_targets(struct esk_slice ours, struct esk_slice theirs) {
     }
     while (is_same && esk_schema_link_next(&theirs, &link)) {
         const uint8_t *at = esk_map_remove(&by_name, link.name);
-        struct esk_slice rest = esk_slice(at, at != NULL ? ours.size - (size_t)(at - ours.data) : 0);
+        struct esk_slice rest =
+            esk_slice(at, at != NULL ? ours.size - (size_t)(at - ours.data) : 0);
         is_same = !esk_schema_link_next(&rest, &own) ||
                   (own.version == link.version && esk_slice_equal(own.subject, link.subject));
     }
@@ -276,9 +277,8 @@ static const struct esk_schema *find_like(const struct esk_schema_operation *ope
         const struct esk_schema *schema = candidates->list[i].schema;
         bool is_preferred =
             found != NULL && schema->id == operation->wanted_id && found->id != schema->id;
-        enum likeness likeness = best < SAME || is_preferred
-                                     ? likeness_of(operation, &candidates->list[i])
-                                     : DIFFERENT;
+        enum likeness likeness =
+            best < SAME || is_preferred ? likeness_of(operation, &candidates->list[i]) : DIFFERENT;
         if (likeness >= least && (likeness > best || (likeness == best && is_preferred))) {
             found = schema;
             best = likeness;

@@ -21,6 +21,8 @@
 #define RECENT_CLAIMS 64
 #define CLAIM_BYTES sizeof(uint64_t)
 #define CLAIM_DIGITS 16
+/* A renewal stops deleting old claims after this many failures. */
+#define FAILED_DELETIONS_MAX 4
 
 struct claiming {
     struct eski_tier_manager *tier_manager;
@@ -57,6 +59,7 @@ static enum esk_err list_claims(struct claiming *claiming) {
     struct esk_buffer names = {0};
     enum esk_err err =
         esk_tier_list(claiming->tier_manager->tier, folder.text, &names, claiming->error);
+    esk_tier_record_duty(claiming->tier_manager->tier, ESK_TIER_DUTY_LIST_CLAIMS, err);
     claiming->listed.size = 0;
     for (size_t at = 0; at < names.size; at += sizeof(folder)) {
         const char *digits = (const char *)names.data + at + strlen(folder.text);
@@ -74,15 +77,17 @@ enum esk_err eski_claim_write(struct esk_tier *tier, struct esk_uuid cluster, ui
                         esk_slice_text("An Esker cluster keeps its records here.\n"), error);
 }
 
-static enum esk_err delete_claims(const struct claiming *claiming,
-                                  const struct esk_buffer *claims) {
-    enum esk_err err = ESK_OK;
-    for (size_t at = 0; at < claims->size && err == ESK_OK; at += CLAIM_BYTES) {
+static void delete_claims(const struct claiming *claiming, const struct esk_buffer *claims) {
+    struct esk_tier *tier = claiming->tier_manager->tier;
+    for (size_t at = 0, failures = 0; at < claims->size && failures < FAILED_DELETIONS_MAX;
+         at += CLAIM_BYTES) {
         const struct esk_remote_path path = esk_remote_claim_path(claiming->catalogue_view.cluster,
                                                                   esk_load_u64(claims->data + at));
-        err = esk_tier_delete(claiming->tier_manager->tier, path.text, claiming->error);
+        if (esk_tier_delete(tier, path.text, claiming->error) != ESK_OK) {
+            esk_tier_report_failure(tier, claiming->error);
+            failures++;
+        }
     }
-    return err;
 }
 
 /* --- Recording claims in the catalogue --- */
@@ -179,6 +184,7 @@ static enum esk_err make_claim(struct claiming *claiming) {
     if (err == ESK_OK) {
         err = eski_claim_write(tier, claiming->catalogue_view.cluster, claiming->claim,
                                claiming->error);
+        esk_tier_record_duty(tier, ESK_TIER_DUTY_WRITE_CLAIM, err);
     }
     err = err == ESK_OK ? list_claims(claiming) : err;
     if (err == ESK_OK && first_unknown(&claiming->listed, &claiming->entry) != 0) {
@@ -193,9 +199,7 @@ static enum esk_err make_claim(struct claiming *claiming) {
         atomic_store(&tier->claimed_ns, began_ns);
         atomic_store(&tier->wants_claim, false);
         set_claim_state(tier, ESK_TIER_CLAIMED, "tiered storage is in use");
-        if (delete_claims(claiming, &earlier) != ESK_OK) {
-            esk_tier_report_failure(tier, claiming->error);
-        }
+        delete_claims(claiming, &earlier);
     }
     esk_buffer_fini(&earlier);
     return err;

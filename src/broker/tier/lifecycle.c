@@ -52,6 +52,7 @@ static enum esk_err keep_claim(struct eski_tier_manager *tier_manager, struct es
     const struct esk_tier *tier = tier_manager->tier;
     uint64_t age_ns = esk_monotonic_ns(tier->platform) - atomic_load(&tier->claimed_ns);
     bool renews = !esk_tier_is_writable(tier) || atomic_load(&tier->wants_claim) ||
+                  atomic_load(&tier->has_failed[ESK_TIER_DUTY_WRITE_CLAIM]) ||
                   age_ns / ESK_NS_PER_MS >= INTERVALS_PER_CLAIM * tier->options.interval_ms;
     return is_time(tier, tier_manager->checked_ns, renews) && !awaits_first_claim(tier_manager)
                ? eski_tier_manager_claim(tier_manager, renews ? ESKI_CLAIM_RENEW : ESKI_CLAIM_CHECK,
@@ -59,25 +60,28 @@ static enum esk_err keep_claim(struct eski_tier_manager *tier_manager, struct es
                : ESK_OK;
 }
 
-static enum esk_err keep_copies(struct eski_tier_manager *tier_manager, struct esk_error *error) {
+static void keep_copies(struct eski_tier_manager *tier_manager) {
     struct eski_catalogue_view catalogue_view = eski_tier_manager_view(tier_manager);
     uint64_t uploads = esk_counter_get(&tier_manager->tier->metrics.uploads);
     bool is_used = catalogue_view.tier_state.topic_count + catalogue_view.due_rows.size > 0 ||
                    tier_manager->copied_ns > 0;
     bool has_news = catalogue_view.revision != tier_manager->copied_revision ||
                     uploads != tier_manager->copied_uploads || tier_manager->catalogue_hash == 0;
-    enum esk_err err = ESK_OK;
+    struct esk_error error;
     if (!catalogue_view.leads) {
+        esk_tier_record_duty(tier_manager->tier, ESK_TIER_DUTY_COPY_CATALOGUE, ESK_OK);
+        esk_tier_record_duty(tier_manager->tier, ESK_TIER_DUTY_COPY_COMMITS, ESK_OK);
+        esk_tier_record_duty(tier_manager->tier, ESK_TIER_DUTY_CLEAR_TOPICS, ESK_OK);
         tier_manager->catalogue_hash = tier_manager->commits_hash = 0;
     } else if (is_used && catalogue_view.tier_state.phase != ESK_TIER_STATE_RESTORING &&
                is_time(tier_manager->tier, tier_manager->copied_ns, has_news)) {
         tier_manager->copied_uploads = uploads;
-        err = eski_tier_manager_copy(tier_manager, error);
-        err = err == ESK_OK ? eski_tier_manager_clear_deleted(tier_manager, &catalogue_view, error)
-                            : err;
+        if (eski_tier_manager_copy(tier_manager, &error) != ESK_OK) {
+            esk_tier_report_failure(tier_manager->tier, &error);
+        }
+        eski_tier_manager_clear_deleted(tier_manager, &catalogue_view);
     }
     eski_catalogue_view_fini(&catalogue_view);
-    return err;
 }
 
 static void end_round(struct esk_mail *mail) {
@@ -89,12 +93,10 @@ static void end_round(struct esk_mail *mail) {
 static void make_round(struct esk_mail *mail) {
     struct eski_tier_manager *tier_manager = ESK_CONTAINER(mail, struct eski_tier_manager, round);
     struct esk_error error;
-    enum esk_err err = keep_claim(tier_manager, &error);
-    if (err == ESK_OK && esk_tier_is_writable(tier_manager->tier)) {
-        err = keep_copies(tier_manager, &error);
-    }
-    if (err != ESK_OK) {
+    if (keep_claim(tier_manager, &error) != ESK_OK) {
         esk_tier_report_failure(tier_manager->tier, &error);
+    } else if (esk_tier_is_writable(tier_manager->tier)) {
+        keep_copies(tier_manager);
     }
     eski_post(tier_manager->shard0, mail, end_round);
 }

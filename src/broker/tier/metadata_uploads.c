@@ -23,9 +23,9 @@ static void encode_catalogue(struct esk_broker_shard *shard0, void *out) {
 }
 
 /* Uploads `bytes` unless their hash equals *hash, and frees them. */
-static enum esk_err put_if_changed(struct esk_tier *tier, struct esk_remote_path path,
-                                   struct esk_buffer *bytes, uint64_t *hash,
-                                   struct esk_error *error) {
+static enum esk_err put_if_changed(struct esk_tier *tier, enum esk_tier_duty duty,
+                                   struct esk_remote_path path, struct esk_buffer *bytes,
+                                   uint64_t *hash, struct esk_error *error) {
     uint64_t new_hash = esk_hash64(bytes->data, bytes->size);
     enum esk_err err = new_hash == *hash
                            ? ESK_OK
@@ -33,7 +33,7 @@ static enum esk_err put_if_changed(struct esk_tier *tier, struct esk_remote_path
                                                    esk_buffer_slice(bytes), error);
     *hash = err == ESK_OK ? new_hash : 0;
     esk_buffer_fini(bytes);
-    return err;
+    return esk_tier_record_duty(tier, duty, err);
 }
 
 static enum esk_err copy_commits(struct eski_tier_manager *tier_manager, struct esk_uuid cluster,
@@ -54,8 +54,9 @@ static enum esk_err copy_commits(struct eski_tier_manager *tier_manager, struct 
             return err;
         }
     }
-    return put_if_changed(tier_manager->tier, esk_remote_cluster_path(cluster, ESK_REMOTE_COMMITS),
-                          &bytes, &tier_manager->commits_hash, error);
+    return put_if_changed(tier_manager->tier, ESK_TIER_DUTY_COPY_COMMITS,
+                          esk_remote_cluster_path(cluster, ESK_REMOTE_COMMITS), &bytes,
+                          &tier_manager->commits_hash, error);
 }
 
 /* The view is taken before the catalogue is encoded, so the uploaded copy reflects every topic
@@ -77,7 +78,7 @@ enum esk_err eski_tier_manager_copy(struct eski_tier_manager *tier_manager,
         struct esk_buffer bytes = {0};
         tier_manager->copied_revision = catalogue_view.revision;
         eski_tier_manager_run_in_loop(tier_manager, encode_catalogue, &bytes);
-        err = put_if_changed(tier,
+        err = put_if_changed(tier, ESK_TIER_DUTY_COPY_CATALOGUE,
                              esk_remote_cluster_path(catalogue_view.cluster, ESK_REMOTE_CATALOGUE),
                              &bytes, &tier_manager->catalogue_hash, error);
     }
@@ -85,7 +86,12 @@ enum esk_err eski_tier_manager_copy(struct eski_tier_manager *tier_manager,
     for (size_t i = 0; i < catalogue_view.due_rows.size / sizeof(*rows) && err == ESK_OK; i++) {
         err = eski_tier_manager_set_row(tier_manager, rows[i], error);
     }
-    err = err == ESK_OK ? copy_commits(tier_manager, catalogue_view.cluster, error) : err;
+    if (err == ESK_OK) {
+        err = copy_commits(tier_manager, catalogue_view.cluster, error);
+    } else if (catalogue_view.tier_state.phase != ESK_TIER_STATE_RESTORING) {
+        /* The stored catalogue's topics still get their newest offsets. */
+        (void)copy_commits(tier_manager, catalogue_view.cluster, &(struct esk_error){0});
+    }
     if (err == ESK_OK) {
         atomic_store(&tier_manager->copied_ms, began_ms);
     }

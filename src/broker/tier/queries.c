@@ -165,6 +165,9 @@ static enum esk_err walk_list(struct eski_tier_manager *tier_manager,
          i < items->count && err == ESK_OK && !operation->has_more; i++) {
         err = (items->at[i].name.is_page ? visit_page : visit_object)(&walk, &items->at[i]);
     }
+    if (err == ESK_OK && operation->verb == ESK_TIER_VERIFY && !operation->has_more) {
+        err = eski_tier_verify_restorable(tier_manager, operation, &copy);
+    }
     esk_manifest_destroy(copy.manifest);
     return err == ESK_OK ? ESK_OK : ESK_ERR_COLD_STORAGE;
 }

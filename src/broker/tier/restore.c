@@ -73,6 +73,7 @@ static struct esk_recovered_log *obtain_log(struct eski_restore *restore,
     return log;
 }
 
+/* Creates the topic, and adds its partitions to those to visit. */
 static enum esk_err restore_topic(struct eski_restore *restore, const struct esk_topic *old) {
     struct esk_topic_config_change config = {0};
     const struct esk_topic_operation creation = {.name = esk_slice_text(old->name),
@@ -102,10 +103,9 @@ static enum esk_err restore_topic(struct eski_restore *restore, const struct esk
         err = eski_tier_manager_set_row(restore->tier_manager, row, restore->error);
     }
     for (uint32_t i = 0; i < old->groups.count && err == ESK_OK; i++) {
-        err = eski_restore_partition(restore, (struct esk_remote_owner){old->uuid, i},
-                                     esk_partition_group(&topic.groups, i), has_lists,
-                                     obtain_log(restore, old, i));
-        atomic_fetch_add(&restore->tier_manager->restored_partitions, err == ESK_OK);
+        const struct eski_restored_partition row = {old, i, esk_partition_group(&topic.groups, i),
+                                                    obtain_log(restore, old, i)};
+        esk_buffer_append(&restore->partitions, &row, sizeof(row));
     }
     if (err != ESK_OK) {
         esk_wrap(restore->error, "topic %s", old->name);
@@ -239,6 +239,7 @@ static enum esk_err take_steps(struct eski_restore *restore) {
     for (void *topic; !err && esk_map_next(&restore->source.by_name, &position, NULL, &topic);) {
         err = restore_topic(restore, topic);
     }
+    err = err ? err : eski_restore_visit_partitions(restore, eski_restore_partition);
     err = err ? err : visit_commits(restore, restore_group);
     return err ? err
                : eski_tier_manager_set_phase(tier_manager, ESK_TIER_STATE_RESTORING,
@@ -252,11 +253,7 @@ static enum esk_err compare_with_source(struct eski_restore *restore) {
     if (err == ESK_ERR_NOT_FOUND) {
         return ESK_OK;
     }
-    size_t position = 0;
-    for (void *topic; !err && esk_map_next(&restore->source.by_name, &position, NULL, &topic);) {
-        err = eski_restore_check_topic(restore, topic);
-    }
-    return err;
+    return err ? err : eski_restore_check_manifests(restore);
 }
 
 static enum esk_err run_steps(struct eski_tier_manager *tier_manager,
@@ -276,6 +273,7 @@ static enum esk_err run_steps(struct eski_tier_manager *tier_manager,
     }
     esk_u64_map_fini(&restore.logs);
     esk_buffer_fini(&restore.commits);
+    esk_buffer_fini(&restore.partitions);
     esk_u64_map_fini(&restore.topic_ids);
     esk_catalogue_fini(&restore.source);
     esk_tier_state_fini(&restore.lineage);

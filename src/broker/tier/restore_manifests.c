@@ -114,7 +114,15 @@ static enum esk_err check_manifest_beyond(struct eski_restore *restore, const st
     return err == ESK_ERR_NOT_FOUND ? ESK_OK : err;
 }
 
-enum esk_err eski_restore_check_topic(struct eski_restore *restore, const struct esk_topic *old) {
+static enum esk_err check_partition(struct eski_restore *restore,
+                                    const struct eski_restored_partition *partition) {
+    uint64_t end = 0;
+    enum esk_err err =
+        partition->group_id != 0 ? get_restored_end(restore, partition->group_id, &end) : ESK_OK;
+    return err ? err : check_manifest_beyond(restore, partition->old, partition->number, end);
+}
+
+static void add_partitions(struct eski_restore *restore, const struct esk_topic *old) {
     struct esk_topic_view ours;
     bool is_here = eski_tier_manager_find_topic(restore->tier_manager, esk_slice_text(old->name),
                                                 &ours, restore->error) == ESK_OK &&
@@ -122,15 +130,21 @@ enum esk_err eski_restore_check_topic(struct eski_restore *restore, const struct
     bool is_deleted =
         !is_here && esk_tier_state_find(&restore->catalogue_view.tier_state, old->uuid) != NULL;
     if (is_deleted || !eski_restore_has_manifests(restore, old)) {
-        return ESK_OK;
+        return;
     }
-    enum esk_err err = ESK_OK;
-    for (uint32_t i = 0; i < old->groups.count && err == ESK_OK; i++) {
-        uint64_t end = 0;
+    for (uint32_t i = 0; i < old->groups.count; i++) {
+        struct eski_restored_partition row = {.old = old, .number = i};
         if (is_here && i < ours.partition_count) {
-            err = get_restored_end(restore, esk_partition_group(&ours.groups, i), &end);
+            row.group_id = esk_partition_group(&ours.groups, i);
         }
-        err = err ? err : check_manifest_beyond(restore, old, i, end);
+        esk_buffer_append(&restore->partitions, &row, sizeof(row));
     }
-    return err;
+}
+
+enum esk_err eski_restore_check_manifests(struct eski_restore *restore) {
+    size_t position = 0;
+    for (void *topic; esk_map_next(&restore->source.by_name, &position, NULL, &topic);) {
+        add_partitions(restore, topic);
+    }
+    return eski_restore_visit_partitions(restore, check_partition);
 }

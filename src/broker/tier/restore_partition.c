@@ -84,17 +84,23 @@ static enum esk_err keep_finished(struct eski_restore *restore,
                          : ESK_OK;
 }
 
-enum esk_err eski_restore_partition(struct eski_restore *restore, struct esk_remote_owner owner,
-                                    uint64_t group_id, bool may_have_list,
-                                    struct esk_recovered_log *log) {
+enum esk_err eski_restore_partition(struct eski_restore *restore,
+                                    const struct eski_restored_partition *partition) {
+    const struct esk_remote_owner owner = {partition->old->uuid, partition->number};
+    bool may_have_list = eski_restore_has_manifests(restore, partition->old);
     struct esk_uploaded_manifest own = {0};
-    enum esk_err err = eski_restore_get_own_manifest(restore, group_id, &own);
+    enum esk_err err = eski_restore_get_own_manifest(restore, partition->group_id, &own);
     /* The entries with aborted transactions come first, and leave a manifest without an owner. */
     if (own.manifest != NULL && esk_tier_same_uuid(own.manifest->owner.topic, owner.topic)) {
-        err = keep_finished(restore, &own, may_have_list, log);
+        err = keep_finished(restore, &own, may_have_list, partition->log);
     } else if (err == ESK_OK) {
-        err = restore_from_source(restore, owner, group_id, may_have_list, log);
+        err =
+            restore_from_source(restore, owner, partition->group_id, may_have_list, partition->log);
     }
     esk_manifest_destroy(own.manifest);
+    if (err != ESK_OK) {
+        esk_wrap(restore->error, "topic %s", partition->old->name);
+    }
+    atomic_fetch_add(&restore->tier_manager->restored_partitions, err == ESK_OK);
     return err;
 }

@@ -22,7 +22,24 @@ struct eski_restore {
     struct esk_buffer clusters;   /* The cluster list for the restore's first catalogue entry. */
     struct esk_buffer commits;    /* The downloaded copy of the source's committed offsets. */
     struct esk_u64_map logs; /* Maps the source's Raft group ids to struct esk_recovered_log. */
+    struct esk_buffer partitions; /* The struct eski_restored_partition rows to visit. */
 };
+
+struct eski_restored_partition {
+    const struct esk_topic *old; /* The topic in the source. */
+    uint32_t number;
+    uint64_t group_id; /* The Raft group in this cluster, or 0 if there is none. */
+    struct esk_recovered_log *log;
+};
+
+/* Works on one partition, while other threads work on others. It may change only the partition's
+ * log, and restore->error and the counts in restore->operation, which are the thread's own. */
+typedef enum esk_err eski_restore_visitor(struct eski_restore *restore,
+                                          const struct eski_restored_partition *partition);
+/* Visits restore->partitions concurrently (restore_workers.c). Returns the error of the first
+ * partition that failed. */
+enum esk_err eski_restore_visit_partitions(struct eski_restore *restore,
+                                           eski_restore_visitor *visit);
 
 /* Chooses the source cluster and reads its catalogue. */
 enum esk_err eski_restore_read_source(struct eski_restore *restore);
@@ -36,12 +53,9 @@ static inline bool eski_restore_has_manifests(const struct eski_restore *restore
            esk_tier_state_find(&restore->source.tier_state, old->uuid) != NULL;
 }
 
-/* Gives the partition with this Raft group its manifest from the source, unless an earlier restore
- * did. Either way, counts it in the operation and completes `log`. may_have_list is false for a
- * topic that was never tiered. */
-enum esk_err eski_restore_partition(struct eski_restore *restore, struct esk_remote_owner owner,
-                                    uint64_t group_id, bool may_have_list,
-                                    struct esk_recovered_log *log);
+/* Gives the partition its manifest from the source, unless an earlier restore did. Either way,
+ * counts it in the operation and completes its `log`. */
+eski_restore_visitor eski_restore_partition;
 /* Sends the payload to the Raft group's leader, and releases the payload. */
 enum esk_err eski_restore_submit(struct eski_restore *restore, uint64_t group_id,
                                  enum eski_tier_rpc_type request, struct esk_block *payload);
@@ -62,8 +76,7 @@ enum esk_err eski_restore_get_own_manifest(struct eski_restore *restore, uint64_
  * the manifest's end. If end_offset is 0, any object counts. */
 enum esk_err eski_restore_count_unlisted(struct eski_restore *restore,
                                          const struct esk_remote_owner *owner, uint64_t end_offset);
-/* Returns ESK_ERR_CONFLICT if the source's manifests for this topic list records that were not
- * restored. */
-enum esk_err eski_restore_check_topic(struct eski_restore *restore, const struct esk_topic *old);
+/* Returns ESK_ERR_CONFLICT if the source's manifests list records that were not restored. */
+enum esk_err eski_restore_check_manifests(struct eski_restore *restore);
 
 #endif

@@ -55,10 +55,14 @@ static enum esk_err make_call(struct check *check, struct esk_store_call call,
                               struct esk_slice expected) {
     check->call = call;
     check->call.name = call.name != NULL ? call.name : check->path.text;
-    /* Google lets an object change only once a second, which outlasts the retries of an urgent
-     * call. All other calls are urgent, so that a store that is down is reported quickly. */
-    check->call.is_urgent =
-        !check->is_written || (call.method != ESK_STORE_PUT && call.method != ESK_STORE_DELETE);
+    /* A store may limit the changes of one object, for longer than an urgent call is repeated. All
+     * other calls are urgent, so that a store that is down is reported quickly. */
+    bool rewrites =
+        check->is_written && (call.method == ESK_STORE_PUT || call.method == ESK_STORE_DELETE);
+    check->call.is_urgent = !rewrites;
+    if (rewrites) {
+        esk_pause(check->tier->platform, esk_tier_rewrite_pause_ns(check->tier));
+    }
     if (call.method != ESK_STORE_PUT && call.method != ESK_STORE_DELETE) {
         check->call.receive = compare_received;
         check->call.rewind = forget_received;

@@ -32,6 +32,7 @@ struct eski_tier_manager {
     uint64_t checked_ns; /* When the clusters' claims on the object store were last checked. */
     uint64_t rival;      /* Another cluster's claim that was last found in the store; 0 if none. */
     uint64_t copied_ns, rewritten_ns;
+    uint64_t clear_retry_ns; /* After a failure, deleted topics wait for this time. */
     uint64_t copied_revision, copied_uploads;
     uint64_t catalogue_hash, commits_hash; /* Hashes of the last uploaded copies; 0 if none. */
 };
@@ -129,9 +130,9 @@ enum esk_err eski_claim_write(struct esk_tier *tier, struct esk_uuid cluster, ui
 /* Uploads the copies of the catalogue and the committed offsets, if they have changed. */
 enum esk_err eski_tier_manager_copy(struct eski_tier_manager *tier_manager,
                                     struct esk_error *error);
-enum esk_err eski_tier_manager_clear_deleted(struct eski_tier_manager *tier_manager,
-                                             const struct eski_catalogue_view *catalogue_view,
-                                             struct esk_error *error);
+/* Deletes objects of deleted topics for up to half of interval_ms, and reports its failures. */
+void eski_tier_manager_clear_deleted(struct eski_tier_manager *tier_manager,
+                                     const struct eski_catalogue_view *catalogue_view);
 
 /* --- Administrative operations (queries.c, store_check.c, restore.c, operations.c) --- */
 
@@ -141,6 +142,11 @@ eski_tier_work eski_tier_status, eski_tier_list, eski_tier_check_store, eski_tie
 /* Checks a restore before this cluster adopts (takes ownership of) the source cluster's objects.
  * Returns ESK_ERR_CONFLICT if the source has uploaded more since the restore. */
 eski_tier_work eski_tier_check_restored;
+/* Adds a fault to a verify if a restore would not find all the objects of the partition's manifest
+ * `own` (restorable.c). */
+enum esk_err eski_tier_verify_restorable(struct eski_tier_manager *tier_manager,
+                                         struct esk_tier_operation *operation,
+                                         const struct esk_uploaded_manifest *own);
 /* Runs the last step of a verify (abandoned.c), which sets operation->abandoned and
  * abandoned_count. */
 enum esk_err eski_tier_find_abandoned(struct eski_tier_manager *tier_manager,

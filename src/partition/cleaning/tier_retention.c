@@ -68,7 +68,7 @@ uint64_t eski_local_retention_offset(const struct esk_partition *partition) {
         bool is_due =
             eski_rest_reaches(bytes - segment->bytes, size) ||
             (age_ms >= 0 && esk_partition_time_ms(partition) - segment->timestamp_ms > age_ms);
-        if (!is_due || segment->end_offset > manifest->end_offset) {
+        if (!is_due || segment->end_offset > manifest->listed_offset) {
             break;
         }
         bytes -= segment->bytes;

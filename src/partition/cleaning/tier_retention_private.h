@@ -10,7 +10,7 @@
  * object remains, so that retention should go on to the local segments. */
 bool eski_remote_expire(const struct esk_partition *partition, uint64_t *start);
 /* Returns the offset below which local retention allows files to be deleted. It is at most the end
- * of the uploaded data. */
+ * of the records that an uploaded manifest lists. */
 uint64_t eski_local_retention_offset(const struct esk_partition *partition);
 
 /* Kafka's rule for retention by size: the oldest segment is deleted only if the segments after it,

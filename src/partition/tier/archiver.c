@@ -25,6 +25,8 @@ struct esk_tier_scheduler {
     uint64_t round;
     /* The totals of the leading partitions polled so far in this round. */
     struct esk_tier_stats sums;
+    /* How many of them keep failing, and that count of the last round. */
+    unsigned failing_count, reported_failing_count;
     struct esk_counter objects, stored_bytes, pending_bytes;
 };
 
@@ -56,7 +58,9 @@ static void begin_due_task(struct eski_archiver *archiver) {
     if (archiver->term != esk_raft_group_term(partition->group)) {
         archiver->term = esk_raft_group_term(partition->group);
         archiver->copied = (struct eski_uploaded_manifest){0};
-        archiver->claim_asked_ns = 0;
+        archiver->copy_changed_ns = esk_loop_now_ns(partition->shard->loop);
+        memset(archiver->job_failures, 0, sizeof(archiver->job_failures));
+        archiver->claim_asked_ns = archiver->passed_offset = 0;
         archiver->is_stored_manifest_safe = false;
         eski_pending_uploads_drop(archiver, archiver->upload_count);
     }
@@ -70,6 +74,10 @@ static void begin_due_task(struct eski_archiver *archiver) {
             ((may_write && !waits) || !tasks[task].writes) &&
             (eski_manifest_of(partition) != NULL || !tasks[task].needs_manifest)) {
             tasks[task].begin(archiver, partition);
+            bool awaits_claim = atomic_load(&archiver->tier->claimed_ns) < archiver->claim_asked_ns;
+            if (archiver->out == 0 && !awaits_claim) {
+                archiver->job_failures[task] = 0;
+            }
         }
     }
     archiver->tier_scheduler->busy += archiver->out > 0;
@@ -110,7 +118,9 @@ static void end_step(struct eski_archiver *archiver, enum esk_err err) {
                                              (esk_tier_tick_ns(archiver->tier) << *failures) / 2;
     }
     *failures = archiver->has_failed ? *failures + (*failures < RETRY_DOUBLINGS_MAX) : 0;
-    archiver->has_failed = false;
+    unsigned *job_failures = &archiver->job_failures[archiver->task];
+    *job_failures = archiver->has_job_failed ? *job_failures + 1 : 0;
+    archiver->has_failed = archiver->has_job_failed = false;
     tier_scheduler->busy--;
     enqueue(archiver, ARCHIVERS_PER_ITERATION);
 }
@@ -122,6 +132,7 @@ static void complete_job(struct eski_job *base) {
     enum esk_err err = job->err;
     if (err != ESK_OK && partition != NULL) {
         esk_tier_report_failure(archiver->tier, &job->error);
+        archiver->has_job_failed |= tasks[archiver->task].writes;
     }
     bool is_same = partition != NULL && esk_raft_group_term(partition->group) == archiver->term &&
                    (eski_manifest_of(partition) != NULL ||
@@ -204,6 +215,16 @@ static void add_stats(struct eski_archiver *archiver, const struct esk_partition
     sums->pending_bytes += archiver->stats.pending_bytes;
 }
 
+static bool keeps_failing(const struct eski_archiver *archiver,
+                          const struct esk_manifest *manifest) {
+    bool fails = manifest != NULL &&
+                 (manifest->has_copy_failed || archiver->passed_offset > manifest->gone_offset);
+    for (size_t task = 0; task < ESKI_ARCHIVER_TASKS; task++) {
+        fails |= archiver->job_failures[task] >= ESK_TIER_FAILURES_MIN;
+    }
+    return fails;
+}
+
 void esk_tier_scheduler_poll(struct esk_tier_scheduler *tier_scheduler,
                              struct esk_partition *partition, const char *topic_name,
                              const struct esk_archiver_config *config) {
@@ -226,6 +247,7 @@ void esk_tier_scheduler_poll(struct esk_tier_scheduler *tier_scheduler,
     esk_list_append(&tier_scheduler->archivers, &archiver->link);
     if (esk_partition_leads(partition)) {
         add_stats(archiver, partition);
+        tier_scheduler->failing_count += keeps_failing(archiver, eski_manifest_of(partition));
     }
     enqueue(archiver, 2);
 }
@@ -269,6 +291,10 @@ void esk_tier_scheduler_end_round(struct esk_tier_scheduler *tier_scheduler) {
     esk_counter_set(&tier_scheduler->stored_bytes, tier_scheduler->sums.remote_bytes);
     esk_counter_set(&tier_scheduler->pending_bytes, tier_scheduler->sums.pending_bytes);
     tier_scheduler->sums = (struct esk_tier_stats){0};
+    atomic_fetch_add(&tier_scheduler->options.tier->failing_partitions,
+                     tier_scheduler->failing_count - tier_scheduler->reported_failing_count);
+    tier_scheduler->reported_failing_count = tier_scheduler->failing_count;
+    tier_scheduler->failing_count = 0;
 }
 
 struct esk_tier_scheduler *

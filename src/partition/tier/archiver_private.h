@@ -42,6 +42,9 @@ struct eski_archiver {
     unsigned out;  /* The number of that task's unfinished jobs and manifest entries. */
     bool has_failed;
     unsigned failures[ESKI_ARCHIVER_TASKS]; /* The consecutive failures of each task. */
+    bool has_job_failed;
+    /* How often in a row a job of each task has failed; 0 once the task is no longer due. */
+    unsigned job_failures[ESKI_ARCHIVER_TASKS];
     uint64_t retry_ns[ESKI_ARCHIVER_TASKS];
     /* Cached statistics, valid while stats_version (a sum of their inputs) is unchanged. */
     struct esk_tier_stats stats;
@@ -56,6 +59,7 @@ struct eski_archiver {
         uint64_t time_ns; /* When the manifest was uploaded; 0 if not in this term. */
         bool is_repeated;
     } copied;
+    uint64_t copy_changed_ns; /* When the stored copy may last have changed. */
     /* The manifest items of the manifest pages that have a copy in a local file. */
     struct esk_manifest_items mirrored;
     bool is_stored_manifest_safe; /* For stored_manifest.c: checked in this term. */
@@ -64,6 +68,10 @@ struct eski_archiver {
      * awaited. */
     uint64_t claim_asked_ns;
     uint64_t deletes_until_ns;
+    /* If this is above the manifest's gone_offset, an object could not be deleted, and the
+     * deletions continue here. They last began at gone_offset at passed_since_ns. */
+    uint64_t passed_offset, passed_since_ns;
+    size_t next_orphan; /* Where the search for due orphans begins. */
 };
 
 /* --- archiver.c: a task lasts until all of its jobs and entries have completed --- */

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Deletes objects from the object store. Only objects that the manifest has dropped or marked as
  * orphans are deleted, never objects found by listing, and only after the claim on the bucket has
- * been renewed. */
+ * been renewed. An object that the store refuses to delete stays in the manifest and is tried
+ * again, while the deletions go on past it. */
 #include "partition/tier/archiver_private.h"
 
 #include "base/assert.h"
@@ -17,9 +18,11 @@
 
 struct deleting {
     struct eski_archiver_job job;
-    /* The first items of the manifest: either objects or one manifest page. */
+    /* The manifest's items from start_offset on: either objects or one manifest page. */
     struct esk_manifest_items items;
-    uint64_t due_offset;
+    uint64_t start_offset, due_offset;
+    uint64_t tried_offset;           /* The end of the last object or page that was tried. */
+    size_t orphan_count;             /* How many of the entry's names were deleted. */
     struct esk_manifest_entry entry; /* The manifest entry that will record the deletions. */
 };
 
@@ -81,12 +84,12 @@ static enum esk_err delete_named(struct eski_archiver_job *job,
     return err;
 }
 
-static void complete_deleting(struct eski_archiver_job *job, struct esk_partition *partition) {
-    struct deleting *deleting = (struct deleting *)job;
-    if (partition != NULL &&
-        (job->err == ESK_OK || deleting->entry.offset > eski_manifest_of(partition)->gone_offset)) {
-        deleting->entry.time_ms = esk_tier_stamp_ms(job->location.tier);
-        eski_archiver_submit(job->archiver, partition, deleting->entry, NULL);
+/* Submits the entry if has_progressed, and frees the job. */
+static void end_deleting(struct deleting *deleting, struct esk_partition *partition,
+                         bool has_progressed) {
+    if (partition != NULL && has_progressed) {
+        deleting->entry.time_ms = esk_tier_stamp_ms(deleting->job.location.tier);
+        eski_archiver_submit(deleting->job.archiver, partition, deleting->entry, NULL);
     }
     esk_manifest_items_fini(&deleting->items);
     free(deleting);
@@ -101,6 +104,7 @@ static enum esk_err delete_dropped(struct eski_archiver_job *job) {
     enum esk_err err = ESK_OK;
     if (items->at[0].name.is_page) {
         const struct esk_manifest_item head = items->at[0];
+        deleting->tried_offset = ESK_MIN(head.end_offset, deleting->due_offset);
         esk_manifest_items_fini(items);
         err = esk_remote_get_page(&job->location, &head, items, NULL, &job->error);
         if (err == ESK_ERR_NOT_FOUND && head.end_offset <= deleting->due_offset) {
@@ -116,10 +120,42 @@ static enum esk_err delete_dropped(struct eski_archiver_job *job) {
             break;
         }
         ESK_REACHED(TIER_DELETED);
+        deleting->tried_offset = items->at[i].end_offset;
         err = delete_named(job, &items->at[i].name);
         *gone_offset = err == ESK_OK ? items->at[i].end_offset : *gone_offset;
     }
     return err;
+}
+
+/* A GONE entry covers all objects below its offset, so only the archiver remembers the deletions
+ * beyond a failed one. */
+static void complete_dropped(struct eski_archiver_job *job, struct esk_partition *partition) {
+    struct deleting *deleting = (struct deleting *)job;
+    bool is_first =
+        partition != NULL && deleting->start_offset == eski_manifest_of(partition)->gone_offset;
+    uint64_t offset = job->err == ESK_OK ? deleting->entry.offset : deleting->tried_offset;
+    if (partition != NULL && (job->err != ESK_OK || !is_first)) {
+        job->archiver->passed_offset = ESK_MAX(job->archiver->passed_offset, offset);
+    }
+    end_deleting(deleting, partition, is_first && deleting->entry.offset > deleting->start_offset);
+}
+
+/* Returns where the deletions continue: past the failed ones if more objects are due there, and
+ * otherwise at the first failed one. Once a day, all objects after that one are tried again. */
+static uint64_t next_deletion_offset(struct eski_archiver *archiver,
+                                     const struct esk_manifest *manifest, uint64_t due_offset) {
+    uint64_t now_ns = esk_monotonic_ns(archiver->tier->platform);
+    if (archiver->passed_offset <= manifest->gone_offset) {
+        archiver->passed_since_ns = now_ns;
+    } else if (archiver->passed_offset < due_offset &&
+               esk_manifest_item_at(manifest, archiver->passed_offset) != NULL) {
+        return archiver->passed_offset;
+    } else if ((now_ns - archiver->passed_since_ns) / ESK_NS_PER_MS >
+               archiver->tier->options.delete_delay_ms) {
+        archiver->passed_since_ns = now_ns;
+        archiver->passed_offset = manifest->gone_offset + 1;
+    }
+    return manifest->gone_offset;
 }
 
 void eski_archiver_task_delete(struct eski_archiver *archiver, struct esk_partition *partition) {
@@ -129,31 +165,47 @@ void eski_archiver_task_delete(struct eski_archiver *archiver, struct esk_partit
          i++) {
         due_offset = manifest->marks[i].offset;
     }
-    if (due_offset <= manifest->gone_offset || manifest->items.count == 0 ||
-        !obtain_claim(archiver)) {
+    if (due_offset <= manifest->gone_offset || manifest->items.count == 0) {
+        archiver->passed_offset = 0;
+        return;
+    }
+    if (!obtain_claim(archiver)) {
         return;
     }
     ESK_ASSERT(due_offset <= partition->log_start);
+    uint64_t start_offset = next_deletion_offset(archiver, manifest, due_offset);
+    size_t first = start_offset > manifest->gone_offset
+                       ? esk_manifest_items_find(&manifest->items, start_offset)
+                       : 0;
     struct deleting *deleting = esk_alloc(sizeof(*deleting));
     *deleting = (struct deleting){
-        .job = {.work = delete_dropped, .complete = complete_deleting},
+        .job = {.work = delete_dropped, .complete = complete_dropped},
+        .start_offset = start_offset,
         .due_offset = due_offset,
-        .entry = {.verb = ESK_MANIFEST_GONE, .offset = manifest->gone_offset},
+        .entry = {.verb = ESK_MANIFEST_GONE, .offset = start_offset},
     };
-    esk_manifest_items_append(&deleting->items, manifest->items.at,
-                              ESK_MIN(manifest->items.count, DELETIONS_MAX));
+    esk_manifest_items_append(&deleting->items, manifest->items.at + first,
+                              ESK_MIN(manifest->items.count - first, DELETIONS_MAX));
     eski_archiver_start_job(archiver, &deleting->job, NULL);
 }
 
 /* --- Deleting orphans, the objects of abandoned uploads --- */
 
 static enum esk_err delete_orphans(struct eski_archiver_job *job) {
-    const struct esk_manifest_entry *swept = &((struct deleting *)job)->entry;
+    struct deleting *deleting = (struct deleting *)job;
     enum esk_err err = ESK_OK;
-    for (size_t i = 0; i < swept->name_count && err == ESK_OK; i++) {
-        err = delete_named(job, &swept->names[i]);
+    for (size_t i = 0; i < deleting->entry.name_count && err == ESK_OK; i++) {
+        err = delete_named(job, &deleting->entry.names[i]);
+        deleting->orphan_count += err == ESK_OK;
     }
     return err;
+}
+
+static void complete_orphans(struct eski_archiver_job *job, struct esk_partition *partition) {
+    struct deleting *deleting = (struct deleting *)job;
+    job->archiver->next_orphan += job->err != ESK_OK;
+    deleting->entry.name_count = deleting->orphan_count;
+    end_deleting(deleting, partition, deleting->orphan_count > 0);
 }
 
 /* Returns whether the manifest refers readers to this object or manifest page. */
@@ -172,17 +224,20 @@ void eski_archiver_task_sweep(struct eski_archiver *archiver, struct esk_partiti
     struct esk_manifest_entry swept = {.verb = ESK_MANIFEST_SWEPT};
     int64_t horizon_ms =
         esk_tier_horizon_ms(archiver->tier, archiver->tier->options.delete_delay_ms);
+    size_t first = archiver->next_orphan;
     for (size_t i = 0; i < manifest->orphan_count && swept.name_count < ESK_MANIFEST_BEGUN_MAX;
          i++) {
-        if (manifest->orphans[i].deleted_ms <= horizon_ms) {
-            ESK_ASSERT(!is_listed(manifest, &manifest->orphans[i].name));
-            swept.names[swept.name_count++] = manifest->orphans[i].name;
+        size_t at = (first + i) % manifest->orphan_count;
+        if (manifest->orphans[at].deleted_ms <= horizon_ms) {
+            ESK_ASSERT(!is_listed(manifest, &manifest->orphans[at].name));
+            archiver->next_orphan = swept.name_count == 0 ? at : archiver->next_orphan;
+            swept.names[swept.name_count++] = manifest->orphans[at].name;
         }
     }
     if (swept.name_count > 0 && obtain_claim(archiver)) {
         struct deleting *deleting = esk_alloc(sizeof(*deleting));
-        *deleting = (struct deleting){
-            .job = {.work = delete_orphans, .complete = complete_deleting}, .entry = swept};
+        *deleting = (struct deleting){.job = {.work = delete_orphans, .complete = complete_orphans},
+                                      .entry = swept};
         eski_archiver_start_job(archiver, &deleting->job, NULL);
     }
 }

@@ -29,16 +29,25 @@ static enum esk_err send_copy(struct eski_archiver_job *job) {
 
 static void complete_copy(struct eski_archiver_job *job, struct esk_partition *partition) {
     struct copying *copying = (struct copying *)job;
-    if (job->err == ESK_OK && partition != NULL) {
-        job->archiver->copied = copying->state;
+    struct eski_archiver *archiver = job->archiver;
+    if (partition != NULL) {
+        struct esk_manifest *manifest = eski_manifest_of(partition);
+        archiver->copy_changed_ns = esk_loop_now_ns(partition->shard->loop);
+        archiver->stats_version = 0;
+        manifest->has_copy_failed = job->err != ESK_OK;
+        if (job->err == ESK_OK) {
+            archiver->copied = copying->state;
+            /* The manifest's end is lower if the remote data was given up meanwhile. */
+            manifest->listed_offset = ESK_MIN(copying->state.end_offset, manifest->end_offset);
+        }
     }
     esk_buffer_fini(&copying->bytes);
     free(copying);
 }
 
-/* Uploads the manifest at once after new objects, and at most once an interval after a change of
- * the log start. Repeats the upload once when nothing changes, because a late upload by an earlier
- * leader may have overwritten it. */
+/* Uploads the manifest after new objects as soon as the store allows, and at most once an interval
+ * after a change of the log start. Repeats the upload once when nothing changes, because a late
+ * upload by an earlier leader may have overwritten it. */
 void eski_archiver_task_copy(struct eski_archiver *archiver, struct esk_partition *partition) {
     const struct esk_tier_options *options = &archiver->tier->options;
     const struct esk_manifest *manifest = eski_manifest_of(partition);
@@ -47,8 +56,11 @@ void eski_archiver_task_copy(struct eski_archiver *archiver, struct esk_partitio
                                          manifest->items.count,
                                          esk_loop_now_ns(partition->shard->loop), false};
     uint64_t age_ms = (now.time_ns - last->time_ns) / ESK_NS_PER_MS;
-    if (last->time_ns > 0 && now.end_offset == last->end_offset &&
-        now.item_count == last->item_count) {
+    if (now.time_ns < archiver->copy_changed_ns + esk_tier_rewrite_pause_ns(archiver->tier)) {
+        return;
+    }
+    if (last->time_ns > 0 && !manifest->has_copy_failed &&
+        now.end_offset == manifest->listed_offset && now.item_count == last->item_count) {
         now.is_repeated = now.start_offset == last->start_offset;
         if (age_ms < options->interval_ms ||
             (now.is_repeated &&

@@ -16,27 +16,6 @@ struct check {
     struct esk_uploaded_manifest stored;
 };
 
-static bool knows_item(const struct esk_manifest *own, const struct esk_manifest_item *item) {
-    if (own == NULL) {
-        return false;
-    }
-    const struct esk_manifest_item *found = esk_manifest_item_at(own, item->end_offset - 1);
-    if (item->end_offset <= own->gone_offset) {
-        return true;
-    }
-    return found != NULL && found->name.base_offset < item->end_offset &&
-           (found->name.is_page || item->name.is_page || found->name.id == item->name.id);
-}
-
-static bool knows_all(const struct esk_manifest *own, const struct esk_uploaded_manifest *stored) {
-    const struct esk_manifest_items *items = &stored->manifest->items;
-    size_t known = esk_manifest_items_find(items, stored->start_offset);
-    while (known < items->count && knows_item(own, &items->at[known])) {
-        known++;
-    }
-    return known == items->count;
-}
-
 static void end_check(struct check *check) {
     esk_manifest_destroy(check->stored.manifest);
     esk_buffer_fini(&check->bytes);
@@ -108,7 +87,7 @@ static void complete_fetching(struct eski_archiver_job *job, struct esk_partitio
     if (job->err != ESK_OK || partition == NULL) {
         end_check(check);
     } else if (check->stored.manifest == NULL ||
-               knows_all(eski_manifest_of(partition), &check->stored)) {
+               esk_manifest_first_unknown(&check->stored, eski_manifest_of(partition)) == NULL) {
         mark_checked(job->archiver);
         end_check(check);
     } else {

@@ -44,6 +44,7 @@ void eski_head_add(struct eski_head *head, struct esk_slice line) {
     }
     head->is_complete |= line.size > 0 && (line.data[0] == '\r' || line.data[0] == '\n');
     copy_if_named(line, "content-range:", head->range, sizeof(head->range));
+    copy_if_named(line, "retry-after:", head->retry_after, sizeof(head->retry_after));
     copy_if_named(line, "date:", head->date, sizeof(head->date));
     copy_if_named(line, "x-amz-checksum-crc32c:", head->checksum, sizeof(head->checksum));
     char hashes[128]; /* Google sends its hashes in one header or in several. */

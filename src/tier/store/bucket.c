@@ -38,6 +38,7 @@ struct exchange {
     char range[64];                    /* The Range header to send, or empty. */
     bool may_be_absent;                /* A 403 may mean that the object does not exist. */
     struct eski_head head;
+    int proxy_status; /* The status of a proxy's refusal, or 0. */
     struct esk_buffer text;
     uint64_t position;      /* The object bytes sent or received so far. */
     curl_off_t moved_bytes; /* The bytes transferred as of moved_ns. */
@@ -178,6 +179,7 @@ static CURLcode perform_request(struct exchange *exchange, const char *url) {
     SET(HTTPHEADER, headers);
     describe_request(exchange, handle);
     CURLcode code = bucket->curl.easy_perform(handle);
+    exchange->proxy_status = eski_proxy_status(&bucket->curl, handle, exchange->head.status);
     bucket->curl.easy_reset(handle);
     bucket->curl.slist_free_all(headers);
     pthread_mutex_lock(&bucket->lock);
@@ -195,6 +197,7 @@ static enum esk_err exchange_once(struct exchange *exchange, const char *url,
     struct bucket *bucket = exchange->bucket;
     struct esk_store_call *call = exchange->call;
     exchange->head = (struct eski_head){0};
+    exchange->proxy_status = 0;
     exchange->text.size = exchange->position = 0;
     enum esk_err err = eski_credentials_get(&bucket->credentials, &exchange->keys, error);
     call->is_transient = err == ESK_ERR_AGAIN;
@@ -203,6 +206,10 @@ static enum esk_err exchange_once(struct exchange *exchange, const char *url,
     }
     exchange->moved_ns = esk_monotonic_ns(bucket->options.platform);
     CURLcode code = perform_request(exchange, url);
+    if (exchange->proxy_status != 0) {
+        call->is_transient = eski_status_is_transient(exchange->proxy_status);
+        return eski_proxy_refusal(url, exchange->proxy_status, ESK_ERR_UNAVAILABLE, error);
+    }
     int64_t date_s = bucket->curl.getdate(exchange->head.date, NULL);
     call->date_ms = date_s > 0 && date_s < INT64_MAX / 4000 ? date_s * 1000 : 0;
     bool is_answered = exchange->head.status >= 200 && exchange->head.is_complete;
@@ -385,6 +392,7 @@ enum esk_err eski_bucket_open(const struct esk_store_options *options, struct es
     }
     pthread_mutex_init(&bucket->lock, NULL);
     bucket->refuses_checksums = !bucket->address.service->has_checksums;
+    bucket->store.limits_rewrites = bucket->address.service->limits_rewrites;
     *store = &bucket->store;
     return ESK_OK;
 }

@@ -35,6 +35,7 @@ static void schedule_renewal(struct eski_credentials *credentials) {
     int64_t ahead_ms = ESK_MIN(left_ms / 2, RENEW_AHEAD_MS);
     int64_t delay_ms = credentials->failure.code == ESK_OK ? left_ms - ahead_ms : ahead_ms / 5;
     delay_ms = delay_ms < PAUSE_MS ? PAUSE_MS : ESK_MIN(delay_ms, DELAY_MS_MAX);
+    delay_ms = ESK_MAX(delay_ms, credentials->retry_after_ms);
     credentials->fetched_ns = now_ns(credentials);
     credentials->renew_ns = left_ms == INT64_MAX
                                 ? UINT64_MAX
@@ -45,6 +46,7 @@ static void schedule_renewal(struct eski_credentials *credentials) {
 static void fetch_keys(struct eski_credentials *credentials) {
     struct eski_keys keys;
     struct esk_error failure = {0};
+    credentials->retry_after_ms = 0;
     failure.code = credentials->provider->fetch(credentials, &keys, &failure);
     pthread_mutex_lock(&credentials->lock);
     bool is_first_failure = failure.code != ESK_OK && credentials->failure.code == ESK_OK;
@@ -103,9 +105,10 @@ bool eski_credentials_replace(struct eski_credentials *credentials,
                               const struct eski_keys *refused) {
     /* Only the holder of fetch_lock changes the keys, so it may read them without the lock. */
     pthread_mutex_lock(&credentials->fetch_lock);
+    int64_t pause_ms = ESK_MAX(credentials->retry_after_ms, PAUSE_MS);
     bool may_fetch =
         !credentials->provider->is_remote ||
-        now_ns(credentials) - credentials->fetched_ns >= (uint64_t)PAUSE_MS * ESK_NS_PER_MS;
+        now_ns(credentials) - credentials->fetched_ns >= (uint64_t)pause_ms * ESK_NS_PER_MS;
     if (may_fetch && are_same(&credentials->keys, refused)) {
         fetch_keys(credentials);
     }

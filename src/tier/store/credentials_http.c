@@ -3,8 +3,13 @@
  * metadata service or a local agent never uses a proxy. */
 #include "tier/store/credentials_private.h"
 
+#include "base/min_max.h"
+
+#include <ctype.h>
+#include <inttypes.h>
 #include <stdlib.h>
 
+#define RETRY_AFTER_S_MAX 3600 /* A wrong header must not stop the uploads for good. */
 #define WHITESPACE " \t\r\n"
 
 static size_t on_body(char *bytes, size_t one, size_t size, void *context) {
@@ -30,6 +35,17 @@ static bool is_transient(const struct eski_provider_request *request, int status
     return eski_status_is_transient(status) ||
            (request->retries_not_found && (status == 404 || status == 410)) ||
            strcmp(code, "Throttling") == 0 || strcmp(code, "IDPCommunicationError") == 0;
+}
+
+/* Returns the wait that Retry-After gives as seconds or as a date, or 0. */
+static int64_t retry_after_s(const struct eski_credentials *credentials,
+                             const struct eski_head *head) {
+    int64_t now_s = credentials->curl->getdate(head->date, NULL);
+    now_s = now_s > 0 ? now_s : esk_wall_ms(credentials->options->platform) / 1000;
+    int64_t wait_s = isdigit((uint8_t)*head->retry_after)
+                         ? strtoll(head->retry_after, NULL, 10)
+                         : credentials->curl->getdate(head->retry_after, NULL) - now_s;
+    return wait_s > 0 ? ESK_MIN(wait_s, RETRY_AFTER_S_MAX) : 0;
 }
 
 #define SET(option, value) curl->easy_setopt(handle, CURLOPT_##option, value)
@@ -61,8 +77,14 @@ enum esk_err eski_provider_send(struct eski_credentials *credentials,
     SET(WRITEFUNCTION, on_body);
     SET(WRITEDATA, answer);
     CURLcode code = curl->easy_perform(handle);
+    int proxy_status = eski_proxy_status(curl, handle, head.status);
     curl->easy_cleanup(handle);
     curl->slist_free_all(headers);
+    if (proxy_status != 0) {
+        return eski_proxy_refusal(
+            request->url, proxy_status,
+            eski_status_is_transient(proxy_status) ? ESK_ERR_AGAIN : ESK_ERR_UNAVAILABLE, error);
+    }
     /* Omit the path, which may be secret. */
     int size = (int)(eski_url_path(request->url) - request->url);
     if (code != CURLE_OK) {
@@ -77,9 +99,15 @@ enum esk_err eski_provider_send(struct eski_credentials *credentials,
     if (*name == '\0') {
         eski_oauth_error_code(esk_buffer_slice(answer), name);
     }
-    return esk_fail(error,
-                    is_transient(request, head.status, name) ? ESK_ERR_AGAIN : ESK_ERR_UNAVAILABLE,
-                    "%.*s: status %d%s%s", size, request->url, head.status, *name ? " " : "", name);
+    enum esk_err err = esk_fail(
+        error, is_transient(request, head.status, name) ? ESK_ERR_AGAIN : ESK_ERR_UNAVAILABLE,
+        "%.*s: status %d%s%s", size, request->url, head.status, *name ? " " : "", name);
+    int64_t wait_s = retry_after_s(credentials, &head);
+    if (wait_s > 0) {
+        credentials->retry_after_ms = wait_s * 1000;
+        esk_wrap(error, "waiting %" PRId64 " s, as Retry-After asks", wait_s);
+    }
+    return err;
 }
 
 enum esk_err eski_line_copy(struct esk_slice text, const char *what, char **line,

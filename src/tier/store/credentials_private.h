@@ -94,11 +94,13 @@ struct eski_credentials {
     struct eski_profile defaults; /* The region and endpoints in AWS's own files. */
     const char *profile_name;
     pthread_mutex_t fetch_lock; /* Held while the provider is called. */
-    pthread_mutex_t lock;       /* Guards the members below. */
-    struct eski_keys keys;      /* Empty until a provider has returned keys. */
-    uint64_t renew_ns;          /* The monotonic time of the next provider call. */
-    uint64_t fetched_ns;        /* When the last provider call ended; 0 if there was none. */
-    struct esk_error failure;   /* The result of that call. */
+    /* How long the provider's last response asked to wait, or 0. fetch_lock guards it. */
+    int64_t retry_after_ms;
+    pthread_mutex_t lock;     /* Guards the members below. */
+    struct eski_keys keys;    /* Empty until a provider has returned keys. */
+    uint64_t renew_ns;        /* The monotonic time of the next provider call. */
+    uint64_t fetched_ns;      /* When the last provider call ended; 0 if there was none. */
+    struct esk_error failure; /* The result of that call. */
 };
 
 /* The choose_provider functions of the services. */

@@ -31,4 +31,12 @@ static inline bool eski_curl_is_transient(CURLcode code) {
     }
 }
 
+/* Returns the status with which a proxy has refused the handle's finished request, or 0. `status`
+ * is that of the response. */
+int eski_proxy_status(const struct esk_curl *curl, CURL *handle, int status);
+/* Describes that refusal with the proxy's address, but without its user and password. Returns
+ * `err`. */
+enum esk_err eski_proxy_refusal(const char *url, int status, enum esk_err err,
+                                struct esk_error *error);
+
 #endif

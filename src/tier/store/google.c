@@ -34,6 +34,7 @@ const struct eski_service eski_google_service = {
     .scheme = "gs://",
     .authorities_variable = "SSL_CERT_FILE",
     .has_checksums = true,
+    .limits_rewrites = true,
     .listing = &eski_s3_listing_format,
     .locate = locate,
     .choose_provider = eski_google_choose_provider,

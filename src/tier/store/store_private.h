@@ -43,7 +43,7 @@ struct eski_keys {
     enum eski_keys_kind kind;
     char id[256];
     char secret[256];
-    char token[8192];
+    char token[16384]; /* Google's tokens have up to 12,288 bytes. */
     int64_t expiry_ms; /* Unix time; 0 if the keys do not expire. */
 };
 
@@ -75,6 +75,7 @@ struct eski_service {
     const char *
         authorities_variable; /* Names a file that replaces the system's certificate authorities. */
     bool has_checksums;       /* A PUT can carry a CRC-32C. */
+    bool limits_rewrites;     /* See struct esk_store. */
     const struct eski_listing_format *listing;
     /* Fills in the address. `path` is the location after its scheme. */
     enum esk_err (*locate)(const struct esk_store_options *options, const char *path,
@@ -162,7 +163,7 @@ char *eski_s3_authorization(const struct eski_s3_request *request, const struct 
 struct eski_head {
     int status;
     bool is_complete; /* The empty line after the headers has arrived. */
-    char range[80], checksum[16], request_id[80], region[64], date[48];
+    char range[80], checksum[16], request_id[80], region[64], date[48], retry_after[48];
 };
 void eski_head_add(struct eski_head *head, struct esk_slice line);
 /* Returns whether the status and range are those of a successful response to the call. */
