@@ -16,7 +16,7 @@ from data.make_folder import AVRO, FOREVER_MS, call, numbered, pack, produce
 from data.stored import ask
 from data.stored_cluster import StoredCluster, addresses_reserved, start_nodes
 from harness import Broker, HttpClient
-from harness.bucket import COLD, fill, objects
+from harness.bucket import COLD, figures, fill, objects
 from harness.cluster import Cluster
 from harness.kafka import batch
 from harness.queues import ack, take
@@ -96,7 +96,8 @@ def make(stored: StoredCluster, cluster: Any, folder: pathlib.Path) -> None:
     client = cluster[1].client()
     assert call(client, "POST", "/admin/run-compaction")["records_removed"] > 0
     until(lambda: [row["end_offset"] for row in objects(client, "cold")][-1:] == [19])
-    call(client, "POST", "/admin/run-retention")
+    until(lambda: call(client, "POST", "/admin/run-retention")
+          and figures(client, "cold").get("local_start_offset") == 20)
     kafka = cluster.leader("orders", 1).kafka()
     producer = kafka.call("InitProducerId", 1, TransactionalId=None)["ProducerId"]
     data = batch(b"idempotent", producer_id=producer, epoch=0, sequence=0)

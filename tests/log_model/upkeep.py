@@ -266,17 +266,18 @@ def tier_status(site, log):
 
 
 def upload(run, log):
-    """Waits until all stable records are in tiered storage."""
+    """Waits until all stable records are in tiered storage, and only there if none may be local."""
     if not log.config.get("tiered"):
         return
     if run.random.random() < 0.5:
         run.end_transactions()
+    field = "cold_end_offset" if log.config["local_retention_bytes"] else "local_start_offset"
     with sealing(run, log):
         for _ in attempts(lambda: f"the upload of {log}: {tier_status(run.site, log)}"):
             run_pass(run, "retention")
             records = log.between(log.start, log.end)
             if log.stable < log.end or not records or (
-                    tier_status(run.site, log)["cold_end_offset"] > records[-1].offset):
+                    tier_status(run.site, log)[field] > records[-1].offset):
                 break
     run_pass(run, "retention")
 

@@ -193,7 +193,7 @@ def test_a_profile_that_cannot_be_used_stops_the_start(start, data_root, text, m
 def test_a_transient_error_of_sts_is_waited_out(start, provider, data_root, code):
     provider.failure = 400, f"<Code>{code}</Code>"
     broker = start(AWS_WEB_IDENTITY_TOKEN_FILE=write(data_root / "token", "jwt"), AWS_ROLE_ARN="a")
-    last_error(broker, code)
+    assert code in broker.wait_for_event("tier-retried")["text"]
     provider.failure = None
     assert broker.client().post("/admin/tier/claim").status == 200
 
