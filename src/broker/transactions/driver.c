@@ -279,6 +279,9 @@ static void serve_request(struct eski_transaction_driver *driver,
     }
     struct esk_transaction_transition transition = decide(driver, state, &request->command);
     record_result(request, &transition.next);
+    if (transition.err == ESK_OK) {
+        eski_overdue_offsets_note(driver, &request->command);
+    }
     if (transition.step == ESK_TRANSITION_ANSWER) {
         answer_from_state(driver, request, transition.err);
     } else if (!has_room_for(driver, state != NULL, &transition.next)) {

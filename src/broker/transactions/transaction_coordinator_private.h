@@ -44,6 +44,11 @@ struct eski_transaction_driver {
     uint64_t marked_serial;
     uint64_t timed_serial; /* The serial number of the transaction that deadline_ns applies to. */
     uint64_t deadline_ns;  /* When that transaction times out. */
+    /* When the producer last added an offset partition. If a group coordinator has verified a
+     * commit since then, the Raft group id and the leader epoch of its partition; otherwise the id
+     * is 0. */
+    uint64_t offsets_added_ns, verified_group_id;
+    int32_t verified_epoch;
     size_t id_size;
     uint8_t id[];
 };
@@ -73,6 +78,14 @@ void eski_transaction_driver_run(struct eski_transaction_driver *driver);
  * borrowed until the next entry is applied. */
 bool eski_transaction_driver_state(const struct eski_transaction_driver *driver,
                                    struct esk_transaction *state);
+
+/* --- Whether a transaction's offsets have arrived (overdue_offsets.c) --- */
+
+/* Records a command that adds or verifies an offset partition, and ignores any other. */
+void eski_overdue_offsets_note(struct eski_transaction_driver *driver,
+                               const struct esk_transaction_command *command);
+/* Serves a request with only_checks_offsets, and returns its result. */
+enum esk_err eski_overdue_offsets_check(struct esk_transaction_request *request);
 
 /* --- Expiry and memory budget of transactional ids (expiry.c) --- */
 

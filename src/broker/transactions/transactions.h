@@ -10,6 +10,9 @@
 #include "partition/replicas.h"
 #include "transactions/transitions.h"
 
+/* How soon TxnOffsetCommit is expected after AddOffsetsToTxn. */
+#define ESK_OFFSETS_DUE_MS 1000
+
 /* A command for one transactional id. The requests of an id are served sequentially. A commit or
  * abort is answered when it is visible to consumers in all partitions. If a partition cannot be
  * reached, the request is answered earlier, and the decision still stands.
@@ -23,6 +26,12 @@ struct esk_transaction_request {
     /* Only this node serves the request, and only in its current coordinator term. Otherwise the
      * request fails with ESK_ERR_UNAVAILABLE, and is not retried. */
     bool no_forwarding;
+    /* Sets are_offsets_overdue instead of running the command, and fails with
+     * ESK_ERR_TRANSACTION_STATE unless the id has an ongoing transaction with a group's offsets.
+     * Needs no_forwarding. */
+    bool only_checks_offsets;
+    /* Output: the offsets have not reached the group's present coordinator in time. */
+    bool are_offsets_overdue;
     /* Output: the id and epoch that the producer continues with. */
     struct esk_producer_id_and_epoch producer;
     /* Output: the transaction's serial number, for the verification guards of the command's

@@ -4,11 +4,10 @@
  * that it is the leader. */
 #include "broker/groups/coordinator_lookup.h"
 #include "server/kafka/groups/translation_private.h"
+#include "server/kafka/protocol/librdkafka.h"
 #include "server/kafka/protocol/nodes.h"
 #include "server/kafka/protocol/steps.h"
 #include "server/kafka/transactions/coordinator_call.h"
-
-#include <string.h>
 
 #define MANY_KEYS_VERSION 4
 #define LIBRDKAFKA_LOOKUPS 3 /* A request and its two retries. */
@@ -63,12 +62,6 @@ find(struct coordinator_call *own, int8_t type, struct esk_slice key) {
     return found;
 }
 
-static bool is_librdkafka(const struct esk_kafka_session *session) {
-    return strstr(session->software_name, "rdkafka") != NULL ||
-           strstr(session->software_version, "rdkafka") != NULL ||
-           strstr(session->software_name, "confluent-kafka-") != NULL;
-}
-
 /* In send_offsets_to_transaction, librdkafka looks up the group's coordinator three times within
  * 300 ms. After that it waits, without a timeout, until one of its connections opens or closes
  * (confluentinc/librdkafka#5456). An election takes longer than that, so the broker closes the
@@ -77,7 +70,7 @@ static void count_group_lookup(struct esk_kafka_call *call, int16_t error_code) 
     struct esk_kafka_session *session = call->session;
     bool has_failed = error_code == ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE;
     session->failed_lookups = has_failed ? session->failed_lookups + 1 : 0;
-    if (session->failed_lookups == LIBRDKAFKA_LOOKUPS && is_librdkafka(session)) {
+    if (session->failed_lookups == LIBRDKAFKA_LOOKUPS && esk_kafka_is_librdkafka(session)) {
         esk_kafka_close_after_response(
             call, "a group has no coordinator; librdkafka retries only after a disconnect");
     }

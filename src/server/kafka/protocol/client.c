@@ -95,6 +95,7 @@ void eski_kafka_client_release(struct eski_kafka_client *client) {
     }
     struct esk_connection *connection = client->session.connection;
     eski_share_sessions_end(client);
+    eski_offsets_watch_end(client);
     esk_timer_stop(client->shard->loop, &client->throttle);
     forget_caller(client);
     free(client->session.sasl);

@@ -67,6 +67,7 @@ struct eski_kafka_client {
     struct eski_kafka_shard *shard;
     /* The share sessions opened on this connection; guarded by the session table's lock. */
     struct esk_link share_sessions;
+    struct eski_offsets_watch *offsets_watch; /* See librdkafka.h; may be NULL. */
     struct esk_key_watch key_watch, token_watch;
     bool is_counted; /* The connection counts towards its address's connection limit. */
     bool is_ending;  /* No more input is read; the connection closes after the last response. */
@@ -141,6 +142,9 @@ void eski_kafka_throttle_init(struct eski_kafka_client *client);
 /* Fits the socket's receive buffer to the client's produce quota. `start` is what has arrived of
  * the next frame, from its size on. */
 void eski_kafka_throttle_fit_buffer(struct eski_kafka_client *client, struct esk_slice start);
+
+/* librdkafka.c */
+void eski_offsets_watch_end(struct eski_kafka_client *client);
 
 /* share_sessions.c */
 struct eski_share_sessions *eski_share_sessions_create(void);

@@ -5,6 +5,7 @@
 
 #include "broker/groups/request.h"
 #include "broker/topics/topics.h"
+#include "server/kafka/protocol/librdkafka.h"
 #include "server/kafka/transactions/coordinator_call.h"
 
 #define FENCED_VERSION 2 /* First version that supports PRODUCER_FENCED (KIP-588). */
@@ -184,7 +185,9 @@ static void answer_offsets_added(struct esk_kafka_call *call,
                                  const struct esk_transaction_request *result, int16_t code) {
     const struct esk_kafka_add_offsets_to_txn_response response = {
         .error_code = code_in_version(call, code, FENCED_VERSION)};
-    (void)result;
+    if (code == ESK_KAFKA_ERR_NONE) {
+        esk_kafka_watch_offsets(call, result->id);
+    }
     esk_kafka_answer(call, &response);
 }
 
