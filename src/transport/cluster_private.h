@@ -108,6 +108,7 @@ struct eski_monitored_node {
     uint32_t retransmissions;  /* The channel's count at its last ack. */
     uint32_t loss_ms;          /* The delay that recent packet loss counts for; see links.c. */
     bool has_acked;            /* An ack has arrived on the current channel. */
+    bool has_refused;          /* The node's host has refused a connection since the last ack. */
     bool has_connected;        /* The address came from the node's own hello. */
 };
 

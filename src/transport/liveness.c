@@ -61,7 +61,8 @@ static void set_status(struct esk_cluster *cluster, struct eski_monitored_node *
     }
     if (is_news || before.can_lead != status.can_lead || before.is_full != status.is_full ||
         before.conditions != status.conditions || before.is_absent != status.is_absent ||
-        before.has_stopped != status.has_stopped ||
+        before.has_stopped != status.has_stopped || before.has_exited != status.has_exited ||
+        before.is_in_doubt != status.is_in_doubt ||
         before.is_on_probation != status.is_on_probation ||
         before.drops_large_packets != status.drops_large_packets) {
         peer_info->status = status;
@@ -83,6 +84,7 @@ static void declare_dead(struct esk_cluster *cluster, struct eski_monitored_node
         .is_absent = monitored->absent_beats > ABSENT_BEATS,
         .has_stopped = monitored->stopping_run != 0 &&
                        monitored->stopping_run == monitored->peer_info.status.start,
+        .has_exited = monitored->has_refused,
         .drops_large_packets = monitored->padded_acks_left > 0 && monitored->loss_ms < LOSSY_MS &&
                                monitored->silent_beats > SILENT_BEATS};
     if (dead.drops_large_packets && !monitored->peer_info.status.drops_large_packets) {
@@ -213,6 +215,7 @@ void eski_liveness_received(struct esk_cluster *cluster, struct eski_monitored_n
         }
         monitored->silent_beats = 0;
         monitored->has_acked = true;
+        monitored->has_refused = false;
         if (status.start != monitored->peer_info.status.start) {
             monitored->one_way_beats = 0;
             retire_known_run(monitored);
@@ -247,8 +250,12 @@ void eski_liveness_ended(struct esk_cluster *cluster, struct eski_monitored_node
         eski_route_set(cluster, monitored, &(struct eski_node_route){0});
     } else if (why != ESK_CHANNEL_BROKEN && !ESK_MUTATED(REFUSAL_UNNOTICED)) {
         monitored->padded_acks_left = 0;
+        monitored->has_refused = why == ESK_CHANNEL_REFUSED;
         declare_dead(cluster, monitored, why == ESK_CHANNEL_DENIED ? ESKI_DENIED_TEXT : detail);
     } else if (monitored->has_acked) {
+        struct esk_node_status status = monitored->peer_info.status;
+        status.is_in_doubt = status.liveness != ESK_NODE_DEAD;
+        set_status(cluster, monitored, status, detail);
         send_heartbeat(cluster, monitored);
     }
 }

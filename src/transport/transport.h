@@ -45,6 +45,11 @@ struct esk_node_status {
     /* The node has been dead for ESK_ABSENCE_MS, during all of which this node had a majority. */
     bool is_absent;
     bool has_stopped; /* The node is dead, and had announced its exit. */
+    /* The node is dead, and its host has refused a connection, so its process has ended. A node
+     * that is merely silent may still have clients. */
+    bool has_exited;
+    /* The node is not dead yet, but its heartbeat channel has broken since its last ack. */
+    bool is_in_doubt;
     /* The node is slow, or has recovered from a fault only recently. It is given leaderships only
      * if no other node can take them, but votes and can be elected. */
     bool is_on_probation;

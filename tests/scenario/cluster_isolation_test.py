@@ -25,10 +25,11 @@ def await_deaths(cluster, observer, count):
         node["health"] == "dead" for node in cluster.get(observer, "/cluster")["nodes"]))
 
 
-def test_a_node_that_just_died_stays_in_metadata_as_offline(cluster):
+def test_a_node_that_just_died_stays_in_the_metadata_of_librdkafka_as_offline(cluster):
     cluster[1].client().create_topic("t")
     cluster[3].kill9()
     kafka = cluster[1].kafka()  # one connection, so that one shard answers
+    kafka.call("ApiVersions", 3, ClientSoftwareName="librdkafka", ClientSoftwareVersion="2.16.2")
     cluster.until(lambda: describe(kafka, "t")[1][0]["OfflineReplicas"])
     nodes, partitions = describe(kafka, "t")
     assert nodes == [1, 2, 3]

@@ -5,6 +5,7 @@ import signal
 
 import pytest
 
+from harness.broker import pause
 from harness.kafka_errors import Errors
 from harness.maintenance import await_ready
 from harness.waiting import attempts, until
@@ -37,14 +38,15 @@ def test_metadata_names_a_leader_throughout_a_restart(cluster):
             break
 
 
-def test_a_stopped_node_leaves_metadata_at_once_but_a_crashed_one_stays(cluster):
+def test_a_stopped_node_leaves_metadata_at_once_but_a_silent_one_stays(cluster):
     assert cluster[3].stop() == 0
     assert [listed(broker) for broker in cluster.settle().running] == [{1, 2}] * 2
     cluster[3].start()
     assert listed(cluster.settle()[1]) == {1, 2, 3}
-    cluster[3].kill9()
+    pause(cluster[3].process)
     until(lambda: cluster.get(cluster[1], "/cluster")["nodes"][2]["health"] == "dead")
     assert listed(cluster[1]) == {1, 2, 3}
+    cluster[3].kill9()
     assert cluster[2].stop() == 0
     until(lambda: cluster.get(cluster[1], "/cluster")["nodes"][1]["health"] == "dead")
     assert 2 in listed(cluster[1])  # Without a majority, clients need every address.
@@ -93,4 +95,6 @@ def test_a_node_announces_neither_stop_nor_delay_below_feature_level_5(make_clus
     cluster.add()
     cluster.add("--lead-delay", "1h")
     assert cluster.settle()[3].stop() == 0  # It has taken its leaderships.
-    assert listed(cluster.settle()[2]) == {1, 2, 3}
+    kafka = cluster.settle()[2].kafka()  # Only librdkafka's Metadata tells a stop from a crash.
+    kafka.call("ApiVersions", 3, ClientSoftwareName="librdkafka", ClientSoftwareVersion="2.16.2")
+    assert {row["NodeId"] for row in kafka.call("Metadata", 12, Topics=[])["Brokers"]} == {1, 2, 3}

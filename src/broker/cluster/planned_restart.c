@@ -2,6 +2,7 @@
 /* The delays and the announcement of a planned restart; see planned_restart.h. */
 #include "broker/cluster/planned_restart.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 #include "broker/cluster/registration_private.h"
 #include "broker/metadata/leaders_private.h"
@@ -45,16 +46,23 @@ static bool has_started_within(const struct esk_broker *broker, uint64_t span_ms
     return since_ns == 0 || is_within(broker, since_ns, span_ms);
 }
 
+/* Returns when a leader that no longer leads was last heard of. */
+static uint64_t last_contact_ns(const struct esk_broker_shard *shard,
+                                const struct eski_leader_info *last) {
+    return ESK_MAX(last->heard_ns, esk_broker_status(shard, last->node).silent_since_ns);
+}
+
 bool esk_broker_expects_leader(const struct esk_broker_shard *shard, uint64_t group_id) {
-    if (esk_broker_leader(shard, group_id) != 0) {
-        return false;
+    uint32_t leader = esk_broker_leader(shard, group_id);
+    if (leader != 0) {
+        return esk_broker_status(shard, leader).is_in_doubt;
     }
     const struct eski_leader_info *last = eski_leader_info_of(shard, group_id);
-    bool is_due =
-        last != NULL
-            ? esk_loop_now_ns(shard->loop) < last->heard_ns + ANNOUNCEMENT_MS * ESK_NS_PER_MS
-            : group_id >= atomic_load(&shard->broker->registration->first_new_group) ||
-                  has_started_within(shard->broker, ANNOUNCEMENT_MS);
+    bool is_due = last != NULL
+                      ? esk_loop_now_ns(shard->loop) <
+                            last_contact_ns(shard, last) + ANNOUNCEMENT_MS * ESK_NS_PER_MS
+                      : group_id >= atomic_load(&shard->broker->registration->first_new_group) ||
+                            has_started_within(shard->broker, ANNOUNCEMENT_MS);
     return is_due && esk_broker_has_majority(shard, group_id);
 }
 

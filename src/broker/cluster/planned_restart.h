@@ -28,8 +28,8 @@ struct eski_planned_restart {
     atomic_bool has_successors;            /* Another node accepts leaderships. */
 };
 
-/* Returns whether the group has no known leader, but an announcement is due at any moment: its
- * leader has just resigned, the group is new, or this node has just started. */
+/* Returns whether news of the group's leader is due at any moment: the leader has just resigned or
+ * died, the connection to it has just broken, the group is new, or this node has just started. */
 bool esk_broker_expects_leader(const struct esk_broker_shard *shard, uint64_t group_id);
 /* Returns the live node that is transferring the group's leadership to a successor that has not
  * announced itself yet, or 0. */

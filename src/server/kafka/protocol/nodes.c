@@ -7,6 +7,7 @@
 #include "broker/report/clients/listing.h"
 #include "catalogue/nodes/node_listeners.h"
 #include "server/connection/listener.h"
+#include "server/kafka/protocol/librdkafka.h"
 
 #include <stdlib.h>
 
@@ -46,13 +47,22 @@ static struct esk_kafka_node locate_node(struct esk_kafka_call *call,
     return node;
 }
 
+/* Sarama 1.61 and the share consumer of Java 4.4 leave a crashed node only when Metadata omits it.
+ * librdkafka leaves it anyway, and may hang after an omission (librdkafka.h). Without a majority,
+ * clients need the addresses of all nodes that may come back. */
+static bool is_omitted(const struct esk_kafka_call *call, const struct esk_node_view *view) {
+    return view->is_absent ||
+           (!view->is_alive && esk_broker_status(call->broker, view->id).has_exited &&
+            !esk_kafka_is_librdkafka(call->session) && !esk_broker_is_isolated(call->broker));
+}
+
 static const struct esk_kafka_nodes *list_nodes(struct esk_kafka_call *call, bool lists_absent) {
     struct esk_kafka_nodes *nodes = esk_kafka_alloc(call, 1, sizeof(*nodes));
     struct esk_node_view views[ESK_NODES_MAX];
     uint32_t count = esk_broker_nodes(call->broker, views);
     for (uint32_t i = 0; i < count; i++) {
         const struct esk_kafka_node node = locate_node(call, &views[i]);
-        if ((lists_absent || !views[i].is_absent) && node.host.data != NULL) {
+        if ((lists_absent || !is_omitted(call, &views[i])) && node.host.data != NULL) {
             nodes->items[nodes->count++] = node;
         }
     }

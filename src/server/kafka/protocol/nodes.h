@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The brokers that are advertised to Kafka clients: all nodes with the listener that the client
- * used, except those that were stopped or have long been down. Recently failed nodes stay listed
- * because clients drop a broker that Metadata omits, and librdkafka may lose a request permanently
- * if that broker is its coordinator. */
+ * used, except those whose process has ended or that have long been silent. */
 #ifndef ESK_SERVER_KAFKA_PROTOCOL_NODES_H
 #define ESK_SERVER_KAFKA_PROTOCOL_NODES_H
 
@@ -25,7 +23,7 @@ struct esk_kafka_nodes {
 
 /* Returns the advertised brokers, in the call's arena. */
 const struct esk_kafka_nodes *esk_kafka_nodes(struct esk_kafka_call *call);
-/* Like esk_kafka_nodes, but includes the nodes that were stopped or have long been down. */
+/* Like esk_kafka_nodes, but includes the nodes that it omits. */
 const struct esk_kafka_nodes *esk_kafka_registered_nodes(struct esk_kafka_call *call);
 /* Returns the broker with this id, or NULL if `nodes` does not contain it. */
 const struct esk_kafka_node *esk_kafka_node(const struct esk_kafka_nodes *nodes, uint32_t id);

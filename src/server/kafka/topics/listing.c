@@ -129,7 +129,8 @@ struct leaders_wait {
 };
 
 /* Waits for the new leaders, and then collects the stats. An answer without a leader fails
- * kafka-go's writes, and one with the old leader uses up one of Sarama's three retries. */
+ * kafka-go's writes, and one with the old leader uses up one of Sarama's three retries. After
+ * either, franz-go 1.22's consumers do not ask again for 5 s (MetadataMinAge). */
 static void await_leaders(struct esk_timer *timer) {
     struct leaders_wait *wait = ESK_CONTAINER(timer, struct leaders_wait, timer);
     struct esk_stats_query *query = &wait->listing->query;
