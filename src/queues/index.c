@@ -12,6 +12,7 @@
 /* Adds the holder to a Bloom filter. Each multiplication by 2^64 / phi gives a bit position in the
  * highest bits. */
 static void add_holder(uint64_t *filter, uint64_t holder) {
+    holder = esk_holder_identity(holder);
     for (int i = 0; i < FILTER_HASHES; i++) {
         holder = (holder ^ holder >> 32) * UINT64_C(0x9e3779b97f4a7c15);
         uint64_t bit = (holder >> 48) % FILTER_BITS;
@@ -91,7 +92,7 @@ static struct esk_queue_block block_of_run(const struct esk_queue_run *run, uint
         .run_count = 1,
         .available_deliveries_max =
             run->holder == 0 && !esk_queue_run_is_archiving(run) ? run->deliveries : 0,
-        .has_session = (run->holder & ESK_HOLDER_IS_SESSION) != 0,
+        .gateways = esk_holder_gateway_bit(run->holder),
     };
     add_holder(block.holders, run->holder);
     return block;
@@ -108,7 +109,7 @@ static void append_block(struct esk_buffer *index, const struct esk_queue_block 
     last->size += block->size;
     esk_queue_counts_add(&last->counts, block->counts);
     last->run_count = (uint8_t)(last->run_count + block->run_count);
-    last->has_session |= block->has_session;
+    last->gateways |= block->gateways;
     if (block->earliest_until_ms < last->earliest_until_ms) {
         last->earliest_until_ms = block->earliest_until_ms;
     }

@@ -16,12 +16,12 @@ struct esk_queue_block {
     uint64_t next;  /* The first record offset of the next block, or the window's next_offset. */
     uint64_t earliest_until_ms; /* The earliest end of a lock or delay, or else very high. */
     uint64_t holders[ESK_QUEUE_FILTER_WORDS]; /* A Bloom filter of the lock holders. */
+    uint64_t gateways;                        /* A bit set; 0 if no session has a lock. */
     uint32_t position, size;                  /* The block's byte range in the encoded window. */
     struct esk_queue_counts counts;
     uint8_t run_count;
     /* The highest delivery count among the block's available and delayed runs. */
     uint8_t available_deliveries_max;
-    bool has_session;
 };
 
 static inline uint32_t esk_queue_counts_sum(struct esk_queue_counts counts) {

@@ -169,6 +169,9 @@ static struct operation random_operation(const struct replica *replica,
             operation.range.end = INT64_MAX;
         }
     }
+    if (operation.acquisition.holder & ESK_HOLDER_IS_SESSION) {
+        operation.acquisition.holder ^= (uint64_t)rand_r(seed) % 4 << ESK_HOLDER_GATEWAY_SHIFT;
+    }
     esk_queue_window_fini(&window);
     return operation;
 }
@@ -185,6 +188,7 @@ static void an_indexed_window_behaves_like_a_decoded_one(void **state) {
             struct esk_buffer expected = {0}, seen = {0};
             rules.now_ms += (uint64_t)rand_r(&seed) % 600;
             rules.epoch += step % 250 == 0;
+            rules.ended_gateways = step % 90 == 0 ? 1 << 2 : 0;
             rules.deliveries_max = step > 600 ? 2 : 4;
             rules.has_dead_letters = first_seed > 2 && step % 300 != 0;
             rules.backoff = (struct esk_queue_backoff){first_seed % 2 * 5000, 2000, LOCK_MS};

@@ -144,7 +144,8 @@ static void decode_untidy(struct esk_queue_window *window, const struct esk_queu
     for (size_t i = 0; i < window->stored.block_count; i++) {
         const struct esk_queue_block *block = &window->stored.blocks[i];
         if (block->earliest_until_ms <= rules->now_ms ||
-            (block->has_session && !window->is_same_epoch) ||
+            (block->gateways != 0 && !window->is_same_epoch) ||
+            (block->gateways & rules->ended_gateways) != 0 ||
             block->available_deliveries_max >= rules->deliveries_max ||
             (block->counts.archiving > 0 && !rules->has_dead_letters)) {
             decode_block(window, i);
@@ -201,6 +202,8 @@ static void advance_run(struct esk_queue_window *window, const struct esk_queue_
     } else if (run->holder != 0 && run->until_ms <= rules->now_ms) {
         run->holder = 0;
         run->until_ms += backoff_ms(&rules->backoff, run->deliveries);
+    } else if (esk_holder_gateway_bit(run->holder) & rules->ended_gateways) {
+        run->holder = run->until_ms = 0;
     }
     if (run->until_ms <= rules->now_ms) {
         run->until_ms = 0;
@@ -239,13 +242,17 @@ void esk_queue_window_normalize(struct esk_queue_window *window,
     window->count = kept;
 }
 
+static bool is_held_by(const struct esk_queue_run *run, uint64_t holder) {
+    return esk_holder_identity(run->holder) == esk_holder_identity(holder);
+}
+
 bool esk_queue_window_holds(struct esk_queue_window *window, uint64_t holder, uint64_t first,
                             uint64_t end) {
     ESK_ASSERT(holder != 0);
     decode_range(window, holder, first, end);
     for (size_t at = position_of(window, first); first < end; at++) {
         if (at == window->count || window->runs[at].first > first ||
-            window->runs[at].holder != holder) {
+            !is_held_by(&window->runs[at], holder)) {
             return false;
         }
         first = window->runs[at].end;
@@ -286,6 +293,7 @@ struct esk_slice esk_queue_window_reason(const struct esk_queue_window *window, 
 static void acknowledge_run(struct esk_queue_run *run, uint8_t outcome,
                             const struct esk_queue_acquisition *acquisition) {
     if (outcome == ESK_ACK_TYPE_RENEW) {
+        run->holder = acquisition->holder; /* The gateway may have changed. */
         run->until_ms = acquisition->until_ms;
         return;
     }
@@ -310,7 +318,7 @@ static bool is_acknowledged(const struct esk_queue_run *run, uint64_t holder, ui
         return outcome == ESK_ACK_TYPE_ARCHIVED && esk_queue_run_is_archiving(run);
     }
     return run->deliveries != DONE &&
-           (run->holder == holder || (outcome == ESK_ACK_TYPE_GAP && run->holder == 0));
+           (is_held_by(run, holder) || (outcome == ESK_ACK_TYPE_GAP && run->holder == 0));
 }
 
 uint64_t esk_queue_window_acknowledge(struct esk_queue_window *window,

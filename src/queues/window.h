@@ -31,6 +31,20 @@
 /* A flag bit in a holder id. Such a holder's locks end when the coordinator's epoch changes,
  * because its connection may have ended too. */
 #define ESK_HOLDER_IS_SESSION UINT64_C(1)
+/* The highest six bits of a session's holder id are its gateway: a number for the process that has
+ * the worker's connection, or 0. They are no part of the worker's identity. */
+#define ESK_HOLDER_GATEWAY_SHIFT 58
+#define ESK_QUEUE_GATEWAYS 64
+
+/* Returns the holder id without its gateway. */
+static inline uint64_t esk_holder_identity(uint64_t holder) {
+    return holder & ESK_HOLDER_IS_SESSION ? holder % (UINT64_C(1) << ESK_HOLDER_GATEWAY_SHIFT)
+                                          : holder;
+}
+/* Returns a bit set with the holder's gateway, or 0 if the holder is no session. */
+static inline uint64_t esk_holder_gateway_bit(uint64_t holder) {
+    return (holder & ESK_HOLDER_IS_SESSION) << (holder >> ESK_HOLDER_GATEWAY_SHIFT);
+}
 
 /* These values are sent between nodes. ACCEPT to RENEW have the numbers of Kafka's acknowledge
  * types. */
@@ -103,6 +117,7 @@ struct esk_queue_limits {
     uint32_t delayed_max; /* The delayed records that do not count towards pending_max. */
     struct esk_queue_backoff backoff;
     bool has_dead_letters;
+    uint64_t ended_gateways; /* A bit set. The locks that were taken through these have ended. */
 };
 
 /* A window as it is stored, with its index (index.h) if it has one. */

@@ -47,6 +47,7 @@
 #include "broker/groups/membership_private.h"
 #include "groups/rebalance_history.h"
 #include "observe/limits.h"
+#include "queues/window.h"
 
 #define ESKI_GROUP_MEMORY_FULL                                                                     \
     "the memory for groups and commits is full; delete unused groups or raise --memory"
@@ -116,6 +117,14 @@ struct eski_group_coordinator {
     /* The dead-letter writers of share groups, by group name. broker/queues frees the map. */
     struct esk_map dead_letter_writers;
     struct esk_map redrive_locks; /* By group name; see broker/queues/redrive_lock.c. */
+    /* See broker/queues/gateways.c. Number 0 is never used. */
+    struct eski_gateway {
+        uint32_t node; /* 0 if the number is unused. */
+        uint64_t start;
+    } gateways[ESK_QUEUE_GATEWAYS];
+    uint32_t newest_gateway;
+    /* When this shard last began to coordinate existing share groups; 0 if it never has. */
+    uint64_t queues_inherited_ms;
 };
 
 /* Call init before the loops run, start in the loop once the shard serves, stop in the loop

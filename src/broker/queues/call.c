@@ -98,6 +98,7 @@ static void on_op_done(struct esk_group_request *request, enum esk_err err) {
 
 static void serve_call(struct esk_rpc *rpc, struct esk_partition *partition) {
     (void)partition;
+    eski_queue_gateway_mark(ESK_CONTAINER(rpc, struct esk_queue_call, rpc));
     struct eski_queue_op *queue_op = esk_alloc_zeroed(1, sizeof *queue_op);
     queue_op->op.request = &ESK_CONTAINER(rpc, struct esk_queue_call, rpc)->request;
     queue_op->op.request->done = on_op_done;

@@ -45,6 +45,7 @@ struct esk_queue_limits eski_queue_rules(const struct esk_broker_shard *shard,
                     setting_of(shard, group, ESK_GROUP_SHARE_RETRY_BACKOFF_FACTOR),
                     setting_of(shard, group, ESK_GROUP_SHARE_RETRY_BACKOFF_MAX_MS)},
         .has_dead_letters = esk_broker_dead_letter_topic(shard, group).size > 0,
+        .ended_gateways = eski_queue_gateways_ended(shard),
     };
 }
 

@@ -36,4 +36,9 @@ struct eski_delivery {
 };
 void eski_delivery_run(struct eski_delivery *delivery);
 
+/* Releases the locks of a take that will report an error (failed_take.c). Does nothing for a share
+ * session, whose holder id also has the locks of earlier takes. The take is borrowed for the call.
+ */
+void eski_failed_take_release(struct esk_broker_shard *shard, const struct esk_queue_take *take);
+
 #endif

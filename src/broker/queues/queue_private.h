@@ -57,6 +57,12 @@ void eski_queue_remove_member(struct eski_queue *queue, struct esk_slice id);
 uint32_t eski_queue_initial_partitions(const struct eski_queue *queue, struct esk_u64_map *known,
                                        uint64_t topic);
 
+/* Puts the calling process's number into the holder id of a call that is being served (gateways.c).
+ */
+void eski_queue_gateway_mark(struct esk_queue_call *call);
+/* Returns the bit set of the gateways whose process has ended. */
+uint64_t eski_queue_gateways_ended(const struct esk_broker_shard *shard);
+
 /* Implements `run` for the op of a call, which is a struct eski_queue_op (call.c). */
 void eski_queue_enqueue(struct eski_coordinator_op *op);
 

@@ -173,6 +173,7 @@ static void end_round(struct take_job *job) {
 static void on_corrected(struct esk_rpc *rpc, enum esk_err err) {
     struct take_job *job = ESK_CONTAINER(rpc, struct take_job, call.rpc);
     if (err != ESK_OK) {
+        eski_failed_take_release(job->shard, job->take);
         end_take(job, err);
     } else {
         end_round(job);
@@ -193,21 +194,35 @@ static void on_delivered(struct eski_delivery *delivery) {
     }
 }
 
+/* Continues a round when the coordinator has answered ESK_QUEUE_ACQUIRE. For each of the take's
+ * partitions, job->call.items now has either an error or the ranges of offsets that are locked for
+ * this worker. The next step, the delivery, reads the records at those offsets. */
 static void on_acquired(struct esk_rpc *rpc, enum esk_err err) {
     struct take_job *job = ESK_CONTAINER(rpc, struct take_job, call.rpc);
     struct esk_queue_take *take = job->take;
+    struct esk_queue_item *acquired = job->call.items;
+    if (err == ESK_ERR_OUTCOME_UNKNOWN) { /* The coordinator may have stored the locks. */
+        eski_failed_take_release(job->shard, take);
+    }
     if (err != ESK_OK) {
         end_take(job, err);
         return;
     }
+    /* A failed partition keeps its first error, and does not stop the other partitions. */
     for (size_t i = 0; i < take->count; i++) {
-        if (take->items[i].err == ESK_OK && job->call.items[i].err != ESK_OK) {
-            take->items[i].err = eski_explain(job->call.items[i].err, &take->request.error);
+        if (take->items[i].err == ESK_OK && acquired[i].err != ESK_OK) {
+            take->items[i].err = eski_explain(acquired[i].err, &take->request.error);
         }
     }
-    job->delivery = (struct eski_delivery){job->shard,           take,
-                                           job->call.items,      &job->arena,
-                                           .done = on_delivered, .item = job->call.first_item};
+    job->delivery = (struct eski_delivery){
+        .shard = job->shard,
+        .take = take,
+        .items = acquired,
+        .arena = &job->arena,
+        .done = on_delivered,
+        /* Start where the coordinator did, so that partitions take turns in a full response. */
+        .item = job->call.first_item,
+    };
     eski_delivery_run(&job->delivery);
 }
 

@@ -467,7 +467,7 @@ void esk_rpc_receive(struct esk_broker_shard *shard, const struct esk_delivery *
     uint64_t type = esk_serde_number(&serde, 0);
     uint64_t id = esk_serde_number(&serde, 0);
     if (type == ESKI_RPC_REQUEST) {
-        eski_rpc_inbound_receive(shard, delivery->channel, id, &serde);
+        eski_rpc_inbound_receive(shard, delivery, id, &serde);
     } else if (type == ESKI_RPC_EXPEDITE) {
         eski_rpc_inbound_expedite(shard, delivery->channel, id);
     } else if (type == ESKI_RPC_RESPONSE) {

@@ -178,8 +178,9 @@ static void finish_inbound(struct eski_rpc_dispatch *dispatch) {
     eski_operation_end(shard);
 }
 
-static void admit_inbound(struct esk_broker_shard *shard, struct inbound_key key,
-                          const struct esk_rpc_kind *kind, struct esk_serde *request) {
+static void admit_inbound(struct esk_broker_shard *shard, const struct esk_delivery *delivery,
+                          struct inbound_key key, const struct esk_rpc_kind *kind,
+                          struct esk_serde *request) {
     struct inbound *inbound = esk_alloc_zeroed(1, sizeof(*inbound) + kind->size);
     struct esk_rpc *rpc = (void *)inbound->rpc;
     inbound->key = key;
@@ -189,6 +190,8 @@ static void admit_inbound(struct esk_broker_shard *shard, struct inbound_key key
     shard->rpcs->inbound_bytes += inbound->bytes;
     eski_operation_begin(shard);
     rpc->kind = kind;
+    rpc->caller_node = delivery->node;
+    rpc->caller_start = delivery->start;
     rpc->arena = request->arena = &inbound->arena;
     ESK_SERDE(request, rpc->group_id);
     ESK_SERDE(request, inbound->dispatch.target);
@@ -210,10 +213,10 @@ static void admit_inbound(struct esk_broker_shard *shard, struct inbound_key key
     eski_rpc_dispatch_begin(&inbound->dispatch);
 }
 
-void eski_rpc_inbound_receive(struct esk_broker_shard *shard, uint64_t channel, uint64_t id,
-                              struct esk_serde *request) {
+void eski_rpc_inbound_receive(struct esk_broker_shard *shard, const struct esk_delivery *delivery,
+                              uint64_t id, struct esk_serde *request) {
     const struct eski_rpc_state *rpcs = shard->rpcs;
-    const struct inbound_key key = {channel, id};
+    const struct inbound_key key = {delivery->channel, id};
     uint64_t number = esk_serde_number(request, 0);
     if (number >= ESK_RPC_NUMBER_LIMIT || rpcs->kinds[number] == NULL) {
         reply(shard, key, ESK_ERR_VERSION,
@@ -226,7 +229,7 @@ void eski_rpc_inbound_receive(struct esk_broker_shard *shard, uint64_t channel, 
         reply(shard, key, ESK_ERR_UNAVAILABLE,
               "the leader is short of memory for requests; try again, or raise --memory", NULL);
     } else {
-        admit_inbound(shard, key, rpcs->kinds[number], request);
+        admit_inbound(shard, delivery, key, rpcs->kinds[number], request);
     }
 }
 

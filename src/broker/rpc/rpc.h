@@ -125,8 +125,11 @@ struct esk_rpc {
      * - ESK_ERR_UNAVAILABLE: the RPC was not served, or is idempotent and may have been served.
      * - ESK_ERR_OUTCOME_UNKNOWN: the RPC may have been served. */
     void (*done)(struct esk_rpc *rpc, enum esk_err err);
-    struct esk_error error;             /* Output. `serve` may set the text. */
-    struct esk_broker_shard *server;    /* The shard in which `serve` runs. */
+    struct esk_error error;          /* Output. `serve` may set the text. */
+    struct esk_broker_shard *server; /* The shard in which `serve` runs. */
+    /* For `serve`: the calling node and the `start` of its process, or zeros for this node. */
+    uint32_t caller_node;
+    uint64_t caller_start;
     struct eski_rpc_call *call;         /* Internal state of the calling side. */
     struct eski_rpc_dispatch *dispatch; /* Internal state of the serving side. */
 };

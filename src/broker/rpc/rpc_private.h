@@ -57,8 +57,8 @@ struct esk_serde eski_rpc_message(struct eski_rpc_state *rpcs, enum eski_rpc_mes
                                   uint64_t id);
 
 /* RPCs from other nodes (dispatch.c). */
-void eski_rpc_inbound_receive(struct esk_broker_shard *shard, uint64_t channel, uint64_t id,
-                              struct esk_serde *request);
+void eski_rpc_inbound_receive(struct esk_broker_shard *shard, const struct esk_delivery *delivery,
+                              uint64_t id, struct esk_serde *request);
 void eski_rpc_inbound_expedite(struct esk_broker_shard *shard, uint64_t channel, uint64_t id);
 void eski_rpc_inbound_expedite_all(struct esk_broker_shard *shard);
 
