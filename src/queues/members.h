@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The members of a share group. Every member is assigned all partitions of its topics, so no member
- * waits for another and members need not be stored. A member that the coordinator has lost simply
- * rejoins. */
+ * waits for another and members need not be stored. A new coordinator learns them from their
+ * heartbeats. */
 #ifndef ESK_QUEUES_MEMBERS_H
 #define ESK_QUEUES_MEMBERS_H
 
@@ -15,6 +15,7 @@ struct esk_queue_member {
     const struct esk_slice *topics;
     int32_t topic_count;
     int32_t epoch;
+    bool lacks_subscription; /* The member has told only an earlier coordinator its topics. */
     /* A hash of the topics' ids and partition counts, as of the member's epoch. */
     uint64_t assignment_hash;
     uint64_t session_expires_ms;

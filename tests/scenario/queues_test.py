@@ -67,7 +67,7 @@ def test_verdicts_counts_and_leases_outlast_the_broker(broker, jobs, end):
     broker.start()
     assert seen(take(broker.client())) == [("b", 2), ("d", 2), ("e", 1)]
     assert ack(broker.client(), held).json == {"acknowledged": 1}
-    assert Sharer(broker, "m").heartbeat(1)["ErrorCode"] == Errors.UNKNOWN_MEMBER_ID
+    assert Sharer(broker, "m").heartbeat(1)["ErrorCode"] == Errors.COORDINATOR_NOT_AVAILABLE
 
 
 def test_a_session_takes_a_second_connection_and_ends_with_its_first(broker, jobs):

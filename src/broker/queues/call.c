@@ -211,15 +211,19 @@ void esk_broker_queue_call(struct esk_broker_shard *shard, struct esk_queue_call
 
 /* --- Coordinator terms and shutdown for share groups --- */
 
-static void resume_dead_letters(void *context, const struct esk_consumer_group_state *state) {
+static void inherit_group(void *context, const struct esk_consumer_group_state *state) {
+    struct esk_broker_shard *shard = context;
+    if (state->is_queue) {
+        shard->owned->coordinator->queues_inherited_ms = eski_now_ms(shard);
+    }
     if (state->windows.count > 0) {
-        eski_dead_letters_watch(context, esk_consumer_group_name(state), true);
+        eski_dead_letters_watch(shard, esk_consumer_group_name(state), true);
     }
 }
 
-/* Members rejoin, and locks are in the replicated state, so only dead letters need a start. */
+/* Locks are in the replicated state, and members return with their heartbeats (membership.c). */
 static void begin_term(struct esk_broker_shard *shard, uint32_t partition) {
-    esk_offsets_each(shard->owned->offsets[partition], resume_dead_letters, shard);
+    esk_offsets_each(shard->owned->offsets[partition], inherit_group, shard);
 }
 
 static bool end_term(struct esk_broker_shard *shard, uint32_t partition) {

@@ -54,6 +54,26 @@ static enum esk_err store_member(struct eski_queue *queue, const struct esk_queu
     return ESK_OK;
 }
 
+/* Adds an unknown member that may have joined at the previous coordinator, whose session would
+ * still last. UNKNOWN_MEMBER_ID would make it drop its share sessions, and the records on their
+ * way. */
+static enum esk_err adopt_member(struct eski_queue *queue, struct esk_queue_heartbeat *heartbeat) {
+    const struct eski_group_coordinator *coordinator = queue->group->coordinator;
+    struct esk_queue_member member = heartbeat->member;
+    uint64_t now_ms = eski_now_ms(coordinator->shard);
+    uint64_t timeout_ms = (uint64_t)eski_queue_setting(queue, ESK_GROUP_SHARE_SESSION_TIMEOUT_MS);
+    if (member.epoch == ESK_QUEUE_JOINS || coordinator->queues_inherited_ms == 0 ||
+        now_ms >= coordinator->queues_inherited_ms + timeout_ms ||
+        esk_map_get(&queue->members, member.id) != NULL) {
+        return ESK_OK;
+    }
+    member.topic_count = 0;
+    member.lacks_subscription = true;
+    member.session_expires_ms = now_ms + timeout_ms;
+    queue->epoch = ESK_MAX(queue->epoch, member.epoch);
+    return store_member(queue, &member, NULL, &heartbeat->request.error);
+}
+
 /* Applies a heartbeat. An earlier epoch is accepted, because the response with the member's new
  * epoch may have been lost. */
 static enum esk_err renew_member(struct eski_queue *queue, struct esk_queue_heartbeat *heartbeat) {
@@ -72,6 +92,12 @@ static enum esk_err renew_member(struct eski_queue *queue, struct esk_queue_hear
     if (known != NULL && member.epoch > known->epoch) {
         return esk_fail(error, ESK_ERR_MEMBER_EPOCH,
                         "the member epoch is wrong; the current one is %d", known->epoch);
+    }
+    if (known != NULL && known->lacks_subscription && member.topic_count < 0) {
+        /* After this error, clients keep their partitions and send all fields again. The session is
+         * not renewed, so a client that never does has to join again. */
+        return esk_fail(error, ESK_ERR_UNAVAILABLE,
+                        "the group has a new coordinator; send the subscribed topics again");
     }
     if (known != NULL) {
         member.epoch = known->epoch;
@@ -95,7 +121,10 @@ static void run_heartbeat(struct eski_coordinator_op *op) {
     enum esk_err err = eski_queue_check(op);
     if (err == ESK_OK) {
         struct eski_queue *queue = eski_queue_make(op);
-        err = renew_member(queue, ESK_CONTAINER(op->request, struct esk_queue_heartbeat, request));
+        struct esk_queue_heartbeat *heartbeat =
+            ESK_CONTAINER(op->request, struct esk_queue_heartbeat, request);
+        err = adopt_member(queue, heartbeat);
+        err = err != ESK_OK ? err : renew_member(queue, heartbeat);
         eski_queue_maintain(queue);
     }
     eski_coordinator_op_complete(op, err);
