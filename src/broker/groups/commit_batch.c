@@ -64,7 +64,8 @@ static enum esk_err check_member(const struct plan *plan) {
     const struct esk_member_identity *member = &plan->batch->member;
     if (plan->group != NULL && plan->group->classic != NULL &&
         plan->group->classic->member_count > 0) {
-        return esk_classic_admit_commit(plan->group->classic, member, eski_now_ms(plan->shard));
+        return esk_classic_admit_commit(plan->group->classic, member, plan->batch->needs_heartbeat,
+                                        eski_now_ms(plan->shard));
     }
     if (plan->state == NULL) {
         return member->generation < 0 ? ESK_OK

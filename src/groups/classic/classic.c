@@ -306,7 +306,8 @@ static enum esk_err step_heartbeat(struct esk_classic *group, const struct esk_c
 }
 
 enum esk_err esk_classic_admit_commit(struct esk_classic *group,
-                                      const struct esk_member_identity *identity, uint64_t now_ms) {
+                                      const struct esk_member_identity *identity,
+                                      bool needs_heartbeat, uint64_t now_ms) {
     struct esk_classic_member *member;
     enum esk_err err = identify_current(group, identity, &member);
     if (err != ESK_OK) {
@@ -317,7 +318,9 @@ enum esk_err esk_classic_admit_commit(struct esk_classic *group,
         return ESK_ERR_REBALANCING;
     }
     group->now_ms = now_ms;
-    eski_classic_renew_session(group, member);
+    if (!(needs_heartbeat && member->is_inherited)) {
+        eski_classic_renew_session(group, member);
+    }
     return ESK_OK;
 }
 

@@ -126,6 +126,8 @@ struct esk_classic_member {
     bool is_pending; /* The member was given an id but has not joined with that id yet. */
     /* In JOINING, the member has rejoined. In later phases, the member has sent its sync. */
     bool has_reported;
+    /* The member was loaded from the log, and has not renewed its session at this coordinator. */
+    bool is_inherited;
 };
 
 /* A classic group. The code that owns the group may read these fields directly. */
@@ -170,9 +172,11 @@ void esk_classic_tick(struct esk_classic *group, uint64_t now_ms);
  * The members stay in the group. */
 void esk_classic_end_waits(struct esk_classic *group, const struct esk_classic_call *call,
                            uint64_t now_ms);
-/* Checks whether the member may commit offsets now, and if so renews its session. */
+/* Checks whether the member may commit offsets now, and if so renews its session. With
+ * needs_heartbeat, it does not renew that of an inherited member. */
 enum esk_err esk_classic_admit_commit(struct esk_classic *group,
-                                      const struct esk_member_identity *identity, uint64_t now_ms);
+                                      const struct esk_member_identity *identity,
+                                      bool needs_heartbeat, uint64_t now_ms);
 
 /* Starts a rebalance by entering JOINING. Does nothing if the group is already in that phase. */
 void esk_classic_rebalance(struct esk_classic *group);

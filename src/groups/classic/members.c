@@ -91,6 +91,7 @@ void eski_classic_remove(struct esk_classic *group, struct esk_classic_member *m
 }
 
 void eski_classic_renew_session(struct esk_classic *group, struct esk_classic_member *member) {
+    member->is_inherited = false;
     member->session_expires_ms = group->now_ms + member->about.session_timeout_ms;
     eski_classic_wake_at(group, member->session_expires_ms);
 }

@@ -290,6 +290,7 @@ void esk_classic_init(struct esk_classic *group, struct esk_classic_host *host, 
             eski_classic_put(group, NULL, eski_classic_pack(&about));
         eski_classic_add_member(group, member);
         eski_classic_renew_session(group, member);
+        member->is_inherited = true;
         group->phase = ESK_GROUP_STABLE;
         group->is_assigned = true;
     }
