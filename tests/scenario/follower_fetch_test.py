@@ -48,6 +48,21 @@ def test_only_a_client_in_a_followers_rack_is_sent_there(racks):
     assert outcome(follower.receive()) == (Errors.NONE, NO_REPLICA, ["three"])
 
 
+def test_a_follower_serves_a_client_that_knows_no_leader_epochs_while_it_is_in_sync(racks):
+    kafka, refusal = racks[2].kafka(), (Errors.NOT_LEADER_OR_FOLLOWER, NO_REPLICA, [])
+    assert outcome(kafka.fetch("t", version=11)) == (Errors.NONE, NO_REPLICA, ["one", "two"])
+    [topic] = kafka.call("Metadata", 9, Topics=[{"Name": "t"}])["Topics"]
+    epoch = topic["Partitions"][0]["LeaderEpoch"]
+    assert outcome(kafka.fetch("t", version=11, CurrentLeaderEpoch=epoch)) == refusal
+    assert outcome(kafka.fetch("t", 3, version=11)) == refusal
+    assert kafka.fetch("t", version=10)["ErrorCode"] == Errors.NOT_LEADER_OR_FOLLOWER
+    racks[1].client().produce("t", "three")
+    racks.until(lambda: outcome(kafka.fetch("t", 2, version=11))[2] == ["three"])
+    racks[3].kill9()
+    racks[1].kill9()
+    racks.until(lambda: outcome(kafka.fetch("t", version=11)) == refusal)
+
+
 def test_a_follower_hides_open_and_aborted_transactions(racks):
     follower = RackClient(racks[2], "b")
 

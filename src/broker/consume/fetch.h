@@ -63,6 +63,8 @@ struct esk_fetch {
     /* The nodes in the client's rack, whose followers may serve it (KIP-392). Borrowed. If NULL,
      * only leaders serve. */
     const struct esk_node_set *rack_nodes;
+    /* Without rack_nodes, a follower serves the items that have no leader epoch nevertheless. */
+    bool stays_at_follower;
     /* The items keep watching their partitions after `done`, for esk_fetch_continue. The caller
      * must then end with esk_fetch_unwatch. */
     bool keeps_watches;

@@ -26,14 +26,31 @@ static bool is_readable(const struct esk_replica_set *set, uint32_t node) {
            !esk_node_set_has(&set->adding, node) && !esk_node_set_has(&set->leaving, node);
 }
 
+/* Returns whether a client without a rack may read from this replica although another node leads. A
+ * node that is stopping or full sends all such clients away. */
+static bool may_stay(const struct esk_fetch_item *item, const struct esk_partition *partition) {
+    const struct esk_broker *broker = item->shard_fetch->owner->broker;
+    return item->shard_fetch->fetch->stays_at_follower && item->leader_epoch < 0 &&
+           item->shard_fetch->owner->transport != NULL && partition != NULL &&
+           esk_partition_leader(partition) != 0 &&
+           esk_partition_leader(partition) != broker->node &&
+           esk_broker_has_level(broker, ESK_LEVEL_DEPLOYMENT) && atomic_load(&broker->can_lead);
+}
+
 bool eski_fetch_is_at_follower(const struct esk_fetch_item *item,
                                const struct esk_partition *partition) {
+    if (item->shard_fetch->fetch->rack_nodes == NULL) {
+        return may_stay(item, partition);
+    }
     uint32_t self = esk_broker_node(item->shard_fetch->owner);
     return may_use_followers(item->shard_fetch) && is_in_rack(item->shard_fetch, self) &&
            (partition == NULL || esk_partition_leader(partition) != self);
 }
 
 enum esk_err eski_fetch_send_to_leader(struct esk_fetch_item *item, enum esk_err err) {
+    if (item->shard_fetch->fetch->rack_nodes == NULL) {
+        return ESK_ERR_NOT_LEADER; /* The client takes this node for the leader. */
+    }
     /* Older releases of librdkafka stay with a follower after an error, but follow this hint. */
     const struct esk_broker_shard *shard = item->shard_fetch->owner;
     uint32_t leader = esk_broker_leader(shard, item->group_id);

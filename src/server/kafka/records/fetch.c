@@ -29,6 +29,9 @@
 #define TIMESTAMP_VERSION 2 /* First version whose messages use magic 1. */
 #define BATCH_VERSION 4
 #define ZSTD_VERSION 10
+/* longlang/phpkafka sends this version without a leader epoch, and never looks up a leader again.
+ * It works with Kafka because followers serve any Fetch from this version on. */
+#define FOLLOWER_VERSION 11
 #define LEADER_VERSION 16 /* First version with leader hints (KIP-951). */
 #define READ_COMMITTED 1
 /* Batches up to this size are copied into the output, which is cheaper than a separate write
@@ -625,6 +628,7 @@ static void start_fetch(struct eski_fetch *fetch, uint32_t wait_ms) {
             call->version >= BATCH_VERSION && esk_connection_sends_files(call->session->connection),
         .ends_at_stable = request->isolation_level == READ_COMMITTED,
         .rack_nodes = fetch->broker_fetch.rack_nodes,
+        .stays_at_follower = call->version == FOLLOWER_VERSION,
         .keeps_watches = fetch->kept_bytes > 0,
         .done = on_fetched,
         .memory = fetch->broker_fetch.memory,
