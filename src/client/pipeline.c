@@ -94,6 +94,8 @@ enum esk_client_code eski_pipeline_create(const struct esk_client_options *optio
     pipeline->now_ns = eski_clock_ns();
     pipeline->random = pipeline->now_ns ^ (uint64_t)(uintptr_t)pipeline;
     eski_channel_init(&pipeline->channel);
+    eski_channel_init(&pipeline->probe.own.channel);
+    eski_channel_init(&pipeline->probe.other.channel);
     esk_list_init(&pipeline->free);
     esk_list_init(&pipeline->requests);
     esk_buffer_init(&pipeline->input);
@@ -167,6 +169,9 @@ void esk_pipeline_close(struct esk_pipeline *pipeline) {
     ESK_ASSERT(!pipeline->in_callback);
     eski_requests_fail_all(pipeline, ESK_CLIENT_CLOSED,
                            "the pipeline was closed; open a new pipeline");
+    eski_probe_reset(pipeline);
+    eski_channel_fini(&pipeline->probe.own.channel);
+    eski_channel_fini(&pipeline->probe.other.channel);
     eski_channel_fini(&pipeline->channel);
     eski_target_fini(&pipeline->target);
     eski_sequencer_fini(&pipeline->sequencer);

@@ -206,6 +206,10 @@ static bool inflate_payload(struct esk_pipeline *pipeline, struct esk_slice *pay
 
 static bool take_frame(struct esk_pipeline *pipeline, const struct esk_es01_frame *frame,
                        struct esk_slice payload) {
+    if (pipeline->probe.awaits_pong && frame->request_id == ESKI_PROBE_REQUEST_ID) {
+        pipeline->probe.awaits_pong = false;
+        return true;
+    }
     struct eski_slot *slot = find_slot(pipeline, frame->request_id);
     if (!slot && frame->opcode != ESK_ES01_ERROR) {
         return refuse_answer(pipeline, "no request has its id");

@@ -26,6 +26,9 @@ static void unwatch(struct esk_pipeline *pipeline) {
 void eski_pipeline_disconnect(struct esk_pipeline *pipeline, const struct esk_client_error *error) {
     enum esk_client_code code = error->code;
     pipeline->error = *error;
+    eski_probe_reset(pipeline);
+    pipeline->probe.awaits_pong = false;
+    pipeline->probe.ping_unsent = 0;
     unwatch(pipeline);
     eski_channel_close(&pipeline->channel);
     bool was_up = pipeline->state == ESKI_PIPELINE_UP;

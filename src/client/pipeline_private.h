@@ -51,11 +51,30 @@ struct eski_slot {
     void *context;
 };
 
+/* The id of a probe's ping. It is that of the last slot, so a pipeline with all slots sends none.
+ */
+#define ESKI_PROBE_REQUEST_ID UINT32_MAX
+
+/* See pipeline_probe.c. */
+struct eski_probe {
+    enum { ESKI_PROBE_IDLE, ESKI_PROBE_WAITING, ESKI_PROBE_PINGING, ESKI_PROBE_GREETING } step;
+    uint64_t due_ns; /* When the next step is taken, unless the probe is idle. */
+    bool awaits_pong;
+    size_t ping_unsent; /* The bytes of the ping that must be written before any request. */
+    struct eski_greeting {
+        struct eski_channel channel;
+        const struct addrinfo *address;
+        size_t hello_sent;
+    } own, other; /* To the pipeline's server, and to the server of other_target. */
+    struct eski_target other_target; /* A copy of the target that owns only its addresses. */
+};
+
 struct esk_pipeline {
     enum eski_pipeline_state state;
     struct eski_target target;
     struct eski_channel channel;
     const struct addrinfo *address; /* The address being tried. */
+    struct eski_probe probe;
 
     /* The settings from struct esk_client_options: */
     char *key; /* The API key, owned; NULL if none. */
@@ -187,6 +206,13 @@ void eski_pipeline_leave_failing(struct esk_pipeline *pipeline);
 void eski_pipeline_disconnect(struct esk_pipeline *pipeline, const struct esk_client_error *error);
 /* Returns the exponential backoff, with jitter, before retry `number` (counted from 0). */
 uint64_t eski_pipeline_pause_ns(struct esk_pipeline *pipeline, uint32_t number);
+
+/* pipeline_probe.c: leaving a silent server. The first two functions may disconnect. */
+void eski_probe_run(struct esk_pipeline *pipeline);
+/* Writes the rest of the ping, if any. Returns whether requests may be written next. */
+bool eski_probe_send_ping(struct esk_pipeline *pipeline);
+/* Ends the probe, because the server has sent something or the connection has ended. */
+void eski_probe_reset(struct esk_pipeline *pipeline);
 
 /* pipeline_run.c: reading, writing and wake-ups. */
 uint64_t eski_clock_ns(void);

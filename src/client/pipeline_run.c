@@ -60,6 +60,7 @@ static void receive(struct esk_pipeline *pipeline) {
             return;
         }
         pipeline->input.size += (size_t)count;
+        eski_probe_reset(pipeline);
         if ((size_t)count < room && !eski_channel_has_more(&pipeline->channel)) {
             if (!eski_pipeline_take(pipeline)) {
                 eski_pipeline_disconnect(pipeline, &pipeline->error);
@@ -129,6 +130,9 @@ static void transmit(struct esk_pipeline *pipeline) {
         eski_pipeline_disconnect(pipeline, &pipeline->channel.error);
         return;
     }
+    if (!eski_probe_send_ping(pipeline)) {
+        return;
+    }
     while (pipeline->unsent && !pipeline->channel.wants_write) {
         size_t total;
         int count = gather(pipeline, parts, &total);
@@ -185,6 +189,9 @@ static void arm(struct esk_pipeline *pipeline) {
     if (pipeline->backoff_until_ns && pipeline->state == ESKI_PIPELINE_UP) {
         earlier(&due_ns, pipeline->backoff_until_ns);
     }
+    if (pipeline->probe.step != ESKI_PROBE_IDLE) {
+        earlier(&due_ns, pipeline->probe.due_ns);
+    }
     if (due_ns == UINT64_MAX || (pipeline->timer_ns && pipeline->timer_ns <= due_ns)) {
         return;
     }
@@ -226,6 +233,7 @@ void eski_pipeline_step(struct esk_pipeline *pipeline) {
     if (pipeline->state == ESKI_PIPELINE_UP) {
         transmit(pipeline);
     }
+    eski_probe_run(pipeline);
     watch(pipeline);
     arm(pipeline);
 }

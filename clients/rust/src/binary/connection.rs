@@ -5,7 +5,7 @@
 //! copying it; the next read takes a new buffer only if the program still has such a batch.
 use super::channel::Channel;
 use super::gzip::{Packer, inflate};
-use super::wire::{HEAD_BYTES, Put, Reader, Shared};
+use super::wire::{HEAD_BYTES, PING, Put, Reader, Shared};
 use super::{ClientOptions, Error, ErrorKind, Result};
 use std::{io::IoSlice, ops::Range, sync::Arc};
 
@@ -22,10 +22,12 @@ pub struct Connection {
     pub packer: Option<Packer>,
     /// An error that belongs to no request: why the broker is about to close.
     pub last_words: Option<Error>,
+    /// The id of a probe's ping that has no answer yet.
+    pub ping_id: Option<u32>,
     is_welcome: bool,
     wanted_features: u32,
     answer_bytes_max: usize,
-    unsent_hello: Vec<u8>,
+    unsent: Vec<u8>,
     input: Arc<Vec<u8>>,
     unparsed: Range<usize>,
     inflated: Arc<Vec<u8>>,
@@ -55,16 +57,17 @@ impl Connection {
     pub fn new(channel: Channel, options: &ClientOptions) -> Self {
         let wanted_features = if options.gzip { FEATURE_GZIP } else { 0 };
         let token = options.key.as_deref().unwrap_or_default();
-        let mut unsent_hello = MAGIC.to_vec();
-        unsent_hello.u32(wanted_features).nullable(Some(token.as_bytes()));
+        let mut unsent = MAGIC.to_vec();
+        unsent.u32(wanted_features).nullable(Some(token.as_bytes()));
         Self {
             channel,
             packer: None,
             last_words: None,
+            ping_id: None,
             is_welcome: false,
             wanted_features,
             answer_bytes_max: options.answer_bytes_max,
-            unsent_hello,
+            unsent,
             input: Arc::default(),
             unparsed: 0..0,
             inflated: Arc::default(),
@@ -86,15 +89,29 @@ impl Connection {
         while !self.is_welcome && self.read()? > 0 {
             self.take_welcome()?;
         }
+        self.flush().map(drop)
+    }
+
+    /// Sends a ping for a probe, unless one is unanswered. No request may be partly written.
+    pub fn ping(&mut self, id: u32) -> Result<()> {
+        if self.ping_id.is_none() {
+            self.ping_id = Some(id);
+            self.unsent.u32((HEAD_BYTES - size_of::<u32>()) as u32).u32(id).push(PING);
+        }
+        self.flush().map(drop)
+    }
+
+    /// Writes the rest of the hello or the ping. Returns whether requests may follow.
+    pub fn flush(&mut self) -> Result<bool> {
         self.channel.flush()?;
-        while !self.unsent_hello.is_empty() {
-            let size = self.channel.write(&[IoSlice::new(&self.unsent_hello)])?;
+        while !self.unsent.is_empty() {
+            let size = self.channel.write(&[IoSlice::new(&self.unsent)])?;
             if size == 0 {
                 break;
             }
-            self.unsent_hello.drain(..size);
+            self.unsent.drain(..size);
         }
-        Ok(())
+        Ok(self.unsent.is_empty())
     }
 
     fn take_welcome(&mut self) -> Result<()> {

@@ -3,12 +3,14 @@
 //! through each one's addresses; it has failed when all have. Only the resolver blocks.
 use super::ErrorKind::{Connect, Invalid, Lost, Tls};
 use super::options::FOREVER;
+use super::probe::{Advice, Probe};
 use super::{ClientOptions, Error, Result, channel::Channel, connection::Connection, tls};
 use mio::{Interest, Registry, Token, net::TcpStream};
 use rustls::{ClientConfig, ClientConnection, pki_types::ServerName};
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::{sync::Arc, time::Instant};
 
+#[derive(Clone)]
 struct Server {
     host: String,
     port: u16,
@@ -36,8 +38,12 @@ pub struct Dialer {
     /// One for each server that has failed in this attempt.
     errors: Vec<Error>,
     pending: Option<Connection>,
+    /// Watches the pending connection, if there are other servers.
+    probe: Option<Box<Probe>>,
+    /// A server has accepted a connection, and then refused or closed it.
+    pub was_turned_away: bool,
     /// When the pending connection is given up; without one, when the next attempt may begin.
-    pub due: Instant,
+    due: Instant,
     /// Attempts and losses since the last good answer.
     pub failures: u32,
     /// The server's last answer, or its silence, says that another of a cluster may do better.
@@ -48,13 +54,19 @@ impl Dialer {
     pub fn new(list: &str, options: &ClientOptions) -> Result<Self> {
         let parse = |address| {
             Server::parse(address).ok_or_else(|| {
-                Invalid
-                    .with(format_args!("address '{address}': expected HOST:PORT or [::1]:PORT"))
+                Invalid.with(format_args!("address '{address}': expected HOST:PORT or [::1]:PORT"))
             })
         };
-        Ok(Self {
-            servers: list.split(',').map(parse).collect::<Result<_>>()?,
-            tls: options.tls.as_ref().map(tls::configure).transpose()?,
+        let servers = list.split(',').map(parse).collect::<Result<_>>()?;
+        Ok(Self::of(servers, options.tls.as_ref().map(tls::configure).transpose()?))
+    }
+
+    fn of(servers: Vec<Server>, tls: Option<Arc<ClientConfig>>) -> Self {
+        Self {
+            servers,
+            tls,
+            probe: None,
+            was_turned_away: false,
             server: 0,
             addresses: Vec::new(),
             errors: Vec::new(),
@@ -62,7 +74,23 @@ impl Dialer {
             due: Instant::now(),
             failures: 0,
             is_server_failing: false,
-        })
+        }
+    }
+
+    /// A dialer for only the server that comes so many places after the current one.
+    pub fn for_server(&self, places: usize) -> Self {
+        let server = &self.servers[(self.server + places) % self.servers.len()];
+        Self::of(vec![server.clone()], self.tls.clone())
+    }
+
+    /// The number of servers besides the current one.
+    pub fn others(&self) -> usize {
+        self.servers.len() - 1
+    }
+
+    /// When `dial` must be called at the latest.
+    pub fn due(&self) -> Instant {
+        self.probe.as_ref().map_or(self.due, |probe| probe.due.min(self.due))
     }
 
     /// Goes on. `None`: again when the socket is ready, or at `due`. An error: the attempt failed.
@@ -114,6 +142,7 @@ impl Dialer {
 
     fn pass_server(&mut self, error: &Error) {
         let Server { host, port } = &self.servers[self.server];
+        self.was_turned_away |= error.kind() != Connect;
         self.errors.push(error.kind().with(format_args!("{host} port {port}: {error}")));
         self.addresses.clear();
         self.server = (self.server + 1) % self.servers.len();
@@ -124,6 +153,7 @@ impl Dialer {
         registry: &Registry,
         options: &ClientOptions,
     ) -> Result<Option<Connection>> {
+        let probe = self.probe.take();
         let mut connection = match self.pending.take() {
             Some(connection) => connection,
             None => Connection::new(self.open_channel(registry, options)?, options),
@@ -136,6 +166,13 @@ impl Dialer {
             let what = if connection.channel.is_connected() { "handshake" } else { "connection" };
             let ms = options.connect_timeout.as_millis();
             return Err(Connect.with(format_args!("no {what} within {ms} ms")));
+        }
+        if self.others() > 0 {
+            let mut probe = probe.unwrap_or_else(|| Probe::of_handshake().into());
+            if let Advice::Leave = probe.run(self, registry, options) {
+                return Err(Connect.with("it does not respond"));
+            }
+            self.probe = Some(probe);
         }
         self.pending = Some(connection);
         Ok(None)

@@ -31,6 +31,7 @@ mod numbering;
 mod options;
 mod partitioner;
 mod pipelined;
+mod probe;
 mod records;
 mod requests;
 mod tls;

@@ -4,6 +4,7 @@ use super::ErrorKind::{
     Connect, Full, Invalid, Lost, Protocol, Timeout, Tls, TooLarge, Unauthenticated, Unavailable,
 };
 use super::numbering::{Blanks, PARTITIONS_MAX};
+use super::probe::{Advice, Probe};
 use super::requests::{Draft, Requests};
 use super::wire::{self, Put};
 use super::{Batch, ClientOptions, Error, Fetch, Record, Result, Written};
@@ -62,6 +63,8 @@ pub struct PipelinedClient {
     dialer: Dialer,
     /// Or why there is none.
     connection: Result<Connection>,
+    /// There while the client awaits bytes, and could turn to another server.
+    probe: Option<Probe>,
     requests: Requests,
     last_ticket: Ticket,
 }
@@ -74,11 +77,11 @@ impl PipelinedClient {
         options.check()?;
         let mut dialer = Dialer::new(address, &options)?;
         let mut poll = Poll::new().map_err(|error| Connect.with(error))?;
-        let mut events = Events::with_capacity(2);
+        let mut events = Events::with_capacity(4);
         let connection = loop {
             match dialer.dial(poll.registry(), &options)? {
                 Some(connection) => break Ok(connection),
-                None => sleep(&mut poll, &mut events, dialer.due),
+                None => sleep(&mut poll, &mut events, dialer.due()),
             }
         };
         Ok(Self {
@@ -87,6 +90,7 @@ impl PipelinedClient {
             events,
             dialer,
             connection,
+            probe: None,
             requests: Requests::new(),
             last_ticket: Ticket(0),
         })
@@ -289,8 +293,15 @@ impl PipelinedClient {
     /// `wait_for(Duration::ZERO)` until it gives `None`; do so again after a submit, when the
     /// client's descriptor is readable, and at this time at the latest.
     pub fn due(&self) -> Option<Instant> {
-        let attempt = self.connection.is_err().then_some(self.dialer.due);
-        self.requests.due().into_iter().chain(attempt).min().filter(|_| self.in_flight() > 0)
+        let attempt = self.connection.is_err().then_some(self.dialer.due());
+        let probe = self.probe.as_ref().map(|probe| probe.due);
+        self.requests
+            .due()
+            .into_iter()
+            .chain(attempt)
+            .chain(probe)
+            .min()
+            .filter(|_| self.in_flight() > 0)
     }
 
     fn step(&mut self) -> Result<()> {
@@ -306,14 +317,39 @@ impl PipelinedClient {
         if self.dialer.has_better_server() && self.options.reconnects && !self.requests.has_sent() {
             return Err(Unavailable.with("the broker was unavailable"));
         }
-        self.connection.as_mut().map_or(Ok(()), |connection| self.requests.transmit(connection))
+        self.connection.as_mut().map_or(Ok(()), |connection| self.requests.transmit(connection))?;
+        self.run_probe()
+    }
+
+    fn run_probe(&mut self) -> Result<()> {
+        let is_useful =
+            self.dialer.others() > 0 && self.options.reconnects && self.requests.has_sent();
+        let (Ok(connection), true) = (&mut self.connection, is_useful) else {
+            self.probe = None;
+            return Ok(());
+        };
+        let probe = self.probe.get_or_insert_with(Probe::of_connection);
+        match probe.run(&self.dialer, self.poll.registry(), &self.options) {
+            // The id is as far as possible from those of the requests in flight.
+            Advice::Ping if self.requests.is_between_frames() => {
+                connection.ping(self.last_ticket.0 as u32 ^ (1 << 31))
+            }
+            Advice::Leave => Err(Timeout.with("the broker does not respond")),
+            _ => Ok(()),
+        }
     }
 
     /// Reads until there is an answer for the program, or nothing more for now.
     fn receive(&mut self) -> Result<()> {
         let Ok(connection) = &mut self.connection else { return Ok(()) };
         while self.requests.ended.is_empty() && connection.read()? > 0 {
+            self.probe = None;
+            let ping_id = connection.ping_id;
             while let Some(frame) = connection.next_frame()? {
+                if ping_id == Some(frame.id) {
+                    connection.ping_id = None;
+                    continue;
+                }
                 let refusal = (frame.opcode == wire::ERROR).then(|| Error::told(frame.payload()));
                 match (self.requests.find(frame.id), refusal) {
                     (Some(place), None) => {
@@ -335,6 +371,7 @@ impl PipelinedClient {
 
     /// Of the connection, or of an attempt at one.
     fn lose_connection(&mut self, error: Error) {
+        self.probe = None;
         if self.connection.is_ok() {
             self.dialer.is_server_failing |= error.kind() == Timeout;
             self.dialer.leave_server();

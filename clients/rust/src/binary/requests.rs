@@ -148,6 +148,10 @@ impl Requests {
         self.unsent_position > 0 || self.queue.iter().any(|request| request.is_sent)
     }
 
+    pub fn is_between_frames(&self) -> bool {
+        self.unsent_position == 0
+    }
+
     /// When time alone brings something to do.
     pub fn due(&self) -> Option<Instant> {
         self.expiry.into_iter().chain(self.hold).min()
@@ -343,7 +347,9 @@ impl Requests {
         if self.is_settling {
             self.settle();
         }
-        connection.channel.flush()?;
+        if !connection.flush()? {
+            return Ok(());
+        }
         let is_held = self.is_settling || self.hold.is_some();
         while self.unsent < self.queue.len() {
             let mut parts = [IoSlice::new(&[]); FRAMES_PER_WRITE];

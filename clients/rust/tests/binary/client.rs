@@ -74,6 +74,79 @@ fn the_next_server_is_taken_when_one_is_silent_or_gone() {
 }
 
 #[test]
+fn a_silent_server_is_left_and_only_safe_requests_are_repeated() {
+    let silent = start(|peer| peer.serve(|_| Some(vec![])));
+    let mut client = pipelined(&format!("{silent},{}", answering(Frame::good_answer)), quick());
+    client.produce("t", &[Record::new("v")]).unwrap();
+    client.consume("t", 0, 0, 1, 1).unwrap();
+    assert_fails(client.wait().unwrap().1, Lost, "does not respond");
+    client.wait().unwrap().1.unwrap();
+}
+
+#[test]
+fn an_unanswered_handshake_ends_when_another_server_responds() {
+    let (silent, _, _kept) = silent_and_gone();
+    let list = format!("{silent},{}", start(|mut peer| peer.welcome()));
+    blocking(&list, ClientOptions { connect_timeout: ms(3_600_000), ..quick() });
+}
+
+#[test]
+fn a_server_that_answers_pings_keeps_its_requests() {
+    let slow = start(|mut peer| {
+        peer.welcome()?;
+        let produce = peer.frame()?;
+        for _ in 0..5 {
+            let ping = peer.frame()?;
+            peer.write(&ping.good_answer().bytes())?;
+        }
+        peer.write(&produce.good_answer().bytes())
+    });
+    let mut client = blocking(&format!("{slow},{}", answering(Frame::good_answer)), quick());
+    client.produce("t", &[Record::new("v")]).unwrap();
+}
+
+/// A produce without sequences is not repeated, so it succeeds only if its connection is kept.
+fn assert_produce_is_kept(list: &str) {
+    let patience = ms(120_000);
+    let options = ClientOptions { connect_timeout: patience, request_timeout: patience, ..quick() };
+    let written = blocking(list, options).produce("t", &[Record::new("v")]).unwrap();
+    assert_eq!(written, [Written { partition: 0, offset: 0, duplicate: false }]);
+}
+
+#[test]
+fn a_server_that_answers_only_a_new_connection_keeps_its_requests() {
+    let mut peers = vec![];
+    let busy = start(move |mut peer| {
+        peer.welcome()?;
+        peers.push(peer);
+        // A third connection comes only if the welcome on the second made the probe start over.
+        let [first, _, _] = &mut peers[..] else { return None };
+        let produce = first.frame()?;
+        first.write(&produce.good_answer().bytes())
+    });
+    // A server that answers could overtake the welcome on a loaded machine.
+    let (silent, _, _kept) = silent_and_gone();
+    assert_produce_is_kept(&format!("{busy},{silent}"));
+}
+
+#[test]
+fn a_silent_server_is_kept_while_all_are_silent() {
+    let (sender, probes) = std::sync::mpsc::channel();
+    let other = start(move |peer| sender.send(peer).ok());
+    let silent = start(move |mut peer| {
+        peer.welcome()?;
+        let produce = peer.frame()?;
+        // A second attempt at the other server shows that the probe has given up on the first.
+        let _unanswered = [probes.recv().ok()?, probes.recv().ok()?];
+        peer.write(&produce.good_answer().bytes())?;
+        loop {
+            peer.frame()?;
+        }
+    });
+    assert_produce_is_kept(&format!("{silent},{other}"));
+}
+
+#[test]
 fn a_time_out_ends_the_call_and_not_the_client() {
     let address = good_after(|peer| peer.serve(|_| Some(vec![])));
     let mut client = blocking(&address, ClientOptions { request_timeout: ms(1000), ..quick() });
