@@ -79,7 +79,14 @@ static enum esk_err wait_ready(struct esk_http_client *client, short events, uin
         uint64_t now = esk_steady_ms();
         int left = now < deadline_ms ? (int)(deadline_ms - now) : 0;
         struct pollfd poller = {.fd = client->stream.fd, .events = events};
-        int ready = poll(&poller, 1, left);
+        bool probes = client->is_repeatable && left > ESK_HTTP_PROBE_AFTER_MS;
+        int ready = poll(&poller, 1, probes ? ESK_HTTP_PROBE_AFTER_MS : left);
+        if (ready == 0 && probes && esk_http_client_finds_silence(client) &&
+            poll(&poller, 1, 0) == 0) {
+            client->is_silent = true;
+            return esk_fail(error, ESK_ERR_TIMEOUT, "%s does not respond",
+                            client->server->authority);
+        }
         if (ready > 0) {
             return ESK_OK;
         }
@@ -135,10 +142,15 @@ void esk_http_client_next_server(struct esk_http_client *client) {
     if (client->server->next) {
         disconnect(client);
         client->server = client->server->next;
+        client->is_silent = false;
     }
 }
 
 static enum esk_err connect_to_any(struct esk_http_client *client, struct esk_error *error) {
+    /* A frozen broker's host still accepts connections, and a request sent there is in doubt. */
+    if (client->is_silent || esk_http_client_finds_silence(client)) {
+        esk_http_client_next_server(client);
+    }
     const struct esk_http_server *first = client->server;
     enum esk_err err;
     do {

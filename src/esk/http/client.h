@@ -56,8 +56,11 @@ struct esk_http_client {
     struct esk_buffer request;
     struct esk_buffer input; /* Received bytes; those from `parsed` on are unparsed. */
     size_t parsed;
-    bool has_session;              /* The request carries the token of the server's login. */
-    bool is_cut;                   /* The response arrived before the request was fully sent. */
+    bool has_session; /* The request carries the token of the server's login. */
+    bool is_cut;      /* The response arrived before the request was fully sent. */
+    /* Set by the owner while its requests are safe to repeat. Such a request fails early if its
+     * server is silent, which sets is_silent until the client switches to the next server. */
+    bool is_repeatable, is_silent;
     struct esk_http_answer answer; /* The last response. */
 };
 
@@ -66,6 +69,11 @@ void esk_http_client_init(struct esk_http_client *client, const struct esk_http_
 void esk_http_client_fini(struct esk_http_client *client);
 /* Switches to the next server, if there are several. */
 void esk_http_client_next_server(struct esk_http_client *client);
+
+#define ESK_HTTP_PROBE_AFTER_MS 1500 /* The wait for a response after which a probe is due. */
+/* Probes the client's server, and returns true if it does not respond although another server does.
+ * Blocks for about 2 s in that case, and returns at once if there is only one server. */
+bool esk_http_client_finds_silence(const struct esk_http_client *client);
 
 /* Sends a request, connecting if needed. Returns ESK_ERR_UNAVAILABLE without a connection,
  * ESK_ERR_UNAUTHENTICATED if TLS fails, ESK_ERR_FORBIDDEN if the login does, or ESK_ERR_TIMEOUT. */

@@ -46,12 +46,17 @@ bool esk_retry_pause(struct esk_retry *retry, const char *cause, uint64_t least_
 
 int esk_retry_exchange(struct esk_retry *retry, const char *method, const char *path,
                        struct esk_slice body) {
-    const struct esk_http_answer *answer = &retry->session->client.answer;
+    struct esk_http_client *client = &retry->session->client;
+    const struct esk_http_answer *answer = &client->answer;
+    const bool was_repeatable = client->is_repeatable;
     esk_retry_reset(retry);
     for (;;) {
         struct esk_error error;
         bool was_sent;
+        client->is_repeatable =
+            was_repeatable || retry->is_idempotent || strcmp(method, "GET") == 0;
         enum esk_err err = esk_session_try(retry->session, method, path, body, &was_sent, &error);
+        client->is_repeatable = was_repeatable;
         if (err != ESK_OK) {
             retry->is_in_doubt |= was_sent;
             if (err == ESK_ERR_CORRUPT || err == ESK_ERR_FORBIDDEN ||

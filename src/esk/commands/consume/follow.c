@@ -41,6 +41,7 @@ struct follow_state {
     struct follower *followers;
     size_t count;
     size_t lost_count; /* The followers that have a backoff. */
+    uint64_t probe_ms; /* When the server is probed, unless a response arrives first. */
 };
 
 /* --- Long polls over HTTP --- */
@@ -138,7 +139,7 @@ static int take_response(struct follow_state *state, struct follower *follower) 
 
 /* Sends the fetches that are due, and returns how long to wait for responses. */
 static int send_fetches(struct follow_state *state, struct pollfd *pollers) {
-    uint64_t now_ms = esk_steady_ms(), due_ms = now_ms + WAIT_MS;
+    uint64_t now_ms = esk_steady_ms(), due_ms = state->probe_ms;
     bool has_failed = false; /* A failure may take long, so a round risks only one. */
     for (size_t i = 0; i < state->count; i++) {
         struct follower *follower = &state->followers[i];
@@ -151,6 +152,27 @@ static int send_fetches(struct follow_state *state, struct pollfd *pollers) {
         due_ms = follower->phase != DONE && follower->due_ms < due_ms ? follower->due_ms : due_ms;
     }
     return due_ms > now_ms ? (int)(due_ms - now_ms) : 0;
+}
+
+/* Probes a server with waiting fetches, and moves them to the next server if it is silent. */
+static void leave_silent_server(struct follow_state *state) {
+    struct esk_http_client *model = &state->consumer->session->client;
+    struct follower *follower = state->followers, *end = follower + state->count;
+    while (follower < end && follower->phase != FETCHING) {
+        follower++;
+    }
+    if (follower == end || !esk_http_client_finds_silence(&follower->client)) {
+        return;
+    }
+    const struct esk_http_server *silent = follower->client.server;
+    if (model->server == silent) {
+        esk_http_client_next_server(model);
+    }
+    for (follower = state->followers; follower < end; follower++) {
+        if (follower->phase != DONE && follower->client.server == silent) {
+            disconnect(state, follower, "the broker does not respond");
+        }
+    }
 }
 
 /* Waits for responses and handles each. Fails if the reader of stdout has exited. */
@@ -176,9 +198,14 @@ static int run_http_round(struct follow_state *state) {
         struct follower *follower = &state->followers[i];
         if (pollers[i].revents && esk_http_client_read_ahead(&follower->client)) {
             code = take_response(state, follower);
+            state->probe_ms = esk_steady_ms() + ESK_HTTP_PROBE_AFTER_MS;
         } else if (follower->phase == FETCHING && follower->due_ms <= now_ms) {
             disconnect(state, follower, "the broker has not responded in time");
         }
+    }
+    if (code == ESK_EXIT_DONE && now_ms >= state->probe_ms) {
+        leave_silent_server(state);
+        state->probe_ms = esk_steady_ms() + ESK_HTTP_PROBE_AFTER_MS;
     }
     return code;
 }
@@ -230,6 +257,7 @@ int eski_consume_follow(struct eski_consume_state *consumer) {
                    ? eski_consume_check_topic(consumer, &consumer->cursors[0])
                    : ESK_EXIT_DONE;
     consumer->is_following = true;
+    consumer->session->client.is_repeatable = true; /* It only reads and commits. */
     state.followers = esk_alloc(CONNECTIONS_MAX * sizeof(*state.followers));
     reset_followers(&state, consumer->cursor_count);
     while (code == ESK_EXIT_DONE && is_any_left(consumer)) {

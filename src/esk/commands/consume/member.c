@@ -60,6 +60,7 @@ static bool post(struct eski_member *member, const char *action, struct esk_json
     struct esk_error error;
     struct esk_buffer body = body_of(member, NULL);
     char *path = esk_path("/groups/", member->group, action);
+    client->is_repeatable = true;
     enum esk_err err = esk_http_client_send(client, "POST", path, esk_buffer_slice(&body), &error);
     err = err ? err : esk_http_client_receive(client, 0, &error);
     err = err ? err
