@@ -29,12 +29,17 @@ static void start(struct fixture *fixture, fake_serve *first, fake_serve *second
     fake_broker_start(&fixture->second, second, NULL);
     snprintf(list, sizeof list, "%s,%s", fixture->first.address, fixture->second.address);
     struct esk_client_options options = fake_options(&fixture->first);
-    const struct esk_client_record record = {.value = "v", .value_size = 1, .sequence = ESK_NO_SEQUENCE};
+    const struct esk_client_record record = {
+        .value = "v", .value_size = 1, .sequence = ESK_CLIENT_SEQUENCE_NONE};
     options.address = list;
     fixture->read_code = fixture->write_code = NO_ANSWER;
     assert_int_equal(esk_pipeline_open(&options, &fixture->pipeline, NULL), ESK_CLIENT_OK);
-    assert_int_equal(esk_pipeline_consume(fixture->pipeline, "t", 0, 0, 1, 100, note_code, &fixture->read_code, NULL), ESK_CLIENT_OK);
-    assert_int_equal(esk_pipeline_produce(fixture->pipeline, "t", &record, 1, note_code, &fixture->write_code, NULL), ESK_CLIENT_OK);
+    assert_int_equal(esk_pipeline_consume(fixture->pipeline, "t", 0, 0, 1, 100, note_code,
+                                          &fixture->read_code, NULL),
+                     ESK_CLIENT_OK);
+    assert_int_equal(esk_pipeline_produce(fixture->pipeline, "t", &record, 1, note_code,
+                                          &fixture->write_code, NULL),
+                     ESK_CLIENT_OK);
     (void)esk_pipeline_process(fixture->pipeline);
 }
 

@@ -1,0 +1,177 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What lets applications with default settings go on after a restart, a crash or a freeze."""
+import contextlib
+import signal
+import subprocess
+import time
+
+import pytest
+
+from harness.broker import esk_binary, pause
+from harness.kafka_errors import Errors
+from harness.members import Member, describe, settle
+from harness.queues import ACCEPT, Sharer, ack, configure, seen, take
+from harness.transactions import Producer, stable_offset_of
+from harness.waiting import until
+
+HOUR_MS = 3_600_000
+
+
+def connect(broker, software="librdkafka"):
+    kafka = broker.kafka()
+    kafka.call("ApiVersions", 3, ClientSoftwareName=software, ClientSoftwareVersion="2.16.2")
+    return kafka
+
+
+@contextlib.contextmanager
+def frozen(*brokers):
+    try:
+        for broker in brokers:
+            pause(broker.process)
+        yield
+    finally:
+        for broker in brokers:
+            broker.process.send_signal(signal.SIGCONT)
+
+
+def test_only_a_librdkafka_producer_whose_offsets_are_overdue_is_disconnected(broker):
+    broker.client().create_topic("t")
+    slow, stuck = (Producer(connect(broker), name, protocol=1) for name in ("slow", "stuck"))
+    other = Producer(connect(broker, "sarama"), "other", protocol=1)
+    assert slow.send_offset("h", "t", 1) == Errors.NONE
+    for producer in other, stuck:
+        assert producer.call("AddOffsetsToTxn", 0, GroupId="g")["ErrorCode"] == Errors.NONE
+    assert stuck.kafka.raw.read_to_end() == b""
+    stuck.kafka = connect(broker)
+    assert stuck.send_offset("g", "t", 7) == Errors.NONE
+    assert [producer.end(True) for producer in (stuck, slow, other)] == [Errors.NONE] * 3
+    assert stable_offset_of(broker.kafka(), "g", "t") == (Errors.NONE, 7)
+
+
+@pytest.mark.parametrize("idle_ms", [0, pytest.param(7000, marks=pytest.mark.slow)])
+def test_metadata_omits_a_crashed_node_and_waits_for_its_successor(cluster, idle_ms):
+    """Metadata must also wait if the old leader's last announcement was long ago."""
+    cluster[1].client().create_topic("t", 3)
+    kafka = cluster.settle()[1].kafka()
+    cluster[1].client().consume("t", 0, 0, wait_ms=idle_ms)
+
+    def has_moved():
+        began = time.monotonic()
+        answer = kafka.call("Metadata", 12, Topics=[{"Name": "t"}])
+        leaders = {row["LeaderId"] for row in answer["Topics"][0]["Partitions"]}
+        if -1 in leaders and time.monotonic() < began + 0.5:
+            without_waiting.append(answer)
+        return leaders == {row["NodeId"] for row in answer["Brokers"]} == {1, 2}
+
+    without_waiting = []
+    cluster[3].kill9()
+    until(has_moved)
+    assert len(without_waiting) <= 1  # The death may be noticed while one response is built.
+    assert len(connect(cluster[1]).call("Metadata", 12, Topics=[])["Brokers"]) == 3
+
+
+@pytest.fixture
+def queue_nodes(cluster):
+    """The coordinator of the share group, which also leads the jobs, and then the other nodes."""
+    client = cluster[1].client()
+    client.create_topic("jobs")
+    first = cluster.settle()[1].kafka().call("FindCoordinator", 3, Key="workers")["NodeId"]
+    nodes = sorted(cluster.nodes, key=lambda node: node != first)
+    client.post("/cluster/moves", {"topic": "jobs", "partition": 0, "nodes": nodes})
+    configure(cluster.settle()[1], auto_offset_reset="earliest", record_lock_duration_ms=HOUR_MS)
+    client.produce("jobs", *"abcd")
+    return [cluster[node] for node in nodes]
+
+
+def test_a_crash_of_a_node_ends_only_the_locks_of_its_kafka_consumers(queue_nodes):
+    coordinator, victim, other = queue_nodes
+    assert Sharer(victim, "lost").fetch(1) == [(0, 0, 1)]
+    assert Sharer(other, "kept").fetch(1) == [(1, 1, 1)]
+    client, held = coordinator.client(), take(victim.client())
+    with frozen(victim):
+        coordinator.wait_for_event("node-dead", node=victim.node)
+        assert seen(take(client)) == []
+    victim.kill9()
+    assert until(lambda: seen(take(client))) == [("a", 2)]
+    assert ack(client, held).json == {"acknowledged": 2}
+    moved = Sharer(coordinator, "kept")
+    assert (moved.fetch(), moved.acknowledge((1, 1, ACCEPT))) == ([], Errors.NONE)
+
+
+def test_a_take_with_an_unknown_outcome_releases_its_jobs(queue_nodes):
+    coordinator, *others = queue_nodes
+    client = coordinator.client()
+    assert seen(take(client, 1)) == [("a", 1)]
+    request = "/groups/workers/take", {"topic": "jobs", "max_records": 9}
+    with frozen(*others):  # The status is 503 only if the request is more than a second late.
+        assert client.post(*request).status in {503, 504}
+    records = until(lambda: client.post(*request).json.get("records"))
+    assert [record["value"] for record in records] == ["b", "c", "d"]
+
+
+def test_a_new_coordinator_keeps_the_members_of_a_share_group(broker):
+    broker.client().create_topic("jobs")
+    Sharer(broker, "first").heartbeat()
+    before = Sharer(broker, "m").heartbeat()
+    epoch = before["MemberEpoch"]
+    assert Sharer(broker, "stranger").heartbeat(epoch)["ErrorCode"] == Errors.UNKNOWN_MEMBER_ID
+    member = Sharer(broker.restart(), "m")
+    assert member.heartbeat(epoch)["ErrorCode"] == Errors.COORDINATOR_NOT_AVAILABLE
+    after = member.kafka.call("ShareGroupHeartbeat", 1, **member.names, MemberEpoch=epoch,
+                              SubscribedTopicNames=["jobs"])
+    assert after["Assignment"] == before["Assignment"] and after["MemberEpoch"] > epoch
+    assert member.heartbeat(after["MemberEpoch"])["ErrorCode"] == Errors.NONE
+    configure(broker, session_timeout_ms=1000)
+    silent = Sharer(broker, "first")
+    until(lambda: silent.heartbeat(1)["ErrorCode"] == Errors.UNKNOWN_MEMBER_ID)
+
+
+def test_commits_of_librdkafka_renew_a_session_only_after_a_heartbeat(make_broker):
+    broker = make_broker("--group-initial-delay", "0ms", "--group-min-session-timeout", "1s")
+    broker.client().create_topic("orders")
+    members = live, other, dropped = [
+        settle(Member(broker.kafka(), group, SessionTimeoutMs=timeout_ms))[0]
+        for group, timeout_ms in (("live", 3000), ("other", 3000), ("dropped", 3500))]
+    broker.restart()
+    live.kafka, other.kafka, dropped.kafka = connect(broker), broker.kafka(), connect(broker)
+    assert live.heartbeat() == Errors.NONE
+
+    def has_expired():
+        for member in members:
+            member.commit({0: 1})
+        return not describe(other.kafka, "dropped")["Members"]
+
+    until(has_expired)
+    assert (live.heartbeat(), other.heartbeat()) == (Errors.NONE, Errors.NONE)
+
+
+def test_esk_leaves_a_silent_server_before_its_timeout(make_broker):
+    first, second = brokers = [make_broker("--bind-binary", "127.0.0.1:0") for _ in range(2)]
+    for broker, values in (first, "a"), (second, "ab"):
+        broker.client().create_topic("t")
+        broker.client().create_topic("out")
+        broker.client().produce("t", *values)
+    servers = ["--timeout", "1h", "--server", ",".join(broker.url for broker in brokers),
+               "--binary-server", ",".join(broker.door("binary") for broker in brokers)]
+    with contextlib.ExitStack() as stack:
+        def start(*words):
+            process = stack.enter_context(subprocess.Popen(
+                [esk_binary(), *servers, *words], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                bufsize=0))
+            stack.callback(process.kill)
+            return process
+
+        readers = [start("consume", "t", "--follow", "--max", "2", *more)
+                   for more in ([], ["--binary"])]
+        assert all(reader.stdout.readline() for reader in readers)
+        writer = start("produce", "out")
+        writer.stdin.write(b"one\n")
+        until(lambda: first.client().values("out"))
+        with frozen(first):
+            writer.stdin.write(b"two\n")
+            writer.stdin.close()
+            commands = [*readers, writer, start("topic", "create", "new")]
+            until(lambda: all(command.poll() is not None for command in commands))
+        assert [command.returncode for command in commands] == [0] * 4
+    assert second.client().values("out")[-1] == "two"
+    assert [broker.client().get("/topics/new").status for broker in brokers] == [404, 200]
