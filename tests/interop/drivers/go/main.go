@@ -68,5 +68,9 @@ func main() {
 		j.tls.RootCAs.AppendCertsFromPEM(must(os.ReadFile(words[4])))
 		j.mechanism, j.user, j.secret = words[5], words[6], words[7]
 	}
+	if j.action == "applications" {
+		map[string]func(job){"franz-go": runFranzApplications, "sarama": runSaramaApplications}[os.Args[1]](j)
+		return
+	}
 	map[string]func(job){"franz-go": runFranz, "sarama": runSarama, "kafka-go": runKafkaGo}[os.Args[1]](j)
 }

@@ -1,0 +1,108 @@
+# SPDX-License-Identifier: Apache-2.0
+"""How long applications with default settings pause when a node fails, on Esker and on Kafka.
+
+usage: failover_bench.py [--case NAME]... [--client NAME]... [--without kafka | --other ESKER]
+
+bench/README.md describes the method.
+"""
+import argparse
+import contextlib
+import signal
+import sys
+import time
+from typing import Any
+
+from lib import Run
+from outages.applications import KINDS, NATIVE, Applications, command_of
+from outages.sites import EskerSite, KafkaSite, Site
+from peers import mixed
+
+# A case's title, its number of nodes, and the signal that each node gets in turn.
+CASES = {
+    "kill": ("kill -9 of one node of three", 3, signal.SIGKILL),
+    "restart": ("restart of one node of three", 3, signal.SIGTERM),
+    "single": ("restart of a single broker", 1, signal.SIGTERM),
+    "freeze": ("freeze of one node of three", 3, signal.SIGSTOP),
+}
+USUAL_CASES = ["kill", "restart", "single"]
+GOAL_S = 3
+SILENCE_GOAL_S = 5
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    mixed.add_options(CASES, parser)
+    parser.add_argument("--client", action="append", choices=list(KINDS),
+                        help="run only this client; may be repeated")
+
+
+def watch(run: Any, clients: list[Applications]) -> float:
+    """Waits for --seconds, and then for all records up to that time, which it returns."""
+    time.sleep(run.seconds)
+    ended = time.monotonic()
+    for client in clients:
+        client.await_records(ended)
+    return ended
+
+
+def inflict(run: Any, site: Site, node: Any, case: str, clients: list[Applications]) -> float:
+    """Returns the end of the measurement, which includes the return of the node's leaderships."""
+    number = CASES[case][2]
+    node.process.send_signal(number)
+    if number != signal.SIGTERM:
+        watch(run, clients)
+    if number == signal.SIGSTOP:
+        node.process.send_signal(signal.SIGCONT)
+    else:
+        node.process.wait()
+        site.launch(node)
+    site.settle()
+    return watch(run, clients)
+
+
+def measure(run: Any, site: Site, case: str, commands: dict[str, list[Any]]) -> dict[str, float]:
+    """Returns the longest pause of each client's applications."""
+    title, size, _ = CASES[case]
+    names = [name for name in commands if isinstance(site, EskerSite) or name not in NATIVE]
+    longest = dict.fromkeys(names, 0.0)
+    with contextlib.closing(site), contextlib.ExitStack() as stack:
+        site.start(size, [name + suffix for name in names for suffix in ("", "-out")])
+        clients = [stack.enter_context(contextlib.closing(Applications(
+            name, commands[name], site.addresses(NATIVE.get(name, "kafka"))))) for name in names]
+        for client in clients:
+            client.await_start()
+        site.settle()
+        watch(run, clients)
+        for turn in range(1 if run.quick else 3):
+            began = time.monotonic()
+            ended = inflict(run, site, site.nodes[turn % size], case, clients)
+            for client in clients:
+                pauses = client.pauses(began, ended)
+                longest[client.name] = max(longest[client.name], *pauses.values())
+                run.note(f"{title}, {site.name}, turn {turn + 1}, {client.name}: " + ", ".join(
+                    f"{kind} {pause:.1f} s" for kind, pause in pauses.items())
+                    + f"; {client.count_refused(began)} writes failed")
+    return longest
+
+
+def main() -> int:
+    with Run("Failover", seconds=8, rounds=1, quick_seconds=6, add_options=add_options) as run:
+        sites: list[Site] = [EskerSite(run, build) for build in mixed.builds(run)]
+        if mixed.has_kafka(run) or run.record:
+            mixed.get_tools(run)
+            sites.append(KafkaSite(run))
+        commands = {name: command_of(name, run.folder) for name in run.arguments.client or KINDS}
+        for case in run.arguments.case or USUAL_CASES:
+            rounds: dict[str, dict[str, list[float]]] = {name: {} for name in commands}
+            for site in mixed.alternating(sites, run.rounds):
+                for name, pause in measure(run, site, case, commands).items():
+                    rounds[name].setdefault(site.name, []).append(pause)
+            for name, others in rounds.items():
+                what, ours = f"{CASES[case][0]}: {name}", others.pop("Esker")
+                run.headline(what, ours, " s", others)
+                if case != "freeze" or name == "ES01":
+                    run.goal(what, max(ours), SILENCE_GOAL_S if case == "freeze" else GOAL_S, " s")
+    return int(run.code)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

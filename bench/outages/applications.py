@@ -1,0 +1,105 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs one client's applications in one process, and times each record's way to each of them.
+
+A program takes the arguments `ADDRESSES applications TOPIC OUTPUT_TOPIC`. Its producer writes each
+NUMBER of its input to partition NUMBER % 3, and prints `producer NUMBER` or `refused NUMBER`. A
+group and a queue worker print `group NUMBER` and `queue NUMBER`. A transactional loop copies the
+records to OUTPUT_TOPIC, and prints `transactions NUMBER` after the commit.
+"""
+import pathlib
+import subprocess
+import sys
+import threading
+import time
+from typing import Any
+
+from harness.waiting import until
+from interop import clients
+from lib.run import BUILD, ROOT
+from outages.sites import PARTITIONS
+
+HERE = pathlib.Path(__file__).parent
+ALL_KINDS = ["producer", "group", "queue", "transactions"]
+KINDS = {"Java": ALL_KINDS, "librdkafka": ALL_KINDS, "franz-go": ALL_KINDS, "Sarama": ALL_KINDS[:2],
+         "HTTP": ALL_KINDS[:3], "ES01": ALL_KINDS[:2]}
+NATIVE = {"HTTP": "http", "ES01": "binary"}  # The listeners of the clients that Kafka cannot serve.
+INTERVAL_S = 0.1
+PAUSE_S_MAX = 120.0
+
+
+def command_of(name: str, folder: pathlib.Path) -> list[Any]:
+    """Installs or compiles the client's program."""
+    if name == "Java":
+        path = f"{folder}:{clients.jars()}/*"
+        subprocess.run(["javac", "-proc:none", "-cp", path, "-d", folder,
+                        HERE / "Applications.java"], check=True)
+        return [*clients.JAVA, "-Dorg.slf4j.simpleLogger.defaultLogLevel=off", "-cp", path,
+                "Applications"]
+    if name == "ES01":
+        subprocess.run(["cc", HERE / "with_libesker.c", f"-I{ROOT}/include", f"-L{BUILD}",
+                        "-lesker", f"-Wl,-rpath,{BUILD}", "-pthread", "-o", folder / name],
+                       check=True)
+        return [folder / name]
+    if name == "HTTP":
+        return [sys.executable, HERE / "with_http.py"]
+    if name == "librdkafka":
+        return [*clients.driver("confluent-kafka")[:-1], HERE / "with_librdkafka.py"]
+    return list(clients.driver(name.lower()))
+
+
+class Applications:
+    def __init__(self, name: str, command: list[Any], addresses: list[str]) -> None:
+        self.name = name
+        self.made: list[float] = []  # When each record was handed to the producer.
+        self.seen: dict[str, dict[int, float]] = {kind: {} for kind in KINDS[name]}
+        self.refused: dict[int, float] = {}
+        self.awaited_until = 0.0
+        self.closing = threading.Event()
+        self.process = subprocess.Popen(
+            [*command, ",".join(addresses), "applications", name, f"{name}-out"],
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.feeder = threading.Thread(target=self.feed)
+        self.feeder.start()
+        threading.Thread(target=self.listen, daemon=True).start()
+
+    def close(self) -> None:
+        self.closing.set()
+        self.feeder.join()
+        self.process.kill()
+        self.process.wait()
+
+    def feed(self) -> None:
+        while not self.closing.wait(INTERVAL_S):
+            self.made.append(time.monotonic())
+            print(len(self.made) - 1, file=self.process.stdin, flush=True)
+
+    def listen(self) -> None:
+        for kind, number in map(str.split, self.process.stdout or []):
+            times = self.refused if kind == "refused" else self.seen[kind]
+            times.setdefault(int(number), time.monotonic())
+
+    def await_start(self) -> None:
+        """Waits until all applications read all partitions. They may skip the earlier records."""
+        until(lambda: all(len({number % PARTITIONS for number in list(times)}) == PARTITIONS
+                          for times in self.seen.values()), f"the start of {self.name}", 300)
+        self.awaited_until = time.monotonic()
+
+    def pauses(self, began: float, ended: float) -> dict[str, float]:
+        """Returns each application's longest wait for a record that was made in that time, or just
+        before. A record that has not arrived counts as PAUSE_S_MAX."""
+        due = [(number, made) for number, made in enumerate(self.made)
+               if began - INTERVAL_S <= made < ended and number not in self.refused]
+        return {kind: max((times[number] - made if number in times else PAUSE_S_MAX
+                           for number, made in due), default=PAUSE_S_MAX)
+                for kind, times in self.seen.items()}
+
+    def await_records(self, ended: float) -> None:
+        while (PAUSE_S_MAX in self.pauses(self.awaited_until, ended).values()
+               and time.monotonic() < ended + PAUSE_S_MAX):
+            if self.process.poll() is not None:
+                raise RuntimeError(f"the applications of {self.name} have exited")
+            time.sleep(INTERVAL_S)
+        self.awaited_until = ended
+
+    def count_refused(self, began: float) -> int:
+        return sum(at >= began for at in list(self.refused.values()))

@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The applications of applications.py with libesker: an idempotent producer and a group. */
+#include <esker/groups.h>
+
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+static struct esk_client_options options;
+static const char *topic;
+
+static void check(enum esk_client_code code, const struct esk_client_error *error) {
+    if (code != ESK_CLIENT_OK) {
+        (void)fprintf(stderr, "%s\n", error->text);
+        exit(1);
+    }
+}
+
+static void *consume(void *consumer) {
+    for (;;) {
+        struct esk_client_batch batch;
+        const char *source;
+        if (esk_consumer_poll(consumer, 1000, &source, &batch, NULL) != ESK_CLIENT_OK) {
+            continue;
+        }
+        for (size_t i = 0; i < batch.count; i++) {
+            printf("group %.*s", (int)batch.messages[i].value_size,
+                   (const char *)batch.messages[i].value);
+        }
+        (void)!esk_consumer_commit(consumer, NULL);
+    }
+}
+
+int main(int count, char **words) {
+    const struct esk_subscription member = {
+        .group = "ES01-group", .topics = &topic, .topic_count = 1};
+    struct esk_client_error error;
+    struct esk_consumer *consumer;
+    struct esk_client *producer;
+    pthread_t thread;
+    if (count != 5) {
+        return 2;
+    }
+    (void)setvbuf(stdout, NULL, _IOLBF, 0);
+    esk_client_options_init(&options);
+    options.address = words[1];
+    topic = words[3];
+    check(esk_consumer_open(&options, &member, &consumer, &error), &error);
+    pthread_create(&thread, NULL, consume, consumer);
+    options.idempotent = true;
+    check(esk_client_open(&options, &producer, &error), &error);
+    for (char line[32]; fgets(line, sizeof line, stdin);) {
+        const struct esk_client_record record = {.value = line,
+                                                 .value_size = strlen(line),
+                                                 .partition = (int32_t)(strtol(line, NULL, 10) % 3),
+                                                 .sequence = ESK_CLIENT_SEQUENCE_NONE};
+        bool is_written =
+            esk_client_produce(producer, topic, &record, 1, NULL, NULL) == ESK_CLIENT_OK;
+        printf("%s %s", is_written ? "producer" : "refused", line);
+    }
+    return 0;
+}
