@@ -3,6 +3,7 @@
 the other has a fault. Clients must be served during each fault, and their history must be sound.
 
 ESKER_FAULT_ROUNDS asks for the long run: every fault so many times, or those in ESKER_FAULT_NAMES.
+It adds librdkafka clients whose settings avoid none of that library's bugs.
 
 The clients are idempotent and transactional producers and consumer groups, with default timeouts
 and records of up to 9 KB. With librdkafka, the test also aborts transactions with batches in
@@ -28,6 +29,8 @@ SHORT = ["killed", "paused", "cut_off", "bridged", "cannot_dial", "slow_name", "
 @pytest.mark.namespaces
 def test_clients_are_served_and_see_one_history(make_broker, data_root):
     commands = clients.prepare(data_root)
+    if ROUNDS:
+        commands["defaults"] = [*commands["librdkafka"], "defaults"]
     with contextlib.closing(namespaces.Network(3)) as network:
         cluster = SpreadCluster(network, make_broker, data_root, "--group-initial-delay", "0ms")
         with contextlib.closing(clients.Clients(cluster.settle(), commands)) as running:

@@ -2,8 +2,8 @@
 """librdkafka's clients. They print the events of ../checker.py.
 
 usage: recorder.py [NAME] ADDRESSES. The timeouts are the defaults. With the name `impatient`, the
-transactional producer's are shorter than most faults. A line of input ends the producers, which
-then print `finished`.
+transactional producer's are shorter than most faults. With the name `defaults`, no setting works
+around the client's bugs. A line of input ends the producers, which then print `finished`.
 """
 import itertools
 import json
@@ -23,13 +23,15 @@ PACE_S = 0.1
 # A value is padded to one of these sizes. The largest makes a batch that is sent from its file.
 SIZES = (200, 100, 1000, 200, 300, 9000, 200, 50, 500, 200, 100, 2000, 200, 300, 100, 200, 500)
 LAG_S = 10  # By this age, records have left the memory tail and the batch cache.
-# When all brokers are down, librdkafka by default forgets them and bootstraps again. Version 2.16
-# can then hang in send_offsets_to_transaction (confluentinc/librdkafka#5511). A consumer's main
-# thread can also stop for good if an OffsetForLeaderEpoch request was queued at that moment.
-SERVERS = {"bootstrap.servers": sys.argv[-1], "log_level": 2, "metadata.recovery.strategy": "none"}
-# The same call hangs when Metadata omits the group's last coordinator, until any connection of the
-# producer closes.
-TRANSACTIONAL = {"transactional.id": NAME, "connections.max.idle.ms": 20000}
+SERVERS = {"bootstrap.servers": sys.argv[-1], "log_level": 2}
+TRANSACTIONAL = {"transactional.id": NAME}
+if NAME != "defaults":
+    # When all brokers are down, librdkafka by default forgets them and bootstraps again. In version
+    # 2.16, a consumer's main thread can then stop for good if an OffsetForLeaderEpoch request was
+    # queued. Closing idle connections ends any hang of send_offsets_to_transaction
+    # (confluentinc/librdkafka#5511) without the broker's help.
+    SERVERS |= {"metadata.recovery.strategy": "none"}
+    TRANSACTIONAL |= {"connections.max.idle.ms": 20000}
 if NAME == "impatient":
     TRANSACTIONAL |= {"socket.timeout.ms": 2000, "request.timeout.ms": 2000,
                       "transaction.timeout.ms": 10000}
