@@ -91,7 +91,10 @@ def fetch(run, site, log, offset, committed, version):
             positions[other] = other_offset
         pages = pages_of(site.kafka(leader).call(
             "Fetch", version, **fetch_request(run, site, positions, committed)))
-        if any(page["ErrorCode"] in RETRIABLE for page in pages):
+        if version == 11:  # A former leader serves this version too, and its bounds may lag.
+            site.leaders.clear()
+        if any(page["ErrorCode"] in RETRIABLE for page in pages) or any(
+                site.leader(each) is not leader for each in positions):
             site.leaders.clear()
             yield [], offset
             continue

@@ -20,7 +20,8 @@ class Server:
 
         class Handler(http.server.BaseHTTPRequestHandler):
             def do_GET(self):
-                outer.keys.append(self.headers["Authorization"])
+                if self.path != "/healthz" or "Authorization" in self.headers:  # not a probe
+                    outer.keys.append(self.headers["Authorization"])
                 body = b'{"topics":[]}'
                 self.send_response(status)
                 self.send_header("Content-Length", str(len(body)))
