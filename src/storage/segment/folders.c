@@ -181,7 +181,7 @@ enum esk_err esk_raft_group_files_remove(const struct esk_storage *storage, uint
     if (err != ESK_OK) {
         esk_wrap(error, "remove %s", folder);
     } else { /* Sync even if the folder was missing, since a crash may have preceded the sync. */
-        esk_pool_empty(storage->pool); /* The pool may hold this group's expired segments. */
+        esk_pool_erase_group(storage->pool, group_id);
         err = eski_storage_folder_sync(storage->platform, storage->folder, error);
     }
     free(files);

@@ -23,6 +23,7 @@ struct eski_pool_entry {
     struct esk_link link; /* The link in `free` or `held`. */
     uint64_t number;      /* The number that names the file in the pool's folder. */
     uint64_t bytes;
+    uint64_t group_id, base_offset; /* Those of the former segment, if the file is held. */
     size_t readers; /* The handles that still read the file; 0 if it is free. */
 };
 
@@ -301,6 +302,13 @@ static enum esk_err mark(struct esk_pool *pool, struct esk_file *file, const cha
     return err;
 }
 
+/* Returns whether the handle reads the file that has this name now. The caller holds the lock. */
+static bool reads_file(const struct esk_segment *segment, uint64_t group_id, uint64_t base_offset,
+                       uint32_t revision) {
+    return segment->group_id == group_id && segment->base_offset == base_offset &&
+           segment->revision == revision && !segment->entry;
+}
+
 /* Adds a marked file to `held` if handles for its old name exist, and otherwise to `free`. The old
  * name can no longer be opened. */
 static void enter(struct esk_pool *pool, uint64_t number, uint64_t bytes,
@@ -308,12 +316,13 @@ static void enter(struct esk_pool *pool, uint64_t number, uint64_t bytes,
     struct eski_pool_entry *entry = esk_alloc_zeroed(1, sizeof(*entry));
     entry->number = number;
     entry->bytes = bytes;
+    entry->group_id = header->group_id;
+    entry->base_offset = header->base_offset;
     pthread_mutex_lock(&pool->lock);
     struct esk_link *head = bucket(pool, header->group_id, header->base_offset);
     for (struct esk_link *link = head->next; link != head; link = link->next) {
         struct esk_segment *segment = ESK_CONTAINER(link, struct esk_segment, link);
-        if (segment->group_id == header->group_id && segment->base_offset == header->base_offset &&
-            segment->revision == header->revision && !segment->entry) {
+        if (reads_file(segment, header->group_id, header->base_offset, header->revision)) {
             segment->entry = entry;
             entry->readers++;
         }
@@ -379,9 +388,52 @@ enum esk_err esk_pool_give(struct esk_pool *pool, const char *path, uint64_t gro
 
 enum esk_err esk_pool_discard(struct esk_pool *pool, const char *path, uint64_t group_id,
                               uint64_t base_offset, uint32_t revision, struct esk_error *error) {
-    return eski_open_files_forget(&pool->files, group_id, base_offset, revision)
-               ? shrink_and_unlink(pool, path, error)
-               : eski_storage_path_remove(pool->platform, path, error);
+    bool may_shrink = eski_open_files_forget(&pool->files, group_id, base_offset, revision);
+    struct esk_link *head = bucket(pool, group_id, base_offset);
+    pthread_mutex_lock(&pool->lock);
+    for (struct esk_link *link = head->next; link != head; link = link->next) {
+        may_shrink &= !reads_file(ESK_CONTAINER(link, struct esk_segment, link), group_id,
+                                  base_offset, revision);
+    }
+    pthread_mutex_unlock(&pool->lock);
+    return may_shrink ? shrink_and_unlink(pool, path, error)
+                      : eski_storage_path_remove(pool->platform, path, error);
+}
+
+/* Removes a held entry of the group from the pool and from its handles. Returns NULL if there is
+ * none. */
+static struct eski_pool_entry *pop_held(struct esk_pool *pool, uint64_t group_id) {
+    struct eski_pool_entry *found = NULL;
+    pthread_mutex_lock(&pool->lock);
+    for (struct esk_link *link = pool->held.next; link != &pool->held; link = link->next) {
+        struct eski_pool_entry *entry = ESK_CONTAINER(link, struct eski_pool_entry, link);
+        found = entry->group_id == group_id ? entry : found;
+    }
+    if (found != NULL) {
+        struct esk_link *head = bucket(pool, group_id, found->base_offset);
+        for (struct esk_link *link = head->next; link != head; link = link->next) {
+            struct esk_segment *segment = ESK_CONTAINER(link, struct esk_segment, link);
+            segment->entry = segment->entry == found ? NULL : segment->entry;
+        }
+        esk_list_remove(&found->link);
+        pool->bytes -= found->bytes;
+    }
+    pthread_mutex_unlock(&pool->lock);
+    return found;
+}
+
+/* The held files go first, because each can become free at any moment. */
+void esk_pool_erase_group(struct esk_pool *pool, uint64_t group_id) {
+    struct eski_pool_entry *entry;
+    while ((entry = pop_held(pool, group_id)) != NULL) {
+        char *path = entry_path(pool, entry->number);
+        if (eski_storage_path_remove(pool->platform, path, NULL) != ESK_OK) {
+            eski_leftovers_add(pool->leftovers, path);
+        }
+        free(path);
+        free(entry);
+    }
+    esk_pool_empty(pool);
 }
 
 void eski_pool_attach(struct esk_pool *pool, struct esk_segment *segment) {

@@ -281,12 +281,28 @@ static void readers_never_see_the_next_use_of_their_file(void **state) {
     assert_int_equal(fixture->disk.used, 0);
 }
 
+static void a_deletion_unlinks_the_files_that_are_read_and_leaves_them_whole(void **state) {
+    struct fixture *fixture = *state;
+    struct esk_segment *trimmed = create(fixture, GROUP, 0, 1, 1000);
+    struct esk_segment *active = create(fixture, GROUP, 10, 2, 1000);
+    assert_int_equal(remove_segment(fixture, GROUP, 0), ESK_OK);
+    assert_true(fake_disk_has(&fixture->disk, POOLED0));
+    assert_int_equal(esk_raft_group_files_remove(&fixture->storage, GROUP, NULL), ESK_OK);
+    assert_false(fake_disk_has(&fixture->disk, POOLED0));
+    assert_true(reads_only(trimmed, 1, 1000));
+    assert_true(reads_only(active, 2, 1000));
+    esk_segment_release(trimmed);
+    esk_segment_release(active);
+    assert_false(take(fixture, "/data/taken"));
+}
+
 #define WITH_DISK(test) cmocka_unit_test_setup_teardown(test, start, stop)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         WITH_DISK(a_given_file_is_marked_and_its_old_name_durably_gone),
         WITH_DISK(a_file_is_not_used_again_while_it_is_read),
+        WITH_DISK(a_deletion_unlinks_the_files_that_are_read_and_leaves_them_whole),
         WITH_DISK(small_and_foreign_files_are_not_kept),
         WITH_DISK(a_stale_name_of_another_segment_is_only_unlinked),
         WITH_DISK(beyond_the_limit_the_oldest_files_shrink_away),
