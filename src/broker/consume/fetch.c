@@ -46,6 +46,7 @@ static void apply_limits(struct esk_fetch *fetch) {
         if (item->err != ESK_OK || (bytes > 0 && (item->bytes > item->bytes_max ||
                                                   bytes + item->bytes > fetch->bytes_max))) {
             has_more |= item->err == ESK_OK && item->bytes > 0;
+            fetch->is_full |= bytes + item->bytes > fetch->bytes_max;
             esk_fetch_item_release(item);
         }
         bytes += item->bytes;
@@ -84,8 +85,10 @@ static void collect_memory(struct esk_fetch *fetch) {
 static void collect_items(struct esk_fetch *fetch) {
     struct esk_fetch_item **end = &fetch->examined;
     fetch->is_caught_up = true;
+    fetch->is_full = false;
     for (uint32_t i = 0; i < fetch->home->broker->shard_count; i++) {
         fetch->is_caught_up &= !fetch->shard_fetches[i].lacks_watch;
+        fetch->is_full |= fetch->shard_fetches[i].is_full;
         *end = fetch->is_continued ? fetch->shard_fetches[i].items : NULL;
         while (*end != NULL) {
             end = &(*end)->next;
@@ -178,7 +181,7 @@ static void send_out(struct esk_fetch *fetch, void (*run)(struct esk_mail *mail)
             shard_fetch->items = NULL;
             shard_fetch->bytes = 0;
             shard_fetch->unfit_bytes = shard_fetch->wanted_bytes = 0;
-            shard_fetch->read.is_repeated = false;
+            shard_fetch->read.is_repeated = shard_fetch->is_full = false;
             shard_fetch->bytes_max =
                 ESK_MAX(share, at_most(SHARD_FETCH_BYTES_MIN, fetch->bytes_max));
             shard_fetch->may_wait = !fetch->is_ending;

@@ -79,6 +79,7 @@ struct esk_fetch {
     struct esk_fetch_item *examined;
     bool is_continued; /* Output: esk_fetch_continue started this fetch. */
     bool is_caught_up; /* Output: no item has an error or records left to read. */
+    bool is_full; /* Output: bytes_max has kept records out of the result. */
     /* Internal state: */
     struct esk_broker_shard *home;
     struct eski_shard_fetch *shard_fetches; /* Indexed by shard. */

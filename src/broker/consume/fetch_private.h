@@ -20,6 +20,7 @@ struct eski_shard_fetch {
     uint32_t bytes;
     /* Bytes read in vain, because the read's first batch exceeded the fetch's byte limits. */
     uint64_t unfit_bytes;
+    bool is_full; /* bytes_max has left an item less room than the item's own limit. */
     bool may_wait;
     bool is_waiting;
     bool lacks_watch; /* An examined item does not watch its partition. */

@@ -54,6 +54,8 @@ static void close_if_nearly_full(struct eski_shard_fetch *shard_fetch,
  * the wait. `partition` may be NULL if the item has an error. */
 static void watch_or_end(struct esk_fetch_item *item, struct esk_partition *partition) {
     struct eski_shard_fetch *shard_fetch = item->shard_fetch;
+    shard_fetch->is_full |= item->err == ESK_OK && item->offset < eski_fetch_end(item) &&
+                            item->bytes + eski_fetch_room(item) < item->bytes_max;
     close_if_nearly_full(shard_fetch, item);
     item->watch.changed = on_changed;
     bool is_at_end = item->err == ESK_OK && item->offset >= eski_fetch_end(item);

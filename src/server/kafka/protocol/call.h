@@ -55,6 +55,14 @@ struct esk_kafka_session {
     /* State of an authentication in progress; one allocation, freed with the connection. */
     void *sasl;
     struct esk_send_pattern produces;
+    /* See records/fetch_order_private.h. */
+    struct esk_kafka_fetch_order {
+        struct esk_u64_map turns; /* For each partition, the `turn` at which it last got records. */
+        uintptr_t turn;
+        uint64_t charged_bytes;  /* In ESK_BUDGET_FETCHES. */
+        int32_t bytes_max;       /* The MaxBytes of the last request whose response was capped. */
+        uint32_t responses_left; /* Until the order is forgotten. */
+    } fetch_order;
     struct esk_u64_map unwritten_batches; /* See records/batch_order_private.h. */
     void *fetch;                          /* The fetch session, or NULL; freed by end_fetch. */
     void (*end_fetch)(struct esk_kafka_session *session);

@@ -100,6 +100,9 @@ void eski_kafka_client_release(struct eski_kafka_client *client) {
     forget_caller(client);
     free(client->session.sasl);
     esk_u64_map_fini(&client->session.unwritten_batches);
+    esk_u64_map_fini(&client->session.fetch_order.turns);
+    esk_request_memory_release(client->shard->broker, ESK_BUDGET_FETCHES,
+                               client->session.fetch_order.charged_bytes);
     if (client->session.fetch != NULL) {
         client->session.end_fetch(&client->session);
     }

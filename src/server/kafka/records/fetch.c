@@ -19,7 +19,7 @@
 #include "server/kafka/protocol/accounting.h"
 #include "server/kafka/protocol/isolation.h"
 #include "server/kafka/protocol/nodes.h"
-#include "server/kafka/records/fetch_session_private.h"
+#include "server/kafka/records/fetch_order_private.h"
 #include "server/kafka/records/topic_private.h"
 #include "storage/segment/loan.h"
 #include "wire/kafka/message_set.h"
@@ -66,6 +66,7 @@ struct eski_fetch {
      * charged for it. */
     uint64_t kept_until_ns;
     uint64_t kept_bytes;
+    bool is_reordered; /* The items are not in the order of the list. */
     bool has_waited;  /* For memory. The response is then sent if it has any records. */
     bool reads_again; /* The conversion has skipped batches without messages for the client. */
 };
@@ -151,10 +152,10 @@ static struct eski_fetch *create_fetch(struct esk_kafka_call *call,
     }
     fetch->acl_version = esk_caller_acl_version(call->caller);
     fetch->login_expires_ns = call->session->expires_ns;
+    fetch->is_reordered = eski_fetch_order_assign(call, list);
     for (size_t i = 0; i < list->count; i++) {
         struct eski_fetch_entry *entry = list->entries[i];
-        entry->row = (uint32_t)i;
-        fetch->rows[i] = (struct row){.entry = entry, .offset = entry->offset};
+        fetch->rows[entry->row] = (struct row){.entry = entry, .offset = entry->offset};
     }
     return fetch;
 }
@@ -354,6 +355,16 @@ static void note_positions(const struct eski_fetch *fetch) {
     }
 }
 
+/* A full response has the order of its request, so that it lists no topic twice. */
+static void restore_order(struct eski_fetch *fetch) {
+    struct esk_fetch_item **end = &fetch->broker_fetch.examined;
+    for (size_t i = 0; i < fetch->list.count; i++) {
+        *end = &fetch->broker_fetch.items[fetch->list.entries[i]->row];
+        end = &(*end)->next;
+    }
+    *end = NULL;
+}
+
 static void answer_fetch(struct esk_kafka_call *call) {
     struct eski_fetch *fetch = call->state;
     struct esk_kafka_fetch_response response = {.throttle_time_ms = settle_quota(fetch),
@@ -361,6 +372,10 @@ static void answer_fetch(struct esk_kafka_call *call) {
     struct esk_kafka_fetch_response_fetchable_topic_response *topics;
     struct esk_kafka_fetch_response_partition_data *data;
     size_t listed_count = 0;
+    eski_fetch_order_note(call, &fetch->list, &fetch->broker_fetch);
+    if (fetch->is_reordered) {
+        restore_order(fetch);
+    }
     struct esk_fetch_item *examined = fetch->broker_fetch.examined;
     for (const struct esk_fetch_item *item = examined; item != NULL; item = item->next) {
         listed_count += is_listed(fetch, item);

@@ -15,7 +15,7 @@ struct eski_fetch_entry {
     int32_t leader_epoch;
     int32_t bytes_max;
     bool is_forgotten; /* The current request removes the partition from the session. */
-    uint32_t row;      /* The entry's index in the fetch that the session keeps. */
+    uint32_t row;      /* The entry's index among the items of its fetch. */
     int64_t offset;
     /* The high watermark that was last sent to the client; -1 if nothing or an error was sent. */
     int64_t sent_high_watermark;
