@@ -540,6 +540,8 @@ static enum esk_err open_listeners(struct startup *startup, struct esk_error *er
     options.log = startup->log;
     options.compute = esk_broker_compute_pool(esk_broker_shard(startup->broker, 0));
     options.readers = esk_broker_file_readers(esk_broker_shard(startup->broker, 0));
+    options.read_memory = esk_broker_read_memory(startup->broker);
+    options.storage = esk_broker_storage(startup->broker);
     options.unsent_bytes_max = esk_machine_unsent_bytes(startup->memory_bytes);
     options.large_unsent_bytes = esk_machine_large_unsent_bytes(startup->memory_bytes);
     options.is_in_cluster = startup->network != NULL;

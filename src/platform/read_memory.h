@@ -3,7 +3,9 @@
  * it before it allocates or keeps a block, and releases it when the last byte has left.
  *
  * The memory is divided into pools, so that one kind of reader never waits for another kind. A
- * *transient* pool is held only while the broker works, never while it waits for a client.
+ * *transient* pool is held only while the broker works, never while it waits for a client. A
+ * response that waits for its client gives up its memory when another reader waits for that memory
+ * (server/connection/spill.c).
  *
  * A reader first asks for its *essential* bytes: one batch or one record. All further bytes are
  * *optional*, and are refused when the pool is short, which makes the response smaller. A reader
@@ -44,12 +46,17 @@ static inline enum esk_read_pool esk_response_pool(bool is_backlog) {
  * such a response at once, and the bytes count as the memory of the connection. */
 #define ESK_UNRESERVED_BYTES (32u << 10)
 
+struct esk_block;
 struct esk_read_memory;
 
 struct esk_read_memory *esk_read_memory_create(const uint64_t bytes_max[ESK_READ_POOLS]);
 void esk_read_memory_destroy(struct esk_read_memory *memory); /* Does nothing for NULL. */
 /* Returns the bytes that are reserved in a pool. They may exceed its size by one large batch. */
 uint64_t esk_read_memory_used(struct esk_read_memory *memory, enum esk_read_pool pool);
+/* Returns whether a reader waits for a pool of responses. */
+bool esk_read_memory_is_awaited(struct esk_read_memory *memory);
+/* Returns whether a pool of responses is awaited, or is so full that responses shrink. */
+bool esk_read_memory_is_short(struct esk_read_memory *memory);
 
 enum esk_urgency { ESK_ESSENTIAL, ESK_OPTIONAL };
 
@@ -69,6 +76,8 @@ struct esk_reservation {
     /* Internal state: */
     /* The bytes that were taken from each pool, and those of a large batch beside it. */
     uint64_t held[ESK_READ_POOLS][2];
+    struct eski_block_use *shared; /* A list of the blocks from esk_reserve_shared. */
+    uint64_t due;                  /* Orders the waiters of a pool. */
     struct esk_link link;
     struct esk_executor *waiter;
     struct esk_mail mail;
@@ -77,6 +86,13 @@ struct esk_reservation {
 /* Asks for `bytes` more. Returns false, with nothing more reserved, if that would have to wait. */
 bool esk_reserve(struct esk_reservation *reservation, enum esk_read_pool pool, uint64_t bytes,
                  enum esk_urgency need);
+/* A socket takes a smaller block almost at once, so it is not worth sharing its charge. */
+#define ESK_SHARED_BYTES_MIN (128u << 10)
+/* Works like esk_reserve for the first block of a response, which other responses may hold too. The
+ * block is charged once for all of them, and is not part of `used`. It stays referenced until
+ * esk_reservation_release. The reader must ask the pool for no further essential bytes. */
+bool esk_reserve_shared(struct esk_reservation *reservation, enum esk_read_pool pool,
+                        struct esk_block *block, enum esk_urgency need);
 /* Sets the use of a pool to the bytes that turned out to be needed, even if the pool is full. It is
  * for sizes that could only be estimated in advance. */
 void esk_reservation_correct(struct esk_reservation *reservation, enum esk_read_pool pool,
@@ -85,6 +101,9 @@ void esk_reservation_correct(struct esk_reservation *reservation, enum esk_read_
 uint64_t esk_reservation_transient_bytes(const struct esk_reservation *reservation);
 /* Returns whether any memory was taken from a pool. */
 bool esk_reservation_is_held(const struct esk_reservation *reservation);
+/* Returns how many of a response's bytes other readers wait for. A shared block is divided among
+ * its readers. */
+uint64_t esk_reservation_awaited_bytes(const struct esk_reservation *reservation);
 /* Moves all memory and outputs of `from` to `to`. */
 void esk_reservation_merge(struct esk_reservation *to, struct esk_reservation *from);
 /* Returns the memory that is held but not used. */

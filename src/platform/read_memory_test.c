@@ -2,6 +2,8 @@
 /* Tests the pools of read memory, with an executor that counts the mails of granted waits. */
 #include "platform/read_memory.h"
 
+#include "base/memory.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 
@@ -77,7 +79,7 @@ static void waiters_hold_nothing_and_are_served_in_order(void **state) {
     assert_true(esk_reserve(&readers[2], RESPONSES, MIB, ESK_OPTIONAL));
     wait_for(2, READS, 4 * MIB);
     assert_int_equal(esk_read_memory_used(memory, RESPONSES), 0);
-    wait_for(3, READS, MIB); /* It would fit, but must not overtake. */
+    wait_for(3, READS, 4 * MIB);
     assert_int_equal(notified[2] + notified[3], 0);
     esk_reservation_release(&readers[1]);
     assert_true(notified[2] == 1 && notified[3] == 0);
@@ -85,6 +87,49 @@ static void waiters_hold_nothing_and_are_served_in_order(void **state) {
     esk_reservation_expedite(&readers[3]);
     assert_int_equal(notified[3], 1);
     assert_false(esk_reservation_is_held(&readers[3]));
+}
+
+static void small_requests_pass_a_large_waiter_but_not_for_ever(void **state) {
+    (void)state;
+    assert_true(gets(0, 4 * MIB, ESK_ESSENTIAL) && gets(1, 3 * MIB, ESK_ESSENTIAL));
+    wait_for(2, READS, 4 * MIB);
+    for (unsigned i = 0; i < 6; i++) {
+        assert_true(gets(3, MIB, ESK_ESSENTIAL));
+        esk_reservation_release(&readers[3]);
+    }
+    wait_for(3, READS, MIB);
+    esk_reservation_release(&readers[1]);
+    assert_true(notified[2] == 1 && notified[3] == 0);
+}
+
+static void a_small_waiter_is_served_before_a_large_one(void **state) {
+    (void)state;
+    assert_true(gets(0, 4 * MIB, ESK_ESSENTIAL) && gets(1, 4 * MIB, ESK_ESSENTIAL));
+    wait_for(2, READS, 4 * MIB);
+    wait_for(3, READS, MIB);
+    esk_reservation_release(&readers[1]);
+    assert_true(notified[2] == 0 && notified[3] == 1);
+}
+
+static void a_shared_block_is_charged_once_until_its_last_reader_leaves(void **state) {
+    (void)state;
+    struct esk_block *block = esk_block_create(6 * MIB);
+    block->size = block->capacity;
+    for (unsigned i = 0; i < 2; i++) {
+        assert_true(esk_reserve_shared(&readers[i], RESPONSES, block, ESK_ESSENTIAL));
+    }
+    esk_block_release(block);
+    esk_reservation_merge(&readers[2], &readers[1]);
+    assert_int_equal(esk_read_memory_used(memory, RESPONSES), 6 * MIB);
+    assert_int_equal(esk_reservation_awaited_bytes(&readers[2]), 0);
+    assert_false(esk_read_memory_is_short(memory));
+    wait_for(3, RESPONSES, 5 * MIB);
+    assert_true(esk_read_memory_is_short(memory));
+    assert_int_equal(esk_reservation_awaited_bytes(&readers[2]), 3 * MIB);
+    esk_reservation_release(&readers[0]);
+    assert_int_equal(notified[3], 0);
+    esk_reservation_release(&readers[2]);
+    assert_int_equal(notified[3], 1);
 }
 
 static void batches_above_the_pool_take_turns_beside_it(void **state) {
@@ -113,6 +158,9 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(optional_bytes_leave_room_for_essential_ones),
         TEST(waiters_hold_nothing_and_are_served_in_order),
+        TEST(small_requests_pass_a_large_waiter_but_not_for_ever),
+        TEST(a_small_waiter_is_served_before_a_large_one),
+        TEST(a_shared_block_is_charged_once_until_its_last_reader_leaves),
         TEST(batches_above_the_pool_take_turns_beside_it),
         TEST(a_wait_for_a_response_covers_its_repeated_read),
     };

@@ -18,23 +18,21 @@ from harness.waiting import TIMEOUT_S, attempts, until
 from overload import clients
 from overload.crowd import Crowd, Manner
 from overload.service import LEADER_MOVES, TOPIC, Service, ServiceOnFullDisks
-from overload.site import BURST_PARTITIONS, MIB, PARTITIONS, TOPICS, Site
+from overload.site import BURST_PARTITIONS, MIB, PARTITIONS, TOPICS, Site, batch_of
 
 FIRST, _, LAST = os.environ.get("ESKER_OVERLOAD_SEEDS", "1-2").partition("-")
 ROUNDS = 2
+LIVE_BYTES = 3 * MIB
 
 
 pytestmark = pytest.mark.always
 
 
 def choose_manner(chance, kind, topic):
-    """Only a Fetch can give back the memory of a large record, so other clients that stop reading
-    such a record disconnect. They would otherwise delay the test by the broker's timeout."""
     tls = kind in clients.SPEAK_KAFKA and chance.random() < 0.5
-    may_linger = kind == "fetcher" or topic != "large"
     manner = chance.choices([
         Manner(tls), Manner(tls, bytes_per_tick=(512 if topic == "large" else 32) << 10),
-        Manner(tls, bytes_max=chance.randint(300, 200000), vanishes=not may_linger),
+        Manner(tls, bytes_max=chance.randint(300, 200000)),
         Manner(tls, bytes_max=chance.randint(300, 200000), vanishes=True)], [5, 2, 2, 1])[0]
     manner.rounds_max = 1 if topic in ("large", "dense") else 0  # These take turns.
     return manner
@@ -98,9 +96,34 @@ def assert_memory_returns(site, idle_bytes):
           lambda: (idle_bytes, site.used("request_memory")))
 
 
-def serve_a_crowd(chance, site, burst):
+def serve_slow_readers_at_the_log_end(chance, site):
+    """The readers need over a minute for one record, and together more than a pool of memory."""
+    idle_bytes, service, crowd = site.used("request_memory"), Service(site, "live-service"), Crowd()
+    for partition in range(PARTITIONS):
+        answer = site.leaders["live", partition].kafka().produce(
+            "live", batch_of(1, LIVE_BYTES), partition=partition)
+        assert answer["ErrorCode"] == Errors.NONE
+    for kind in sorted(clients.READERS.keys() - {"searcher"}):  # A search gets only previews.
+        for number in chance.sample(range(1000), 4):
+            crowd.add(kind, functools.partial(clients.READERS[kind], site, "live", number),
+                      Manner(kind in clients.SPEAK_KAFKA and number % 2 == 0, bytes_per_tick=1500))
+    rounds_when_reading = []
+
+    def has_advanced():
+        if all(client.manner.received > 5000 for client in crowd.clients):
+            rounds_when_reading.append(service.rounds)
+        return rounds_when_reading and service.rounds >= rounds_when_reading[0] + 10
+
+    assert run(site, crowd, service, has_advanced), (rounds_when_reading[:1], service.rounds)
+    assert max(client.manner.received for client in crowd.clients) < LIVE_BYTES * 3 // 4
+    assert_memory_returns(site, idle_bytes)
+    return service.offset
+
+
+def serve_a_crowd(chance, site, burst, offset):
     idle_bytes, acknowledged = site.used("request_memory"), []
     service, crowd = Service(site), gather(chance, site, acknowledged)
+    service.offset = offset
     burst.join(crowd, site, Manner(rounds_max=1))
     assert run(site, crowd, service, lambda: not crowd.behind(ROUNDS)), crowd.behind(ROUNDS)
     if not is_sanitized():
@@ -151,10 +174,11 @@ def test_overload_slows_the_brokers_down_and_harms_nobody(data_root, seed):
     with Site(data_root, 3 if seed % 2 == 0 else 1, chance.choice([256, 256, 512]),
               own_disks=True) as site:
         site.create_topics(TOPIC, partitions=1)
-        site.create_topics("sink")
+        site.create_topics("sink", "live")
         site.create_topics("burst", partitions=BURST_PARTITIONS)
         site.fill(*TOPICS)
-        serve_a_crowd(chance, site, burst)
+        offset = serve_slow_readers_at_the_log_end(random.Random(seed), site)
+        serve_a_crowd(chance, site, burst, offset)
         if all(disk.is_mounted for disk in site.disks):
             fill_the_disks(chance, site, burst, 1 + seed // 2 % len(site.nodes))
         else:

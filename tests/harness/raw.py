@@ -40,6 +40,11 @@ class RawConnection:
         found, self.pending = self.pending[:size], self.pending[size:]
         return found
 
+    def chunks(self):
+        """The pieces of a chunked HTTP body."""
+        while chunk := self.read_exactly(int(self.read_until(b"\r\n"), 16) + 2)[:-2]:
+            yield chunk
+
     def read_answer(self):
         """One HTTP answer with a Content-Length: (status, {lower-case header: value}, body)."""
         head = self.read_until(b"\r\n\r\n").decode("latin-1").split("\r\n")

@@ -30,6 +30,7 @@ class Manner:
     bytes_max: int = 0  # After this many bytes, the client falls silent or vanishes.
     vanishes: bool = False
     rounds_max: int = 0  # The client leaves after this many rounds. 0 is never.
+    received: int = 0  # The client's links add the bytes that they have read.
 
     @property
     def advances(self):
@@ -95,6 +96,7 @@ class Link:
         if got == 0:
             raise ConnectionError(f"the broker closed the connection after {self.received} bytes")
         self.received += got
+        manner.received += got
         self.allowance -= got if manner.bytes_per_tick else 0
         return got
 

@@ -8,8 +8,11 @@ from harness.kafka import batch, records_of
 from harness.kafka_errors import Errors
 from harness.members import Member, settle
 from harness.waiting import attempts, until
+from log_model import wire
+from log_model.log import Record
 
 TOPIC = "orders"
+VALUE_BYTES = 40000  # This is above ESK_UNRESERVED_BYTES, so each Fetch needs read memory.
 # A node with a full disk transfers its leaderships, and so its groups.
 LEADER_MOVES = {Errors.NOT_LEADER_OR_FOLLOWER, Errors.LEADER_NOT_AVAILABLE}
 COORDINATOR_MOVES = {Errors.NOT_COORDINATOR, Errors.COORDINATOR_NOT_AVAILABLE,
@@ -33,18 +36,26 @@ class Service(threading.Thread):
         self.member = Member(coordinator.kafka(), group, SessionTimeoutMs=45000)
         settle(self.member)
         self.goes_on, self.error, self.latencies_s, self.offset = True, None, [], 0
+        self.rounds = 0
 
     def exchange(self, value):
+        value = value.ljust(VALUE_BYTES)
+        data = wire.encode_batch([Record(int(time.time() * 1000), None, value.encode(), [])], 0)
         began = time.monotonic()
-        assert self.producer.produce(TOPIC, batch(value))["ErrorCode"] == Errors.NONE
+        answer = self.producer.produce(TOPIC, data)
+        assert answer["ErrorCode"] == Errors.NONE, answer
         self.latencies_s.append(time.monotonic() - began)
         self.http.produce(TOPIC, value)
-        fetched = self.consumer.fetch(TOPIC, self.offset)
-        values = [record["value"] for record in records_of(fetched["Records"])]
+        values = []
+        while len(values) < 2:  # A response shrinks to one batch when memory is short.
+            fetched = self.consumer.fetch(TOPIC, self.offset + len(values))
+            assert fetched["Records"], fetched
+            values += [record["value"] for record in records_of(fetched["Records"])]
         assert values == [value.encode()] * 2
         self.offset += 2
         assert self.member.commit({0: self.offset}) == [Errors.NONE]
         assert self.member.heartbeat() == Errors.NONE
+        self.rounds += 1
 
     def run(self):
         try:
@@ -73,7 +84,7 @@ class ServiceOnFullDisks(Service):
         super().__init__(site, "service-on-full-disks")
         self.site, self.is_cluster = site, len(site.nodes) > 1
         self.links = {node: node.kafka() for node in site.nodes}
-        self.acknowledged, self.rounds = [], 0
+        self.acknowledged = []
 
     def exchange(self, value):
         answer = self.links[self.site.leaders[TOPIC, 0]].produce(TOPIC, batch(value))

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Records of up to 64 MiB. The log model (log_model/large.py) reads them on every path."""
 import json
-from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -55,20 +54,17 @@ def test_a_search_and_a_take_do_not_cut_a_record(make_broker):
     assert [record["value"] == value for record in (found, taken)] == [True, True]
 
 
-def test_readers_of_a_large_batch_take_turns(make_broker):
+def test_a_silent_reader_of_a_large_batch_makes_room_for_the_next(make_broker):
     broker = with_topic(make_broker(*LARGE))
     write(broker, text(17))
     client = broker.restart(*SMALL).client()
     stalled = RawConnection(client.address)
     stalled.send(b"GET /topics/jobs/records/0/0/value HTTP/1.1\r\nHost: esker\r\n\r\n")
-    stalled.socket.recv(1)
+    stalled.read_until(b"\r\n\r\n")
     assert refusals(client, "fetch_memory") == 0
-    with ThreadPoolExecutor() as pool:
-        waiting = pool.submit(serves, broker, text(17))
-        until(lambda: refusals(client, "fetch_memory") > 0)
-        assert not waiting.done()
-        stalled.close()
-        assert waiting.result()
+    assert serves(broker, text(17))
+    assert refusals(client, "fetch_memory") > 0
+    assert b"".join(stalled.chunks()) == text(17)
 
 
 def test_only_a_produce_may_have_a_body_above_15_mib(make_broker):

@@ -50,6 +50,13 @@ def tls_broker(make_broker, tmp_path):
                                     f"name=tls,protocol=kafka,bind=127.0.0.1:0,{files}"))
 
 
+@pytest.fixture
+def without_spills(make_broker):
+    """Readers of its large records take turns, because no spill file can be written."""
+    return make_broker(*SMALL, "--bind-binary", "127.0.0.1:0",
+                       environment={"ESKER_FAULTS": "write:1-:ENOSPC:*/pool/*"})
+
+
 def begin_fetch(broker):
     """Returns a client that has read one byte of a response."""
     kafka = KafkaClient(broker.wait_for_event("listening", listener="tls")["address"])
@@ -152,8 +159,9 @@ def test_silent_http_clients_make_responses_smaller_and_stop_nobody(make_broker)
     assert refusals(client, "request_memory") == 0
 
 
-def test_records_that_grow_when_they_are_decoded_stay_within_the_pool(make_broker):
-    broker = make_broker(*SMALL)
+@pytest.mark.hooks
+def test_records_that_grow_when_they_are_decoded_stay_within_the_pool(without_spills):
+    broker = without_spills
     client = broker.client()
     fields = [{"name": f"{'f' * 1000}{number}", "type": "null"} for number in range(900)]
     schema = json.dumps({"type": "record", "name": "Wide", "fields": fields})
@@ -172,8 +180,9 @@ def test_records_that_grow_when_they_are_decoded_stay_within_the_pool(make_broke
             assert b'"value_encoding":"schema"' in answer
 
 
-def test_a_reader_of_a_large_record_waits_its_turn_but_not_the_log_end(make_broker):
-    broker = with_backlog(make_broker(*SMALL), batch_of(1, 5 * MIB), 2)
+@pytest.mark.hooks
+def test_a_reader_of_a_large_record_waits_its_turn_but_not_the_log_end(without_spills):
+    broker = with_backlog(without_spills, batch_of(1, 5 * MIB), 2)
     client = broker.client()
     client.create_topic("live", max_message_bytes=8 * MIB)
     first = begin_consume(broker)
@@ -188,14 +197,15 @@ def test_a_reader_of_a_large_record_waits_its_turn_but_not_the_log_end(make_brok
     assert second.read_until(b"\r\n") == b"HTTP/1.1 200 OK\r\n"
 
 
-def test_a_consumer_that_leaves_while_it_waits_for_memory_returns_its_quota(make_broker):
+@pytest.mark.hooks
+def test_a_consumer_that_leaves_while_it_waits_for_memory_returns_its_quota(without_spills):
     def fetch_count():
         return re.search(rb'requests_total{.*"Fetch".*} (\d+)', client.get("/metrics").body)[1]
 
     def is_throttled():
         return broker.kafka().call("Fetch", 12, ReplicaId=-1)["ThrottleTimeMs"] > 0
 
-    broker = with_backlog(make_broker(*SMALL), batch_of(1, 5 * MIB), 2)
+    broker = with_backlog(without_spills, batch_of(1, 5 * MIB), 2)
     client, reader = broker.client(), broker.kafka()
     asked = [{"Topic": "jobs", "Partitions": [{"PartitionMaxBytes": MIB}]}]
     reader.call("Fetch", 12, Topics=asked)  # Its next Fetch reserves as much quota.
@@ -214,8 +224,9 @@ def test_a_consumer_that_leaves_while_it_waits_for_memory_returns_its_quota(make
     holder.socket.close()
 
 
-def test_a_take_that_waits_for_memory_has_no_lease_on_records(make_broker):
-    broker = with_backlog(make_broker(*SMALL), batch_of(1, 5 * MIB), 1)
+@pytest.mark.hooks
+def test_a_take_that_waits_for_memory_has_no_lease_on_records(without_spills):
+    broker = with_backlog(without_spills, batch_of(1, 5 * MIB), 1)
     client = broker.client()
     slow = begin_consume(broker)
     slow.read_until(b"\r\n")
@@ -230,9 +241,9 @@ def test_a_take_that_waits_for_memory_has_no_lease_on_records(make_broker):
         assert [record["delivery_count"] for record in waiting.result()["records"]] == [1]
 
 
-def test_readers_that_leave_stop_waiting_for_memory(make_broker):
-    broker = with_backlog(make_broker(*SMALL, "--bind-binary", "127.0.0.1:0"),
-                          batch_of(1, 5 * MIB), 1)
+@pytest.mark.hooks
+def test_readers_that_leave_stop_waiting_for_memory(without_spills):
+    broker = with_backlog(without_spills, batch_of(1, 5 * MIB), 1)
     slow = begin_consume(broker)
     slow.read_until(b"\r\n")
     for path in "consume?partition=0&offset=0", "records", "tail?partition=0&offset=0":

@@ -59,6 +59,7 @@ struct esk_fetch {
      * wait. */
     uint32_t wait_ms;
     bool takes_spans;
+    bool sends_blocks; /* The caller sends the batches as they are, and reserves no copy of them. */
     bool ends_at_stable;
     /* The nodes in the client's rack, whose followers may serve it (KIP-392). Borrowed. If NULL,
      * only leaders serve. */
@@ -79,7 +80,7 @@ struct esk_fetch {
     struct esk_fetch_item *examined;
     bool is_continued; /* Output: esk_fetch_continue started this fetch. */
     bool is_caught_up; /* Output: no item has an error or records left to read. */
-    bool is_full; /* Output: bytes_max has kept records out of the result. */
+    bool is_full;      /* Output: bytes_max has kept records out of the result. */
     /* Internal state: */
     struct esk_broker_shard *home;
     struct eski_shard_fetch *shard_fetches; /* Indexed by shard. */

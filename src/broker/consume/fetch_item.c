@@ -76,8 +76,15 @@ static void find_origin(const struct eski_shard_fetch *shard_fetch, struct esk_f
 static bool reserve(struct eski_shard_fetch *shard_fetch, const struct esk_fetch_part *part,
                     uint64_t bytes) {
     struct esk_read *read = &shard_fetch->read;
-    return part->memory.block == NULL || part->origin != NULL ||
-           esk_reserve(&read->memory, esk_response_pool(read->is_backlog), bytes,
+    const enum esk_read_pool pool = esk_response_pool(read->is_backlog);
+    if (part->memory.block == NULL || part->origin != NULL) {
+        return true;
+    }
+    if (shard_fetch->bytes == 0 && bytes >= ESK_SHARED_BYTES_MIN &&
+        bytes == part->memory.block->size && shard_fetch->fetch->sends_blocks) {
+        return esk_reserve_shared(&read->memory, pool, part->memory.block, ESK_ESSENTIAL);
+    }
+    return esk_reserve(&read->memory, pool, bytes,
                        shard_fetch->bytes == 0 ? ESK_ESSENTIAL : ESK_OPTIONAL);
 }
 

@@ -154,11 +154,43 @@ static void shorten(struct esk_consume *consume) {
     keep_parts(consume, count);
 }
 
+/* Returns whether the first part is a large block that other responses may hold too. */
+static bool begins_with_shared_block(const struct esk_consume *consume) {
+    const struct esk_read_part *first = &consume->parts[0];
+    return consume->response_copies == 0 && first->size >= ESK_SHARED_BYTES_MIN &&
+           first->size == first->block->size &&
+           atomic_load_explicit(&first->block->references, memory_order_relaxed) > 1;
+}
+
+/* Reserves uncompressed batches as they are, and may drop the last ones. Returns false, with
+ * nothing reserved, if the records must be copied instead. */
+static bool reserve_stored(const struct eski_response *response) {
+    struct esk_consume *consume = response->consume;
+    if (!begins_with_shared_block(consume)) {
+        return reserve_response(response, pinned_bytes(consume, consume->part_count), ESK_OPTIONAL);
+    }
+    struct esk_block *first = consume->parts[0].block;
+    const bool is_one_record =
+        esk_load_u32(first->data + ESK_BATCH_AT_RECORD_COUNT) == 1 &&
+        esk_load_u32(first->data + ESK_BATCH_AT_LENGTH) + ESK_BATCH_LENGTH_BYTES == first->size;
+    if (!esk_reserve_shared(response->memory, esk_response_pool(consume->is_backlog), first,
+                            is_one_record ? ESK_ESSENTIAL : ESK_OPTIONAL)) {
+        response->memory->wanted_bytes = 0; /* The copy asks again. */
+        return false;
+    }
+    uint32_t count = consume->part_count;
+    while (count > 1 &&
+           !reserve_response(response, pinned_bytes(consume, count) - first->size, ESK_OPTIONAL)) {
+        count /= 2;
+    }
+    keep_parts(consume, count);
+    return true;
+}
+
 void eski_response_prepare(struct eski_response *response) {
     struct esk_consume *consume = response->consume;
     if (consume->part_count == 0 ||
-        (consume->is_response && !esk_consume_is_compressed(consume) &&
-         reserve_response(response, pinned_bytes(consume, consume->part_count), ESK_OPTIONAL))) {
+        (consume->is_response && !esk_consume_is_compressed(consume) && reserve_stored(response))) {
         end_response(response, ESK_OK);
         return;
     }

@@ -65,6 +65,14 @@ struct esk_compute_pool *esk_broker_compute_pool(const struct esk_broker_shard *
     return shard->broker->compute;
 }
 
+struct esk_read_memory *esk_broker_read_memory(const struct esk_broker *broker) {
+    return broker->read_memory;
+}
+
+const struct esk_storage *esk_broker_storage(const struct esk_broker *broker) {
+    return &broker->storage;
+}
+
 struct esk_executor *esk_broker_file_readers(const struct esk_broker_shard *shard) {
     return shard->broker->readers;
 }

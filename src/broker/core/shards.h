@@ -16,6 +16,8 @@ struct esk_loop *esk_broker_shard_loop(const struct esk_broker_shard *shard);
 const struct esk_broker_options *esk_broker_shard_options(const struct esk_broker_shard *shard);
 struct esk_compute_pool *esk_broker_compute_pool(const struct esk_broker_shard *shard);
 struct esk_executor *esk_broker_file_readers(const struct esk_broker_shard *shard);
+struct esk_read_memory *esk_broker_read_memory(const struct esk_broker *broker);
+const struct esk_storage *esk_broker_storage(const struct esk_broker *broker);
 
 /* Returns whether the broker serves: false once it has failed or is stopping. Any thread may call
  * it. */

@@ -7,17 +7,22 @@
 #include "server/connection/tls_private.h"
 
 #include "base/assert.h"
+#include "platform/read_memory.h"
 #include "runtime/loop.h"
+#include "storage/space/account.h"
 
 #include <errno.h>
 #include <poll.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 /* Lingering (discarding input after the last response, before the close) lasts at most this many
  * times linger_ms, even if the client keeps sending. */
 #define LINGER_TIMES 6
+/* A client that may pause is dropped after this many times stall_ms. */
+#define PAUSE_TIMES 10
 
 /* --- Closing and freeing a connection --- */
 
@@ -110,6 +115,7 @@ struct esk_connection *eski_connection_create(struct eski_shard *shard,
     esk_list_init(&connection->link);
     esk_list_init(&connection->ready_link);
     esk_list_init(&connection->wheel_link);
+    esk_list_init(&connection->blocked_link);
     eski_output_init(connection);
     atomic_fetch_add_explicit(&connection->protocol->connections, 1, memory_order_relaxed);
     esk_post(&shard->loop->executor, &connection->arrival);
@@ -119,6 +125,11 @@ struct esk_connection *eski_connection_create(struct eski_shard *shard,
 /* --- Processing a ready connection --- */
 
 static void flush(struct esk_connection *connection) {
+    if (connection->is_spilling) {
+        /* A client that has made room waits for the broker, until the end of the spill. */
+        connection->stall_due_tick = connection->writable ? 0 : connection->stall_due_tick;
+        return;
+    }
     if (!eski_output_flush(connection)) {
         connection->is_aborted = true;
         return;
@@ -134,6 +145,7 @@ static void flush(struct esk_connection *connection) {
     }
     if (!connection->writable) {
         eski_send_buffer_note_full(connection);
+        eski_spill_note_blocked(connection);
         if (connection->protocol->blocked != NULL) {
             connection->protocol->blocked(connection);
         }
@@ -258,13 +270,37 @@ void eski_connection_process(struct esk_connection *connection) {
         close_now(connection);
         connection->references--; /* Drop the layer's reference; this function holds another. */
     }
+    if (connection->is_spilling) {
+        eski_spill_continue(connection);
+    }
     esk_connection_release(connection);
+}
+
+static bool has_unread_input(const struct esk_connection *connection) {
+    int bytes;
+    return connection->input.size > 0 || ioctl(connection->fd, FIONREAD, &bytes) != 0 || bytes > 0;
+}
+
+/* A client that goes on sending requests has not paused, but has stopped reading. */
+static bool may_go_on_pausing(struct esk_connection *connection) {
+    const struct esk_server_options *options = &connection->shard->server->options;
+    return connection->output_bytes > 0 && !connection->is_overflow &&
+           !has_unread_input(connection) && connection->stall_count < PAUSE_TIMES &&
+           options->read_memory != NULL && !esk_read_memory_is_short(options->read_memory) &&
+           /* A response may keep a deleted segment or a spill file on the disk. */
+           (options->storage == NULL || !esk_account_is_short(options->storage->account)) &&
+           connection->protocol->may_pause != NULL && connection->protocol->may_pause(connection);
 }
 
 static void expire_if_due(struct esk_connection *connection) {
     uint64_t now = eski_deadlines_tick(connection->shard, 0);
     if (connection->stall_due_tick && connection->stall_due_tick < now) {
-        connection->is_aborted = true;
+        connection->stall_count++;
+        if (may_go_on_pausing(connection)) {
+            set_stall_deadline(connection, connection->shard->server->options.stall_ms);
+        } else {
+            connection->is_aborted = true;
+        }
     } else if (connection->due_tick && connection->due_tick < now) {
         connection->due_tick = 0;
         connection->protocol->ops->expired(connection);

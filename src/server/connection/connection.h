@@ -51,6 +51,12 @@ struct esk_protocol_server {
     void (*overloaded)(struct esk_connection *connection);
     /* Called whenever the socket is full and output is left. May be NULL. */
     void (*blocked)(struct esk_connection *connection);
+    /* Returns the esk_reservation_awaited_bytes of the responses that wait for the client. While
+     * that is not 0, the output is spilled to a file. May be NULL. */
+    uint64_t (*awaited_bytes)(struct esk_connection *connection);
+    /* Returns whether a client that reads nothing may stay for up to ten times stall_ms, as long as
+     * read memory and disk space are not short. May be NULL. */
+    bool (*may_pause)(struct esk_connection *connection);
     /* The next three members apply to TLS. Each may be NULL. */
     void (*handshake_ended)(struct esk_connection *connection, bool succeeded);
     const char *alpn;               /* The ALPN protocol name (RFC 7301). */
@@ -114,8 +120,8 @@ void esk_connection_write(struct esk_connection *connection, const void *bytes, 
  * *block to NULL. */
 void esk_connection_write_block(struct esk_connection *connection, struct esk_block **block,
                                 uint32_t position, uint32_t size);
-/* Queues bytes without copying them. The caller must keep them unchanged until all output is sent
- * (esk_connection_output_bytes is 0) or `closed` is called. The caller should also wake the
+/* Queues bytes without copying them. The caller must keep them unchanged until
+ * esk_connection_unspilled_bytes is 0 or `closed` is called. The caller should also wake the
  * connection; `serve` is then called again until everything is sent. */
 void esk_connection_write_borrowed(struct esk_connection *connection, struct esk_slice bytes);
 /* A file range that is in the page cache. `done` is called when the bytes were sent or dropped. */
@@ -147,8 +153,15 @@ void esk_connection_flush(struct esk_connection *connection);
 /* Returns an empty block of ESK_CONNECTION_BLOCK_BYTES from the shard's pool. The caller owns it,
  * and must write it or release it. */
 struct esk_block *esk_connection_block_take(struct esk_connection *connection);
-/* Returns the number of queued bytes that are not sent yet. */
+/* Returns the number of queued bytes that are not sent yet. With a spill file, it returns at least
+ * ESK_CONNECTION_OUTPUT_BYTES_MAX. */
 size_t esk_connection_output_bytes(const struct esk_connection *connection);
+/* Returns whether output is in a spill file. The protocol server must then begin no further read,
+ * which would only be spilled too. `serve` is called when that output has been sent. */
+bool esk_connection_has_spill(const struct esk_connection *connection);
+/* Works like esk_connection_output_bytes, but with a spill file it counts only the bytes in memory.
+ * A response with read memory goes by this number, so that it can end without its client. */
+size_t esk_connection_unspilled_bytes(const struct esk_connection *connection);
 /* Drops the client when its socket is full and more than `bytes` are unsent. With 0, the default, a
  * client is dropped only if it reads nothing for the server's stall_ms. The bound must exceed the
  * largest response that is queued at once. */

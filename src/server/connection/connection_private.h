@@ -71,6 +71,12 @@ void eski_output_drop(struct esk_connection *connection);
 bool eski_output_flush(struct esk_connection *connection);
 /* Removes `size` bytes that the socket has taken from the front of the queue. */
 void eski_output_sent(struct esk_connection *connection, size_t size);
+/* Copies the first `size` of the queued bytes that are in memory. */
+void eski_output_copy(struct esk_connection *connection, uint8_t *bytes, size_t size);
+/* Replaces the bytes that eski_output_copy has copied by ranges of the file that holds the copy.
+ * Returns the number of ranges, each of which will call copy.done. */
+uint32_t eski_output_replace(struct esk_connection *connection, size_t size,
+                             struct esk_file_bytes copy);
 void eski_pools_init(struct eski_shard *shard);
 /* Frees the pooled blocks that were not needed since the last trim. */
 void eski_pools_trim(struct eski_shard *shard);
@@ -82,6 +88,13 @@ void eski_reloads_init(struct eski_shard *shard);
 void eski_reload_start(struct esk_connection *connection);
 /* Takes the file range of the reload in progress, because the connection closes. */
 void eski_reload_abandon(struct esk_connection *connection);
+
+/* spill.c */
+void eski_spills_init(struct eski_shard *shard);
+/* Notes that the socket is full and output is left. */
+void eski_spill_note_blocked(struct esk_connection *connection);
+/* Continues or ends the spilling of a connection that was just processed, and may have closed. */
+void eski_spill_continue(struct esk_connection *connection);
 
 /* send_buffer.c */
 void eski_send_buffer_limit(int fd, uint64_t unsent_bytes_max);

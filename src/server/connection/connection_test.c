@@ -3,6 +3,8 @@
  * read. */
 #include "support/connection/echo_world.h"
 
+#include "platform/read_memory.h"
+
 #include "base/min_max.h"
 #include "server/connection/connection_private.h"
 
@@ -333,10 +335,46 @@ static void input_that_waits_unread_is_served_before_the_deadline_expires(void *
     assert_string_equal(echo, "ab");
 }
 
+static atomic_uint pause_count;
+
+static bool grant_pause(struct esk_connection *connection) {
+    (void)connection;
+    pause_count++;
+    return true;
+}
+
+/* Returns how often a silent client got more time before it was dropped. */
+static unsigned count_pauses(uint64_t used_bytes) {
+    const uint64_t sizes[ESK_READ_POOLS] = {[ESK_POOL_BACKLOG_RESPONSES] = 1000000};
+    struct esk_protocol_server protocol = {.ops = &flood_ops, .may_pause = grant_pause};
+    struct esk_server_options options;
+    esk_server_options_init(&options);
+    options.stall_ms = 1;
+    options.read_memory = esk_read_memory_create(sizes);
+    struct esk_reservation other = {.memory = options.read_memory};
+    assert_true(esk_reserve(&other, ESK_POOL_BACKLOG_RESPONSES, used_bytes, ESK_OPTIONAL));
+    output_bound = pause_count = 0;
+    start(&protocol, "127.0.0.1:0", &options);
+    int fd = dial();
+    send_all(fd, "x", 1);
+    wait_for_closed(1);
+    close(fd);
+    stop();
+    esk_read_memory_destroy(options.read_memory);
+    return pause_count;
+}
+
+static void a_client_may_pause_for_a_limited_time_unless_memory_is_short(void **state) {
+    (void)state;
+    assert_true(count_pauses(400000) >= 9);
+    assert_int_equal(count_pauses(550000), 0);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_address_is_the_same_on_either_kind_of_listener),
         cmocka_unit_test(a_client_that_leaves_too_much_unread_is_dropped),
+        cmocka_unit_test(a_client_may_pause_for_a_limited_time_unless_memory_is_short),
         cmocka_unit_test(large_messages_are_read_directly_into_the_given_buffer),
         cmocka_unit_test(borrowed_bytes_are_sent_in_order_and_serve_runs_until_all_are_sent),
         cmocka_unit_test(a_closed_connection_leaves_the_epoll_set_while_a_child_holds_its_socket),

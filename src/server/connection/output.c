@@ -84,7 +84,7 @@ void eski_output_init(struct esk_connection *connection) {
     connection->slice_capacity = ESKI_SLICES_INLINE;
 }
 
-static struct eski_slice *slice_at(struct esk_connection *connection, uint32_t index) {
+static struct eski_slice *slice_at(const struct esk_connection *connection, uint32_t index) {
     return &connection->slices[(connection->slice_head + index) & (connection->slice_capacity - 1)];
 }
 
@@ -143,6 +143,7 @@ void eski_output_drop(struct esk_connection *connection) {
         drop_first(connection);
     }
     connection->output_bytes = 0;
+    esk_list_remove(&connection->blocked_link);
     shrink(connection);
 }
 
@@ -234,6 +235,7 @@ static void advance_slice(struct eski_slice *slice, size_t size) {
 
 /* Moves each slice from the front of the queue to its end, so that slices can be split. */
 void esk_connection_evict_output(struct esk_connection *connection) {
+    ESK_ASSERT(!connection->is_spilling);
     const bool copies_all = connection->output_bytes < ESK_CONNECTION_OUTPUT_BYTES_MAX;
     size_t before = 0;
     for (uint32_t left = connection->slice_count; left > 0; left--) {
@@ -259,13 +261,81 @@ void esk_connection_evict_output(struct esk_connection *connection) {
 }
 
 size_t esk_connection_output_bytes(const struct esk_connection *connection) {
-    return connection->output_bytes;
+    const size_t least = connection->spill != NULL ? ESK_CONNECTION_OUTPUT_BYTES_MAX : 0;
+    return ESK_MAX(connection->output_bytes, least);
+}
+
+/* --- Moving queued output to a spill file --- */
+
+static bool is_in_file(const struct eski_slice *slice) {
+    return slice->file != NULL && slice->block == NULL && slice->size > 0;
+}
+
+size_t esk_connection_unspilled_bytes(const struct esk_connection *connection) {
+    size_t bytes = connection->output_bytes;
+    for (uint32_t i = 0; connection->spill != NULL && i < connection->slice_count; i++) {
+        bytes -= is_in_file(slice_at(connection, i)) ? slice_at(connection, i)->size : 0;
+    }
+    return bytes;
+}
+
+void eski_output_copy(struct esk_connection *connection, uint8_t *bytes, size_t size) {
+    for (uint32_t i = 0; size > 0; i++) {
+        const struct eski_slice *slice = slice_at(connection, i);
+        size_t part = is_in_file(slice) ? 0 : ESK_MIN(slice->size, size);
+        if (part > 0) {
+            memcpy(bytes, slice->data, part);
+        }
+        bytes += part;
+        size -= part;
+    }
+}
+
+static void move_first_to_end(struct esk_connection *connection) {
+    *slice_at(connection, connection->slice_count) = *slice_at(connection, 0);
+    connection->slice_head = (connection->slice_head + 1) & (connection->slice_capacity - 1);
+}
+
+/* Neighbouring slices become one range, so a TLS record that is partly sent lies within a range. */
+uint32_t eski_output_replace(struct esk_connection *connection, size_t size,
+                             struct esk_file_bytes copy) {
+    uint32_t range_count = 0;
+    bool extends_range = false;
+    for (uint32_t left = connection->slice_count; left > 0; left--) {
+        if (size == 0 || is_in_file(slice_at(connection, 0))) {
+            extends_range = false;
+            move_first_to_end(connection);
+            continue;
+        }
+        const size_t part = ESK_MIN(slice_at(connection, 0)->size, size);
+        if (part > 0) {
+            if (!extends_range) {
+                append(connection, NULL, 0, NULL);
+                set_last_file(connection, &copy);
+                range_count++;
+                extends_range = true;
+            }
+            struct eski_slice *range = slice_at(connection, connection->slice_count - 1);
+            range->file->crc = esk_crc32c(range->file->crc, slice_at(connection, 0)->data, part);
+            range->size += part;
+            advance_slice(slice_at(connection, 0), part);
+            copy.position += part;
+            size -= part;
+        }
+        if (slice_at(connection, 0)->size == 0) {
+            drop_first(connection);
+        } else {
+            move_first_to_end(connection);
+        }
+    }
+    return range_count;
 }
 
 /* --- Sending queued output to the socket --- */
 
 void eski_output_sent(struct esk_connection *connection, size_t size) {
     connection->stall_due_tick = 0; /* Progress restarts the stall timeout. */
+    connection->stall_count = 0;
     eski_connection_count(connection, ESK_TRAFFIC_BYTES_SENT, size);
     connection->output_bytes -= size;
     while (connection->slice_count) {
@@ -277,13 +347,10 @@ void eski_output_sent(struct esk_connection *connection, size_t size) {
         size -= slice->size;
         drop_first(connection);
     }
+    esk_list_remove(&connection->blocked_link);
     if (connection->slice_capacity > SLICES_KEPT) {
         shrink(connection);
     }
-}
-
-static bool is_in_file(const struct eski_slice *slice) {
-    return slice->file != NULL && slice->block == NULL && slice->size > 0;
 }
 
 /* Makes one write of at most `most` bytes: either the file range at the front of the queue, or the

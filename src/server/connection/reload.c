@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Sends evicted output (esk_connection_evict_output). Whenever the socket has room, a worker reads
- * the next piece, and the loop offers it to the socket once. What the socket does not take is read
- * again later, so a connection holds no piece while it waits for its client.
+/* Sends output that was evicted (esk_connection_evict_output) or spilled. Whenever the socket has
+ * room, a worker reads the next piece, and the loop offers it to the socket once. What the socket
+ * does not take is read again later, so a connection holds no piece while it waits for its client.
  *
  * The bytes are sent before they can be verified. But the last piece of a range is withheld unless
  * the range has its original CRC, so no client gets a complete response with changed bytes. */

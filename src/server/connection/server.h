@@ -21,6 +21,9 @@ struct esk_server_options {
     struct esk_broker *broker;
     struct esk_compute_pool *compute; /* Runs handshakes. May be NULL if no listener uses TLS. */
     struct esk_executor *readers; /* Read evicted output again. May be NULL if none is evicted. */
+    /* Output is spilled to the storage while others wait for this memory. Both may be NULL. */
+    struct esk_read_memory *read_memory;
+    const struct esk_storage *storage;
     /* About the most bytes that a socket queues beyond those in flight; 0 for the system's limit.
      */
     uint32_t unsent_bytes_max;
@@ -31,7 +34,8 @@ struct esk_server_options {
     bool is_in_cluster;
     uint32_t handshake_ms;    /* The time allowed from accept to the end of the TLS handshake. */
     uint32_t connections_max; /* 0 means as many as the descriptor limit allows. */
-    /* A client that reads none of its pending output for this long is dropped. */
+    /* A client that reads none of its pending output for this long is dropped, unless its protocol
+     * server's may_pause grants it more time. */
     uint32_t stall_ms;
     /* After the last response, the connection closes when the client has sent nothing for this
      * long. */

@@ -84,6 +84,7 @@ void eski_shard_init(struct eski_shard *shard, struct esk_server *server, uint32
     esk_list_init(&shard->ready);
     eski_deadlines_init(shard);
     eski_pools_init(shard);
+    eski_spills_init(shard);
 }
 
 void eski_shard_open(struct eski_shard *shard) {
@@ -119,6 +120,7 @@ void eski_shard_close(struct eski_shard *shard) {
         esk_broker_set_connection_source(shard->broker, NULL);
     }
     esk_timer_stop(shard->loop, &shard->tick);
+    esk_timer_stop(shard->loop, &shard->spills.timer);
 }
 
 /* Frees the shard's resources after eski_shard_close. Any thread may call it. */

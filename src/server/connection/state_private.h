@@ -71,6 +71,14 @@ struct eski_shard {
     struct eski_block_pool small;
     struct eski_block_pool large;
     struct esk_semaphore reloads; /* Limits the pieces of evicted output that are in memory. */
+    struct {                      /* See spill.c. */
+        struct esk_link blocked;  /* The connections whose output waits for their clients. */
+        struct esk_timer timer;
+        bool is_checking;      /* The timer is running. */
+        uint64_t check_count;  /* How often the timer has run. */
+        uint64_t retry_ns;     /* After a failure, nothing is spilled before this time. */
+        uint32_t active_count; /* The connections with is_spilling. */
+    } spills;
     struct eski_large_buffer large_buffers[ESKI_LARGE_BUFFERS_MAX];
     uint8_t *window; /* The input window, which all of the shard's connections read into. */
 
@@ -179,6 +187,11 @@ struct esk_connection {
     const struct esk_block *open_block;
     size_t output_bytes;
     struct eski_reload *reload; /* The read of a piece of the first slice, or NULL; see reload.c. */
+    struct eski_spill *spill;   /* NULL without a spill file. */
+    struct esk_link blocked_link; /* In shard->spills.blocked. */
+    uint64_t blocked_at_check; /* The shard's check_count when the connection entered that list. */
+    bool is_spilling;          /* Output goes to the spill file instead of the socket. */
+    uint8_t stall_count;       /* How often stall_ms has passed since the client last read. */
     struct eski_large_buffer *large_buffer; /* NULL if the socket has the ordinary limit. */
     /* The client is dropped if its socket is full and more bytes than this are unsent; 0 for no
      * limit. */

@@ -127,13 +127,13 @@ static bool is_written(const struct eski_es01_request *request) {
 }
 
 /* Borrowed output is flushed at once, as far as the socket accepts it. Later responses wait until
- * all of it is sent. */
+ * all of it is sent or spilled. */
 void eski_es01_answers_write(struct eski_es01_client *client) {
     struct esk_connection *connection = client->connection;
     struct esk_link *link;
     while ((link = esk_list_first(&client->answers))) {
         struct eski_es01_request *request = ESK_CONTAINER(link, struct eski_es01_request, link);
-        size_t output_bytes = esk_connection_output_bytes(connection);
+        size_t output_bytes = esk_connection_unspilled_bytes(connection);
         if (output_bytes >= ESK_CONNECTION_OUTPUT_BYTES_MAX ||
             (output_bytes && is_written(request))) {
             return; /* `serve` is called again when the client has read some output. */
@@ -146,7 +146,7 @@ void eski_es01_answers_write(struct eski_es01_client *client) {
             esk_connection_flush(connection);
         }
         bool is_done = is_written(request) &&
-                       (!has_borrowed_output || esk_connection_output_bytes(connection) == 0);
+                       (!has_borrowed_output || esk_connection_unspilled_bytes(connection) == 0);
         if (is_done) {
             eski_es01_request_destroy(request);
         }

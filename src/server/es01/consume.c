@@ -132,7 +132,8 @@ static void start_consume(struct eski_es01_request *request) {
 
 static bool has_room(const struct eski_es01_client *client, uint64_t bytes) {
     uint64_t most = 2 * esk_broker_shard_options(client->shard->broker)->fetch_bytes_max;
-    return client->read_bytes == 0 || client->read_bytes + bytes <= most;
+    return !esk_connection_has_spill(client->connection) &&
+           (client->read_bytes == 0 || client->read_bytes + bytes <= most);
 }
 
 void eski_es01_consume_waiting(struct eski_es01_client *client) {

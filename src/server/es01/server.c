@@ -18,6 +18,8 @@
 
 #define HELLO_MS_DEFAULT 10000
 #define FRAME_MS_DEFAULT 30000
+/* A client may pause with this many bytes of responses, which a default socket of Linux holds. */
+#define PAUSED_BYTES_MAX (4u << 20)
 /* A shard logs a refused connection at most once a minute. */
 #define REFUSAL_LOG_INTERVAL_NS 60000000000
 
@@ -222,8 +224,8 @@ static void set_deadline(struct eski_es01_client *client) {
             connection, esk_connection_receive_ms(passed_ns, options_of(client)->frame_ms, holds,
                                                   received_bytes(client)));
     } else {
-        esk_connection_set_deadline(connection,
-                                    client->in_flight ? 0 : options_of(client)->idle_ms);
+        bool is_busy = client->in_flight > 0 || esk_connection_has_spill(connection);
+        esk_connection_set_deadline(connection, is_busy ? 0 : options_of(client)->idle_ms);
     }
 }
 
@@ -263,6 +265,34 @@ static void on_serve(struct esk_connection *connection) {
         return;
     }
     set_deadline(client);
+}
+
+static uint64_t awaited_bytes(struct esk_connection *connection) {
+    struct eski_es01_client *client = esk_connection_data(connection);
+    uint64_t bytes = 0;
+    for (struct esk_link *link = client->answers.next; link != &client->answers;
+         link = link->next) {
+        const struct eski_es01_request *request =
+            ESK_CONTAINER(link, struct eski_es01_request, link);
+        if (esk_es01_reads_records(request->opcode)) {
+            bytes += esk_reservation_awaited_bytes(&request->consume.memory);
+        }
+    }
+    return bytes;
+}
+
+static bool may_pause(struct esk_connection *connection) {
+    struct eski_es01_client *client = esk_connection_data(connection);
+    uint64_t bytes = esk_connection_output_bytes(connection);
+    bool may = esk_list_empty(&client->consumes);
+    for (struct esk_link *link = client->answers.next; link != &client->answers;
+         link = link->next) {
+        const struct eski_es01_request *request =
+            ESK_CONTAINER(link, struct eski_es01_request, link);
+        bytes += request->answer_bytes - request->written_bytes;
+        may &= esk_es01_reads_records(request->opcode);
+    }
+    return may && bytes <= PAUSED_BYTES_MAX;
 }
 
 static void on_expired(struct esk_connection *connection) {
@@ -338,6 +368,8 @@ struct esk_es01 *esk_es01_create(const struct esk_es01_options *options) {
     es01->protocol.ops = &ops;
     es01->protocol.context = es01;
     es01->protocol.overloaded = on_overloaded;
+    es01->protocol.awaited_bytes = awaited_bytes;
+    es01->protocol.may_pause = may_pause;
     es01->protocol.handshake_ended = on_handshake_ended;
     es01->addresses = esk_addresses_create(options->connections_per_address_max,
                                            ESK_LIMIT_BINARY_CONNECTIONS_PER_ADDRESS);

@@ -14,6 +14,8 @@ void eski_open_files_init(struct eski_open_files *files) {
     esk_list_init(&files->idle);
     esk_u64_map_init(&files->recyclable);
     files->lent = 0;
+    atomic_init(&files->spill_count, 0);
+    atomic_init(&files->spill_bytes, 0);
     files->count = 0;
     files->unsynced = 0;
     files->count_max = SIZE_MAX;
@@ -65,6 +67,22 @@ static void enter(struct eski_open_files *files) {
     size_t excess = files->count > files->count_max ? files->count - files->count_max : 0;
     pthread_mutex_unlock(&files->lock);
     eski_open_files_close(files, excess);
+}
+
+bool eski_open_files_add_spill(struct eski_open_files *files) {
+    if (atomic_fetch_add(&files->spill_count, 1) >= files->count_max / 4) {
+        atomic_fetch_sub(&files->spill_count, 1);
+        return false;
+    }
+    enter(files);
+    return true;
+}
+
+void eski_open_files_remove_spill(struct eski_open_files *files) {
+    atomic_fetch_sub(&files->spill_count, 1);
+    pthread_mutex_lock(&files->lock);
+    files->count--;
+    pthread_mutex_unlock(&files->lock);
 }
 
 enum esk_err eski_segment_open_file(struct esk_segment *segment, unsigned flags,

@@ -169,7 +169,8 @@ struct eski_open_files {
     size_t count;         /* The files that are open or being opened. */
     size_t unsynced;      /* The open files that must stay open until they are synced. */
     size_t count_max;
-    size_t lent; /* The descriptors currently lent (loan.h). */
+    size_t lent;                                   /* The descriptors currently lent (loan.h). */
+    atomic_uint_fast64_t spill_count, spill_bytes; /* Of all spill files (space/spill_file.h). */
     /* The files that this process has created and never lent, by the hash of their names. */
     struct esk_u64_map recyclable;
 };
@@ -180,6 +181,9 @@ bool eski_open_files_forget(struct eski_open_files *files, uint64_t group_id, ui
                             uint32_t revision);
 void eski_open_files_init(struct eski_open_files *files);
 void eski_open_files_fini(struct eski_open_files *files);
+/* Counts a spill file as open. Returns false if there are too many. */
+bool eski_open_files_add_spill(struct eski_open_files *files);
+void eski_open_files_remove_spill(struct eski_open_files *files);
 /* Closes up to `count` idle files, and returns the number closed. */
 size_t eski_open_files_close(struct eski_open_files *files, size_t count);
 /* Opens the segment's file and marks it as in use. Closes idle files if too many are open. */
@@ -203,6 +207,7 @@ enum esk_err eski_segment_check_header(const struct esk_segment *segment, struct
 /* --- pool.c: the pool functions that segments use --- */
 
 struct eski_open_files *eski_pool_open_files(struct esk_pool *pool);
+char *eski_pool_unused_path(struct esk_pool *pool); /* Returns an owned path in its folder. */
 
 /* Attach a handle before opening its file. Any thread may detach it. */
 void eski_pool_attach(struct esk_pool *pool, struct esk_segment *segment);

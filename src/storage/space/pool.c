@@ -24,7 +24,7 @@ struct eski_pool_entry {
     uint64_t number;      /* The number that names the file in the pool's folder. */
     uint64_t bytes;
     uint64_t group_id, base_offset; /* Those of the former segment, if the file is held. */
-    size_t readers; /* The handles that still read the file; 0 if it is free. */
+    size_t readers;                 /* The handles that still read the file; 0 if it is free. */
 };
 
 struct esk_pool {
@@ -332,12 +332,21 @@ static void enter(struct esk_pool *pool, uint64_t number, uint64_t bytes,
     pthread_mutex_unlock(&pool->lock);
 }
 
-static enum esk_err keep_in_pool(struct esk_pool *pool, struct esk_file *file, const char *path,
-                                 uint64_t bytes, const struct eski_segment_header *header,
-                                 struct esk_error *error) {
+static uint64_t take_number(struct esk_pool *pool) {
     pthread_mutex_lock(&pool->lock);
     uint64_t number = pool->next_number++;
     pthread_mutex_unlock(&pool->lock);
+    return number;
+}
+
+char *eski_pool_unused_path(struct esk_pool *pool) {
+    return entry_path(pool, take_number(pool));
+}
+
+static enum esk_err keep_in_pool(struct esk_pool *pool, struct esk_file *file, const char *path,
+                                 uint64_t bytes, const struct eski_segment_header *header,
+                                 struct esk_error *error) {
+    uint64_t number = take_number(pool);
     char *kept = entry_path(pool, number);
     enum esk_err err =
         eski_removal_result(esk_path_rename(pool->platform, path, kept, error), error);

@@ -35,8 +35,8 @@ enum esk_err esk_pool_take(struct esk_pool *pool, const char *path, bool *taken,
  * released. */
 enum esk_err esk_pool_give(struct esk_pool *pool, const char *path, uint64_t group_id,
                            uint64_t base_offset, uint32_t revision, struct esk_error *error);
-/* Deletes the segment file at `path` without pooling it. A missing file is not an error. A file that
- * handles still read is only unlinked. */
+/* Deletes the segment file at `path` without pooling it. A missing file is not an error. A file
+ * that handles still read is only unlinked. */
 enum esk_err esk_pool_discard(struct esk_pool *pool, const char *path, uint64_t group_id,
                               uint64_t base_offset, uint32_t revision, struct esk_error *error);
 /* Deletes all pooled files that may hold records of a deleted Raft group. Files that handles still

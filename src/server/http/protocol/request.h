@@ -90,8 +90,9 @@ struct esk_request {
     enum esk_err refusal;
     /* The target of an administrative action for the audit log; empty to log the path. */
     struct esk_slice target;
-    bool skips_audit;   /* The request is a dry run or a look-up, or already has its audit line. */
-    bool sends_records; /* The response uses read memory, and takes no request memory. */
+    bool skips_audit; /* The request is a dry run or a look-up, or already has its audit line. */
+    /* The read memory of a response with records, which takes no request memory; or NULL. */
+    const struct esk_reservation *read_memory;
     uint64_t started_ns;
     uint64_t charged_bytes;                         /* Memory charged to the broker's budget. */
     struct esk_memory_reservation body_reservation; /* The memory for a large body. */

@@ -328,7 +328,8 @@ bool eski_answer_continue(struct esk_request *request) {
         esk_buffer_u8(out, '\n');
     }
     if (!request->is_head_sent) {
-        if (!is_last && !request->sends_records && !esk_request_charge(request, ANSWER_BYTES)) {
+        if (!is_last && request->read_memory == NULL &&
+            !esk_request_charge(request, ANSWER_BYTES)) {
             return false; /* The failed charge replaced the response with 503. */
         }
         send_head(request, is_last, out->size);

@@ -10,6 +10,7 @@
 
 #include "model/limits.h"
 #include "model/option_defaults.h"
+#include "platform/read_memory.h"
 #include "server/connection/description.h"
 
 #include <stdlib.h>
@@ -138,11 +139,25 @@ static void leave_if_ending(struct esk_request *request) {
     }
 }
 
+/* Beside a spill file, a response goes on only until it has released its read memory. */
+static bool is_output_full(const struct esk_request *request) {
+    if (esk_connection_has_spill(request->connection) &&
+        (request->read_memory == NULL || !esk_reservation_is_held(request->read_memory))) {
+        return true;
+    }
+    return esk_connection_unspilled_bytes(request->connection) >= ESK_CONNECTION_OUTPUT_BYTES_MAX;
+}
+
 /* Sends the next piece of the response. Returns true if the request is finished and the next may
  * begin at once. */
 static bool send_answer(struct esk_request *request, unsigned *served) {
     struct esk_connection *connection = request->connection;
-    if (esk_connection_output_bytes(connection) >= ESK_CONNECTION_OUTPUT_BYTES_MAX) {
+    if (esk_connection_has_spill(connection) &&
+        esk_request_authorize_again(request, NULL) != ESK_OK) {
+        esk_connection_abort(connection);
+        return false;
+    }
+    if (is_output_full(request)) {
         return false;
     }
     if (!request->is_sent) {
@@ -153,9 +168,16 @@ static bool send_answer(struct esk_request *request, unsigned *served) {
             }
             return false;
         }
-        if (esk_connection_output_bytes(connection) >= ESK_CONNECTION_OUTPUT_BYTES_MAX) {
+        if (is_output_full(request)) {
             return false; /* The queued output is charged to the request, so keep the request. */
         }
+    }
+    if (esk_connection_has_spill(connection)) {
+        /* Only the records are released, so that a revocation still ends the response. */
+        request->clean(request);
+        request->clean = NULL;
+        esk_buffer_fini(&request->text);
+        return false;
     }
     bool keep_alive = request->keep_alive;
     esk_connection_set_data(connection, NULL);
@@ -268,6 +290,22 @@ static void on_closed(struct esk_connection *connection) {
     esk_request_destroy(request);
 }
 
+/* Other threads use the reservation while the request is still reading. */
+static uint64_t awaited_bytes(struct esk_connection *connection) {
+    const struct esk_request *request = request_of(connection);
+    return request != NULL && request->state == ESK_REQUEST_ANSWERING && !request->is_waiting &&
+                   request->read_memory != NULL
+               ? esk_reservation_awaited_bytes(request->read_memory)
+               : 0;
+}
+
+/* Responses without records may hold a permit or a backup that other clients wait for. */
+static bool may_pause(struct esk_connection *connection) {
+    const struct esk_request *request = request_of(connection);
+    return request == NULL ||
+           (request->state == ESK_REQUEST_ANSWERING && request->read_memory != NULL);
+}
+
 static void on_handshake_ended(struct esk_connection *connection, bool succeeded) {
     struct eski_http_shard *shard = shard_of(connection);
     esk_counter_add(succeeded ? &shard->handshakes_done : &shard->handshakes_failed, 1);
@@ -307,6 +345,8 @@ struct esk_http *esk_http_create_with_routes(const struct esk_http_options *opti
     http->protocol.ops = &ops;
     http->protocol.context = http;
     http->protocol.overloaded = on_overloaded;
+    http->protocol.awaited_bytes = awaited_bytes;
+    http->protocol.may_pause = may_pause;
     http->protocol.handshake_ended = on_handshake_ended;
     http->protocol.serves_probes = true;
     http->protocol.alpn = "http/1.1";

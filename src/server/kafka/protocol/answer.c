@@ -23,6 +23,11 @@ void eski_kafka_answers_write(struct eski_kafka_client *client) {
         if (request->answer.capacity > ESK_CONNECTION_OUTPUT_BYTES_MAX) {
             esk_buffer_fini(&request->answer);
         }
+        if (esk_connection_has_spill(connection) &&
+            esk_connection_unspilled_bytes(connection) == 0) {
+            eski_kafka_request_destroy(request);
+            continue;
+        }
         if (esk_connection_output_bytes(connection) >= ESK_CONNECTION_OUTPUT_BYTES_MAX) {
             /* The request's memory stays charged until the client has read most of the output. */
             return;

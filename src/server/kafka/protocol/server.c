@@ -77,7 +77,8 @@ static uint32_t read_timeout_ms(const struct eski_kafka_client *client) {
     uint32_t idle_ms = client->shard->kafka->options.idle_ms;
     const struct eski_kafka_request *incoming = client->incoming;
     if (client->partial_since_ns == 0) {
-        return client->holds > 1 || client->is_throttled ? 0 : idle_ms;
+        bool is_busy = client->holds > 1 || esk_connection_has_spill(client->session.connection);
+        return is_busy || client->is_throttled ? 0 : idle_ms;
     }
     uint32_t frame_ms =
         esk_connection_receive_ms(esk_loop_now_ns(client->shard->loop) - client->partial_since_ns,
@@ -120,6 +121,24 @@ static void on_blocked(struct esk_connection *connection) {
     if (oldest != NULL) {
         eski_kafka_request_await_client(ESK_CONTAINER(oldest, struct eski_kafka_request, link));
     }
+}
+
+static uint64_t awaited_bytes(struct esk_connection *connection) {
+    struct eski_kafka_client *client = esk_connection_data(connection);
+    uint64_t bytes = 0;
+    for (struct esk_link *link = client->requests.next; link != &client->requests;
+         link = link->next) {
+        bytes += esk_reservation_awaited_bytes(
+            &ESK_CONTAINER(link, struct eski_kafka_request, link)->records);
+    }
+    return bytes;
+}
+
+static bool may_pause(struct esk_connection *connection) {
+    const struct eski_kafka_client *client = esk_connection_data(connection);
+    return (client->session.is_admitted || esk_login_needs_no_secret(connection)) &&
+           !esk_request_memory_is_short(client->shard->broker, ESK_BUDGET_GENERAL) &&
+           !esk_request_memory_is_short(client->shard->broker, ESK_BUDGET_FETCHES);
 }
 
 static void on_handshake_ended(struct esk_connection *connection, bool succeeded) {
@@ -179,6 +198,8 @@ struct esk_kafka *esk_kafka_create(const struct esk_kafka_options *options) {
     kafka->protocol.ops = &ops;
     kafka->protocol.context = kafka;
     kafka->protocol.blocked = on_blocked;
+    kafka->protocol.awaited_bytes = awaited_bytes;
+    kafka->protocol.may_pause = may_pause;
     kafka->protocol.handshake_ended = on_handshake_ended;
     for (const struct esk_kafka_api *api = options->apis; api->name != NULL; api++) {
         index_api(kafka, api);

@@ -67,8 +67,8 @@ struct eski_fetch {
     uint64_t kept_until_ns;
     uint64_t kept_bytes;
     bool is_reordered; /* The items are not in the order of the list. */
-    bool has_waited;  /* For memory. The response is then sent if it has any records. */
-    bool reads_again; /* The conversion has skipped batches without messages for the client. */
+    bool has_waited;   /* For memory. The response is then sent if it has any records. */
+    bool reads_again;  /* The conversion has skipped batches without messages for the client. */
 };
 
 static bool is_same_topic(const struct eski_fetch_entry *a, const struct eski_fetch_entry *b) {
@@ -641,6 +641,7 @@ static void start_fetch(struct eski_fetch *fetch, uint32_t wait_ms) {
         .count = fetch->list.count,
         .takes_spans =
             call->version >= BATCH_VERSION && esk_connection_sends_files(call->session->connection),
+        .sends_blocks = call->version >= BATCH_VERSION,
         .ends_at_stable = request->isolation_level == READ_COMMITTED,
         .rack_nodes = fetch->broker_fetch.rack_nodes,
         .stays_at_follower = call->version == FOLLOWER_VERSION,

@@ -111,7 +111,7 @@ static void on_taken(struct esk_group_request *taken, enum esk_err err) {
     if (call->view.decodes) {
         esk_reservation_correct(&call->take.memory, ESK_POOL_BACKLOG_RESPONSES, take->records.size);
     }
-    request->sends_records = true;
+    request->read_memory = &take->memory;
     esk_quota_charge_consume(&request->caller, call->record_bytes,
                              esk_loop_now_ns(esk_broker_shard_loop(request->broker)));
     esk_respond_fill(request, fill_taken);

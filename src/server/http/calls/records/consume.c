@@ -164,7 +164,8 @@ static void cancel(struct esk_request *request) {
 static void start_consume(struct esk_request *request) {
     struct consume_call *call = esk_request_call(request, sizeof *call);
     eski_note_unconfirmed(request, call->consume.topic, call->consume.partition);
-    request->sends_records = call->consume.is_response = true;
+    request->read_memory = &call->consume.memory;
+    call->consume.is_response = true;
     call->consume.response_copies = call->decodes ? ESKI_DECODED_COPIES : 0;
     call->consume.done = consumed;
     call->consume.caller = &request->caller;

@@ -35,7 +35,7 @@ static void cancel_browse(struct esk_request *request) {
 static void start_browse(struct records_call *call) {
     call->request->cancel = cancel_browse;
     call->request->clean = clean_browse;
-    call->request->sends_records = true;
+    call->request->read_memory = &call->view.browse.memory;
     eski_note_unconfirmed(call->request, call->view.browse.topic, call->view.browse.partition);
     esk_broker_browse(call->request->broker, &call->view.browse);
 }

@@ -317,7 +317,9 @@ static bool fill_tail(struct esk_request *request, struct esk_buffer *out) {
         eski_tail_write_error(request, call->err, out);
         return true;
     }
-    read_next(request);
+    if (!esk_connection_has_spill(request->connection)) {
+        read_next(request);
+    }
     return false;
 }
 
@@ -335,8 +337,9 @@ static bool cut_off(struct esk_request *request) {
 }
 
 static void begin_tail(struct esk_request *request) {
+    struct tail_call *call = esk_request_call(request, sizeof *call);
     request->clean = clean_tail;
-    request->sends_records = true;
+    request->read_memory = &call->consume.memory;
     request->cut_off = cut_off;
     esk_request_watch_key(request);
     request->response.content_type = "text/event-stream";

@@ -208,7 +208,9 @@ static bool fill_events(struct esk_request *request, struct esk_buffer *out) {
         eski_tail_write_error(request, call->err, out);
         return true;
     }
-    proceed(call);
+    if (!esk_connection_has_spill(request->connection)) {
+        proceed(call);
+    }
     return false;
 }
 
@@ -255,7 +257,7 @@ void eski_tail_run(struct esk_request *request) {
     struct tail_call *call = esk_request_call(request, sizeof *call);
     request->clean = clean_topic_tail;
     call->timer.run = pause_over;
-    request->sends_records = true;
+    request->read_memory = &call->view.browse.memory;
     call->view.browse.render = render_event;
     call->view.browse.done = first_browsed;
     start_browse(call);
