@@ -103,10 +103,17 @@ export const topicSummary = topic => [counted(topic.partitions, 'partition'),
   `at most ${counted(topic.records_max, 'record')}`,
   `${size(topic.size_bytes)} on disk`].join(' · ');
 
+let described; // A description lists every partition, so the tabs of a topic share one.
+
 function topicRemarks(page) {
   const notices = h('div.warnings');
-  panel(page, { request: { path: path`/topics/${page.name}`, query: { partial: true } },
-    show: topic => update(notices, remarkNotices(topic)) });
+  function show({ remarks, at = Date.now() }) {
+    described = { name: page.name, remarks, at };
+    update(notices, remarkNotices(described));
+  }
+  const request = { path: path`/topics/${page.name}`, query: { partial: true } };
+  if (described?.name === page.name && Date.now() - described.at < 300000) show(described);
+  else panel(page, { request, show });
   return notices;
 }
 

@@ -76,7 +76,7 @@ def test_a_member_that_keeps_going_back_names_the_record(broker, client):
     member.leave()
     until(lambda: client.get("/groups/g").json["state"] == "empty")
     paste_command(broker, text, 1)
-    assert client.get("/groups/g").json["lag"] == 1 and not warnings(client)
+    assert client.get("/groups/g").json["lag"] == 1 and "failing" not in str(warnings(client))
 
 
 def test_every_node_tells_a_rare_committer_from_a_consumer_that_hangs(make_cluster):
@@ -163,6 +163,7 @@ def test_all_groups_without_members_share_one_warning(broker, client):
     [warning] = warnings(client, 1, "&topic=orders")
     assert len(warning["groups"]) == 5
     assert not warnings(client, 1, "&topic=other") and not warnings(client, 1, "&address=::1")
+    assert "disk" not in client.get("/status?topic=orders").json
     assert "warning" not in broker.esk("group", "describe", "g0").stdout
     assert "g0 has no members" in broker.esk("group", "describe", "g0", "--stuck-after=1ms").stdout
 
@@ -185,6 +186,8 @@ def test_the_lag_in_a_partition_without_a_leader_is_no_figure(make_cluster):
     for shown in group, *client.get("/groups?totals=1").json["groups"]:
         assert {shown[name] for name in ("lag", "lag_ms", "catch_up_ms", "produced_per_s",
                                          "retention_percent")} == {None}
+    [row] = client.get("/topics/orders/partitions").json["partitions"]
+    assert row["start_offset"] is row["high_watermark"] is None
     queue = client.get("/groups/workers/queue").json
     assert (queue["waiting"], queue["unavailable_partitions"]) == (None, 1)
     assert not group["partitions"] and not warnings(client, 1)

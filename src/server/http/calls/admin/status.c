@@ -99,7 +99,8 @@ void eski_status_run(struct esk_request *request) {
     struct status_call *call = esk_request_call(request, sizeof *call);
     call->topic_stats.done = counted;
     call->node_stats.done = measured;
-    if (request->caller.admin) {
+    const struct esk_problems *problems = &call->health_query.problems;
+    if (request->caller.admin && problems->only_topic.size + problems->only_address.size == 0) {
         esk_broker_collect_topic_stats(request->broker, &call->topic_stats);
     } else {
         call->node_stats.only_room = true;

@@ -243,7 +243,12 @@ static void write_slice(struct esk_mail *mail) {
          i++) {
         esk_json_open_object(&writer);
         for (enum column column = 0; column < COLUMN_COUNT; column++) {
-            eski_write_number(&writer, column_names[column], cell(&topic->partitions[i], column));
+            esk_json_write_key(&writer, column_names[column]);
+            if (topic->partitions[i].is_unreached && column >= START) {
+                esk_json_write_null(&writer);
+            } else {
+                esk_json_write_uint64(&writer, cell(&topic->partitions[i], column));
+            }
         }
         esk_json_close_object(&writer);
     }
