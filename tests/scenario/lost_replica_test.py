@@ -3,6 +3,8 @@
 import json
 import shutil
 
+import pytest
+
 from harness import damage
 from harness.losses import (
     EARLY,
@@ -110,6 +112,29 @@ def test_an_operator_accepts_the_loss_of_a_partition_without_a_sound_majority(cl
     a.wait_for_event("replica-contradicted")
     expect_rebuilt(cluster, a, [*kept, "after"])
     assert list(a.data_dir.glob("lost/*/*.segment"))
+
+
+@pytest.mark.slow
+def test_empty_replacements_have_no_records_to_set_aside_when_a_loss_is_accepted(make_cluster):
+    cluster = make_cluster(3)
+    destroyed = [cluster.add("--node-name", name) for name in ("d", "e")]
+    first = cluster.settle()[1]
+    first.client().create_topic("log")
+    first.esk("cluster", "move", "log", "0", "1", "4", "5", "--wait")
+    produce(first, EARLY)
+    cluster.settle()
+    for broker in destroyed:
+        broker.kill9()
+    cluster.until(lambda: sum(row["health"] == "dead"
+                              for row in cluster.get(first, "/cluster")["nodes"]) == 2)
+    new = [cluster.add("--node-name", name) for name in ("d", "e")]
+    cluster.until(lambda: cluster.replicas("log", among=new), "a replacement has an empty replica")
+    cluster.until(lambda: first.esk("cluster", "accept-loss", "log", "0", "--yes",
+                                    check=False).returncode == 0)
+    cluster.until(lambda: sorted(row["role"] for row in cluster.replicas("log").values())
+                  == ["follower", "follower", "leader"], "the partition is rebuilt")
+    assert first.client().values("log") == EARLY
+    assert [metric(broker, "cluster_replicas_contradicted_total") for broker in new] == [0, 0]
 
 
 def test_a_replica_that_is_being_rebuilt_counts_as_missing(cluster):

@@ -45,7 +45,9 @@ enum eski_eviction eski_replacement_decide(struct esk_broker_shard *shard,
     if (survivor != NULL && survivor->node == shard->broker->node) {
         return ESKI_EVICT_LATER;
     }
-    if (survivor != NULL) {
+    /* An empty replica, as on a node that has replaced a destroyed one, has nothing to set aside.
+     */
+    if (survivor != NULL && esk_partition_stored_end(partition) > 0) {
         esk_partition_mark_contradicted(partition, "an operator has accepted data loss");
     }
     if (!esk_partition_is_lost(partition)) {
