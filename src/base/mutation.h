@@ -146,6 +146,7 @@
 #define ESK_ALL_MUTATIONS(X)                                                                       \
     ESK_MUTATION_TABLE(X)                                                                          \
     ESK_WITNESS_MUTATION_TABLE(X)                                                                  \
+    ESK_FULL_MUTATION_TABLE(X)                                                                     \
     ESK_BURST_MUTATION_TABLE(X)                                                                    \
     ESK_IMPAIRED_MUTATION_TABLE(X)                                                                 \
     ESK_CLOCK_MUTATION_TABLE(X)                                                                    \

@@ -113,6 +113,11 @@
     X(FOLLOWER_OVERDRAWS, "a follower stores a burst of any size below its watermark")             \
     X(TRIMMED_SEGMENT_KEPT, "a full follower keeps an active segment of trimmed records")
 
+/* The scenario with full disks detects these mutations. */
+#define ESK_FULL_MUTATION_TABLE(X)                                                                 \
+    X(TRIM_NEEDS_LEADER, "a trim does not reach a new leader that cannot commit")                  \
+    X(SNAPSHOT_HAS_TRIMMED, "a follower without room must copy a segment's trimmed records")
+
 /* The scenario with wrong clocks detects these mutations. */
 #define ESK_CLOCK_MUTATION_TABLE(X)                                                                \
     X(DOWNTIME_BY_OWN_CLOCK, "a node trusts its wall clock after a reboot")                        \

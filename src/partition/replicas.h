@@ -85,6 +85,9 @@ bool esk_partition_leads(const struct esk_partition *partition);
 /* Returns the leader's node, or 0 if it is unknown. Returns this node only once the replica leads,
  * and still does so after the replica has lost its majority and serves only reads. */
 uint32_t esk_partition_leader(const struct esk_partition *partition);
+/* Returns whether the replica is elected, but its last entries wait for a voter without room. If it
+ * has not led yet, more records may be committed than it knows (replication/full_majority.c). */
+bool esk_partition_is_blocked_leader(const struct esk_partition *partition);
 
 /* Transfers leadership (Raft thesis, 3.10) to the voter on `node`, or to the best voter if `node`
  * is 0, after the entries in flight. Later submits wait, and then fail with ESK_ERR_NOT_LEADER, or

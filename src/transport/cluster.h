@@ -47,6 +47,7 @@ struct esk_heartbeat_stats {
     /* From ESK_LEVEL_WRITE_GRANTS on, and sent only if it is not 0: see
      * storage/space/room_grants.h. */
     uint64_t granted_bytes;
+    uint64_t room_bytes; /* The largest batch that fits. Sent with a grant; 0 if unknown. */
 };
 
 /* Each callback runs in a shard's loop, and never inside a call into this folder. `shard` is the
@@ -70,7 +71,7 @@ struct esk_cluster_events {
     /* Another node reports that a different process has this node's identity. */
     void (*duplicated)(void *shard);
     /* A heartbeat's ack has brought the node's grant, or 0 if it has none. */
-    void (*granted)(void *shard, uint32_t node, uint64_t bytes);
+    void (*granted)(void *shard, uint32_t node, uint64_t bytes, uint64_t room_bytes);
 };
 
 struct esk_cluster_options {

@@ -63,6 +63,7 @@ size_t eski_node_frame_encode(const struct eski_node_frame *frame,
             }
             if (frame->ack.stats.total_bytes != 0 && frame->ack.stats.granted_bytes != 0) {
                 esk_write_u64(&writer, frame->ack.stats.granted_bytes);
+                esk_write_u64(&writer, frame->ack.stats.room_bytes);
             }
         }
         break;
@@ -105,6 +106,8 @@ static void read_delays(struct esk_reader *reader, struct esk_heartbeat_stats *s
     stats->unallocated_bytes = stats->total_bytes != 0 ? esk_read_u64(reader) : 0;
     stats->granted_bytes =
         stats->total_bytes != 0 && esk_reader_left(reader) >= 8 ? esk_read_u64(reader) : 0;
+    stats->room_bytes =
+        stats->granted_bytes != 0 && esk_reader_left(reader) >= 8 ? esk_read_u64(reader) : 0;
 }
 
 bool eski_node_frame_decode(struct esk_slice bytes, struct eski_node_frame *frame) {

@@ -208,7 +208,8 @@ void eski_liveness_received(struct esk_cluster *cluster, struct eski_monitored_n
             monitored->padded_acks_left > 0 && monitored->peer_info.route.relay == 0;
         monitored->stats = frame->ack.stats;
         cluster->options.events->granted(cluster->transports[0].shard, monitored->peer_info.node,
-                                         frame->ack.stats.granted_bytes);
+                                         frame->ack.stats.granted_bytes,
+                                         frame->ack.stats.room_bytes);
         eski_link_measure_loss(cluster, monitored);
         if (monitored->has_acked) {
             note_delay(monitored, (uint64_t)monitored->silent_beats * ESK_HEARTBEAT_MS);

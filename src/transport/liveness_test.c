@@ -176,7 +176,8 @@ static void ignore_caller(void *shard, struct esk_uuid cluster, const char *call
     (void)shard, (void)cluster, (void)caller;
 }
 
-static void ignore_grant(void *shard, uint32_t node, uint64_t bytes) {
+static void ignore_grant(void *shard, uint32_t node, uint64_t bytes, uint64_t room_bytes) {
+    (void)room_bytes;
     (void)shard, (void)node, (void)bytes;
 }
 

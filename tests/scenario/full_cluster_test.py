@@ -246,3 +246,50 @@ def test_a_conversion_that_runs_out_of_space_is_undone(make_broker, file):
     broker.environment = {}
     client = broker.start().client()
     assert [client.values("t", partition) for partition in range(3)] == 3 * [["kept"]]
+
+
+def start_with_an_active_segment(make_disk, make_cluster, sizes_mib, written_mib):
+    cluster, disks = make_cluster(0), [make_disk(mib) for mib in sizes_mib]
+    for disk in disks:
+        cluster.add(data_dir=disk.data_dir)
+    client = cluster.settle()[1].client()
+    client.create_topic("t", segment_bytes=1024 * MIB)
+    cluster[1].esk("cluster", "move", "t", "0", "1", "2", "3", "--wait")
+    for _ in range(written_mib):
+        write_until(client, "t", 200)
+    return cluster, disks
+
+
+@pytest.mark.slow
+def test_a_record_that_the_followers_cannot_store_blocks_no_trim(make_disk, make_cluster):
+    cluster, disks = start_with_an_active_segment(make_disk, make_cluster, (400, 400, 400), 24)
+    leader = cluster.settle().leader("t")
+    for node, disk in zip(cluster, disks, strict=True):
+        if node is not leader:
+            until(lambda disk=disk: sum(path.stat().st_size for path in
+                                        disk.data_dir.glob("groups/*/*.segment")) > 24 * MIB)
+            disk.leave(cluster.get(node, "/status")["disk"]["refuses_below_bytes"] + MIB)
+    until(lambda: sum(node["disk_used_percent"] > 90
+                      for node in cluster.get(leader, "/cluster")["nodes"]) == 2)
+    client, body = leader.client(), {"records": [{"value": "x" * 7_000_000}]}
+    assert client.post("/topics/t/produce", body).status == 507
+    until(lambda: client.post("/topics/t/trim", {"all": True}).status == 200)
+    until(lambda: client.post("/topics/t/produce", body).status == 200)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("dead", "body"), [
+    pytest.param(1, {"all": True}, id="leader-all"),
+    pytest.param(1, {"offset": 190}, id="leader-offset"),
+    pytest.param(2, {"timestamp_ms": 2**50}, id="follower-time")])
+def test_a_trim_frees_the_active_segment_of_a_needed_follower(make_disk, make_cluster, dead, body):
+    cluster, _ = start_with_an_active_segment(make_disk, make_cluster, (160, 160, 64), 50)
+    end = end_of(cluster[1].client())
+    until(lambda: len({cluster.replicas("t")[node]["applied_index"] for node in (1, 2)}) == 1)
+    cluster[dead].kill9()
+    client = cluster[3].client()
+    [row] = until(lambda: client.post("/topics/t/trim", body).json.get("partitions"))
+    assert row["start_offset"] == body.get("offset", end)
+    until(lambda: write(client, "t") == 200)
+    first = client.consume("t", 0, row["start_offset"])["records"][0]
+    assert first["offset"] == row["start_offset"]

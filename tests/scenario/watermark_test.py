@@ -119,6 +119,27 @@ def test_produces_stop_before_the_inodes_run_out(make_disk, make_broker):
     assert os.statvfs(disk.folder).f_favail > 0 and not broker.events("disk-full")
 
 
+def test_a_refusal_counts_the_lacking_inodes_and_a_deletion_frees_enough(make_disk, make_broker):
+    disk = make_disk(100)
+    broker = make_broker(data_dir=disk.data_dir)
+    client = broker.client()
+    client.create_topic("kept")
+    client.create_topic("old", segment_bytes=4096)
+    for topic in "kept", *20 * ["old"]:
+        client.produce(topic, "v" * 5000)
+    broker.restart()
+    client = broker.client()
+    client.produce("kept", "v")
+    until(lambda: len(list(disk.data_dir.glob("groups/*/*.index"))) >= 19)
+    take_all_inodes(disk)
+    body = {"records": [{"value": "v"}]}
+    found = until(lambda: re.search(r"needs (\d+) more free inodes",
+                                    str(client.post("/topics/kept/produce", body).json)))
+    assert 0 < int(found[1]) < 40
+    assert client.delete("/topics/old").status == 200
+    until(lambda: client.post("/topics/kept/produce", body).status == 200)
+
+
 @pytest.mark.parametrize("exhaust", [take_all_blocks, take_all_inodes])
 def test_a_broker_starts_reads_and_deletes_on_a_disk_that_another_program_fills(
         make_disk, make_broker, exhaust):

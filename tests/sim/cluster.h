@@ -130,6 +130,9 @@ struct cluster_node *cluster_leader_of(struct cluster *cluster,
 /* Fails the run unless every unpaused client is served within that time (cluster_scenario.c). */
 void cluster_await_service(struct cluster *cluster, uint64_t within_ns, const char *when);
 
+/* Pauses all clients, and waits for their steps to end (cluster_scenario.c). */
+void cluster_pause_clients(struct cluster *cluster);
+
 /* cluster_network.c */
 /* Injects one lasting network fault, during which clients must be served. */
 void cluster_break_network(struct cluster *cluster);
@@ -143,7 +146,9 @@ void cluster_impair(struct cluster *cluster);
 /* cluster_full_disks.c. Lets one log fill the disks of some or all of three converged nodes, and
  * checks what must go on meanwhile. */
 void cluster_fill_disks(struct cluster *cluster);
-/* Lowers that log's retention, after which all clients must be served. */
+/* Lets one follower's disk fill and kills another node. A trim must then let writes resume. */
+void cluster_trim_for_needed_follower(struct cluster *cluster);
+/* Lowers the filled log's retention, after which all clients must be served. */
 void cluster_free_disks(struct cluster *cluster);
 
 /* Overloads three converged nodes, and checks that they recover by themselves (cluster_bursts.c).
@@ -159,7 +164,11 @@ void cluster_vote_without_witness(struct cluster *cluster);
 void cluster_create_topics(struct cluster *cluster);
 void cluster_set_replicas(struct cluster *cluster, struct history_log *log, uint32_t count);
 void cluster_set_retention(struct cluster *cluster, struct history_log *log, int64_t bytes);
+/* Makes the log keep all records, and gives its next segments that size. */
+void cluster_keep_all(struct cluster *cluster, struct history_log *log, int64_t segment_bytes);
 void cluster_trim(struct cluster *cluster);
+/* With the offset -1, trims all records. */
+void cluster_trim_to(struct cluster *cluster, struct history_log *log, int64_t offset);
 /* Moves the first log to the nodes 2, 3 and 4, and waits until the move has ended. */
 void cluster_move_to_newest(struct cluster *cluster);
 void cluster_remove_node(struct cluster *cluster, uint32_t id);

@@ -19,10 +19,12 @@ static uint8_t key_of(uint32_t id) {
     return (uint8_t)(sim_mix(id) % HISTORY_KEYS);
 }
 
-uint32_t history_record_create(struct history *model, struct history_log *log, uint32_t follows) {
+uint32_t history_record_create(struct history *model, struct history_log *log, uint32_t follows,
+                               bool is_largest) {
     struct sim_random *random = &model->run->random;
-    uint32_t size =
-        (uint32_t)sim_between(random, 1, sim_one_in(random, 4) ? HISTORY_VALUE_BYTES_MAX : 300);
+    uint32_t size = is_largest
+                        ? HISTORY_VALUE_BYTES_MAX
+                        : (uint32_t)sim_between(random, 1, sim_one_in(random, 4) ? 3000 : 300);
     ESK_ASSERT(model->last_id + 1 < HISTORY_RECORDS);
     model->records[++model->last_id] = (struct history_record){
         log, follows, log->compacts && sim_one_in(random, 4) ? 0 : size, -1, false};

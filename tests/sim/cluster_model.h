@@ -9,12 +9,14 @@
 
 #define HISTORY_RECORDS 32768 /* The most records in a run. */
 #define HISTORY_KEYS 12
-#define HISTORY_VALUE_BYTES_MAX 3000
+#define HISTORY_VALUE_BYTES_MAX 16300 /* With its key and header, nearly the largest record. */
 
 struct history_log {
     const char *topic;
     uint32_t partition;
     bool compacts;
+    /* If not 0, one in this many writes has only records of the largest size. */
+    uint32_t largest_one_in;
     uint64_t start_max; /* The highest start offset allowed. */
     uint64_t start_min; /* The start offset of the last acknowledged trim. */
     uint64_t end;       /* A lower bound of the end offset. */
@@ -50,7 +52,8 @@ struct history_reading {
     uint32_t newest[HISTORY_KEYS]; /* The id of the newest record read for each key. */
 };
 
-uint32_t history_record_create(struct history *model, struct history_log *log, uint32_t follows);
+uint32_t history_record_create(struct history *model, struct history_log *log, uint32_t follows,
+                               bool is_largest);
 struct esk_slice history_record_bytes(const struct history *model, uint32_t id,
                                       struct history_bytes *bytes); /* Returns the value. */
 void history_record_set_offset(struct history *model, uint32_t id, uint64_t offset);

@@ -25,6 +25,7 @@ struct admin {
     struct esk_move move;
     struct esk_offset_queries queries;
     struct esk_offset_query query;
+    struct history_log *trimmed;
 };
 
 static void retry_until_done(struct cluster *cluster, void (*step)(struct cluster_actor *actor),
@@ -92,21 +93,27 @@ static void create_or_delete(struct admin *admin) {
 static void take_trim(struct esk_offset_queries *queries) {
     struct admin *admin = ESK_CONTAINER(queries, struct admin, queries);
     if (admin->query.err == ESK_OK) {
-        admin->actor.cluster->logs[TRIMMED].start_min = (uint64_t)admin->query.value;
+        admin->trimmed->start_min =
+            admin->query.value < 0 ? admin->query.start_offset : (uint64_t)admin->query.value;
     }
     cluster_actor_done(&admin->actor, admin->query.err);
+}
+
+static void send_trim(struct admin *admin, struct history_log *log, int64_t offset) {
+    admin->trimmed = log;
+    admin->query = (struct esk_offset_query){.topic = esk_slice_text(log->topic),
+                                             .partition = log->partition,
+                                             .kind = ESK_OFFSET_TRIM,
+                                             .value = offset};
+    admin->queries =
+        (struct esk_offset_queries){.items = &admin->query, .count = 1, .done = take_trim};
+    esk_broker_query_offsets(admin->actor.shard, &admin->queries);
 }
 
 static void trim_log(struct admin *admin) {
     struct history_log *log = &admin->actor.cluster->logs[TRIMMED];
     log->start_max = sim_between(admin->actor.cluster->random, log->start_max, log->consumed_end);
-    admin->query = (struct esk_offset_query){.topic = esk_slice_text(log->topic),
-                                             .partition = log->partition,
-                                             .kind = ESK_OFFSET_TRIM,
-                                             .value = (int64_t)log->start_max};
-    admin->queries =
-        (struct esk_offset_queries){.items = &admin->query, .count = 1, .done = take_trim};
-    esk_broker_query_offsets(admin->actor.shard, &admin->queries);
+    send_trim(admin, log, (int64_t)log->start_max);
 }
 
 static void take_move(struct esk_move *move, enum esk_err err) {
@@ -142,6 +149,19 @@ static void ask_for_trim(struct cluster_actor *actor) {
 
 void cluster_trim(struct cluster *cluster) {
     retry_until_done(cluster, ask_for_trim, "a trim");
+}
+
+static void repeat_trim(struct cluster_actor *actor) {
+    struct admin *admin = (struct admin *)actor;
+    send_trim(admin, admin->trimmed, admin->query.value);
+}
+
+void cluster_trim_to(struct cluster *cluster, struct history_log *log, int64_t offset) {
+    struct admin *admin = (struct admin *)cluster->admin;
+    admin->trimmed = log;
+    admin->query.value = offset;
+    log->start_max = (uint64_t)offset;
+    retry_until_done(cluster, repeat_trim, "a trim of the log that fills the disks");
 }
 
 static void take_unfinished_move(struct esk_move *move, enum esk_err err) {
@@ -217,6 +237,16 @@ void cluster_set_retention(struct cluster *cluster, struct history_log *log, int
     esk_setting_give(&admin->config.values, ESK_SETTING_RETENTION_BYTES, bytes);
     admin->actor.log = log;
     retry_until_done(cluster, configure_topic, "a change of the retention");
+}
+
+void cluster_keep_all(struct cluster *cluster, struct history_log *log, int64_t segment_bytes) {
+    struct admin *admin = (struct admin *)cluster->admin;
+    memset(&admin->config, 0, sizeof(admin->config));
+    esk_setting_give(&admin->config.values, ESK_SETTING_RETENTION_BYTES, ESK_UNLIMITED);
+    esk_setting_give(&admin->config.values, ESK_SETTING_SEGMENT_BYTES, segment_bytes);
+    esk_setting_give(&admin->config.values, ESK_SETTING_SEGMENT_MS, INT32_MAX);
+    admin->actor.log = log;
+    retry_until_done(cluster, configure_topic, "a change of the segments' size");
 }
 
 /* --- nodes --- */

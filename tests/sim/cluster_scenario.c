@@ -39,6 +39,10 @@ static void pause_clients(struct cluster *cluster, bool rest) {
     }
 }
 
+void cluster_pause_clients(struct cluster *cluster) {
+    pause_clients(cluster, true);
+}
+
 static void await_service(struct cluster *cluster, uint64_t within_ns, const char *when) {
     uint64_t since_ns = cluster_now_ns(cluster);
     for (size_t i = 0; i < cluster->actor_count; i++) {
@@ -515,6 +519,12 @@ void sim_burst_scenario(struct sim_run *run) {
 
 void sim_full_scenario(struct sim_run *run) {
     struct cluster *cluster = begin_with_three_nodes(run);
+    if (!run->failed && sim_one_in(cluster->random, 2)) {
+        cluster_trim_for_needed_follower(cluster);
+        stop_faults(cluster);
+        end_run(cluster);
+        return;
+    }
     if (!run->failed) {
         cluster_fill_disks(cluster);
     }

@@ -48,9 +48,11 @@ static void draw_records(struct writer *writer) {
     writer->sequence += (int32_t)writer->count;
     writer->count = is_first ? 1 : (uint32_t)sim_between(cluster->random, 1, RECORDS_MAX);
     writer->is_open = true;
+    const uint32_t one_in = writer->actor.log->largest_one_in;
+    const bool is_largest = one_in > 0 && sim_one_in(cluster->random, one_in);
     for (uint32_t i = 0; i < writer->count; i++) {
-        last = writer->ids[i] = history_record_create(&cluster->model, writer->actor.log,
-                                                      writer->repeats || i > 0 ? last : 0);
+        last = writer->ids[i] = history_record_create(
+            &cluster->model, writer->actor.log, writer->repeats || i > 0 ? last : 0, is_largest);
     }
 }
 

@@ -83,7 +83,8 @@ static const enum esk_reached impaired_reaches[] = {ESK_REACHED_HAND_OVER};
 static const enum esk_mutation impaired_notices[] = {
     ESK_IMPAIRED_MUTATION_TABLE(ESK_MUTATION_NAME)};
 static const enum esk_reached full_reaches[] = {ESK_REACHED_FOLLOWER_FULL};
-static const enum esk_mutation full_notices[] = {ESK_MUTATION_FULL_FOLLOWER_KEEPS_ALL};
+static const enum esk_mutation full_notices[] = {ESK_MUTATION_FULL_FOLLOWER_KEEPS_ALL,
+                                                 ESK_FULL_MUTATION_TABLE(ESK_MUTATION_NAME)};
 static const enum esk_reached burst_reaches[] = {ESK_REACHED_FOLLOWER_FULL};
 static const enum esk_mutation burst_notices[] = {ESK_BURST_MUTATION_TABLE(ESK_MUTATION_NAME)};
 static const enum esk_reached clock_reaches[] = {ESK_REACHED_RETENTION};

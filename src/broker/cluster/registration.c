@@ -56,6 +56,7 @@ struct esk_heartbeat_stats eski_own_heartbeat_stats(const struct esk_broker_shar
             esk_broker_has_level(broker, ESK_LEVEL_WRITE_GRANTS)
                 ? esk_account_grant_bytes(&broker->storage, shard0->catalogue.nodes.count - 1)
                 : 0,
+        .room_bytes = esk_account_largest_batch(&broker->storage),
         .has_delays = esk_broker_has_level(broker, ESK_LEVEL_LINK_DELAYS),
         .can_lead =
             atomic_load(&broker->can_lead) && !atomic_load(&broker->registration->is_leaving),

@@ -103,10 +103,10 @@ static void node_duplicated(void *context) {
     eski_broker_fail(shard0->broker, "node-duplicate", &error);
 }
 
-static void node_granted(void *context, uint32_t node, uint64_t bytes) {
+static void node_granted(void *context, uint32_t node, uint64_t bytes, uint64_t room_bytes) {
     const struct esk_broker_shard *shard0 = context;
     struct esk_account *account = shard0->broker->storage.account;
-    esk_room_grants_renew(esk_account_grants(account), node, bytes);
+    esk_room_grants_renew(esk_account_grants(account), node, bytes, room_bytes);
     esk_waiters_wake(esk_account_waiters(account));
 }
 

@@ -5,6 +5,7 @@
 #include "broker/offsets/queries.h"
 
 #include "base/min_max.h"
+#include "base/mutation.h"
 #include "broker/core/visits_private.h"
 #include "broker/offsets/offsets_view.h"
 #include "broker/rpc/rpc.h"
@@ -115,7 +116,8 @@ static void trim_or_search(struct slow_query *slow, struct esk_partition *partit
         [ESK_OFFSET_LOCAL_START] = ESK_SEARCH_LOCAL_START,
     };
     struct esk_offset_query *query = slow->query;
-    slow->is_at_leader = esk_broker_is_standalone(slow->shard) || esk_partition_leads(partition);
+    slow->is_at_leader = esk_broker_is_standalone(slow->shard) || esk_partition_leads(partition) ||
+                         esk_partition_is_blocked_leader(partition);
     if (query->kind == ESK_OFFSET_TRIM) {
         uint64_t offset = query->value == -1 ? query->high_watermark : (uint64_t)query->value;
         query->offset = ESK_MAX(offset, query->start_offset);
@@ -159,7 +161,11 @@ static bool needs_read_barrier(const struct esk_broker_shard *shard,
         return false;
     }
     if (query->kind == ESK_OFFSET_END || query->kind == ESK_OFFSET_TRIM) {
-        return esk_offset_check((uint64_t)query->value, 0, query->stable_offset, false) != ESK_OK;
+        /* An open transaction must not keep a trim from a blocked leader, which passes no barrier.
+         */
+        uint64_t end =
+            query->kind == ESK_OFFSET_TRIM ? query->high_watermark : query->stable_offset;
+        return esk_offset_check((uint64_t)query->value, 0, end, false) != ESK_OK;
     }
     return query->kind == ESK_OFFSET_EPOCH_END;
 }
@@ -336,7 +342,12 @@ const struct esk_rpc_kind esk_offsets_rpc = {
 };
 
 static bool prepare_query(struct esk_rpc_round *rpcs, size_t index, struct esk_rpc *rpc) {
-    *query_of(rpc) = ESK_CONTAINER(rpcs, struct round, rpcs)->queries->items[index];
+    const struct esk_offset_queries *queries = ESK_CONTAINER(rpcs, struct round, rpcs)->queries;
+    *query_of(rpc) = queries->items[index];
+    rpc->allows_blocked_leader =
+        (queries->prepares_trim || query_of(rpc)->kind == ESK_OFFSET_TRIM) &&
+        esk_broker_has_level(rpcs->home->broker, ESK_LEVEL_BLOCKED_TRIMS) &&
+        !ESK_MUTATED(TRIM_NEEDS_LEADER);
     rpc->group_id = query_of(rpc)->group_id;
     rpc->node = query_of(rpc)->is_local ? esk_broker_node(rpcs->home) : 0;
     ESK_CONTAINER(rpc, struct forwarded_query, rpc)->omits_backlog =
@@ -356,6 +367,7 @@ static void collect_result(struct esk_rpc_round *rpcs, size_t index, struct esk_
         keep_cause(ESK_CONTAINER(rpcs, struct round, rpcs), query_of(rpc), &rpc->error);
     }
     ESK_CONTAINER(rpcs, struct round, rpcs)->queries->items[index] = *query_of(rpc);
+    ESK_CONTAINER(rpcs, struct round, rpcs)->queries->is_provisional |= rpc->is_provisional;
 }
 
 static void all_found(struct esk_rpc_round *rpcs) {
@@ -434,6 +446,12 @@ enum esk_err esk_offset_query_explain(const struct esk_broker_shard *shard,
                         "a topic with cleanup_policy=compact cannot be trimmed; add delete to its "
                         "policy first");
     case ESK_ERR_NOT_LEADER:
+        if (query->kind == ESK_OFFSET_TRIM) {
+            return esk_fail(error, ESK_ERR_UNAVAILABLE,
+                            "no leader confirmed the trim of partition %" PRIu32
+                            ", which may still take effect; repeat it",
+                            query->partition);
+        }
         return eski_no_leader(error);
     default:
         return eski_explain(query->err, error);

@@ -70,6 +70,9 @@ struct esk_offset_queries {
      * forwarding. */
     bool no_forwarding;
     bool finds_offsets_view; /* Queries may name offsets_view.h's topic. Needs no_forwarding. */
+    /* The queries find the offsets for a trim, so a new leader that full disks keep from committing
+     * may answer. is_provisional is then set, because the log may end later than it knows. */
+    bool prepares_trim, is_provisional;
     /* Internal: the first tiered-storage error, which is reported for all such failures. */
     struct esk_error remote_error;
 };

@@ -14,6 +14,7 @@
 #include "broker/access/quotas.h"
 #include "broker/metadata/split_keys.h"
 #include "broker/produce/produce_private.h"
+#include "storage/space/account.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -61,6 +62,16 @@ enum esk_err esk_produce_explain(enum esk_err err, bool in_part, struct esk_erro
     }
     record_part(in_part, err == ESK_ERR_OUTCOME_UNKNOWN ? "the others perhaps" : "some not", error);
     return error->code;
+}
+
+/* A disk without inodes can have many free bytes, so "full" alone would mislead. */
+static void name_lacking_inodes(const struct esk_broker *broker, struct esk_error *error) {
+    uint64_t inodes = esk_account_lacking_inodes(broker->storage.account);
+    if (error->code == ESK_ERR_NO_SPACE && inodes > 0) {
+        const struct esk_error whole = *error;
+        (void)esk_fail(error, whole.code, "%s; the broker needs %llu more free inodes (see df -i)",
+                       whole.text, (unsigned long long)inodes);
+    }
 }
 
 void eski_produce_refuse(struct eski_produce_job *job, enum esk_err err) {
@@ -154,6 +165,7 @@ static void answer(struct eski_produce_job *job) {
         err = explain_mismatch(job);
     } else if (err != ESK_OK) {
         err = esk_produce_explain(err, in_part, &produce->error);
+        name_lacking_inodes(job->home->broker, &produce->error);
     } else if (job->is_array) {
         report_results(produce);
     }

@@ -53,7 +53,7 @@ struct eski_rpc_call {
     uint64_t rank;
     uint64_t revision;
     uint64_t deadline_ns;
-    unsigned tries;
+    unsigned tries, replicas_tried;
     uint32_t node; /* The target of the current attempt. */
     uint64_t id;   /* The id of the current attempt. */
     bool is_expedited;
@@ -241,11 +241,12 @@ static enum eski_rpc_target choose_node(struct eski_rpc_call *call) {
             living[count++] = replicas.nodes[i];
         }
     }
-    if (count > replicas.count / 2) { /* A majority is alive, so an election should follow. */
+    const bool expects_election = count > replicas.count / 2;
+    if (expects_election && !rpc->allows_blocked_leader) {
         return ESKI_RPC_TO_LEADER;
     }
-    call->node = count == 0 ? 0 : living[call->tries % count];
-    return ESKI_RPC_TO_REPLICA;
+    call->node = count == 0 ? 0 : living[call->replicas_tried++ % count];
+    return expects_election ? ESKI_RPC_TO_BLOCKED_LEADER : ESKI_RPC_TO_REPLICA;
 }
 
 static void send_attempt(struct eski_rpc_call *call) {
@@ -253,6 +254,7 @@ static void send_attempt(struct eski_rpc_call *call) {
     enum eski_rpc_target target = choose_node(call);
     stop_waiting(call);
     call->rpc->error.code = ESK_OK;
+    call->rpc->is_provisional = target == ESKI_RPC_TO_BLOCKED_LEADER;
     if (call->node == esk_broker_node(home)) {
         set_state(call, CALL_LOCAL);
         call->dispatch = (struct eski_rpc_dispatch){

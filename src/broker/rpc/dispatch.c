@@ -51,6 +51,10 @@ static bool may_serve(const struct eski_rpc_dispatch *dispatch,
         dispatch->rpc->kind->number != ESK_RPC_TIER) {
         return false;
     }
+    if (dispatch->target == ESKI_RPC_TO_BLOCKED_LEADER) {
+        return partition != NULL && dispatch->rpc->kind->allows_follower &&
+               esk_partition_is_blocked_leader(partition);
+    }
     if (dispatch->target != ESKI_RPC_TO_LEADER || server->owned == NULL) {
         return dispatch->target == ESKI_RPC_TO_NODE ||
                (partition != NULL && !esk_partition_is_lost(partition));
@@ -199,7 +203,7 @@ static void admit_inbound(struct esk_broker_shard *shard, const struct esk_deliv
     if (kind->request != NULL) {
         kind->request(request, rpc);
     }
-    if (!esk_serde_require(request, inbound->dispatch.target <= ESKI_RPC_TO_NODE)) {
+    if (!esk_serde_require(request, inbound->dispatch.target <= ESKI_RPC_TO_BLOCKED_LEADER)) {
         inbound->dispatch.err = esk_fail(
             &rpc->error, ESK_ERR_CORRUPT,
             "another node sent a malformed RPC of kind %u; check that both run the same release",

@@ -13,7 +13,12 @@
 #include "transport/transport.h"
 
 enum eski_rpc_message { ESKI_RPC_REQUEST = 1, ESKI_RPC_EXPEDITE, ESKI_RPC_RESPONSE };
-enum eski_rpc_target { ESKI_RPC_TO_LEADER, ESKI_RPC_TO_REPLICA, ESKI_RPC_TO_NODE };
+enum eski_rpc_target {
+    ESKI_RPC_TO_LEADER,
+    ESKI_RPC_TO_REPLICA,
+    ESKI_RPC_TO_NODE,
+    ESKI_RPC_TO_BLOCKED_LEADER, /* From ESK_LEVEL_BLOCKED_TRIMS on. */
+};
 
 /* The RPC state of one shard. */
 struct eski_rpc_state {

@@ -325,18 +325,35 @@ static bool is_retained_here(const struct esk_partition *partition) {
            eski_partition_takes_entries(partition);
 }
 
+/* Returns whether passes would seal the active segment and delete it, if their entries committed.
+ */
+static bool would_drop_open_segment(const struct esk_partition *partition, int64_t now_ms) {
+    const struct esk_topic_config *settings = &partition->settings;
+    const struct eski_segment *segment = eski_active_segment(partition);
+    return !esk_partition_is_mirrored(partition) && is_old(partition, segment, now_ms) &&
+           (settings->seal_expired || now_ms - segment->begun_ms > settings->segment_ms);
+}
+
 static void check_partition(struct eski_retention *retention, struct esk_partition *partition) {
     if (partition->machine != NULL || !(partition->settings.cleanup_policy & ESK_CLEANUP_DELETE)) {
         return;
     }
-    if (!eski_partition_takes_entries(partition) && !eski_is_blocked_leader(partition)) {
+    if (!eski_partition_takes_entries(partition) && !esk_partition_is_blocked_leader(partition)) {
         return;
     }
     bool unsettled = false;
     int64_t now_ms = esk_partition_time_ms(partition);
     uint64_t start = wanted_start(partition, now_ms, &unsettled);
     eski_log_start_want(partition, start);
+    if (esk_partition_is_blocked_leader(partition) &&
+        start >= eski_active_segment(partition)->base_offset &&
+        would_drop_open_segment(partition, now_ms)) {
+        eski_log_start_want(partition, partition->next_offset);
+    }
     if (!eski_partition_takes_entries(partition)) {
+        if (unsettled) {
+            request_checkpoint(retention, partition, false);
+        }
         return;
     }
     if (unsettled) {

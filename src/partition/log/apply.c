@@ -147,7 +147,12 @@ static enum esk_err apply_roll(struct esk_partition *partition, const struct esk
     if (err != ESK_OK) {
         return err;
     }
-    eski_segment_roll(partition, entry->entry.index);
+    struct eski_segment *active = eski_active_segment(partition);
+    if (active->base_offset < offset) {
+        eski_segment_roll(partition, entry->entry.index);
+    } else { /* This replica has rolled already (replication/trimmed_records.c). */
+        active->limit_bytes = partition->settings.segment_bytes;
+    }
     return ESK_OK;
 }
 

@@ -180,8 +180,8 @@ void eski_segment_writer_mark_clock(struct esk_partition *partition);
 /* Sets a follower's clock to the leader's time and stores a mark, if the two differ by more than
  * ESKI_CLOCK_SLACK_MS. */
 void eski_segment_writer_follow_clock(struct esk_partition *partition, int64_t leader_ms);
-/* Adopts a committed log start before its entry arrives, so that a follower with a full disk can
- * delete segments. */
+/* Raises the log start without an entry, at most to the end of the checkpoint. Does nothing while
+ * the partition is being flushed. */
 void eski_segment_writer_raise_log_start(struct esk_partition *partition, uint64_t offset);
 
 /* --- read/read.c: waking and ending the reads that wait for records --- */

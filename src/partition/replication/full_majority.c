@@ -8,10 +8,11 @@
  * has room for. The other groups stay blocked until space is freed, so that the catalogue and the
  * commits can always be written.
  *
- * A voter that is far behind cannot store all that it lacks, and blocks the group when another
- * voter dies. The leader then raises its log start to what a trim or retention calls for, without
- * waiting for the entry. The voter adopts that log start (receive.c), and needs only the records
- * after it. Both delete only committed records that were meant to be deleted.
+ * A voter that cannot store all that it lacks, as when it is far behind, blocks the group if the
+ * majority needs it. The leader, even a new one that has committed nothing, then raises its log
+ * start to what a trim or retention calls for, without waiting for the entry. The voter adopts that
+ * log start (trimmed_records.c), and needs only the records after it. Both delete only committed
+ * records that were meant to be deleted.
  *
  * Only voters that lack at most 4 MiB of committed entries are asked to store the blocked ones. A
  * tiered partition's log start is never raised without an entry, and a trim is acknowledged only
@@ -103,6 +104,18 @@ void eski_full_majority_receive(struct esk_partition *partition,
     }
 }
 
+static void raise_log_start(struct esk_partition *partition) {
+    const uint64_t offset = partition->replica->wanted_log_start;
+    /* The log start of a tiered partition must follow its manifest, so it needs the entry. */
+    if (eski_manifest_of(partition) != NULL) {
+        return;
+    }
+    eski_segment_writer_raise_log_start(partition, offset);
+    if (offset > partition->checkpoint.next_offset) {
+        eski_segment_writer_request_checkpoint(partition);
+    }
+}
+
 bool eski_full_majority_tick(struct esk_partition *partition) {
     struct eski_replica *replica = partition->replica;
     if (!eski_is_elected(partition) ||
@@ -115,10 +128,7 @@ bool eski_full_majority_tick(struct esk_partition *partition) {
         replica->blocked_index = partition->applied_index;
     } else if (is_blocked_for(partition, BLOCKED_NS)) {
         note_stalled_members(partition);
-        /* The log start of a tiered partition must follow its manifest, so it needs the entry. */
-        if (eski_manifest_of(partition) == NULL) {
-            eski_segment_writer_raise_log_start(partition, replica->wanted_log_start);
-        }
+        raise_log_start(partition);
     }
     return replica->blocked_since_ns != 0;
 }

@@ -72,15 +72,10 @@ static bool is_short_of_disk(const struct esk_partition *partition) {
 /* `lacks_commit` is set if the leader has committed an entry that this follower has refused. */
 static void adopt_log_start(struct esk_partition *partition,
                             const struct eski_replica_message *message, bool lacks_commit) {
-    if (message->raft.from != esk_raft_group_leader_replica(partition->group) ||
-        !is_short_of_disk(partition)) {
-        return;
+    if (message->raft.from == esk_raft_group_leader_replica(partition->group) &&
+        is_short_of_disk(partition)) {
+        eski_trimmed_records_drop(partition, message->log_start, lacks_commit);
     }
-    if (message->log_start + lacks_commit > partition->next_offset &&
-        !ESK_MUTATED(TRIMMED_SEGMENT_KEPT)) {
-        eski_trimmed_records_seal(partition);
-    }
-    eski_segment_writer_raise_log_start(partition, message->log_start);
 }
 
 static void receive_raft_message(struct esk_partition *partition,
@@ -113,9 +108,11 @@ static void receive_raft_message(struct esk_partition *partition,
         adopt_log_start(partition, message,
                         err == ESK_ERR_NO_SPACE &&
                             raft->commit_index > esk_raft_group_last_index(partition->group));
-        eski_replica_message_send(partition, raft->from,
-                                  &(struct eski_replica_message){.kind = ESKI_REPLICA_DISK_FULL},
-                                  NULL);
+        bool skips =
+            err == ESK_ERR_NO_SPACE && eski_trimmed_records_follow(partition, message->log_start);
+        struct eski_replica_message refusal = {.kind = skips ? ESKI_REPLICA_SNAPSHOT_REQUEST
+                                                             : ESKI_REPLICA_DISK_FULL};
+        eski_replica_message_send(partition, raft->from, &refusal, NULL);
         return;
     }
     if (raft->count > 0 && raft->index + raft->count < raft->commit_index) {

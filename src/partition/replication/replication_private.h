@@ -215,8 +215,11 @@ bool eski_writes_await_catch_up(const struct esk_partition *partition);
 
 /* --- trimmed_records.c --- */
 
-/* Seals the active segment of a follower whose records all lie below the leader's log start, and
- * whose log ends before a committed entry. Does nothing while the partition is busy. */
-void eski_trimmed_records_seal(struct esk_partition *partition);
+/* Takes the next step to delete the records below the leader's log start. Call it for each of the
+ * leader's messages. lacks_commit says that the follower has refused a committed entry. */
+void eski_trimmed_records_drop(struct esk_partition *partition, uint64_t log_start,
+                               bool lacks_commit);
+/* Returns whether the follower's next records are trimmed, and a snapshot would leave them out. */
+bool eski_trimmed_records_follow(const struct esk_partition *partition, uint64_t log_start);
 
 #endif

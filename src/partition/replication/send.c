@@ -124,6 +124,17 @@ void eski_peer_cover(const struct eski_replica *replica, struct eski_replica_pee
     peer->covered_bytes += ESK_MIN(bytes, replica->backlog.added_bytes - peer->covered_bytes);
 }
 
+/* A new leader that this voter's full disk keeps from committing can trim only what it knows to be
+ * committed. raft-rs takes a commit index from any response, but puts one only in rejections. */
+static void add_commit_to_vote(const struct esk_partition *partition,
+                               struct esk_raft_message *raft) {
+    if (raft->kind == ESK_RAFT_PRE_VOTE_RESPONSE && !raft->rejects && partition->machine == NULL &&
+        partition->applied_term <= raft->term) {
+        raft->commit_index = partition->applied_index;
+        raft->commit_term = partition->applied_term;
+    }
+}
+
 void eski_raft_messages_send(struct esk_partition *partition) {
     struct eski_replica *replica = partition->replica;
     struct outflow outflows[ESK_REPLICAS_MAX] = {0};
@@ -137,6 +148,7 @@ void eski_raft_messages_send(struct esk_partition *partition) {
                 send_append(partition, &message, peer, &outflows[peer - replica->peers]);
             }
         } else if (raft->kind != ESK_RAFT_HEARTBEAT || (peer != NULL && peer->wants_heartbeat)) {
+            add_commit_to_vote(partition, &message.raft);
             (void)post_message(partition, &message, NULL, 0);
         }
     }

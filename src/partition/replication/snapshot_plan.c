@@ -16,6 +16,10 @@
  * A follower that started below feature level 2 takes a full snapshot instead of such segments. */
 #include "partition/replication/snapshot_plan.h"
 
+#include "base/mutation.h"
+#include "partition/log/gaps.h"
+#include "partition/log/tier.h"
+
 /* Returns the position in the snapshot's list of the last segment that begins at or below
  * `offset`, or 0 if there is none. */
 static size_t find_segment(const struct eski_partition_snapshot *snapshot, uint64_t offset) {
@@ -84,6 +88,34 @@ const struct eski_segment *eski_snapshot_plan(const struct esk_partition *partit
     return segment->base_offset < pull->offset && snapshot->replaces && segment->revision > 0
                ? eski_segment_at(partition, pull->offset)
                : NULL;
+}
+
+/* Equal segments let later snapshots continue a log, so they are given up only for a follower that
+ * asks for a replacement, as it does when it lacks room. */
+const struct eski_segment *
+eski_snapshot_plan_trimmed(const struct esk_partition *partition,
+                           const struct eski_replica_message *pull,
+                           const struct eski_partition_snapshot *snapshot) {
+    const struct eski_segment *first =
+        eski_segment_at(partition, snapshot->segments[0].base_offset);
+    bool is_trimmed = pull->kind == ESKI_REPLICA_SNAPSHOT_PULL && snapshot->held_bytes == 0 &&
+                      first->base_offset < snapshot->log_start && first->written > 0 &&
+                      !eski_segment_is_gap(first) && eski_manifest_of(partition) == NULL &&
+                      esk_log_shard_has_level(partition->shard, ESK_LEVEL_BLOCKED_TRIMS);
+    return is_trimmed && !ESK_MUTATED(SNAPSHOT_HAS_TRIMMED) ? first : NULL;
+}
+
+void eski_snapshot_plan_rest(uint64_t offset, uint64_t position,
+                             struct eski_partition_snapshot *snapshot) {
+    struct esk_segment_summary *first = snapshot->segments;
+    snapshot->replaces = true;
+    first->base_offset = offset;
+    first->bytes -= position;
+    first->largest_ms = first->bytes > 0 ? INT64_MIN : -1;
+    first->timestamp_ms = first->bytes > 0 ? first->timestamp_ms : -1;
+    if (snapshot->segment_count == 1) {
+        snapshot->limit_bytes = eski_limit_after(snapshot->limit_bytes, position);
+    }
 }
 
 void eski_snapshot_plan_continuation(const struct eski_replica_message *pull, uint64_t position,

@@ -18,4 +18,19 @@ const struct eski_segment *eski_snapshot_plan(const struct esk_partition *partit
 void eski_snapshot_plan_continuation(const struct eski_replica_message *pull, uint64_t position,
                                      struct eski_partition_snapshot *snapshot);
 
+/* Returns the first segment of a planned snapshot if its batches below the log start should be left
+ * out, and otherwise NULL. */
+const struct eski_segment *
+eski_snapshot_plan_trimmed(const struct esk_partition *partition,
+                           const struct eski_replica_message *pull,
+                           const struct eski_partition_snapshot *snapshot);
+/* Makes that segment begin at `offset`, with the batch at `position`. */
+void eski_snapshot_plan_rest(uint64_t offset, uint64_t position,
+                             struct eski_partition_snapshot *snapshot);
+
+/* Returns the size limit of a segment that lacks the first `bytes` of the other replicas'. */
+static inline uint64_t eski_limit_after(uint64_t limit_bytes, uint64_t bytes) {
+    return limit_bytes > bytes ? limit_bytes - bytes : 1;
+}
+
 #endif

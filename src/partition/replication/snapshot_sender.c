@@ -36,14 +36,15 @@ struct eski_snapshot_sender {
     struct esk_buffer description;
     uint64_t bytes; /* The total size of the description and the batches. */
     unsigned failed_reads;
-    /* The lookup of the follower's end offset, which the first pull waits for, or NULL. */
+    /* The lookup of cut_offset, which the first pull waits for, or NULL. */
     struct eski_segment_read *lookup;
     struct eski_replica_message first_pull;
     struct esk_buffer state; /* The encoded applied state, until the description is written. */
-    /* The snapshot's segment at first_pull.offset is the rest of the partition's segment at
+    /* The snapshot's segment at cut_offset is the rest of the partition's segment at
      * cut_base_offset, from cut_position on. */
     bool is_cut;
-    uint64_t cut_base_offset, cut_position;
+    bool cuts_trimmed; /* The cut is at the log start, and not at the end of the follower's log. */
+    uint64_t cut_offset, cut_base_offset, cut_position;
     /* Verifies batch headers. Belongs to the helper thread while a chunk is being read. */
     struct esk_header_check headers;
 
@@ -140,7 +141,7 @@ static const struct esk_segment_summary *locate(const struct eski_snapshot_sende
 
 static bool is_cut(const struct eski_snapshot_sender *sender,
                    const struct esk_segment_summary *segment) {
-    return sender->is_cut && segment->base_offset == sender->first_pull.offset;
+    return sender->is_cut && segment->base_offset == sender->cut_offset;
 }
 
 /* Returns the base offset of the partition's segment that has the batches of `segment`. */
@@ -203,25 +204,34 @@ static void describe(struct eski_snapshot_sender *sender) {
     sender->snapshot.state = (struct esk_slice){0};
 }
 
-/* If the lookup has failed, the snapshot replaces the follower's files. */
+static void cut_snapshot(struct eski_snapshot_sender *sender, uint64_t offset, uint64_t position) {
+    sender->is_cut = true;
+    sender->cut_offset = offset;
+    sender->cut_position = position;
+    if (sender->cuts_trimmed) {
+        eski_snapshot_plan_rest(offset, position, &sender->snapshot);
+    } else {
+        eski_snapshot_plan_continuation(&sender->first_pull, position, &sender->snapshot);
+    }
+}
+
+/* If the lookup has failed, the snapshot has whole segments. */
 static void looked_up(struct eski_job *job) {
     struct eski_snapshot_sender *sender = ESK_CONTAINER(job, struct eski_snapshot_sender, job);
     struct esk_partition *partition = sender->partition;
     struct eski_segment_read *io = sender->lookup;
     const struct eski_replica_message pull = sender->first_pull;
     sender->lookup = NULL;
-    sender->is_cut =
-        sender->err == ESK_OK &&
-        (io->to == io->from || esk_load_u64(io->block->data + io->from) >= pull.offset);
-    sender->cut_base_offset = io->base_offset;
-    sender->cut_position = io->position + io->from;
+    if (sender->err == ESK_OK) {
+        uint64_t found = io->to > io->from ? esk_load_u64(io->block->data + io->from) : UINT64_MAX;
+        if (sender->cuts_trimmed || found >= sender->cut_offset) {
+            cut_snapshot(sender, ESK_MIN(found, sender->cut_offset), io->position + io->from);
+        }
+    }
     eski_segment_read_destroy(io);
     if (esk_list_empty(&sender->link)) {
         end_sender(sender);
     } else {
-        if (sender->is_cut) {
-            eski_snapshot_plan_continuation(&pull, sender->cut_position, &sender->snapshot);
-        }
         describe(sender);
         eski_snapshot_sender_on_pull(partition, &pull);
     }
@@ -230,6 +240,30 @@ static void looked_up(struct eski_job *job) {
 static void look_up(struct eski_job *job) {
     struct eski_snapshot_sender *sender = ESK_CONTAINER(job, struct eski_snapshot_sender, job);
     sender->err = eski_segment_read_blocking(sender->lookup);
+}
+
+/* Chooses the snapshot's segments, and starts a lookup if one of them must be cut. */
+static void plan_segments(struct eski_snapshot_sender *sender) {
+    struct esk_partition *partition = sender->partition;
+    const struct eski_replica_message *pull = &sender->first_pull;
+    const struct eski_segment *to_cut = eski_snapshot_plan(partition, pull, &sender->snapshot);
+    sender->cut_offset = pull->offset;
+    if (to_cut == NULL) {
+        to_cut = eski_snapshot_plan_trimmed(partition, pull, &sender->snapshot);
+        sender->cuts_trimmed = to_cut != NULL;
+        sender->cut_offset = partition->log_start;
+    }
+    if (to_cut == NULL) {
+        return;
+    }
+    sender->cut_base_offset = to_cut->base_offset;
+    if (sender->cuts_trimmed && partition->log_start >= partition->flush.offset) {
+        cut_snapshot(sender, partition->flush.offset, to_cut->written);
+        return;
+    }
+    sender->lookup = eski_segment_read_create(partition, to_cut, sender->cut_offset);
+    sender->lookup->size = ESKI_SEGMENT_READ_BYTES_MIN;
+    eski_job_start(&sender->job, partition->shard->options.helpers, look_up, looked_up);
 }
 
 static struct eski_snapshot_sender *create_sender(struct esk_partition *partition,
@@ -241,8 +275,6 @@ static struct eski_snapshot_sender *create_sender(struct esk_partition *partitio
                                     partition->applied_term, &snapshot.metadata)) {
         return NULL;
     }
-    const struct eski_segment *to_cut =
-        partition->machine == NULL ? eski_snapshot_plan(partition, pull, &snapshot) : NULL;
     struct eski_snapshot_sender *sender = esk_alloc_zeroed(1, sizeof(*sender));
     sender->partition = partition;
     sender->job = eski_partition_job(partition);
@@ -255,11 +287,10 @@ static struct eski_snapshot_sender *create_sender(struct esk_partition *partitio
     if (partition->machine != NULL || !ESK_MUTATED(INSTALL_WITHOUT_WINDOWS)) {
         eski_applied_encode(partition, &sender->state);
     }
-    if (to_cut != NULL) {
-        sender->lookup = eski_segment_read_create(partition, to_cut, pull->offset);
-        sender->lookup->size = ESKI_SEGMENT_READ_BYTES_MIN;
-        eski_job_start(&sender->job, partition->shard->options.helpers, look_up, looked_up);
-    } else {
+    if (partition->machine == NULL) {
+        plan_segments(sender);
+    }
+    if (sender->lookup == NULL) {
         describe(sender);
     }
     esk_list_append(&partition->replica->snapshot_senders, &sender->link);

@@ -1,15 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Frees a full follower's active segment when the leader has trimmed all its records. The entry
- * that seals the segment comes after batches for which the follower has no room, so the follower
- * seals the segment by itself. It then adopts the leader's log start as usual (receive.c), which
- * deletes the segment.
+/* Deletes the records below the leader's log start on a follower that is short of space. The
+ * entries that would do so come after batches for which the follower has no room. If all its
+ * records are trimmed, the follower also seals its active segment alone, so that it can delete that
+ * too.
  *
- * Its segments then differ from those that the entries describe, so it accepts no more appends, and
- * waits for a snapshot. That is safe for the same reason as in install_snapshot.c: its log ends
- * before a committed entry. The journal gets that state before the checkpoint that has the seal. */
-#include "partition/replication/replication_private.h"
+ * Its next segment is the rest of the other replicas' active segment, and has the rest of its size
+ * limit. The next roll entry aligns the replicas again. A crash before the checkpoint undoes the
+ * seal.
+ *
+ * Release 0.7 cannot apply a roll entry to an empty segment. Below ESK_LEVEL_BLOCKED_TRIMS, the
+ * follower therefore accepts no more appends, and waits for a snapshot. As in install_snapshot.c,
+ * that is safe only if its log ends before a committed entry. */
+#include "partition/replication/snapshot_plan.h"
 
+#include "base/min_max.h"
+#include "base/mutation.h"
 #include "partition/log/tier.h"
+#include "partition/salvage.h"
 
 #include <stdlib.h>
 
@@ -17,36 +24,32 @@ struct state_write {
     struct esk_journal_append append;
     struct esk_raft_group_state state;
     struct esk_partition *partition;
+    uint64_t added_bytes; /* The backlog's, which shows whether batches have arrived since. */
 };
 
 static void on_persisted(struct esk_journal_append *append) {
-    (void)append; /* Only the order in the journal matters. */
+    (void)append; /* Only the `durable` callback matters. */
 }
 
 static void on_durable(struct esk_journal_append *append) {
     struct state_write *write = ESK_CONTAINER(append, struct state_write, append);
-    struct esk_log_shard *shard = write->partition->shard;
+    struct esk_partition *partition = write->partition;
+    struct esk_log_shard *shard = partition->shard;
+    partition->replica->prepares_seal = false;
+    if (eski_is_serving(partition) &&
+        write->added_bytes == partition->replica->backlog.added_bytes) {
+        struct eski_segment *active = eski_active_segment(partition);
+        active->direct_end = ESK_MIN(active->direct_end, active->bytes);
+    }
     shard->admission.in_journal--;
-    eski_partition_release(write->partition);
+    eski_partition_release(partition);
     free(write);
     eski_shard_step_stop(shard);
 }
 
-/* The state has the partition's checkpoint, so no newer one may be on its way. */
-static bool is_at_rest(const struct esk_partition *partition) {
-    return eski_is_serving(partition) && partition->replica->install == NULL &&
-           esk_list_empty(&partition->pending) &&
-           eski_file_lock_allows(partition, ESKI_USE_CHECKPOINT) &&
-           !eski_file_lock_has(partition, ESKI_USE_REPAIR) &&
-           partition->applied_index == esk_raft_group_last_index(partition->group);
-}
-
-void eski_trimmed_records_seal(struct esk_partition *partition) {
-    if (partition->machine != NULL || eski_active_segment(partition)->bytes == 0 ||
-        eski_manifest_of(partition) != NULL || !is_at_rest(partition) ||
-        !esk_log_shard_has_level(partition->shard, ESK_LEVEL_FOLLOWER_TRIMS)) {
-        return;
-    }
+/* Stores the replica's state. The journal must have a whole copy of each unapplied batch before it.
+ * Once it is durable, the segment's copies of those batches no longer count. */
+static void store_state(struct esk_partition *partition) {
     struct state_write *write = esk_alloc(sizeof *write);
     *write = (struct state_write){.append = {.group_id = partition->group_id,
                                              .state = &write->state,
@@ -54,10 +57,68 @@ void eski_trimmed_records_seal(struct esk_partition *partition) {
                                              .strict = true,
                                              .persisted = on_persisted,
                                              .durable = on_durable},
-                                  .partition = partition};
-    partition->recovered.install_index = ESK_SNAPSHOT_AWAITED;
+                                  .partition = partition,
+                                  .added_bytes = partition->replica->backlog.added_bytes};
+    partition->replica->prepares_seal = true;
     eski_partition_state(partition, &write->state);
     eski_partition_append(partition, &write->append);
+}
+
+/* The state has the partition's checkpoint, so no newer one may be on its way. */
+static bool is_at_rest(const struct esk_partition *partition) {
+    return eski_is_serving(partition) && partition->replica->install == NULL &&
+           !partition->replica->prepares_seal &&
+           eski_file_lock_allows(partition, ESKI_USE_CHECKPOINT) &&
+           !eski_file_lock_has(partition, ESKI_USE_REPAIR) &&
+           partition->durable_index == esk_raft_group_last_index(partition->group);
+}
+
+static void roll_alone(struct esk_partition *partition) {
+    const struct eski_segment *sealed = eski_active_segment(partition);
     eski_segment_roll(partition, partition->applied_index);
-    eski_segment_writer_request_checkpoint(partition);
+    eski_active_segment(partition)->limit_bytes =
+        eski_limit_after(sealed->limit_bytes, sealed->bytes);
+    eski_pending_reposition(partition);
+    partition->direct_write.lone_roll_offset = partition->next_offset;
+}
+
+static void seal(struct esk_partition *partition, bool is_behind) {
+    const struct eski_segment *active = eski_active_segment(partition);
+    if (active->bytes == 0 || eski_manifest_of(partition) != NULL || !is_at_rest(partition)) {
+        return;
+    }
+    if (esk_log_shard_has_level(partition->shard, ESK_LEVEL_BLOCKED_TRIMS)) {
+        if (active->direct_end <= active->bytes) {
+            roll_alone(partition);
+        } else if (eski_pending_relocate(partition)) {
+            store_state(partition); /* The segment ends in batches that are not applied. */
+        }
+    } else if (esk_log_shard_has_level(partition->shard, ESK_LEVEL_FOLLOWER_TRIMS) && is_behind &&
+               partition->unapplied == NULL) {
+        partition->recovered.install_index = ESK_SNAPSHOT_AWAITED;
+        store_state(partition);
+        roll_alone(partition);
+    }
+}
+
+bool eski_trimmed_records_follow(const struct esk_partition *partition, uint64_t log_start) {
+    return log_start > esk_partition_stored_end(partition) && eski_manifest_of(partition) == NULL &&
+           esk_log_shard_has_level(partition->shard, ESK_LEVEL_BLOCKED_TRIMS) &&
+           !ESK_MUTATED(TRIMMED_SEGMENT_KEPT);
+}
+
+void eski_trimmed_records_drop(struct esk_partition *partition, uint64_t log_start,
+                               bool lacks_commit) {
+    if (partition->machine != NULL) {
+        return;
+    }
+    partition->replica->needs_replacement |= eski_trimmed_records_follow(partition, log_start);
+    if (log_start >= partition->next_offset && !ESK_MUTATED(TRIMMED_SEGMENT_KEPT)) {
+        seal(partition, lacks_commit || log_start > partition->next_offset);
+    }
+    eski_segment_writer_raise_log_start(partition,
+                                        ESK_MIN(log_start, partition->checkpoint.segment_offset));
+    if (partition->direct_write.lone_roll_offset != 0) {
+        eski_segment_writer_request_checkpoint(partition);
+    }
 }

@@ -2,6 +2,8 @@
 /* Tests groups in which a majority of the disks is full. */
 #include "support/partition/replicas_fixture.h"
 
+#include "partition/log/raft/raft.h"
+
 #define WRITTEN 200
 
 static bool is_full(uint32_t node) {
@@ -146,6 +148,133 @@ static void a_trim_frees_a_full_follower_that_is_far_behind(void **state) {
     expect_everywhere(count - 10, count + 5);
 }
 
+static void write_large(uint64_t from, uint64_t to) {
+    for (uint64_t number = from; number < to; number++) {
+        struct write write;
+        write_begin(on_node(1), RECORDS, &write, number, 8000);
+        assert_int_equal(outcome_of(&write), ESK_OK);
+    }
+}
+
+/* Leaves node 2 with a full disk, and most of its records in the active segment. */
+static void fill_the_active_segment(void) {
+    for (uint32_t node = 1; node <= NODES; node++) {
+        records_at(node)->settings.segment_bytes = 1u << 30;
+    }
+    write_large(0, 3 * WRITTEN);
+    pass_ms(3000);
+    /* The amounts exceed what the journal's files of 1 MiB take or give back. */
+    esk_account_claim(on_node(2)->storage.account, (struct esk_space){8u << 20, 0});
+    on_node(2)->fake.disk.capacity = on_node(2)->fake.disk.used + (6u << 20);
+}
+
+static void trim_at_blocked_leader(uint32_t node, uint64_t offset) {
+    static struct write trim;
+    pass_with_heartbeats(15000);
+    assert_true(esk_partition_is_blocked_leader(records_at(node)));
+    for (uint64_t beyond = 2; beyond-- > 0;) {
+        assert_int_equal(records_at(node)->log_start, 0);
+        trim = (struct write){.submit.done = write_done};
+        esk_partition_trim(records_at(node), beyond ? records_at(node)->next_offset + 1 : offset,
+                           &trim.submit);
+        assert_int_not_equal(outcome_of(&trim), ESK_OK);
+        pass_with_heartbeats(10000);
+    }
+    assert_int_equal(leader_of(RECORDS), node);
+    trim_to(offset);
+}
+
+static void a_new_leader_sends_only_the_untrimmed_part_of_its_active_segment(void **state) {
+    (void)state;
+    const uint64_t count = 4 * WRITTEN;
+    fill_the_active_segment();
+    write_large(3 * WRITTEN, count);
+    set_dead(1, true);
+    trim_at_blocked_leader(3, count - 10);
+    assert_int_equal(records_at(2)->segments[0]->base_offset, count - 10);
+    write_numbers(count, count + 5);
+    crash(2);
+    set_dead(1, false);
+    pass_with_heartbeats(5000);
+    expect_everywhere(count - 10, count + 5);
+}
+
+static void block_with_a_large_batch(void) {
+    static struct write blocked;
+    set_dead(3, true);
+    fill_the_active_segment();
+    write_begin(on_node(1), RECORDS, &blocked, 3 * WRITTEN, 70000);
+}
+
+static void a_follower_in_sync_drops_its_active_segment_for_a_blocked_batch(void **state) {
+    (void)state;
+    block_with_a_large_batch();
+    trim_at_blocked_leader(1, 3 * WRITTEN);
+    const struct eski_segment *whole = eski_active_segment(records_at(1));
+    const struct eski_segment *rest = eski_active_segment(records_at(2));
+    assert_int_equal(rest->limit_bytes - rest->bytes, whole->limit_bytes - whole->bytes);
+    crash(2);
+    set_dead(3, false);
+    pass_with_heartbeats(5000);
+    expect_everywhere(3 * WRITTEN, 3 * WRITTEN + 1);
+}
+
+static void a_restarted_leader_learns_from_its_full_voter_what_is_committed(void **state) {
+    (void)state;
+    static struct write last, blocked;
+    set_dead(3, true);
+    fill_the_active_segment();
+    write_begin(on_node(1), RECORDS, &last, 3 * WRITTEN, 400);
+    on_node(1)->shard->options.tail_bytes_max = 1u << 20; /* Both batches are in flight at once. */
+    net.is_mute[2] = true;
+    write_begin(on_node(1), RECORDS, &blocked, 3 * WRITTEN + 1, 70000);
+    pass_ms(100);
+    net.is_mute[2] = false;
+    for (int left = 1000; records_at(2)->next_offset == 3 * WRITTEN; left--) {
+        assert_true(left > 0);
+        pass_ms(STEP_MS);
+    }
+    crash(1);
+    assert_int_equal(records_at(1)->next_offset, 3 * WRITTEN);
+    trim_at_blocked_leader(1, 3 * WRITTEN + 1);
+}
+
+static void retention_frees_an_active_segment_only_if_it_would_seal_it(void **state) {
+    (void)state;
+    static struct esk_retention_pass pass;
+    block_with_a_large_batch();
+    pass_with_heartbeats(15000);
+    records_at(1)->settings.retention_ms = 1000;
+    records_at(1)->settings.segment_ms = 3600000;
+    for (unsigned seals = 0; seals <= 1; seals++) {
+        records_at(1)->settings.seal_expired = seals;
+        pass = (struct esk_retention_pass){.done = retained};
+        esk_log_shard_run_retention(on_node(1)->shard, &pass);
+        pass_with_heartbeats(10000);
+        assert_int_equal(records_at(2)->next_offset, 3 * WRITTEN + seals);
+    }
+    assert_int_equal(records_at(2)->log_start, 3 * WRITTEN);
+}
+
+static void at_level_6_a_follower_that_seals_alone_waits_for_a_snapshot(void **state) {
+    (void)state;
+    uint64_t count = 3 * WRITTEN;
+    set_level(ESK_LEVEL_BLOCKED_TRIMS - 1);
+    fill_the_active_segment();
+    for (; !is_full(2); count++) {
+        write_numbers(count, count + 1);
+        pass_ms(50);
+    }
+    trim_to(count);
+    for (int left = 2000; !eski_awaits_snapshot(records_at(2)); left--) {
+        assert_true(left > 0);
+        pass_ms(STEP_MS);
+    }
+    pass_with_heartbeats(10000);
+    write_numbers(count, count + 5);
+    expect_everywhere(count, count + 5);
+}
+
 /* Node 3 counts as alive and not full, but acknowledges nothing. */
 static void a_trim_frees_a_full_follower_beside_a_stalled_one(void **state) {
     (void)state;
@@ -219,6 +348,11 @@ int main(void) {
         ON_THREE(a_trim_frees_a_full_follower_beside_a_dead_one),
         ON_THREE(a_trim_frees_a_full_follower_that_is_far_behind),
         ON_THREE(a_trim_frees_a_full_follower_beside_a_stalled_one),
+        ON_THREE(a_new_leader_sends_only_the_untrimmed_part_of_its_active_segment),
+        ON_THREE(a_follower_in_sync_drops_its_active_segment_for_a_blocked_batch),
+        ON_THREE(a_restarted_leader_learns_from_its_full_voter_what_is_committed),
+        ON_THREE(retention_frees_an_active_segment_only_if_it_would_seal_it),
+        ON_THREE(at_level_6_a_follower_that_seals_alone_waits_for_a_snapshot),
         ON_THREE(one_of_two_full_followers_suffices_for_the_last_batch),
         ON_THREE(a_joint_configuration_ends_although_the_old_majority_is_full),
     };

@@ -9,11 +9,15 @@
 static struct write writes[3];
 
 /* Does what the acknowledgement of a heartbeat does. */
-static void grant(uint32_t node, uint64_t bytes) {
+static void grant_with_room(uint32_t node, uint64_t bytes, uint64_t room_bytes) {
     struct esk_account *account = on_node(1)->storage.account;
-    esk_room_grants_renew(esk_account_grants(account), node, bytes);
+    esk_room_grants_renew(esk_account_grants(account), node, bytes, room_bytes);
     esk_waiters_wake(esk_account_waiters(account));
     pass_ms(0);
+}
+
+static void grant(uint32_t node, uint64_t bytes) {
+    grant_with_room(node, bytes, 0);
 }
 
 /* Leaves record 1 committed, and two further records waiting for a grant. */
@@ -86,6 +90,22 @@ static void batches_that_wait_for_a_grant_are_refused_when_the_followers_are_ful
     assert_int_equal(outcome_of(&writes[2]), ESK_ERR_NO_SPACE);
 }
 
+static void a_batch_beyond_the_grants_needs_a_majority_with_room_for_all_of_it(void **state) {
+    (void)state;
+    write_numbers(0, 1);
+    grant_with_room(2, VALUE_BYTES, 19000);
+    grant_with_room(3, VALUE_BYTES, 1);
+    write_begin(on_node(1), RECORDS, &writes[0], 1, 20000);
+    assert_int_equal(outcome_of(&writes[0]), ESK_ERR_NO_SPACE);
+    assert_int_equal(records_at(1)->submit.offset, 1);
+    grant_with_room(2, VALUE_BYTES, 21000);
+    write_begin(on_node(1), RECORDS, &writes[0], 1, 20000);
+    assert_int_equal(outcome_of(&writes[0]), ESK_OK);
+
+    grant_with_room(2, VALUE_BYTES, 1);
+    write_numbers(2, 3); /* A small batch fits in the followers' claims. */
+}
+
 /* Lets node 1 propose one batch at a time. */
 static void shrink_the_limit(void) {
     on_node(1)->shard->options.journal.held_bytes_max = 2 * VALUE_BYTES;
@@ -143,6 +163,7 @@ int main(void) {
         ON_THREE(the_grant_of_one_follower_wakes_the_waiting_batches),
         ON_THREE(uncommitted_batches_count_against_the_next_grant),
         ON_THREE(the_grant_of_a_dead_node_does_not_count),
+        ON_THREE(a_batch_beyond_the_grants_needs_a_majority_with_room_for_all_of_it),
         ON_THREE(markers_and_trims_need_no_grant),
         ON_THREE(batches_that_wait_for_a_grant_are_refused_when_the_followers_are_full),
         ON_THREE(a_group_without_a_majority_leaves_the_limit_to_the_others),

@@ -36,6 +36,7 @@ struct esk_account {
     struct resource bytes, inodes;
     atomic_uint_fast64_t stale_bytes; /* The value of bytes.claimed at which to measure again. */
     atomic_bool is_short;
+    atomic_uint_fast64_t spare_inodes, lacking_inodes;
     struct esk_room_grants grants;
     struct esk_waiters waiters;
 };
@@ -85,11 +86,19 @@ static bool try_claim(struct resource *resource, uint64_t amount) {
     return false;
 }
 
+/* Returns how many inodes are lacking, by the last measurement, for work that claims `count`. */
+static uint64_t inodes_lacking_for(struct esk_account *account, uint64_t count) {
+    uint64_t spare = count == 0 ? atomic_load(&account->spare_inodes) : 0;
+    return excess(atomic_load(&account->inodes.claimed) + count,
+                  atomic_load(&account->inodes.limit) + spare);
+}
+
 enum esk_err esk_account_try_claim(struct esk_account *account, struct esk_space space) {
     if (atomic_load(&account->is_short)) {
         return ESK_ERR_NO_SPACE;
     }
-    if (!try_claim(&account->inodes, space.inodes)) {
+    if (space.inodes > 0 ? !try_claim(&account->inodes, space.inodes)
+                         : inodes_lacking_for(account, 0) > 0) {
         return ESK_ERR_AGAIN;
     }
     if (!try_claim(&account->bytes, space.bytes)) {
@@ -113,6 +122,14 @@ bool esk_account_is_short(struct esk_account *account) {
     return atomic_load(&account->is_short);
 }
 
+uint64_t esk_account_lacking_inodes(struct esk_account *account) {
+    return atomic_load(&account->lacking_inodes);
+}
+
+void esk_account_count_spare_inodes(struct esk_account *account, int64_t count) {
+    add(&account->spare_inodes, (uint64_t)count);
+}
+
 bool esk_account_is_stale(struct esk_account *account) {
     return atomic_load(&account->bytes.claimed) > atomic_load(&account->stale_bytes);
 }
@@ -122,6 +139,17 @@ uint64_t esk_account_grant_bytes(const struct esk_storage *storage, uint32_t lea
     uint64_t room = excess(atomic_load(&bytes->limit), atomic_load(&bytes->claimed));
     uint64_t blocked = esk_ballast_step_bytes(storage->ballast) / ESK_BLOCKED_SHARE;
     return (room / GRANTED_SHARE + blocked) / ESK_MAX(leader_count, 1u) + 1;
+}
+
+uint64_t esk_account_largest_batch(const struct esk_storage *storage) {
+    struct esk_account *account = storage->account;
+    uint64_t limit = atomic_load(&account->bytes.limit) + esk_pool_free_bytes(storage->pool) +
+                     esk_ballast_surplus(storage->ballast);
+    uint64_t room = excess(limit, atomic_load(&account->bytes.claimed) +
+                                      esk_ballast_step_bytes(storage->ballast) / RESUME_SHARE);
+    return room > 0 && inodes_lacking_for(account, 0) == 0
+               ? esk_ballast_largest_batch(storage->ballast, room)
+               : 1;
 }
 
 /* --- Measuring the disk --- */
@@ -166,8 +194,9 @@ struct esk_space esk_account_measure(const struct esk_storage *storage) {
     return room;
 }
 
-static bool fits(struct esk_space needed, struct esk_space room) {
-    return needed.bytes < room.bytes && needed.inodes < room.inodes;
+static bool fits(const struct esk_storage *storage, struct esk_space needed,
+                 struct esk_space room) {
+    return needed.bytes < room.bytes && inodes_lacking_for(storage->account, needed.inodes) == 0;
 }
 
 enum esk_err esk_account_update(const struct esk_storage *storage, uint64_t batch_bytes,
@@ -179,7 +208,7 @@ enum esk_err esk_account_update(const struct esk_storage *storage, uint64_t batc
         needed.bytes += esk_ballast_step_bytes(ballast) / RESUME_SHARE;
     }
     struct esk_space room = esk_account_measure(storage);
-    if (!fits(needed, room)) {
+    if (!fits(storage, needed, room)) {
         esk_pool_empty(storage->pool);
         enum esk_err err = esk_ballast_shrink(ballast, error);
         if (err != ESK_OK) {
@@ -187,12 +216,15 @@ enum esk_err esk_account_update(const struct esk_storage *storage, uint64_t batc
         }
         room = esk_account_measure(storage);
     }
-    if (!fits(needed, room) && storage->reclaim != NULL &&
+    if (!fits(storage, needed, room) && storage->reclaim != NULL &&
         storage->reclaim(storage->reclaim_context)) {
         room = esk_account_measure(storage);
     }
-    atomic_store(&storage->account->is_short, !fits(needed, room));
-    if (!fits(needed, room)) {
+    const bool is_short = !fits(storage, needed, room);
+    atomic_store(&storage->account->lacking_inodes,
+                 inodes_lacking_for(storage->account, needed.inodes));
+    atomic_store(&storage->account->is_short, is_short);
+    if (is_short) {
         return esk_fail(error, ESK_ERR_NO_SPACE,
                         "%s has only %" PRIu64 " bytes and %" PRIu64 " inodes above the watermark",
                         storage->folder, room.bytes, room.inodes);

@@ -41,10 +41,17 @@ void esk_account_claim(struct esk_account *account, struct esk_space space);
 void esk_account_release(struct esk_account *account, struct esk_space space);
 /* Returns whether the last update found too little space. */
 bool esk_account_is_short(struct esk_account *account);
+/* Returns how many more inodes the last update would have needed. */
+uint64_t esk_account_lacking_inodes(struct esk_account *account);
+/* Marks claimed inodes as spare, or unmarks them with a negative count. They are for files that may
+ * never be needed, so their lack stops only the work that claims inodes itself. */
+void esk_account_count_spare_inodes(struct esk_account *account, int64_t count);
 /* Returns whether so much was claimed since the last measurement that another one is due. */
 bool esk_account_is_stale(struct esk_account *account);
 /* Returns the bytes of batches that each of `leader_count` other nodes may send. It is not 0. */
 uint64_t esk_account_grant_bytes(const struct esk_storage *storage, uint32_t leader_count);
+/* Returns the largest batch for which esk_account_update can make room. It is not 0. */
+uint64_t esk_account_largest_batch(const struct esk_storage *storage);
 /* These two functions return further state that all shards of the node share. */
 struct esk_room_grants *esk_account_grants(struct esk_account *account);
 struct esk_waiters *esk_account_waiters(struct esk_account *account);

@@ -31,6 +31,7 @@ struct esk_ballast {
     /* The most bytes to admit: `allocated`, or one step before the first growth. */
     atomic_uint_fast64_t limit;
     atomic_int_fast64_t proposed;
+    atomic_uint_fast64_t expects_until_ns;
     atomic_bool refused; /* The last growth failed, or the ballast was spent. */
     atomic_flag turn;
     /* The bytes that this run has allocated, and the size of an earlier run's file until it is
@@ -135,8 +136,30 @@ uint64_t esk_ballast_lacking(struct esk_ballast *ballast) {
     return ballast->allocated > 0 ? 0 : ballast->step_bytes - ballast->adopted;
 }
 
+uint64_t esk_ballast_surplus(struct esk_ballast *ballast) {
+    return whole_steps(ballast, ballast->allocated) - ballast->step_bytes;
+}
+
+uint64_t esk_ballast_largest_batch(const struct esk_ballast *ballast, uint64_t room_bytes) {
+    const uint64_t step = ballast->step_bytes, first = step - ballast->headroom_bytes;
+    if (room_bytes <= first) {
+        return room_bytes;
+    }
+    /* Each further step is needed twice: for the ballast, and then for the batch. */
+    uint64_t steps = (room_bytes - first) / (2 * step), rest = (room_bytes - first) % (2 * step);
+    return first + steps * step + (rest > step ? rest - step : 0);
+}
+
 uint64_t esk_ballast_step_bytes(const struct esk_ballast *ballast) {
     return ballast->step_bytes;
+}
+
+void esk_ballast_expect_until(struct esk_ballast *ballast, uint64_t time_ns) {
+    atomic_store(&ballast->expects_until_ns, time_ns);
+}
+
+bool esk_ballast_expects_batch(struct esk_ballast *ballast, uint64_t now_ns) {
+    return now_ns < atomic_load(&ballast->expects_until_ns);
 }
 
 void esk_ballast_adopt(struct esk_ballast *ballast) {

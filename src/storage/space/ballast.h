@@ -44,11 +44,20 @@ uint64_t esk_ballast_unclaimed(struct esk_ballast *ballast);
  * loop may call it. */
 uint64_t esk_ballast_wanted(struct esk_ballast *ballast);
 /* Returns the bytes that esk_ballast_grow would allocate beyond the first step. Any thread may call
- * this function and the next two. */
+ * this function and the next four. */
 uint64_t esk_ballast_growth(struct esk_ballast *ballast, uint64_t more);
 /* Returns the bytes that the file lacks of its first step. */
 uint64_t esk_ballast_lacking(struct esk_ballast *ballast);
+/* Returns the bytes of the file beyond its first step, which it gives back when it is idle. */
+uint64_t esk_ballast_surplus(struct esk_ballast *ballast);
+/* Returns the largest batch that fits in room_bytes together with the growth that it needs of an
+ * idle ballast. */
+uint64_t esk_ballast_largest_batch(const struct esk_ballast *ballast, uint64_t room_bytes);
 uint64_t esk_ballast_step_bytes(const struct esk_ballast *ballast);
+
+/* Notes that the ballast is not idle before that monotonic time. Any loop may call both. */
+void esk_ballast_expect_until(struct esk_ballast *ballast, uint64_t time_ns);
+bool esk_ballast_expects_batch(struct esk_ballast *ballast, uint64_t now_ns);
 
 /* Counts the file of an earlier run, after shrinking it to one step. Blocks; call it before the
  * first growth. A file that cannot be used counts as empty. */

@@ -39,6 +39,16 @@ static uint64_t file_size(struct world *world) {
     return node ? node->size : 0;
 }
 
+static void the_largest_batch_fits_together_with_its_growth(void **state) {
+    struct esk_ballast *ballast = ((struct world *)*state)->ballast;
+    esk_ballast_keep_headroom(ballast);
+    for (uint64_t room = 0; room < BOUND; room++) {
+        uint64_t bytes = esk_ballast_largest_batch(ballast, room);
+        assert_true(bytes + esk_ballast_growth(ballast, bytes) <= room);
+        assert_true(bytes + 1 + esk_ballast_growth(ballast, bytes + 1) > room);
+    }
+}
+
 static void a_step_is_admitted_before_there_is_a_file(void **state) {
     struct world *world = *state;
     assert_int_equal(esk_ballast_take(world->ballast, STEP), ESK_OK);
@@ -296,6 +306,8 @@ static void loops_and_workers_agree(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(the_largest_batch_fits_together_with_its_growth, start,
+                                        stop),
         cmocka_unit_test_setup_teardown(a_step_is_admitted_before_there_is_a_file, start, stop),
         cmocka_unit_test_setup_teardown(it_grows_to_the_bound_and_no_further, start, stop),
         cmocka_unit_test_setup_teardown(growth_is_requested_before_writes_wait, start, stop),

@@ -269,6 +269,16 @@ static enum esk_err drop(struct esk_pool *pool, struct eski_pool_entry *entry,
     return eski_removal_result(err, error);
 }
 
+uint64_t esk_pool_free_bytes(struct esk_pool *pool) {
+    uint64_t bytes = 0;
+    pthread_mutex_lock(&pool->lock);
+    for (struct esk_link *link = pool->free.next; link != &pool->free; link = link->next) {
+        bytes += ESK_CONTAINER(link, struct eski_pool_entry, link)->bytes;
+    }
+    pthread_mutex_unlock(&pool->lock);
+    return bytes;
+}
+
 uint64_t esk_pool_empty(struct esk_pool *pool) {
     uint64_t freed = 0;
     struct eski_pool_entry *entry;

@@ -45,6 +45,8 @@ void esk_pool_erase_group(struct esk_pool *pool, uint64_t group_id);
 /* Limits the number of open segment files, which is unlimited by default. Call it before using the
  * pool. */
 void esk_pool_limit_files(struct esk_pool *pool, size_t count_max);
+/* Returns the bytes that esk_pool_empty would free. Any thread may call it. */
+uint64_t esk_pool_free_bytes(struct esk_pool *pool);
 /* Closes some idle segment files. Returns false if there are none. */
 bool esk_pool_close_files(struct esk_pool *pool);
 /* Deletes all free pooled files, as needed after ENOSPC. Returns the bytes freed. */

@@ -87,6 +87,9 @@ static void checkpoint_durable(struct esk_journal_append *append) {
     struct esk_log_shard *shard = partition->shard;
     uint64_t position = append->position;
     partition->checkpoint = checkpoint->state.checkpoint;
+    if (partition->checkpoint.segment_offset >= partition->direct_write.lone_roll_offset) {
+        partition->direct_write.lone_roll_offset = 0;
+    }
     if (partition->log_start < partition->checkpoint.log_start_offset) {
         uint64_t old_start = partition->log_start;
         partition->log_start = partition->checkpoint.log_start_offset;
@@ -268,8 +271,7 @@ void eski_segment_writer_follow_clock(struct esk_partition *partition, int64_t l
 }
 
 void eski_segment_writer_raise_log_start(struct esk_partition *partition, uint64_t offset) {
-    uint64_t checkpointed_offset = partition->checkpoint.segment_offset;
-    offset = ESK_MIN(offset, checkpointed_offset);
+    offset = ESK_MIN(offset, partition->checkpoint.next_offset);
     if (offset > partition->log_start && eski_is_serving(partition) &&
         eski_file_lock_allows(partition, ESKI_USE_CHECKPOINT)) {
         struct esk_raft_group_state state;

@@ -23,9 +23,8 @@ static uint64_t flushable_index(const struct esk_partition *partition) {
 
 bool eski_partition_dirty(const struct esk_partition *partition) {
     /* A follower can seal a segment without an entry (replication/trimmed_records.c). */
-    bool is_sealed_alone =
-        eski_awaits_snapshot(partition) && flushable_index(partition) == partition->applied_index &&
-        eski_active_segment(partition)->base_offset > partition->checkpoint.segment_offset;
+    bool is_sealed_alone = partition->direct_write.lone_roll_offset != 0 &&
+                           flushable_index(partition) == partition->applied_index;
     return flushable_index(partition) > partition->checkpoint.applied_index || is_sealed_alone;
 }
 

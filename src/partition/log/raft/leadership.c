@@ -38,19 +38,25 @@ struct esk_node_health eski_replica_health(const struct esk_log_shard *shard, ui
     return (struct esk_node_health){.is_alive = false};
 }
 
+bool eski_peers_are_majority(const struct eski_replica *replica, uint32_t places) {
+    int old_margin = 0, new_margin = 0;
+    for (uint32_t i = 0; i < replica->peer_count; i++) {
+        int weight = (places >> i & 1) != 0 ? 1 : -1;
+        old_margin += replica->peers[i].votes_in_old ? weight : 0;
+        new_margin += replica->peers[i].votes_in_new ? weight : 0;
+    }
+    return old_margin > 0 && new_margin > 0;
+}
+
 bool eski_majority_passes(const struct esk_partition *partition,
                           bool (*test)(const struct esk_partition *partition, uint64_t replica)) {
     const struct eski_replica *replica = partition->replica;
-    int old_margin = 0, new_margin = 0;
+    uint32_t places = 0;
     for (uint32_t i = 0; i < replica->peer_count; i++) {
-        const struct eski_replica_peer *peer = &replica->peers[i];
-        if (peer->votes) {
-            int weight = test(partition, peer->replica) ? 1 : -1;
-            old_margin += peer->votes_in_old ? weight : 0;
-            new_margin += peer->votes_in_new ? weight : 0;
-        }
+        places |= (uint32_t)(replica->peers[i].votes && test(partition, replica->peers[i].replica))
+                  << i;
     }
-    return old_margin > 0 && new_margin > 0;
+    return eski_peers_are_majority(replica, places);
 }
 
 static bool lives(const struct esk_partition *partition, uint64_t replica) {

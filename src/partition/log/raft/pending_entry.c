@@ -128,6 +128,17 @@ void eski_pending_link(struct eski_pending_entry *pending) {
     }
 }
 
+void eski_pending_reposition(struct esk_partition *partition) {
+    uint64_t position = eski_active_segment(partition)->bytes;
+    for (struct eski_pending_entry *pending = eski_pending_at(partition, partition->unapplied);
+         pending != NULL; pending = eski_pending_at(partition, pending->link.next)) {
+        pending->position = position;
+        position = pending->entry.entry.kind == ESK_ENTRY_SEGMENT_ROLL
+                       ? 0
+                       : position + pending->batch_bytes;
+    }
+}
+
 void eski_pending_store(struct eski_pending_entry *pending) {
     struct esk_partition *partition = pending->partition;
     pending->append.group_id = partition->group_id;

@@ -30,6 +30,8 @@ void eski_pending_destroy(struct eski_pending_entry *pending);
  * and replicating it. */
 void eski_pending_link(struct eski_pending_entry *pending);
 void eski_pending_store(struct eski_pending_entry *pending);
+/* Gives the unapplied batches their positions after a roll that no entry describes. */
+void eski_pending_reposition(struct esk_partition *partition);
 /* Truncates the Raft log from `index` on (inclusive). None of those entries may be applied or have
  * a submit. */
 void eski_pending_cut(struct esk_partition *partition, uint64_t index);
@@ -85,6 +87,8 @@ bool eski_majority_lives(const struct esk_partition *partition);
 /* Returns true if a majority of the voters lives, but some are full and too few of the others can
  * store a batch. */
 bool eski_majority_lacks_room(const struct esk_partition *partition);
+/* Returns whether a set of peers includes a majority of the voters. Bit i stands for peers[i]. */
+bool eski_peers_are_majority(const struct eski_replica *replica, uint32_t places);
 /* Returns whether a majority of the voters passes the test. A joint configuration needs one in both
  * sets. The partition must have several replicas. */
 bool eski_majority_passes(const struct esk_partition *partition,

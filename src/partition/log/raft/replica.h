@@ -151,6 +151,7 @@ struct eski_replica {
     uint64_t resubscribe_ns;
     /* A leader has asked this replica to store the entries up to this index on a full disk. */
     uint64_t overdraw_index;
+    bool prepares_seal; /* A journal write of trimmed_records.c is in progress. */
     struct esk_link offered;
     /* The snapshot installation in progress, or NULL. Nothing is applied meanwhile. */
     struct eski_install_snapshot *install;

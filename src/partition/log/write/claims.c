@@ -68,11 +68,18 @@ static struct esk_space files_to_write(const struct esk_partition *partition) {
 }
 
 /* Returns the claim for entries that leaders appended before they learned of the full disk. */
-static uint64_t blocked_bytes_max(const struct esk_log_shard *shard) {
+static uint64_t blocked_claim(const struct esk_log_shard *shard, uint64_t replicated_bytes) {
     uint64_t least = esk_ballast_step_bytes(shard->options.storage->ballast) / ESK_BLOCKED_SHARE;
-    uint64_t bytes =
-        ESK_MIN(shard->admission.claims.replicated_bytes, eski_shard_open_bytes_max(shard));
+    uint64_t bytes = ESK_MIN(replicated_bytes, eski_shard_open_bytes_max(shard));
     return shard->options.peers != NULL ? ESK_MAX(bytes, least) : bytes;
+}
+
+static uint64_t blocked_bytes_max(const struct esk_log_shard *shard) {
+    return blocked_claim(shard, shard->admission.claims.replicated_bytes);
+}
+
+uint64_t eski_claims_of_followers(const struct esk_partition *partition) {
+    return blocked_claim(partition->shard, partition->claims.replicated_bytes);
 }
 
 bool eski_claims_take_blocked(struct esk_partition *partition, uint64_t batch_bytes) {
@@ -102,12 +109,22 @@ static void set_shared(struct esk_partition *partition, uint64_t compaction_byte
     replace(shard, &all->space, (struct esk_space){bytes, JOURNAL_INODES});
 }
 
+/* Most offset partitions never get a file, so a state machine's inodes count as spare. */
+static void set_files(struct esk_partition *partition, struct esk_space files) {
+    if (partition->machine != NULL) {
+        esk_account_count_spare_inodes(partition->shard->options.storage->account,
+                                       (int64_t)files.inodes -
+                                           (int64_t)partition->claims.files.inodes);
+    }
+    replace(partition->shard, &partition->claims.files, files);
+}
+
 void eski_claims_update(struct esk_partition *partition) {
     const struct esk_topic_config *settings = &partition->settings;
     bool is_compacted = (settings->cleanup_policy & ESK_CLEANUP_COMPACT) != 0;
     uint64_t replicated_max = partition->replica != NULL ? ESKI_OPEN_BYTES_MAX : 0;
     partition->claims.has_records |= partition->next_offset > 0;
-    replace(partition->shard, &partition->claims.files, files_to_write(partition));
+    set_files(partition, files_to_write(partition));
     set_shared(partition, recent_bytes(partition, is_compacted ? settings->segment_bytes : 0),
                recent_bytes(partition, replicated_max * REPLICATED_SHARE) / REPLICATED_SHARE);
 }
@@ -116,8 +133,19 @@ struct esk_space eski_claims_first_files(const struct esk_partition *partition) 
     return partition->claims.has_records ? (struct esk_space){0} : sum(new_segment, small_files);
 }
 
+struct esk_space eski_claims_new_files(const struct esk_partition *partition,
+                                       uint64_t batch_bytes) {
+    if (!partition->claims.has_records) {
+        return eski_claims_first_files(partition);
+    }
+    const struct eski_segment *active = eski_active_segment(partition);
+    uint64_t bytes = eski_is_leading(partition) ? partition->submit.segment_bytes : active->bytes;
+    bool begins_segment = bytes == 0 || bytes + batch_bytes > active->limit_bytes;
+    return (struct esk_space){0, begins_segment ? new_segment.inodes : 0};
+}
+
 enum esk_err eski_claims_admit(struct esk_partition *partition, uint64_t batch_bytes) {
-    const struct esk_space files = eski_claims_first_files(partition);
+    const struct esk_space files = eski_claims_new_files(partition, batch_bytes);
     enum esk_err err = esk_account_try_claim(partition->shard->options.storage->account,
                                              sum(files, (struct esk_space){batch_bytes, 0}));
     if (err == ESK_OK) {
@@ -128,10 +156,10 @@ enum esk_err eski_claims_admit(struct esk_partition *partition, uint64_t batch_b
 }
 
 void eski_claims_add_segment(struct esk_partition *partition) {
-    replace(partition->shard, &partition->claims.files, sum(partition->claims.files, new_segment));
+    set_files(partition, sum(partition->claims.files, new_segment));
 }
 
 void eski_claims_release(struct esk_partition *partition) {
-    replace(partition->shard, &partition->claims.files, (struct esk_space){0});
+    set_files(partition, (struct esk_space){0});
     set_shared(partition, 0, 0);
 }

@@ -314,7 +314,8 @@ static bool should_gather(struct esk_partition *partition) {
 
 static bool allows_ranges(const struct esk_partition *partition) {
     uint64_t least = partition->shard->options.range_bytes_min;
-    return least > 0 && eski_active_segment(partition)->limit_bytes >= SEGMENT_RANGES_MIN * least;
+    return least > 0 && partition->direct_write.lone_roll_offset == 0 &&
+           eski_active_segment(partition)->limit_bytes >= SEGMENT_RANGES_MIN * least;
 }
 
 /* Starts a direct write of the held entries, or passes them to the journal. `turns` is the queue

@@ -29,6 +29,9 @@ struct eski_direct_write_state {
     /* The first index that the last Raft log truncation removed. No direct write begins until the
      * new entry at this index is durable. */
     uint64_t cut_index;
+    /* The offset of a roll that neither an entry nor a checkpoint describes yet, or 0. No direct
+     * write begins meanwhile, because a replay would not find its segment. */
+    uint64_t lone_roll_offset;
     bool needs_index; /* A direct write was left out, because the index was not in memory. */
 };
 

@@ -33,10 +33,29 @@ static bool takes_batches(const struct esk_partition *partition, uint64_t replic
     return replica == partition->replica->id || (health.is_alive && !health.is_full);
 }
 
-static bool has_granted(const struct esk_partition *partition, uint64_t replica) {
-    return replica == partition->replica->id ||
-           (takes_batches(partition, replica) &&
-            esk_room_grants_allow(grants_of(partition), esk_replica_node(replica)));
+/* Returns whether the grants of a majority pass the test for a batch of `bytes`. */
+static bool majority_grants(const struct esk_partition *partition, uint64_t bytes,
+                            bool (*test)(struct esk_room_grants *grants, uint32_t node,
+                                         uint64_t bytes, uint64_t claimed_bytes)) {
+    const struct eski_replica *replica = partition->replica;
+    const uint64_t claimed_bytes = eski_claims_of_followers(partition);
+    uint32_t places = 0;
+    bytes += eski_claims_first_files(partition).bytes;
+    for (uint32_t i = 0; i < replica->peer_count; i++) {
+        const uint64_t id = replica->peers[i].replica;
+        const bool passes = id == replica->id || (takes_batches(partition, id) &&
+                                                  test(grants_of(partition), esk_replica_node(id),
+                                                       bytes, claimed_bytes));
+        places |= (uint32_t)passes << i;
+    }
+    return eski_peers_are_majority(replica, places);
+}
+
+bool eski_proposal_is_too_large(const struct esk_submit *submit) {
+    const struct esk_partition *partition = submit->partition;
+    return partition->replica != NULL && !ESK_MUTATED(FOLLOWER_OVERDRAWS) &&
+           !majority_grants(partition, submit->block->size, esk_room_grants_fit) &&
+           eski_majority_passes(partition, takes_batches);
 }
 
 static bool may_propose_batch(const struct esk_partition *partition, uint64_t bytes) {
@@ -48,7 +67,7 @@ static bool may_propose_batch(const struct esk_partition *partition, uint64_t by
     return shard->replicas.proposed_bytes < factor * (shard->options.journal.held_bytes_max / 4) &&
            esk_ballast_proposed_eighths(shard->options.storage->ballast) <
                factor * BALLAST_EIGHTHS &&
-           eski_majority_passes(partition, has_granted);
+           majority_grants(partition, bytes, esk_room_grants_allow);
 }
 
 enum eski_proposal_verdict eski_proposal_check(const struct esk_submit *submit) {

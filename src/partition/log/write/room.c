@@ -20,6 +20,8 @@
 /* How long a submit may wait on a full disk before it fails with ESK_ERR_NO_SPACE: 2 s, enough to
  * create a journal file. */
 #define REFUSAL_WAITS_NS UINT64_C(2000000000)
+/* A leader sends a refused batch again within this time: 3 s. */
+#define RESEND_NS UINT64_C(3000000000)
 
 static void count_tail_bytes(struct esk_log_shard *shard, uint64_t size) {
     shard->admission.tail_bytes += size;
@@ -79,7 +81,7 @@ static enum esk_err try_to_admit(struct esk_partition *partition, uint64_t size,
     err = eski_claims_admit(partition, size);
     if (err != ESK_OK) {
         esk_ballast_give(shard->options.storage->ballast, size);
-        request_space(shard, size, eski_claims_first_files(partition));
+        request_space(shard, size, eski_claims_new_files(partition, size));
         return err;
     }
     shard->admission.reserved_bytes += size;
@@ -148,7 +150,8 @@ static uint64_t no_room_count(const struct esk_log_shard *shard) {
 }
 
 bool eski_majority_cannot_store(const struct esk_submit *submit) {
-    return esk_entry_has_batch(submit->kind) && eski_majority_lacks_room(submit->partition) &&
+    return esk_entry_has_batch(submit->kind) &&
+           (eski_majority_lacks_room(submit->partition) || eski_proposal_is_too_large(submit)) &&
            !ends_open_transaction(submit);
 }
 
@@ -199,25 +202,34 @@ void eski_room_poll(struct esk_log_shard *shard) {
             esk_field_u64("shard", shard->options.journal.shard));
 }
 
+static void warn(struct esk_log_shard *shard, const char *text, const char *name, uint64_t number) {
+    uint64_t now_ns = esk_loop_now_ns(shard->loop);
+    if (now_ns >= shard->admission.no_space_logged_ns) {
+        shard->admission.no_space_logged_ns = now_ns + LOG_NO_SPACE_NS;
+        ESK_LOG(shard->options.log, ESK_LOG_WARN, "produce_no_space", text,
+                esk_field_u64("shard", shard->options.journal.shard), esk_field_u64(name, number));
+    }
+}
+
 /* Records a refusal for a full disk, and logs a warning at first and then periodically. */
 static void log_no_space(struct esk_log_shard *shard, enum esk_err err) {
-    uint64_t now = esk_loop_now_ns(shard->loop);
-    if (err == ESK_ERR_NO_SPACE) {
-        esk_limit_refuse(ESK_LIMIT_DISK_SPACE);
+    if (err != ESK_ERR_NO_SPACE) {
+        return;
     }
-    if (err == ESK_ERR_NO_SPACE && esk_counter_get(&shard->metrics.is_full) == 0) {
+    esk_limit_refuse(ESK_LIMIT_DISK_SPACE);
+    if (esk_counter_get(&shard->metrics.is_full) == 0) {
         esk_counter_set(&shard->metrics.is_full, 1);
         shard->admission.no_room_seen = UINT64_MAX;
         eski_admission_watch(shard);
     }
-    if (err == ESK_ERR_NO_SPACE && now >= shard->admission.no_space_logged_ns) {
-        shard->admission.no_space_logged_ns = now + LOG_NO_SPACE_NS;
-        ESK_LOG(
-            shard->options.log, ESK_LOG_WARN, "produce_no_space",
-            "the disk is full, or has no inodes left: produces are refused until there is room; "
-            "add space, or delete records",
-            esk_field_u64("shard", shard->options.journal.shard));
-    }
+    uint64_t inodes = esk_account_lacking_inodes(shard->options.storage->account);
+    warn(shard,
+         inodes > 0
+             ? "the disk has too few free inodes: produces are refused until there are enough; "
+               "delete files or topics"
+             : "the disk is full: produces are refused until there is room; "
+               "add space, or delete records",
+         "lacking_inodes", inodes);
 }
 
 /* Returns whether a follower takes a batch below the watermark, because the batch would otherwise
@@ -249,6 +261,10 @@ enum esk_err eski_admit_arrived(const struct eski_pending_entry *pending) {
         overdraw(partition->shard, pending->batch_bytes);
         return ESK_OK;
     }
+    if (err == ESK_ERR_AGAIN) { /* No idle shard may undo the ballast's growth for this batch. */
+        esk_ballast_expect_until(partition->shard->options.storage->ballast,
+                                 esk_loop_now_ns(partition->shard->loop) + RESEND_NS);
+    }
     if (err != ESK_OK) {
         log_no_space(partition->shard, err);
         partition->shard->admission.refused_leader_ns = esk_loop_now_ns(partition->shard->loop);
@@ -273,6 +289,12 @@ void eski_room_refuse(struct esk_submit *submit, enum esk_err err) {
     struct esk_log_shard *shard = submit->partition->shard;
     if (eski_majority_cannot_store(submit)) {
         esk_limit_refuse(ESK_LIMIT_DISK_SPACE);
+        if (eski_proposal_is_too_large(submit)) { /* No follower learns of this batch. */
+            warn(shard,
+                 "a batch is refused, because too few followers have room for its size; "
+                 "add space on their nodes, or delete records",
+                 "batch_bytes", submit->block->size);
+        }
     } else {
         /* One very large batch does not make the disk count as full until that batch would fit. */
         struct eski_wanted_space *refused = &shard->admission.refused;

@@ -67,6 +67,7 @@ void eski_space_update_if_due(struct esk_log_shard *shard) {
 
 void eski_ballast_shrink_if_idle(struct esk_log_shard *shard) {
     if (shard->admission.job.next_ns != 0 &&
+        !esk_ballast_expects_batch(shard->options.storage->ballast, esk_loop_now_ns(shard->loop)) &&
         shard->admission.admitted == shard->admission.admitted_before) {
         start_job(shard, true, (struct eski_wanted_space){0});
     }

@@ -228,13 +228,16 @@ enum esk_err eski_mirrored_refusal(const struct esk_partition *partition) {
 
 void eski_submit_log_start(struct esk_partition *partition, uint64_t offset,
                            struct esk_submit *submit) {
-    if (offset == partition->submit.offset && partition->submit.segment_bytes > 0) {
+    /* If this replica has sealed its segment alone, the others still have theirs. */
+    bool may_differ = partition->replica != NULL &&
+                      esk_log_shard_has_level(partition->shard, ESK_LEVEL_BLOCKED_TRIMS);
+    if (offset == partition->submit.offset && (partition->submit.segment_bytes > 0 || may_differ)) {
         eski_submit_roll(partition, NULL); /* Retention never deletes the active segment. */
     }
     eski_submit_internal(partition, ESK_ENTRY_LOG_START, eski_offset_payload(offset), submit);
 }
 
-bool eski_is_blocked_leader(const struct esk_partition *partition) {
+bool esk_partition_is_blocked_leader(const struct esk_partition *partition) {
     return partition->replica != NULL && partition->replica->blocked_since_ns != 0 &&
            esk_raft_group_role(partition->group) == ESK_ROLE_LEADER;
 }
@@ -251,7 +254,7 @@ void esk_partition_trim(struct esk_partition *partition, uint64_t offset,
     eski_assert_in_loop(shard);
     ESK_ASSERT(partition->machine == NULL);
     *submit = (struct esk_submit){.partition = partition, .done = submit->done};
-    if (eski_is_blocked_leader(partition) && !eski_is_leading(partition) &&
+    if (esk_partition_is_blocked_leader(partition) && !eski_is_leading(partition) &&
         !esk_partition_is_mirrored(partition) && offset <= partition->next_offset) {
         eski_log_start_want(partition, offset);
         eski_submit_fail(submit, ESK_ERR_OUTCOME_UNKNOWN);

@@ -31,9 +31,7 @@ void eski_submit_roll(struct esk_partition *partition, struct esk_submit *submit
 /* Submits a new log start, and a roll if that frees the active segment. `submit` may be NULL. */
 void eski_submit_log_start(struct esk_partition *partition, uint64_t offset,
                            struct esk_submit *submit);
-/* Returns whether this replica is elected, but its last entries wait for a voter without room. */
-bool eski_is_blocked_leader(const struct esk_partition *partition);
-/* Notes a log start that such a leader may adopt without an entry (replication/full_majority.c). */
+/* Notes a log start that a blocked leader may adopt without an entry. */
 void eski_log_start_want(struct esk_partition *partition, uint64_t offset);
 /* Returns the error for a client's submit to a mirrored partition. */
 enum esk_err eski_mirrored_refusal(const struct esk_partition *partition);
@@ -84,7 +82,7 @@ void eski_room_refuse(struct esk_submit *submit, enum esk_err err);
 /* Looks for space on a disk that counts as full. */
 void eski_room_poll(struct esk_log_shard *shard);
 bool eski_submit_is_marker(const struct esk_submit *submit);
-/* Returns whether the submit is refused because too many voters' disks are full. */
+/* Returns whether the submit is refused because too many voters have no room for it. */
 bool eski_majority_cannot_store(const struct esk_submit *submit);
 
 /* --- proposals.c: the uncommitted entries of the groups that this node leads --- */
@@ -99,6 +97,8 @@ enum eski_proposal_verdict {
 
 /* Returns whether the submit's replicated partition may propose it. */
 enum eski_proposal_verdict eski_proposal_check(const struct esk_submit *submit);
+/* Returns whether a majority takes batches, but has no room for one of this size. */
+bool eski_proposal_is_too_large(const struct esk_submit *submit);
 /* Returns the most uncommitted bytes of all groups of the shard. */
 uint64_t eski_shard_open_bytes_max(const struct esk_log_shard *shard);
 void eski_proposals_add(struct eski_replica *replica, uint64_t bytes);
@@ -115,11 +115,15 @@ void eski_proposals_close_grants(struct eski_replica *replica, uint64_t bytes_ma
 void eski_claims_update(struct esk_partition *partition);
 /* Returns the space for the files that the partition's first batch creates, or none after that. */
 struct esk_space eski_claims_first_files(const struct esk_partition *partition);
+/* Returns that space, or else the inodes of the segment that the batch may begin. */
+struct esk_space eski_claims_new_files(const struct esk_partition *partition, uint64_t batch_bytes);
 /* Claims those files and a batch, with the errors of esk_account_try_claim. */
 enum esk_err eski_claims_admit(struct esk_partition *partition, uint64_t batch_bytes);
 /* Returns whether the watermark still has room for a batch that blocks its group, and uses that
  * room up until the disk has space again. */
 bool eski_claims_take_blocked(struct esk_partition *partition, uint64_t batch_bytes);
+/* Returns how much of that room the partition's leader may expect on each follower. */
+uint64_t eski_claims_of_followers(const struct esk_partition *partition);
 void eski_claims_add_segment(struct esk_partition *partition);
 void eski_claims_release(struct esk_partition *partition);
 

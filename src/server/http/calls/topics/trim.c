@@ -96,7 +96,13 @@ static bool respond_first_error(struct trim_call *call) {
 
 static void all_trimmed(struct esk_offset_queries *queries) {
     struct trim_call *call = ESK_CONTAINER(queries, struct trim_call, queries);
-    if (!respond_first_error(call)) {
+    if (respond_first_error(call)) {
+        return;
+    }
+    if (queries->is_provisional) { /* Only now does the leader know all committed records. */
+        free(queries->items);
+        eski_topic_trim_run(call->request);
+    } else {
         esk_respond_fill(call->request, fill_starts);
     }
 }
@@ -136,6 +142,8 @@ void eski_topic_trim_run(struct esk_request *request) {
         };
     }
     request->clean = clean_trim;
+    queries->prepares_trim = true;
+    queries->is_provisional = false;
     queries->done = starts_found;
     esk_broker_query_offsets(request->broker, queries);
 }
