@@ -23,7 +23,7 @@ struct eski_offsets_watch {
 bool esk_kafka_is_librdkafka(const struct esk_kafka_session *session) {
     return strstr(session->software_name, "rdkafka") != NULL ||
            strstr(session->software_version, "rdkafka") != NULL ||
-           strstr(session->software_name, "confluent-kafka-") != NULL;
+           strstr(session->software_name, "confluent-kafka") != NULL;
 }
 
 static void schedule_query(struct eski_offsets_watch *watch) {

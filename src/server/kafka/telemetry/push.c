@@ -8,6 +8,7 @@
 #include "base/time_units.h"
 #include "broker/report/subscriptions.h"
 #include "model/codec.h"
+#include "server/kafka/protocol/librdkafka.h"
 #include "server/kafka/protocol/server.h"
 #include "server/telemetry/telemetry.h"
 
@@ -90,12 +91,6 @@ static subscription subscription_of(struct esk_kafka_call *call, struct esk_kafk
     return wanted;
 }
 
-static bool is_librdkafka(const struct esk_kafka_session *session) {
-    return strstr(session->software_name, "rdkafka") != NULL ||
-           strstr(session->software_name, "confluent-kafka") != NULL ||
-           strstr(session->software_version, "rdkafka") != NULL;
-}
-
 void esk_kafka_get_telemetry_subscriptions(struct esk_kafka_call *call) {
     const struct esk_kafka_get_telemetry_subscriptions_request *request = call->request;
     struct esk_kafka_uuid instance = request->client_instance_id;
@@ -108,7 +103,7 @@ void esk_kafka_get_telemetry_subscriptions(struct esk_kafka_call *call) {
     subscription response = subscription_of(call, instance);
     /* librdkafka prints a line when it receives an id, so it gets none until it has metrics to
      * push. It keeps asking meanwhile. Java's client rejects a response without an id. */
-    if (response.requested_metrics.count == 0 && is_librdkafka(call->session)) {
+    if (response.requested_metrics.count == 0 && esk_kafka_is_librdkafka(call->session)) {
         response.client_instance_id = request->client_instance_id;
     }
     esk_kafka_answer(call, &response);
