@@ -231,6 +231,15 @@ def test_the_command_in_the_warning_keeps_the_meaning_and_adds_no_record(broker,
     assert decoded(target, "t") == PAID
 
 
+def test_the_warning_advises_a_new_topic_if_the_ids_would_change(broker, target):
+    register(broker, "other", '"int"')
+    text = payments(broker)
+    register(target, "t-value", record("amount", "account"))
+    target.esk(*take(target, text).stderr.split(": esk ")[1].split(), stdin=text)
+    assert stored(target, "t") == stored(broker, "t")
+    assert decoded(target, "t-new") == PAID
+
+
 def test_a_new_id_leaves_room_for_the_keys_of_other_topics(broker, target):
     payments(broker)
     broker.client().create_topic("u")
@@ -262,6 +271,8 @@ def test_a_key_that_may_not_choose_ids_gets_new_ones_and_demotes_no_schema(broke
         target.esk("--key", target.bootstrap_key(), "acl", "add", "--allow-principal", "User:*",
                    "--operation", operation, kind, "*")
     arguments = [export(broker), REGISTER, "--key", key["secret"]]
+    by_default = take(target, export(broker), "--key", key["secret"], "raw", check=False)
+    assert "esk topic import raw-new" in by_default.stderr
     take(target, *arguments)
     assert admin.consume("t", encoding="schema")["records"][0]["value"] == json.loads(PAID)
     assert admin.get("/subjects/t-value/versions/latest").json["id"] == 2

@@ -2,10 +2,12 @@
 /* Keeps the meaning of the schema ids and GUIDs in imported records. Before any record is written,
  * each one that a record names is compared with the broker's registry, or is given a replacement.
  * Keys are never rewritten, because their bytes decide partitions, compaction and joins. */
-#include "esk/commands/export_private.h"
+#include "esk/commands/import_plan_private.h"
 
 #include "base/min_max.h"
 #include "model/names.h"
+
+#include <stdlib.h>
 
 /* Binary records may begin with any number, so the remembered ones need a limit. */
 #define NAMED_MAX 100000
@@ -311,16 +313,41 @@ static int register_all(struct eski_import_schemas *schemas, struct findings *fi
     return code == ESK_EXIT_DONE ? judge(schemas, findings) : code;
 }
 
-/* The advised command keeps the ids, so it finds that the records are already written. */
-static void warn_of_unknown(const struct eski_import_schemas *schemas, const char *name) {
+/* Finds out whether --register-schemas would keep the ids of the topic's values. */
+static int check_ids_stay(struct eski_import_schemas *schemas, bool *do_stay) {
+    struct eski_import_subject subject;
+    char *name = esk_text_format("%s-value", schemas->topic);
+    char *origin = esk_text_format("%s-value", schemas->old_topic);
+    int code = eski_import_subject_read(schemas, name, origin, &subject);
+    *do_stay = code == ESK_EXIT_DONE && subject.may_import;
+    for (size_t i = 0; *do_stay && i < subject.history.count; i++) {
+        struct esk_tool_schema *schema = subject.history.schemas[i];
+        const struct esk_tool_schema *match = eski_import_subject_match(schemas, &subject, schema);
+        *do_stay = match == NULL || match->id == schema->id ||
+                   !eski_import_schemas_names(schemas, schema, false, false);
+    }
+    free(name);
+    free(origin);
+    return code;
+}
+
+/* A second run that rewrites ids would write the records again, so it must go to a new topic. */
+static int warn_of_unknown(struct eski_import_schemas *schemas, const char *name) {
     const char *quote = strpbrk(schemas->path, " ()&;") != NULL ? "\"" : "";
-    (void)esk_print_error(
-        0,
-        "records name the schema %s, which this broker lacks or hides from this key, so they "
-        "cannot be decoded; "
-        "the next schema that is registered may take their id, and would change their meaning; "
-        "to prevent that, run now: esk topic import %s %s%s%s --register-schemas",
-        name, schemas->topic, quote, schemas->path, quote);
+    bool do_stay;
+    int code = check_ids_stay(schemas, &do_stay);
+    return code != ESK_EXIT_DONE
+               ? code
+               : esk_print_error(code,
+                                 "records name the schema %s, which this broker lacks or hides "
+                                 "from this key, so they "
+                                 "cannot be decoded; the next schema that is registered may take "
+                                 "their id, and would change "
+                                 "their meaning; to prevent that, %s: esk topic import %s%s %s%s%s "
+                                 "--register-schemas",
+                                 name, do_stay ? "run now" : "use a new topic instead",
+                                 schemas->topic, do_stay ? "" : "-new", quote, schemas->path,
+                                 quote);
 }
 
 int eski_import_schemas_settle(struct eski_import_schemas *schemas) {
@@ -337,7 +364,7 @@ int eski_import_schemas_settle(struct eski_import_schemas *schemas) {
     if (code == ESK_EXIT_DONE && registers) {
         code = register_all(schemas, &findings);
     } else if (code == ESK_EXIT_DONE && findings.unknown[0] != '\0') {
-        warn_of_unknown(schemas, findings.unknown);
+        code = warn_of_unknown(schemas, findings.unknown);
     }
     return code == ESK_EXIT_DONE ? warn_of_uncarried(schemas) : code;
 }
