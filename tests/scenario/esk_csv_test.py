@@ -214,6 +214,27 @@ def test_the_unnamed_first_column_of_pandas_and_r_is_the_index(broker, client, s
     assert decoded(broker)[4:] == [("NA", None), (None, 5)]
 
 
+def test_a_quoted_file_without_a_header_is_refused_unless_esk_wrote_it(client, send):
+    text = '"tea","30"\n"rum","40"\n'
+    assert "add a header" in send(text).stderr
+    assert send("\ufeff" + text).returncode == 0
+    assert objects(client) == [{"tea": "rum", "30": "40"}]
+
+
+def test_the_quotes_of_other_programs_say_nothing_about_types(broker, client, send):
+    client.put("/config", {"compatibility": "NONE"})
+    register(client, n="long", land=["null", "string"])
+    register(client, n="long", land=["null", "string"], note="string")
+    header = '"n","land","note"\n'
+    assert send(header + "1,NA,x\n2,NO,\n", header + '"3","",""\n',
+                options=["--encode"]).returncode == 0
+    assert decoded(broker) == [(1, "NA", "x"), (2, "NO", ""), (3, None, "")]
+    client.post("/subjects/t-value/versions", {
+        "schemaType": "JSON", "schema": '{"type":"object","properties":{"land":{}}}'})
+    send('"land","zip","more"\nNO,5003,\n', options=["--encode"])
+    assert decoded(broker)[3:] == [("NO", "5003", "")]
+
+
 def test_a_file_with_only_cr_is_read_in_pieces(broker, client, data_root):
     def limit():
         if not is_sanitized():

@@ -24,7 +24,7 @@ struct esk_csv_reader {
     struct esk_csv_options options;
     enum { AT_CHARSET, AT_DIALECT, AT_HEADER, AT_FIRST_ROW, AT_ROWS } place;
     bool is_whole;
-    bool has_given_header;
+    bool has_given_header, has_bom;
     bool doubts_header; /* The header looks like data, and no note has said so yet. */
     struct eski_csv_layout layout;
     struct esk_csv_dialect dialect;
@@ -147,7 +147,8 @@ static enum esk_err choose_dialect(struct esk_csv_reader *reader, struct esk_err
     }
     reader->tried_size = text.size;
     size_t start = esk_text_bom_size(text);
-    reader->utf8_line = start > 0;
+    reader->has_bom = start > 0;
+    reader->utf8_line = reader->has_bom;
     text = start > 0 ? esk_slice(text.data + start, text.size - start) : text;
     /* Excel takes the delimiter from a first line such as "sep=;". */
     bool is_declared = begins_with(text, "sep=", 4) && text.size > 5 && text.data[4] < 0x80 &&
@@ -229,7 +230,9 @@ static enum esk_err take_header(struct esk_csv_reader *reader, struct esk_error 
         name_index(reader, &seen);
     }
     esk_map_fini(&seen);
-    return err != ESK_OK || ((!reader->doubts_header || is_typed) && reader->name_count > 0)
+    /* esk may write a name such as "2025", but its files begin with a byte order mark. */
+    bool may_be_own = is_typed && (reader->has_bom || reader->options.is_piped);
+    return err != ESK_OK || ((!reader->doubts_header || may_be_own) && reader->name_count > 0)
                ? err
                : esk_fail(error, ESK_ERR_INVALID,
                           "it looks like data, and not like the names of columns; add a header, "

@@ -16,6 +16,7 @@ struct esk_csv_options {
     char delimiter;
     uint64_t header_line;
     const char *charset; /* A name for iconv. */
+    bool is_piped;
 };
 
 struct esk_csv_row {

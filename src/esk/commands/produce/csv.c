@@ -140,9 +140,9 @@ int eski_csv_input_create(struct eski_produce_state *producer, eski_csv_take_row
     *input = (struct eski_csv_input){
         .producer = producer,
         .take_row = take_row,
-        .options = {delimiter_of(esk_arguments_text(arguments, "delimiter")),
-                    esk_arguments_number(arguments, "header-line"),
-                    esk_arguments_text(arguments, "charset")},
+        .options = {.delimiter = delimiter_of(esk_arguments_text(arguments, "delimiter")),
+                    .header_line = esk_arguments_number(arguments, "header-line"),
+                    .charset = esk_arguments_text(arguments, "charset")},
         .files = esk_alloc_zeroed(producer->lines.path_count, sizeof *input->files),
     };
     producer->lines.gives_pieces = true;
@@ -304,6 +304,7 @@ int eski_csv_input_take(struct eski_csv_input *input, struct esk_slice piece) {
         if (code != ESK_EXIT_DONE) {
             return code;
         }
+        input->options.is_piped = !file->is_prescanned;
         input->current = (struct current){
             .name = esk_lines_name(lines),
             .reader = esk_csv_reader_create(input->options),

@@ -9,6 +9,7 @@
 #include "base/text_file.h"
 #include "esk/cli/json_path.h"
 #include "esk/schemas/list.h"
+#include "wire/json/validate.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -34,7 +35,7 @@ struct eski_csv_table {
     struct esk_arena arena;
     size_t column_count;
     size_t bound_count; /* So many versions have `columns`. */
-    bool is_typed;
+    bool is_typed, has_index;
 };
 
 /* --- The schemas --- */
@@ -239,6 +240,7 @@ enum esk_err eski_csv_table_bind(struct eski_csv_table *table, const struct esk_
     enum esk_err err = uses_history && table->wants_history ? fetch_history(table, error) : ESK_OK;
     esk_arena_reset(&table->arena);
     table->is_typed = dialect.is_typed && has_schema;
+    table->has_index = dialect.has_index;
     table->column_count = header->count;
     table->bound_count = uses_history ? table->version_count : 1;
     for (struct version *at = table->versions; at < table->versions + table->bound_count; at++) {
@@ -286,7 +288,10 @@ static enum esk_err convert(struct eski_csv_table *table, const struct version *
             }
             own = any; /* The codec judges the unknown field. */
         }
-        if (esk_csv_cell_to_json(own, cell, mark, &writer, error) != ESK_OK) {
+        struct esk_schema_column field = *own;
+        bool is_declared = field.json_name.data != NULL;
+        field.prefers_absence &= is_declared || way != UNTYPED;
+        if (esk_csv_cell_to_json(&field, cell, mark, &writer, error) != ESK_OK) {
             esk_wrap(error, "%.*s", (int)own->name.size, (const char *)own->name.data);
             return ESK_ERR_INVALID;
         }
@@ -318,10 +323,34 @@ static bool convert_any(struct eski_csv_table *table, enum way way, const struct
     return false;
 }
 
+static bool takes_only_numbers(const struct eski_csv_table *table, size_t column) {
+    struct esk_schema_column all = {0};
+    for (size_t i = 0; i < table->bound_count; i++) {
+        all.takes |= table->versions[i].columns[column].takes;
+    }
+    return (all.takes & ESK_COLUMN_INTEGER) != 0 && !esk_csv_takes_empty_text(&all);
+}
+
+/* Database tools quote their headers too, and then all cells or as few as possible. Their quotes
+ * say nothing about types. esk leaves text bare only in a row that repeats the header. */
+static bool is_quoted_by_type(const struct eski_csv_table *table, const struct esk_csv_row *row) {
+    struct esk_json_fault fault;
+    for (size_t i = 0; i < row->count; i++) {
+        struct esk_slice cell = row->cells[i];
+        if (row->is_quoted[i] ? takes_only_numbers(table, i) && esk_csv_is_number(cell)
+                              : cell.size > 0 && !esk_json_validate(cell, &fault) &&
+                                    !esk_slice_equal(cell, eski_csv_table_field(table, i)->name)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 enum esk_err eski_csv_table_convert(struct eski_csv_table *table, const struct esk_csv_row *row,
                                     enum esk_csv_mark mark, struct eski_csv_value *value,
                                     struct esk_error *error) {
-    for (enum way way = table->is_typed ? EXACT : UNTYPED; way <= UNTYPED; way++) {
+    bool is_typed = table->is_typed && (table->has_index || is_quoted_by_type(table, row));
+    for (enum way way = is_typed ? EXACT : UNTYPED; way <= UNTYPED; way++) {
         if (convert_any(table, way, row, mark, value, error)) {
             return ESK_OK;
         }
