@@ -6,6 +6,8 @@ import schemathesis
 
 # The largest valid value of a field, and the largest value that a run sends to stay short.
 COSTLY = {"wait_ms": (30000, 1), "partitions": (10000, 4)}
+# After an import with the highest numbers, the registry rightly has no room for another schema.
+IMPORTED = {"id": (2**31 - 2, 10**6), "version": (2**31 - 2, 10**6), "min_id": (2**31 - 1, 10**6)}
 # A produce request ignores these fields, whatever their values, unless its encoding is "schema".
 SCHEMA_FIELDS = {"schema_id", "key_schema_id", "schema_message", "key_schema_message", "unions",
                  "key_encoding", "value_encoding", "headers_encoding"}
@@ -23,8 +25,9 @@ def before_call(_context, case, _arguments):
     if (case.path.endswith("/promote") or "refresh" in str(case.query)) and re.fullmatch(
             r"[A-Za-z0-9._-]{1,249}", str((case.path_parameters or {}).get("mirror", ""))):
         case.path_parameters["mirror"] = "absent"
+    limits = COSTLY | (IMPORTED if "import" in str(case.query) else {})
     for values in (case.query, case.body):
-        for name, (valid_max, sent_max) in COSTLY.items():
+        for name, (valid_max, sent_max) in limits.items():
             text = str(values.get(name)) if isinstance(values, dict) else ""
             if text.isascii() and text.isdigit() and sent_max < int(text) <= valid_max:
                 values[name] = sent_max
