@@ -11,7 +11,7 @@ usage: ./do COMMAND
   build              build/release/esker (the broker) and build/release/esk (the tool)
   test [NAME]        build everything and run the tests, or all whose name has NAME in it
   quick              the unit tests, the style checks and a few scenarios: under a minute
-  check [PART...]    what CI runs: test, linters, and a share of the slow tests and sanitizers
+  check [PART...]    what CI runs: tests, linters, the address sanitizer and a share of the rest
   check --full       all parts of the check; check --help lists them
   coverage [NAME]    report the lines and branches that the tests run, or those with NAME in them
   bench NAME         run one benchmark of bench/

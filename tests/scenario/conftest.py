@@ -5,6 +5,5 @@ import pytest
 
 @pytest.fixture(autouse=True)
 def small_journal_files(monkeypatch):
-    """By default, every new broker writes 64 MiB of zeros for each shard, and these tests start
-    many brokers."""
+    """Journal files have up to 64 MiB by default, and these tests start many brokers."""
     monkeypatch.setenv("ESKER_JOURNAL_FILE_BYTES", "4MiB")
