@@ -52,7 +52,9 @@ bool eski_aio_write(struct eski_aio *aio, int fd, struct esk_write *write) {
         began_ns < aio->paused_until_ns) {
         return false;
     }
-    struct iocb call = {
+    /* The kernel copies the call, but Valgrind reads it again when the write has ended. */
+    static _Thread_local struct iocb call;
+    call = (struct iocb){
         .aio_data = (uintptr_t)write,
         .aio_lio_opcode = IOCB_CMD_PWRITE,
         .aio_rw_flags = RWF_NOWAIT,
