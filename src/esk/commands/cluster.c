@@ -272,9 +272,6 @@ static int await_start(struct esk_session *session) {
 int esk_cluster_nodes(struct esk_session *session) {
     struct esk_json_value root;
     bool waits = esk_arguments_given(session->arguments, "wait");
-    if (!waits && esk_arguments_given(session->arguments, "count")) {
-        esk_print_error(ESK_EXIT_DONE, "warning: --count has no effect without --wait");
-    }
     if (waits && is_nodes_command(session) && await_start(session) != ESK_EXIT_DONE) {
         return ESK_EXIT_FAILED;
     }
