@@ -91,6 +91,14 @@ static bool was_handed_over(const struct esk_group_facts *facts,
            position->asked_ms + HANDOVER_MS > rebalanced_ms;
 }
 
+/* A static member restarts without a rebalance. Each new process begins at the commit and fetches
+ * ahead, even if it then fails. A consumer that has only reconnected continues after the commit. */
+static bool has_just_restarted(const struct esk_group_facts *facts,
+                               const struct esk_fetch_position *position, uint64_t committed) {
+    return position->first_offset == committed && position->opened_ms < facts->stuck_after_ms &&
+           position->opened_ms + HANDOVER_MS < age_of(facts, facts->view->signs.rebalanced_ms);
+}
+
 /* Judges the fetches of one partition, and advances *next past them. Another application on a
  * member's host can have the same client id, such as "rdkafka", so only what holds for all such
  * connections counts. `committed` is ESK_NO_COMMIT if there is no commit. */
@@ -112,8 +120,9 @@ static struct reading reading_of(const struct esk_group_facts *facts,
         count++;
         refetch_count += refetches;
         all.refetch = each;
-        all.is_reading &=
-            !refetches && each->asked_offset > from && each->asked_ms < facts->stuck_after_ms;
+        all.is_reading &= !refetches && each->asked_offset > from &&
+                          each->asked_ms < facts->stuck_after_ms &&
+                          !has_just_restarted(facts, each, committed);
         all.reading_ms = ESK_MIN(all.reading_ms, each->served_ms);
     }
     all.is_reading &= count > 0;

@@ -105,6 +105,18 @@ static void a_member_that_keeps_fetching_is_healthy(void **state) {
     EXPECT(BIT(COMMITS_RARELY));
 }
 
+static void a_static_member_that_keeps_restarting_is_stuck(void **state) {
+    (void)state;
+    struct esk_fetch_position *own = add_reader();
+    own->opened_ms = own->served_ms = MINUTE;
+    EXPECT(BIT(STUCK));
+    own->first_offset = 400; /* It has only reconnected. */
+    EXPECT(BIT(COMMITS_RARELY));
+    own->first_offset = 10;
+    view.signs.rebalanced_ms = NOW - MINUTE; /* It has just joined. */
+    EXPECT(BIT(COMMITS_RARELY));
+}
+
 static void going_back_once_is_no_failure(void **state) {
     (void)state;
     struct esk_fetch_position *own = add_reader();
@@ -235,6 +247,7 @@ int main(void) {
         cmocka_unit_test_setup(a_stall_begins_when_both_the_commit_and_the_record_are_there,
                                set_up),
         cmocka_unit_test_setup(a_member_that_keeps_fetching_is_healthy, set_up),
+        cmocka_unit_test_setup(a_static_member_that_keeps_restarting_is_stuck, set_up),
         cmocka_unit_test_setup(going_back_once_is_no_failure, set_up),
         cmocka_unit_test_setup(crashes_name_a_record_only_if_it_was_tried_twice, set_up),
         cmocka_unit_test_setup(a_timed_job_that_gave_up_a_topic_is_not_failing, set_up),
