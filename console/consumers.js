@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // #/topics/T/consumers: the groups that read a topic, with their lag in that topic alone.
 import { call, isReachable, path } from './api.js';
-import { GROUPS, groupColumns } from './groups.js';
+import { DIAGNOSED_GROUPS, groupColumns } from './groups.js';
 import { listPanel } from './list.js';
 import { topicHead } from './topics.js';
 
@@ -19,7 +19,7 @@ export function consumersPage(page) {
   const { name, lag, members, state, topics } = groupColumns;
   const list = listPanel(page, {
     label: 'Consumer groups',
-    request: GROUPS,
+    request: DIAGNOSED_GROUPS,
     polls: true,
     async expand({ groups }, signal) {
       await call({ path: path`/topics/${page.name}/config` }, signal); // fails for an unknown topic

@@ -18,6 +18,7 @@ import {
 } from './widgets.js';
 
 export const GROUPS = { path: '/groups', query: { totals: 1 } };
+export const DIAGNOSED_GROUPS = { ...GROUPS, query: { ...GROUPS.query, ...STATUS.query } };
 export const NO_GROUPS =
   'There are no groups yet. A group appears when a consumer joins it or commits an offset.';
 
@@ -78,7 +79,8 @@ export const groupColumns = {
   age: { title: 'Age', kind: 'number', sort: 'lag_ms', width: 8, cell: ageOf },
   members: { title: 'Members', kind: 'number', sort: 'members', width: 7,
     cell: group => count(group.members) },
-  state: { title: 'State', kind: 'minor', width: 7, cell: stateOf },
+  state: { title: 'State', kind: 'minor', width: 7,
+    cell: group => group.has_warnings ? badge('warn', 'warning') : stateOf(group) },
   topics: { title: 'Topics', kind: 'minor', cell: group => group.topics.join(', ') },
 };
 
@@ -86,7 +88,7 @@ export const groupsPage = page => [
   heading('Groups'),
   listPanel(page, {
     label: 'Groups',
-    request: GROUPS,
+    request: DIAGNOSED_GROUPS,
     polls: true,
     rowsOf: ({ groups }) => withTrends(groups),
     columns: Object.values(groupColumns),

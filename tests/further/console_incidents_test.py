@@ -76,6 +76,9 @@ def test_each_warning_is_one_line_that_opens_and_leads_to_its_object(make_broker
     tab.click("Delete offsets…")
     tab.submit(topic="old", name="billing")
     until(lambda: list(client.get("/groups/billing/offsets").json["offsets"]) == ["orders"])
+    tab.go("/groups")
+    states = {row[0]: row[5] for row in tab.rows("Groups", 4)}
+    assert (states["billing"], states["audit"]) == ("warning", "stable")
 
 
 def test_a_warning_leads_to_its_client(request, visit):

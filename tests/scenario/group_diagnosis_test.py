@@ -68,6 +68,20 @@ def test_the_record_that_ends_each_consumer_is_shown_and_skipped(broker, client,
     assert not warnings(client, 300000)
 
 
+def test_the_list_marks_more_groups_than_the_status_names(client):
+    def marks(query):
+        groups = client.get(f"/groups?{query}").json["groups"]
+        return {each["group"]: each.get("has_warnings") for each in groups}
+
+    assert not marks("stuck_after_ms=1")
+    expected = {f"g{number}": number > 0 for number in range(12)}
+    for group, is_behind in expected.items():
+        commit(client, group, 0 if is_behind else 3)
+    until(lambda: marks("stuck_after_ms=1") == expected)
+    assert set(marks("stuck_after_ms=3600000").values()) == {False}
+    assert set(marks("totals=1").values()) == {None}
+
+
 def test_a_member_that_keeps_going_back_names_the_record(broker, client):
     [member] = members.settle(members.Member(broker.kafka(), "g"))
     member.commit({0: 0})

@@ -71,6 +71,15 @@ static void append_fetches(struct job *job, const struct esk_group_view *view,
     }
 }
 
+static bool has_warnings(const struct esk_group_diagnosis *diagnosis) {
+    const size_t first_remark = ESK_FINDING_COMMITS_RARELY;
+    bool is_found = false;
+    for (size_t kind = 0; kind < first_remark; kind++) {
+        is_found |= diagnosis->findings[kind].is_found;
+    }
+    return is_found;
+}
+
 static void judge_group(struct job *job) {
     struct esk_group_facts facts = next_facts(job);
     const struct esk_group_view *view = facts.view;
@@ -91,6 +100,9 @@ static void judge_group(struct job *job) {
     eski_group_wording_add(&job->wording, view, &diagnosis);
     esk_u64_map_fini(&seen);
     esk_buffer_fini(&fetches);
+    if (job->review->has_warnings != NULL) {
+        job->review->has_warnings[job->next] = has_warnings(&diagnosis);
+    }
     if (view->member_count > ESK_GROUP_MEMBERS_MAX / 2) {
         char *subject = esk_text_format("the group %s", view->name);
         eski_warn_of_limit(job->review->problems, ESK_LIMIT_GROUP_MEMBERS, view->member_count,

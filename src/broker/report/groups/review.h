@@ -19,6 +19,7 @@ struct esk_group_review {
     bool is_for_admin;
     struct esk_problems *problems; /* Receives the warnings. */
     struct esk_buffer *remarks;    /* Receives the remarks, each with a zero byte. May be NULL. */
+    bool *has_warnings;            /* Receives a value for each group. May be NULL. */
     void (*done)(struct esk_group_review *review);
 };
 void esk_broker_review_groups(struct esk_broker_shard *shard, struct esk_group_review *review);

@@ -89,15 +89,19 @@ static void write_state(struct esk_json_writer *writer, const struct esk_group_v
 struct list_call {
     struct esk_request *request;
     struct esk_group_totals totals;
+    struct esk_group_review review;
+    struct esk_problems problems;
 };
 
 static void clean_list(struct esk_request *request) {
     struct list_call *call = esk_request_call(request, sizeof *call);
     esk_group_totals_fini(&call->totals);
+    esk_problems_fini(&call->problems);
 }
 
-static void write_group(struct esk_json_writer *writer, const struct esk_group_totals *totals,
+static void write_group(struct esk_json_writer *writer, const struct list_call *call,
                         size_t position) {
+    const struct esk_group_totals *totals = &call->totals;
     const struct esk_group_view *view = &totals->listing.groups[position];
     esk_json_open_object(writer);
     write_label(writer, "group", esk_slice_text(view->name));
@@ -112,6 +116,10 @@ static void write_group(struct esk_json_writer *writer, const struct esk_group_t
     if (totals->with_lags) {
         write_state(writer, view, totals->lags[position]);
     }
+    if (totals->with_signs) {
+        esk_json_write_key(writer, "has_warnings");
+        esk_json_write_bool(writer, call->review.has_warnings[position]);
+    }
     esk_json_close_object(writer);
 }
 
@@ -122,7 +130,7 @@ static bool fill_list(struct esk_request *request, struct esk_buffer *out) {
         esk_buffer_append_text(out, "{\"groups\":[");
     }
     while (request->position < call->totals.listing.count) {
-        write_group(&writer, &call->totals, request->position++);
+        write_group(&writer, call, request->position++);
         if (out->size > ESK_FILL_BYTES / 2) {
             return false;
         }
@@ -131,8 +139,9 @@ static bool fill_list(struct esk_request *request, struct esk_buffer *out) {
     return true;
 }
 
-static void listed(struct esk_group_totals *totals, enum esk_err err) {
-    struct esk_request *request = ESK_CONTAINER(totals, struct list_call, totals)->request;
+static void respond_with_list(struct list_call *call, enum esk_err err) {
+    struct esk_request *request = call->request;
+    struct esk_group_totals *totals = &call->totals;
     request->clean = clean_list;
     if (err) {
         esk_respond_error(request, err, &totals->listing.error);
@@ -143,13 +152,37 @@ static void listed(struct esk_group_totals *totals, enum esk_err err) {
     }
 }
 
+static void list_reviewed(struct esk_group_review *review) {
+    respond_with_list(ESK_CONTAINER(review, struct list_call, review), ESK_OK);
+}
+
+static void listed(struct esk_group_totals *totals, enum esk_err err) {
+    struct list_call *call = ESK_CONTAINER(totals, struct list_call, totals);
+    struct esk_group_review *review = &call->review;
+    if (err || !totals->with_signs) {
+        respond_with_list(call, err);
+        return;
+    }
+    review->views = totals->listing.groups;
+    review->lags = totals->lags;
+    review->count = totals->listing.count;
+    review->problems = &call->problems;
+    review->has_warnings =
+        esk_arena_alloc_array(&totals->listing.arena, review->count, sizeof(bool));
+    review->done = list_reviewed;
+    esk_broker_review_groups(call->request->broker, review);
+}
+
 enum esk_err eski_group_list_read(struct esk_request *request, const struct esk_json_value *body,
                                   struct esk_error *error) {
     struct list_call *call = esk_request_call(request, sizeof *call);
-    struct esk_query_parameter totals = {.name = "totals", .high = 1};
+    struct esk_query_parameter given[] = {{.name = "totals", .high = 1},
+                                          {.name = "stuck_after_ms", .low = 1, .high = INT64_MAX}};
     (void)body;
-    enum esk_err err = esk_query_read(request, &totals, 1, error);
-    call->totals.with_lags = totals.number == 1;
+    enum esk_err err = esk_query_read(request, given, 2, error);
+    call->totals.with_lags = given[0].number == 1 || given[1].is_given;
+    call->totals.with_signs = given[1].is_given;
+    call->review.stuck_after_ms = (uint64_t)given[1].number;
     return err;
 }
 
