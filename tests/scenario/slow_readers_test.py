@@ -8,10 +8,12 @@ import json
 import pathlib
 import socket
 import ssl
+import subprocess
 
 import pytest
 
 from harness import bucket, es01
+from harness.broker import TIMEOUT_S, esker_binary
 from harness.certificates import Authority
 from harness.kafka import KafkaClient, records_of
 from harness.kafka_errors import Errors
@@ -85,6 +87,12 @@ def fetcher(broker, kafka=None):
     return await_kafka(kafka)
 
 
+def tls_listener(folder):
+    pair = Authority(folder).server()
+    return "--listener", ("name=tls,protocol=kafka,bind=127.0.0.1:0,"
+                          f"tls-cert={pair.certificate},tls-key={pair.key}")
+
+
 def tls_fetcher(broker):
     kafka = KafkaClient(broker.wait_for_event("listening", listener="tls")["address"])
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -142,12 +150,10 @@ def make_unflushed(make_broker, tmp_path):
 @pytest.mark.parametrize("source", [pytest.param("memory", marks=pytest.mark.hooks), "file",
                                     pytest.param("tier", marks=pytest.mark.slow)])
 def test_silent_readers_delay_nobody(make_broker, make_unflushed, tmp_path, source):
-    pair = Authority(tmp_path).server()
-    files = f"tls-cert={pair.certificate},tls-key={pair.key}"
     (tmp_path / "tier").mkdir()
     broker = (make_unflushed if source == "memory" else make_broker)(
         "--memory", "32MiB", "--shards", "1", *BINARY, "--tier", f"file://{tmp_path}/tier",
-        *bucket.QUICK, "--listener", f"name=tls,protocol=kafka,bind=127.0.0.1:0,{files}")
+        *bucket.QUICK, *tls_listener(tmp_path))
     client = broker.client()
     for topic in "jobs", "other":
         write(broker, topic, LARGE, **bucket.COLD if source == "tier" else {})
@@ -214,6 +220,64 @@ def test_a_revocation_ends_a_spilled_response(make_broker):
     with pytest.raises(ConnectionError):
         list(raw.chunks())
     until(lambda: not spill_sizes(broker))
+
+
+@pytest.mark.hooks
+def test_a_client_may_leave_while_its_spill_file_is_written(make_broker, tmp_path):
+    flag = tmp_path / "stall"
+    broker = make_broker("--memory", "32MiB",
+                         environment={"ESKER_FAULTS": f"write:@{flag}:stall:*/pool/*"})
+    for topic in "jobs", "other":
+        write(broker, topic, LARGE)
+    leaving = begin_http(broker.restart(), "GET /topics/jobs/consume?partition=0&offset=0")
+    client, waiting = broker.client(), broker.raw()
+    flag.touch()
+    try:
+        waiting.send("GET /topics/other/consume?partition=0&offset=0 HTTP/1.1\r\n"
+                     "Host: localhost\r\n\r\n")
+        until(lambda: spill_sizes(broker) == [0])
+        leaving.close()
+        assert waiting.read_until(b"\r\n\r\n").startswith(b"HTTP/1.1 200")
+    finally:
+        flag.unlink()
+    assert value_of(LARGE) in b"".join(waiting.chunks())
+    until(lambda: not spill_sizes(broker) and used(client, "fetch_memory") == 0)
+    assert broker.stop() == 0
+
+
+def files_with_records(broker, pattern):
+    found = []
+    for path in broker.data_dir.glob(pattern):
+        with contextlib.suppress(FileNotFoundError):
+            if LARGE[-100:] in path.read_bytes():
+                found.append(path)
+    return found
+
+
+def test_a_response_and_a_backup_outlast_the_deletion_of_their_topic(make_broker, data_root):
+    broker = make_broker("--memory", "32MiB", *tls_listener(data_root))
+    client, kafka = broker.client(), broker.kafka()
+    write(broker, "weight", batch_of(1, 7 * MIB))  # An unread backup does not get beyond this.
+    write(broker, "jobs", LARGE, segment_bytes=MIB)
+    for _ in range(7):  # The first batch leaves the memory tail.
+        assert kafka.produce("jobs", LARGE)["ErrorCode"] == Errors.NONE
+    backup = begin_http(broker, "POST /admin/backup")
+    reader = tls_fetcher(broker)  # A file that was sent with sendfile would not be pooled.
+    next(reader)
+    assert client.post("/topics/jobs/trim", {"partition": 0, "offset": 1}).status == 200
+    until(lambda: files_with_records(broker, "pool/*"))
+    segments = files_with_records(broker, "groups/*/*.segment")
+    assert client.delete("/topics/jobs").status == 200
+    until(lambda: not segments[0].parent.exists() and not files_with_records(broker, "pool/*"))
+    assert files_with_records(broker, "backup.tmp/*")
+    assert next(reader) == value_of(LARGE)
+    folder = data_root / "restored"
+    subprocess.run([esker_binary(), "--restore", "-", "--data-dir", folder], check=True,
+                   input=b"".join(backup.chunks()), timeout=TIMEOUT_S)
+    until(lambda: not (broker.data_dir / "backup.tmp").exists())
+    assert not files_with_records(broker, "pool/*")
+    copy, value = make_broker(data_dir=folder).kafka(), value_of(LARGE)
+    assert all(value in copy.fetch("jobs", offset)["Records"] for offset in range(8))
 
 
 @pytest.mark.slow
