@@ -75,18 +75,92 @@ def test_records_stay_on_the_disk_until_a_stored_manifest_lists_them(start, buck
     assert heir.client().values("t")[-8:] == [value(n) for n in range(8, 16)]
 
 
-def test_verify_finds_lost_copies_of_the_metadata(start, bucket):
-    client = start().client()
+def fill_partition(client, partition):
+    for at in 0, 4:
+        client.produce("t", *({"value": value(n), "partition": partition}
+                              for n in range(at, at + 4)))
+
+
+def await_release(client, partition):
+    until(lambda: figures(client, "t", partition).get("local_start_offset") == 4)
+
+
+def grow(client, count):
+    assert client.put("/topics/t/partitions", {"partitions": count}).status == 200
+
+
+def test_added_partitions_wait_until_the_stored_catalogue_lists_them(start, bucket, broker, client):
+    grow(client, 2)
+    fill_partition(client, 1)
+    await_release(client, 1)
+    refuse(bucket, "PUT", "/catalogue.")
+    grow(client, 3)
+    fill_partition(client, 2)
+    for first in 0, 8:
+        freeze(client, first, first + 8)
+        await_failure(client, "/catalogue.")
+        row = figures(client, "t", 2)
+        assert row["local_start_offset"] == 0 < row["pending_bytes"]
+        client = broker.restart().client()
+    lift(bucket, client)
+    await_release(client, 2)
+    broker.kill9()
+    heir = start()
+    heir.esk("tier", "restore")
+    assert figures(heir.client(), "t", 2)["cold_end_offset"] == 4
+
+
+def test_a_restored_broker_waits_for_its_own_stored_catalogue(start, bucket, broker, client):
+    freeze(client, 0, 8)
+    broker.kill9()
+    refuse(bucket, "PUT", "/catalogue.")
+    heir = start()
+    heir.esk("tier", "restore")
+    client, before = heir.client(), bucket.names(".records")
+    fill(client, 8, 16)
+    bucket.calls.clear()
+    until(lambda: bucket.count("PUT", "/catalogue.") > 10)
+    heir.esk("tier", "verify")
+    assert bucket.names(".records") == before
+    lift(bucket, client)
+    freeze(client, 16, 20)
+
+
+def test_every_node_learns_what_the_stored_catalogue_lists(bucket, make_cluster):
+    cluster = make_cluster(0, *bucket.options, *QUICK)
+    for _ in range(2):
+        cluster.add(environment=bucket.environment)
+    client = cluster.settle()[1].client()
     client.create_topic("t", **COLD)
     freeze(client, 0, 8)
-    for part, answer, fault in [("/list", refusal(404, "NoSuchKey"), "/list is missing"),
-                                ("/list", (200, {}, b"?"), "/list is damaged"),
-                                ("catalogue", bucket.listing({"prefix": "?"}),
-                                 "/catalogue is missing")]:
+    refuse(bucket, "PUT", "/catalogue.")
+    grow(client, 3)
+    for partition in 1, 2:
+        fill_partition(client, partition)
+    freeze(client, 8, 16)
+    assert bucket.names("/1/") + bucket.names("/2/") == []
+    bucket.behave = bucket.honestly
+    for partition in 1, 2:
+        await_release(client, partition)
+
+
+def test_verify_finds_lost_and_outdated_copies_of_the_metadata(start, bucket):
+    client = start().client()
+    client.create_topic("t", **COLD)
+    outdated = bucket.read(until(lambda: bucket.names("catalogue.a"))[0])
+    grow(client, 2)
+    fill_partition(client, 1)
+    await_release(client, 1)
+    for part, answer, fault in [("/catalogue", (200, {}, outdated), "does not list them"),
+                                ("/catalogue", refusal(404, "NoSuchKey"), "is missing"),
+                                ("/catalogue", (200, {}, b"?"), "is damaged"),
+                                ("/list", refusal(404, "NoSuchKey"), "is missing"),
+                                ("/list", (200, {}, b"?"), "is damaged")]:
         bucket.behave = lambda call, part=part, answer=answer: (
             answer if call.command == "GET" and part in call.path else bucket.honestly(call))
-        found, = client.post("/admin/tiered/t/0/verify", {}).json["faults"]
-        assert fault in found["error"] and (found["start_offset"], found["end_offset"]) == (0, 3)
+        found, = client.post("/admin/tiered/t/1/verify", {}).json["faults"]
+        assert f"{part} {fault}" in found["error"]
+        assert (found["start_offset"], found["end_offset"]) == (0, 3)
 
 
 @pytest.mark.parametrize("part", ["/catalogue.", "/commits.", ".records"])

@@ -23,6 +23,17 @@ static void collect_due_rows(const struct esk_catalogue *catalogue, struct esk_b
     }
 }
 
+static bool has_unlisted(const struct eski_listed *listed, const struct esk_catalogue *catalogue) {
+    for (size_t i = 0; i < catalogue->tier_state.topic_count; i++) {
+        const struct esk_uuid uuid = catalogue->tier_state.topics[i].uuid;
+        const struct esk_topic *topic = esk_catalogue_find_uuid(catalogue, uuid.bytes);
+        if (topic != NULL && topic->groups.count > eski_listed_count(listed, uuid)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void fill_view(struct esk_broker_shard *shard0, void *context) {
     const struct esk_tier_state *tier_state = &shard0->catalogue.tier_state;
     struct eski_catalogue_view *catalogue_view = context;
@@ -32,6 +43,7 @@ static void fill_view(struct esk_broker_shard *shard0, void *context) {
     *catalogue_view = (struct eski_catalogue_view){
         .cluster = shard0->catalogue.uuid,
         .revision = shard0->catalogue.revision,
+        .has_unlisted = has_unlisted(eski_listed_of(shard0), &shard0->catalogue),
         .leads = esk_broker_leader(shard0, ESK_CATALOGUE_GROUP) == esk_broker_node(shard0),
         .tier_state = {.phase = tier_state->phase,
                        .topics = (void *)topics.data,

@@ -60,6 +60,28 @@ static enum esk_err keep_claim(struct eski_tier_manager *tier_manager, struct es
                : ESK_OK;
 }
 
+/* Downloads the stored catalogue while tiered partitions wait for it. The catalogue's leader needs
+ * that only if its uploads fail, which it has already reported. */
+static void await_listing(struct eski_tier_manager *tier_manager,
+                          const struct eski_catalogue_view *catalogue_view) {
+    struct esk_tier *tier = tier_manager->tier;
+    struct esk_error error;
+    enum esk_err err = ESK_OK;
+    if (!catalogue_view->has_unlisted ||
+        catalogue_view->tier_state.phase == ESK_TIER_STATE_RESTORING ||
+        (catalogue_view->leads && tier_manager->catalogue_hash != 0)) {
+        tier_manager->unlisted_since_ns = 0;
+    } else if (is_time(tier, tier_manager->learned_ns, true)) {
+        err = eski_tier_manager_learn_listed(tier_manager, catalogue_view, &error);
+    } else {
+        return;
+    }
+    if (!catalogue_view->leads &&
+        esk_tier_record_duty(tier, ESK_TIER_DUTY_COPY_CATALOGUE, err) != ESK_OK) {
+        esk_tier_report_failure(tier, &error);
+    }
+}
+
 static void keep_copies(struct eski_tier_manager *tier_manager) {
     struct eski_catalogue_view catalogue_view = eski_tier_manager_view(tier_manager);
     uint64_t uploads = esk_counter_get(&tier_manager->tier->metrics.uploads);
@@ -69,7 +91,6 @@ static void keep_copies(struct eski_tier_manager *tier_manager) {
                     uploads != tier_manager->copied_uploads || tier_manager->catalogue_hash == 0;
     struct esk_error error;
     if (!catalogue_view.leads) {
-        esk_tier_record_duty(tier_manager->tier, ESK_TIER_DUTY_COPY_CATALOGUE, ESK_OK);
         esk_tier_record_duty(tier_manager->tier, ESK_TIER_DUTY_COPY_COMMITS, ESK_OK);
         esk_tier_record_duty(tier_manager->tier, ESK_TIER_DUTY_CLEAR_TOPICS, ESK_OK);
         tier_manager->catalogue_hash = tier_manager->commits_hash = 0;
@@ -81,6 +102,7 @@ static void keep_copies(struct eski_tier_manager *tier_manager) {
         }
         eski_tier_manager_clear_deleted(tier_manager, &catalogue_view);
     }
+    await_listing(tier_manager, &catalogue_view);
     eski_catalogue_view_fini(&catalogue_view);
 }
 
@@ -111,10 +133,12 @@ static bool poll_topic(struct eski_tier_shard *tier_shard, const struct esk_topi
     struct esk_archiver_config config = {
         .cluster = catalogue->uuid,
         .owner.topic = topic->uuid,
-        .is_listed = esk_tier_state_find(&catalogue->tier_state, topic->uuid) != NULL,
         .is_adopted = catalogue->tier_state.phase == ESK_TIER_STATE_OWN,
     };
-    uint32_t count = config.is_listed || topic->config.tiered ? topic->partition_count : 0;
+    bool has_row = esk_tier_state_find(&catalogue->tier_state, topic->uuid) != NULL;
+    uint32_t listed_count =
+        has_row ? eski_listed_count(eski_listed_of(tier_shard->shard), topic->uuid) : 0;
+    uint32_t count = has_row || topic->config.tiered ? topic->partition_count : 0;
     for (; ++*steps < STEPS_PER_ITERATION && tier_shard->partition < count;
          tier_shard->partition++) {
         struct esk_partition *partition =
@@ -122,6 +146,7 @@ static bool poll_topic(struct eski_tier_shard *tier_shard, const struct esk_topi
                                esk_partition_group(&topic->groups, tier_shard->partition));
         if (partition != NULL && !esk_partition_awaits_gap(partition)) {
             config.owner.partition = tier_shard->partition;
+            config.is_listed = tier_shard->partition < listed_count;
             esk_tier_scheduler_poll(tier_shard->tier_scheduler, partition, topic->name, &config);
         }
     }
@@ -174,6 +199,8 @@ static struct eski_tier_manager *create_tier_manager(struct esk_broker_shard *sh
     const struct esk_broker_options *options = &shard0->broker->options;
     struct eski_tier_manager *tier_manager = esk_alloc_zeroed(1, sizeof(*tier_manager));
     tier_manager->shard0 = shard0;
+    tier_manager->listed_copies =
+        esk_alloc_zeroed(shard0->broker->journal_count, sizeof(struct eski_listed_copy));
     tier_manager->tier = esk_tier_create(options->tier, options->platform, options->log);
     tier_manager->worker = esk_worker_create(options->platform, "tier manager", 1);
     tier_manager->query_workers = esk_worker_create(options->platform, "tier query", QUERY_WORKERS);
@@ -266,7 +293,11 @@ void esk_broker_tier_destroy(struct esk_broker *broker) {
     esk_tier_destroy(tier_manager->tier);
     for (uint32_t i = 0; i < broker->journal_count; i++) {
         esk_tier_scheduler_destroy(tier_manager->tier_shards[i].tier_scheduler);
+        free(atomic_load(&tier_manager->listed_copies[i].news));
+        free(tier_manager->listed_copies[i].current);
     }
+    free(tier_manager->listed_copies);
+    free(atomic_load(&tier_manager->verified));
     free(tier_manager->tier_shards);
     free(tier_manager);
 }

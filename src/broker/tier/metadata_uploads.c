@@ -7,6 +7,8 @@
 #include "base/hash.h"
 #include "base/time_units.h"
 
+#include <stdlib.h>
+
 /* Unchanged copies are uploaded again this many times per delete_delay_ms (hourly by default),
  * since a delayed older PUT may have replaced them. */
 #define REWRITES_PER_DELAY 24
@@ -18,8 +20,16 @@ static void append_if_restored(void *out, struct esk_slice payload) {
     }
 }
 
-static void encode_catalogue(struct esk_broker_shard *shard0, void *out) {
-    shard0->catalogue.machine.ops->snapshot(&shard0->catalogue.machine, append_if_restored, out);
+struct catalogue_copy {
+    struct esk_buffer bytes;
+    struct eski_listed *listed;
+};
+
+static void encode_catalogue(struct esk_broker_shard *shard0, void *context) {
+    struct catalogue_copy *copy = context;
+    shard0->catalogue.machine.ops->snapshot(&shard0->catalogue.machine, append_if_restored,
+                                            &copy->bytes);
+    copy->listed = eski_listed_collect(&shard0->catalogue);
 }
 
 /* Uploads `bytes` unless their hash equals *hash, and frees them. */
@@ -75,12 +85,16 @@ enum esk_err eski_tier_manager_copy(struct eski_tier_manager *tier_manager,
     enum esk_err err = esk_tier_state_check_not_restoring(&catalogue_view.tier_state, error);
     if (err == ESK_OK && (tier_manager->catalogue_hash == 0 ||
                           catalogue_view.revision != tier_manager->copied_revision)) {
-        struct esk_buffer bytes = {0};
+        struct catalogue_copy copy = {0};
         tier_manager->copied_revision = catalogue_view.revision;
-        eski_tier_manager_run_in_loop(tier_manager, encode_catalogue, &bytes);
+        eski_tier_manager_run_in_loop(tier_manager, encode_catalogue, &copy);
         err = put_if_changed(tier, ESK_TIER_DUTY_COPY_CATALOGUE,
                              esk_remote_cluster_path(catalogue_view.cluster, ESK_REMOTE_CATALOGUE),
-                             &bytes, &tier_manager->catalogue_hash, error);
+                             &copy.bytes, &tier_manager->catalogue_hash, error);
+        if (err == ESK_OK) {
+            eski_listed_publish(tier_manager, copy.listed);
+        }
+        free(copy.listed);
     }
     const struct esk_tier_topic *rows = (const void *)catalogue_view.due_rows.data;
     for (size_t i = 0; i < catalogue_view.due_rows.size / sizeof(*rows) && err == ESK_OK; i++) {

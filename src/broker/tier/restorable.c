@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The step of a verify that checks what a restore would find of a partition: the store must have a
- * copy of the catalogue, and a copy of the manifest that lists the partition's objects. */
+/* The step of a verify that checks what a restore would find of a partition: the stored catalogue
+ * must list the partition, and the stored manifest its objects. */
 #include "broker/tier/manifest_rebuild.h"
 #include "broker/tier/tier_manager_private.h"
+
+#include <stdlib.h>
 
 /* Reports that the records from `offset` on depend on the faulty copy at `path`. */
 static void add_fault(struct esk_tier_operation *operation, const struct esk_uploaded_manifest *own,
@@ -16,6 +18,15 @@ static void add_fault(struct esk_tier_operation *operation, const struct esk_upl
              "restart the broker if that passes",
              path.text, fault);
     esk_buffer_append(&operation->rows, &row, sizeof(row));
+}
+
+/* Says why a copy that was read with this outcome lacks records. Returns NULL if the store failed.
+ */
+static const char *fault_of(enum esk_err err) {
+    return err == ESK_OK              ? "does not list them"
+           : err == ESK_ERR_NOT_FOUND ? "is missing"
+           : err == ESK_ERR_CORRUPT   ? "is damaged"
+                                      : NULL;
 }
 
 /* Returns whether the object is so new that the manifest's upload may be under way. */
@@ -36,10 +47,7 @@ static enum esk_err verify_manifest(struct esk_tier *tier,
     struct esk_buffer bytes = {0};
     enum esk_err err = esk_manifest_fetch(tier, &catalogue_view->tier_state, owner, &bytes, &stored,
                                           &operation->error);
-    const char *fault = err == ESK_OK              ? "does not list them"
-                        : err == ESK_ERR_NOT_FOUND ? "is missing"
-                        : err == ESK_ERR_CORRUPT   ? "is damaged"
-                                                   : NULL;
+    const char *fault = fault_of(err);
     const struct esk_manifest_item *item = esk_manifest_first_unknown(own, stored.manifest);
     if (fault != NULL && item != NULL && !may_be_listed_soon(tier, own->manifest, item)) {
         add_fault(operation, own, item->name.base_offset,
@@ -50,27 +58,49 @@ static enum esk_err verify_manifest(struct esk_tier *tier,
     return fault != NULL ? ESK_OK : err;
 }
 
-/* The catalogue is only listed, because it may be large and each partition needs it. A restored
- * cluster relies on an ancestor's copy until it has uploaded its own. */
-static enum esk_err verify_catalogue(struct esk_tier *tier,
+/* The catalogue may be large and each partition needs it, so a download serves for a tick. */
+static bool was_just_listed(struct eski_tier_manager *tier_manager,
+                            const struct esk_remote_owner *owner) {
+    struct eski_listed *listed = atomic_exchange(&tier_manager->verified, NULL), *none = NULL;
+    bool is_listed = owner->partition < eski_listed_count(listed, owner->topic);
+    if (!atomic_compare_exchange_strong(&tier_manager->verified, &none, listed)) {
+        free(listed);
+    }
+    return is_listed && esk_monotonic_ns(tier_manager->tier->platform) <
+                            atomic_load(&tier_manager->verified_until_ns);
+}
+
+/* A restored partition relies on the source's copy until it has uploaded objects of its own. */
+static enum esk_err verify_catalogue(struct eski_tier_manager *tier_manager,
                                      const struct eski_catalogue_view *catalogue_view,
                                      struct esk_tier_operation *operation,
                                      const struct esk_uploaded_manifest *own) {
-    const struct esk_tier_state *lineage = &catalogue_view->tier_state;
-    struct esk_buffer names = {0};
-    enum esk_err err = ESK_OK;
-    for (size_t i = 0; i < eski_tier_state_cluster_count(lineage) && !err && names.size == 0; i++) {
-        const struct esk_remote_path path =
-            esk_remote_cluster_path(eski_tier_state_cluster(lineage, i), ESK_REMOTE_CATALOGUE);
-        err = esk_tier_list(tier, path.text, &names, &operation->error);
+    struct esk_tier *tier = tier_manager->tier;
+    const struct esk_manifest_items *items = &own->manifest->items;
+    const struct esk_remote_owner *owner = &own->manifest->owner;
+    if (was_just_listed(tier_manager, owner)) {
+        return ESK_OK;
     }
-    if (err == ESK_OK && names.size == 0) {
-        add_fault(operation, own, 0,
-                  esk_remote_cluster_path(catalogue_view->cluster, ESK_REMOTE_CATALOGUE),
-                  "is missing");
+    struct esk_remote_path path =
+        esk_remote_cluster_path(catalogue_view->cluster, ESK_REMOTE_CATALOGUE);
+    struct eski_listed *listed;
+    enum esk_err err = eski_listed_download(tier, path, &listed, &operation->error);
+    uint32_t count = eski_listed_count(listed, owner->topic);
+    free(atomic_exchange(&tier_manager->verified, listed));
+    atomic_store(&tier_manager->verified_until_ns,
+                 esk_monotonic_ns(tier->platform) + esk_tier_tick_ns(tier));
+    if (count == 0 && catalogue_view->tier_state.phase != ESK_TIER_STATE_OWN &&
+        !esk_tier_same_uuid(items->at[items->count - 1].name.origin, catalogue_view->cluster)) {
+        path = esk_remote_cluster_path(eski_tier_state_cluster(&catalogue_view->tier_state, 1),
+                                       ESK_REMOTE_CATALOGUE);
+        err = eski_listed_download(tier, path, &listed, &operation->error);
+        count = eski_listed_count(listed, owner->topic);
+        free(listed);
     }
-    esk_buffer_fini(&names);
-    return err;
+    if (owner->partition >= count && fault_of(err) != NULL) {
+        add_fault(operation, own, 0, path, fault_of(err));
+    }
+    return fault_of(err) != NULL ? ESK_OK : err;
 }
 
 enum esk_err eski_tier_verify_restorable(struct eski_tier_manager *tier_manager,
@@ -81,7 +111,7 @@ enum esk_err eski_tier_verify_restorable(struct eski_tier_manager *tier_manager,
     }
     struct eski_catalogue_view catalogue_view = eski_tier_manager_view(tier_manager);
     enum esk_err err = verify_manifest(tier_manager->tier, &catalogue_view, operation, own);
-    err = err ? err : verify_catalogue(tier_manager->tier, &catalogue_view, operation, own);
+    err = err ? err : verify_catalogue(tier_manager, &catalogue_view, operation, own);
     eski_catalogue_view_fini(&catalogue_view);
     return err;
 }

@@ -81,10 +81,9 @@ enum esk_err eski_restore_read_source(struct eski_restore *restore) {
             ? get_catalogue(
                   restore, esk_remote_cluster_path(eski_tier_state_cluster(tier_state, 1), "").text)
             : choose_catalogue(restore, restore->operation->name);
-    struct esk_reader reader = esk_reader(esk_buffer_slice(&restore->entries));
-    while (err == ESK_OK && esk_reader_left(&reader) > 0) {
-        err = esk_catalogue_apply(&restore->source, esk_read_bytes(&reader, esk_read_u32(&reader)),
-                                  NULL, restore->error);
+    if (err == ESK_OK) {
+        err = eski_stored_catalogue_apply(&restore->source, esk_buffer_slice(&restore->entries),
+                                          restore->error);
     }
     if (err == ESK_OK && restore->source.tier_state.clusters.size == 0) {
         return esk_fail(

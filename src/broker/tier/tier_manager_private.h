@@ -12,6 +12,12 @@
 #include "broker/topics/topics.h"
 #include "tier/transfer.h"
 
+/* A shard's copy of the stored catalogue's tiered topics. Whoever swaps `news` out owns it. */
+struct eski_listed_copy {
+    _Atomic(struct eski_listed *) news;
+    struct eski_listed *current;
+};
+
 struct eski_tier_manager {
     struct esk_broker_shard *shard0;
     struct esk_tier *tier;
@@ -25,6 +31,10 @@ struct eski_tier_manager {
     bool is_round_out;      /* A periodic round is running. Used only on shard 0. */
     atomic_uint operations; /* The administrative operations in progress. */
     _Atomic int64_t copied_ms;
+    struct eski_listed_copy *listed_copies; /* Indexed by shard. */
+    /* What a verify has last downloaded. Whoever swaps it out owns it. */
+    _Atomic(struct eski_listed *) verified;
+    _Atomic uint64_t verified_until_ns;
     /* The partitions of the running restore (0 if none runs), and how many of them are finished. */
     _Atomic uint64_t restoring_partitions, restored_partitions;
     uint64_t stopped_ns; /* Used only by the thread that stops the broker. */
@@ -32,6 +42,9 @@ struct eski_tier_manager {
     uint64_t checked_ns; /* When the clusters' claims on the object store were last checked. */
     uint64_t rival;      /* Another cluster's claim that was last found in the store; 0 if none. */
     uint64_t copied_ns, rewritten_ns;
+    /* While partitions wait for the stored catalogue: its last download, and the wait's start. */
+    uint64_t learned_ns, unlisted_since_ns;
+    uint64_t listed_hash;    /* The hash of the topics that the shards were last given. */
     uint64_t clear_retry_ns; /* After a failure, deleted topics wait for this time. */
     uint64_t copied_revision, copied_uploads;
     uint64_t catalogue_hash, commits_hash; /* Hashes of the last uploaded copies; 0 if none. */
@@ -41,7 +54,8 @@ struct eski_tier_manager {
 struct eski_catalogue_view {
     struct esk_uuid cluster;
     uint64_t revision;
-    bool leads; /* This node leads the catalogue. */
+    bool has_unlisted; /* A topic with a row has partitions that may not upload yet. */
+    bool leads;        /* This node leads the catalogue. */
     /* This cluster has at some time written a claim, its ownership mark, to the object store. */
     bool has_claimed;
     struct esk_tier_state tier_state; /* An owned copy. */
@@ -133,6 +147,24 @@ enum esk_err eski_tier_manager_copy(struct eski_tier_manager *tier_manager,
 /* Deletes objects of deleted topics for up to half of interval_ms, and reports its failures. */
 void eski_tier_manager_clear_deleted(struct eski_tier_manager *tier_manager,
                                      const struct eski_catalogue_view *catalogue_view);
+
+/* --- Reading the store's copy of the catalogue (stored_catalogue.c) --- */
+
+enum esk_err eski_stored_catalogue_apply(struct esk_catalogue *stored, struct esk_slice entries,
+                                         struct esk_error *error);
+/* These two return the tiered topics of a catalogue, or of a stored copy. The caller frees them. */
+struct eski_listed *eski_listed_collect(const struct esk_catalogue *catalogue);
+enum esk_err eski_listed_download(struct esk_tier *tier, struct esk_remote_path path,
+                                  struct eski_listed **listed, struct esk_error *error);
+/* Returns how many partitions the topic has in `listed`, which may be NULL. */
+uint32_t eski_listed_count(const struct eski_listed *listed, struct esk_uuid topic);
+/* Gives each shard a copy, which its loop gets from eski_listed_of. Only `worker` publishes. */
+void eski_listed_publish(struct eski_tier_manager *tier_manager, const struct eski_listed *listed);
+const struct eski_listed *eski_listed_of(const struct esk_broker_shard *shard);
+/* Publishes what the stored copy lists. Fails if it is unreadable, or a newer one is overdue. */
+enum esk_err eski_tier_manager_learn_listed(struct eski_tier_manager *tier_manager,
+                                            const struct eski_catalogue_view *catalogue_view,
+                                            struct esk_error *error);
 
 /* --- Administrative operations (queries.c, store_check.c, restore.c, operations.c) --- */
 

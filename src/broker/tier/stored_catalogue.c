@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tracks which partitions the store's copy of the catalogue lists. A restore finds no others, so
+ * only these may upload. The node that uploads the copy knows them, and the others download it. */
+#include "broker/tier/tier_manager_private.h"
+
+#include "base/hash.h"
+#include "base/time_units.h"
+
+#include <stdlib.h>
+
+struct listed_topic {
+    struct esk_uuid uuid;
+    uint32_t partition_count;
+};
+
+struct eski_listed {
+    size_t count;
+    struct listed_topic topics[]; /* Sorted by uuid. */
+};
+
+static int compare_uuids(const void *a, const void *b) {
+    return memcmp(a, b, ESK_UUID_BYTES);
+}
+
+static size_t size_for(size_t count) {
+    return sizeof(struct eski_listed) + count * sizeof(struct listed_topic);
+}
+
+struct eski_listed *eski_listed_collect(const struct esk_catalogue *catalogue) {
+    struct eski_listed *listed = esk_alloc(size_for(catalogue->by_uuid.count));
+    size_t position = 0;
+    for (void *value; esk_map_next(&catalogue->by_uuid, &position, NULL, &value);) {
+        const struct esk_topic *topic = value;
+        if (topic->config.tiered ||
+            esk_tier_state_find(&catalogue->tier_state, topic->uuid) != NULL) {
+            listed->topics[listed->count++] =
+                (struct listed_topic){topic->uuid, topic->groups.count};
+        }
+    }
+    qsort(listed->topics, listed->count, sizeof(*listed->topics), compare_uuids);
+    return listed;
+}
+
+uint32_t eski_listed_count(const struct eski_listed *listed, struct esk_uuid topic) {
+    const struct listed_topic *row =
+        listed != NULL ? bsearch(&topic, listed->topics, listed->count, sizeof(*row), compare_uuids)
+                       : NULL;
+    return row != NULL ? row->partition_count : 0;
+}
+
+void eski_listed_publish(struct eski_tier_manager *tier_manager, const struct eski_listed *listed) {
+    size_t size = size_for(listed->count);
+    tier_manager->listed_hash = esk_hash64(listed, size);
+    for (uint32_t i = 0; i < tier_manager->shard0->broker->journal_count; i++) {
+        struct eski_listed *copy = memcpy(esk_alloc(size), listed, size);
+        free(atomic_exchange(&tier_manager->listed_copies[i].news, copy));
+    }
+}
+
+const struct eski_listed *eski_listed_of(const struct esk_broker_shard *shard) {
+    struct eski_listed_copy *copy = &shard->broker->tier_manager->listed_copies[shard->index];
+    if (atomic_load(&copy->news) != NULL) {
+        free(copy->current);
+        copy->current = atomic_exchange(&copy->news, NULL);
+    }
+    return copy->current;
+}
+
+enum esk_err eski_stored_catalogue_apply(struct esk_catalogue *stored, struct esk_slice entries,
+                                         struct esk_error *error) {
+    struct esk_reader reader = esk_reader(entries);
+    enum esk_err err = ESK_OK;
+    while (err == ESK_OK && esk_reader_left(&reader) > 0) {
+        err = esk_catalogue_apply(stored, esk_read_bytes(&reader, esk_read_u32(&reader)), NULL,
+                                  error);
+    }
+    return err;
+}
+
+enum esk_err eski_listed_download(struct esk_tier *tier, struct esk_remote_path path,
+                                  struct eski_listed **listed, struct esk_error *error) {
+    struct esk_catalogue stored;
+    struct esk_buffer entries = {0};
+    uint64_t time_ms;
+    esk_catalogue_init(&stored, ESK_FIRST_OFFSET_GROUP);
+    enum esk_err err = esk_tier_get_manifest(tier, path, &time_ms, &entries, error);
+    err = err ? err : eski_stored_catalogue_apply(&stored, esk_buffer_slice(&entries), error);
+    *listed = err == ESK_OK ? eski_listed_collect(&stored) : NULL;
+    esk_catalogue_fini(&stored);
+    esk_buffer_fini(&entries);
+    return err;
+}
+
+enum esk_err eski_tier_manager_learn_listed(struct eski_tier_manager *tier_manager,
+                                            const struct eski_catalogue_view *catalogue_view,
+                                            struct esk_error *error) {
+    struct esk_tier *tier = tier_manager->tier;
+    const struct esk_remote_path path =
+        esk_remote_cluster_path(catalogue_view->cluster, ESK_REMOTE_CATALOGUE);
+    struct eski_listed *listed;
+    uint64_t old_hash = tier_manager->listed_hash;
+    enum esk_err err = eski_listed_download(tier, path, &listed, error);
+    if (err == ESK_OK) {
+        eski_listed_publish(tier_manager, listed);
+    }
+    free(listed);
+    tier_manager->learned_ns = esk_monotonic_ns(tier->platform);
+    if (tier_manager->listed_hash != old_hash || tier_manager->unlisted_since_ns == 0) {
+        tier_manager->unlisted_since_ns = tier_manager->learned_ns;
+    }
+    if (err != ESK_OK && err != ESK_ERR_NOT_FOUND) {
+        return err;
+    }
+    uint64_t waited_ms =
+        (tier_manager->learned_ns - tier_manager->unlisted_since_ns) / ESK_NS_PER_MS;
+    return waited_ms <= tier->options.interval_ms + tier->options.timeout_ms
+               ? ESK_OK
+               : esk_fail(error, ESK_ERR_COLD_STORAGE,
+                          "some partitions cannot upload, because %s does not list them; run esk "
+                          "tier check on the catalogue's leader, and restart it if that passes",
+                          path.text);
+}
