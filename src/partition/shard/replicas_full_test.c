@@ -3,6 +3,7 @@
 #include "support/partition/replicas_fixture.h"
 
 #include "partition/log/raft/raft.h"
+#include "partition/log/tier.h"
 
 #define WRITTEN 200
 
@@ -219,6 +220,47 @@ static void a_follower_in_sync_drops_its_active_segment_for_a_blocked_batch(void
     expect_everywhere(3 * WRITTEN, 3 * WRITTEN + 1);
 }
 
+static void a_follower_refuses_a_blocked_batch_that_it_could_not_flush(void **state) {
+    (void)state;
+    static struct write blocked;
+    set_dead(3, true);
+    fill_the_active_segment();
+    (void)esk_account_measure(&on_node(2)->storage);
+    write_begin(on_node(1), RECORDS, &blocked, 3 * WRITTEN, 24000);
+    pass_ms(3000); /* Node 2 frees what it can, and another program then takes that. */
+    assert_int_equal(esk_ballast_spend(on_node(2)->storage.ballast, NULL), ESK_OK);
+    on_node(2)->fake.disk.capacity = on_node(2)->fake.disk.used + 20000;
+    esk_account_release(on_node(2)->storage.account, (struct esk_space){8u << 20, 0});
+    pass_ms(500);
+    trim_at_blocked_leader(1, 3 * WRITTEN);
+    pass_with_heartbeats(5000);
+    assert_int_equal(records_at(2)->segments[0]->base_offset, 3 * WRITTEN);
+    expect_numbers(on_node(2), RECORDS, 3 * WRITTEN, 3 * WRITTEN + 1);
+}
+
+static void a_tiered_log_start_moves_only_with_a_commit(void **state) {
+    (void)state;
+    static struct write manifest, trim;
+    manifest = trim = (struct write){.submit.done = write_done};
+    esk_partition_forget_remote(records_at(1), &manifest.submit); /* Leaves an empty manifest. */
+    assert_int_equal(outcome_of(&manifest), ESK_OK);
+    block_with_a_large_batch();
+    pass_with_heartbeats(15000);
+    assert_true(esk_partition_is_blocked_leader(records_at(1)));
+    esk_partition_trim(records_at(1), 3 * WRITTEN, &trim.submit);
+    assert_int_equal(outcome_of(&trim), ESK_ERR_OUTCOME_UNKNOWN);
+    pass_with_heartbeats(10000);
+    for (uint32_t node = 1; node <= 2; node++) {
+        assert_non_null(eski_manifest_of(records_at(node)));
+        assert_int_equal(records_at(node)->log_start, 0);
+    }
+    set_dead(3, false);
+    pass_with_heartbeats(10000);
+    trim_to(3 * WRITTEN);
+    pass_with_heartbeats(1000);
+    assert_int_equal(records_at(3)->log_start, 3 * WRITTEN);
+}
+
 static void a_restarted_leader_learns_from_its_full_voter_what_is_committed(void **state) {
     (void)state;
     static struct write last, blocked;
@@ -350,6 +392,8 @@ int main(void) {
         ON_THREE(a_trim_frees_a_full_follower_beside_a_stalled_one),
         ON_THREE(a_new_leader_sends_only_the_untrimmed_part_of_its_active_segment),
         ON_THREE(a_follower_in_sync_drops_its_active_segment_for_a_blocked_batch),
+        ON_THREE(a_follower_refuses_a_blocked_batch_that_it_could_not_flush),
+        ON_THREE(a_tiered_log_start_moves_only_with_a_commit),
         ON_THREE(a_restarted_leader_learns_from_its_full_voter_what_is_committed),
         ON_THREE(retention_frees_an_active_segment_only_if_it_would_seal_it),
         ON_THREE(at_level_6_a_follower_that_seals_alone_waits_for_a_snapshot),

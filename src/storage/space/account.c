@@ -35,6 +35,7 @@ struct esk_account {
     const struct esk_probe *probe;
     struct resource bytes, inodes;
     atomic_uint_fast64_t stale_bytes; /* The value of bytes.claimed at which to measure again. */
+    atomic_uint_fast64_t exhausted_bytes; /* The value of bytes.released at which writes fail. */
     atomic_bool is_short;
     atomic_uint_fast64_t spare_inodes, lacking_inodes;
     struct esk_room_grants grants;
@@ -46,6 +47,7 @@ struct esk_account *esk_account_create(const struct esk_probe *probe) {
     account->probe = probe;
     atomic_init(&account->bytes.limit, UNLIMITED);
     atomic_init(&account->inodes.limit, UNLIMITED);
+    atomic_init(&account->exhausted_bytes, UNLIMITED);
     esk_waiters_init(&account->waiters);
     return account;
 }
@@ -152,6 +154,11 @@ uint64_t esk_account_largest_batch(const struct esk_storage *storage) {
                : 1;
 }
 
+uint64_t esk_storage_writable_bytes(const struct esk_storage *storage) {
+    struct esk_account *account = storage->account;
+    return excess(atomic_load(&account->exhausted_bytes), atomic_load(&account->bytes.released));
+}
+
 /* --- Measuring the disk --- */
 
 static uint64_t outstanding(struct resource *resource) {
@@ -183,6 +190,10 @@ struct esk_space esk_account_measure(const struct esk_storage *storage) {
                               atomic_load(&account->inodes.released)};
     uint64_t lacking_bytes = esk_ballast_lacking(storage->ballast);
     const struct esk_space unused = free_space(storage);
+    uint64_t ballast_bytes = esk_ballast_step_bytes(storage->ballast) +
+                             esk_ballast_surplus(storage->ballast) - lacking_bytes;
+    atomic_store(&account->exhausted_bytes,
+                 limit.bytes + unused.bytes + ballast_bytes + esk_pool_free_bytes(storage->pool));
     limit.bytes += excess(unused.bytes, lacking_bytes);
     limit.inodes += unused.inodes;
     atomic_store(&account->bytes.limit, limit.bytes);

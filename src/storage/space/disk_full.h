@@ -12,6 +12,9 @@
 bool esk_storage_retry_no_space(const struct esk_storage *storage, unsigned *tries,
                                 enum esk_err *err, struct esk_error *error);
 
+/* Returns how much can be written in this way, by the account's last measurement of the disk. */
+uint64_t esk_storage_writable_bytes(const struct esk_storage *storage);
+
 /* Calls esk_ballast_grow on a worker and returns its errors. On a full disk it empties the pool and
  * retries, so that pooled files never cause produce requests to be rejected. */
 enum esk_err esk_storage_grow_ballast(const struct esk_storage *storage, uint64_t more,

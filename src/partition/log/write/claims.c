@@ -10,7 +10,9 @@
 #include "partition/log/log.h"
 
 #include "base/min_max.h"
+#include "partition/log/tier.h"
 #include "storage/space/ballast.h"
+#include "storage/space/disk_full.h"
 
 #define BLOCK_BYTES UINT64_C(4096)
 #define JOURNAL_SHARE 4  /* A journal claims this share of the ballast's step, which is 4 MiB. */
@@ -82,10 +84,22 @@ uint64_t eski_claims_of_followers(const struct esk_partition *partition) {
     return blocked_claim(partition->shard, partition->claims.replicated_bytes);
 }
 
+/* Another program may have taken the claimed space. A batch that cannot be flushed would keep its
+ * segment from ever being sealed and deleted. It is therefore refused if a trim can make room for
+ * it by deleting that segment without a commit (replication/trimmed_records.c). */
+static bool should_await_trim(const struct esk_partition *partition, uint64_t batch_bytes) {
+    const struct esk_log_shard *shard = partition->shard;
+    uint64_t bytes = shard->admission.tail_bytes + batch_bytes + partition->claims.files.bytes;
+    return bytes > esk_storage_writable_bytes(shard->options.storage) &&
+           bytes < eski_active_segment(partition)->written && eski_manifest_of(partition) == NULL &&
+           esk_log_shard_has_level(shard, ESK_LEVEL_BLOCKED_TRIMS);
+}
+
 bool eski_claims_take_blocked(struct esk_partition *partition, uint64_t batch_bytes) {
     struct eski_shard_claims *all = &partition->shard->admission.claims;
     uint64_t bytes = all->blocked_bytes + batch_bytes + eski_claims_first_files(partition).bytes;
-    if (batch_bytes > 0 && bytes > blocked_bytes_max(partition->shard)) {
+    if (batch_bytes > 0 && (bytes > blocked_bytes_max(partition->shard) ||
+                            should_await_trim(partition, batch_bytes))) {
         return false;
     }
     all->blocked_bytes = batch_bytes > 0 ? bytes : all->blocked_bytes;
