@@ -5,8 +5,9 @@
 
 #include "model/limits.h"
 
-#ifdef __SSE2__
 #include <ctype.h>
+
+#ifdef __SSE2__
 #include <emmintrin.h>
 #endif
 
