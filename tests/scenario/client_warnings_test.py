@@ -3,13 +3,16 @@
 import contextlib
 import re
 import shlex
+import signal
 import socket
 import ssl
+import struct
 import time
 
 import pytest
 
 from harness.access import Admin
+from harness.broker import pause
 from harness.certificates import Authority
 from harness.kafka import batch, frame
 from harness.kafka_errors import Errors
@@ -174,6 +177,26 @@ def test_the_remedies_lead_a_client_through_its_tls_settings(secured, version):
     context.load_cert_chain(right.certificate, right.key)
     assert secured.is_served(context)
     until(lambda: not warnings(client))
+
+
+def test_a_client_that_rejects_the_certificate_and_resets_is_counted(secured):
+    client, context = secured.broker.client(), ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.maximum_version = ssl.TLSVersion.TLSv1_2
+    hello, received = ssl.MemoryBIO(), b""
+    server_hello_done, unknown_ca_alert = b"\x0e\0\0\0", b"\x15\3\3\0\2\2\x30"
+    with contextlib.suppress(ssl.SSLWantReadError):
+        context.wrap_bio(ssl.MemoryBIO(), hello, server_hostname="a").do_handshake()
+    with RawConnection(secured.addresses["http"]).socket as raw:
+        raw.sendall(hello.read())
+        while not received.endswith(server_hello_done):
+            received += raw.recv(65536) or pytest.fail("the broker closed the connection")
+        assert not refusals(client)
+        pause(secured.broker.process)  # The broker then finds the alert and the reset together.
+        raw.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        raw.sendall(unknown_ca_alert)
+    secured.broker.process.send_signal(signal.SIGCONT)
+    assert until(lambda: refusals(client)) == {("http", "TLS_CERTIFICATE_REJECTED")}
+    assert re.search(rb'tls_handshakes_total{.*"failed"} 1\n', client.get("/metrics").body)
 
 
 def test_port_probes_at_a_tls_listener_stay_silent(secured):

@@ -163,6 +163,9 @@ static void on_stepped(struct esk_mail *mail) {
         notify_protocol(connection, true);
     } else if (tls->result != GNUTLS_E_AGAIN && !connection->is_aborted) {
         fail_handshake(connection, tls->result);
+    } else if (tls->result == GNUTLS_E_FATAL_ALERT_RECEIVED ||
+               (tls->result != GNUTLS_E_AGAIN && tls->plain_alert != 0)) {
+        log_failure(connection, "the client sent an alert and reset the connection");
     } else if (!tls->has_blocked) {
         connection->readable = true; /* The step hit its call limit; the socket did not block. */
         connection->writable = true;
