@@ -39,6 +39,24 @@ def test_only_topics_whose_clients_disagree_are_named(broker, client):
     assert "warning" not in status_text(broker)
 
 
+def test_a_topic_with_the_advised_partitioner_agrees_with_java(broker, client):
+    hashes = {"21": -973932308, "foobar": -790332482, "abc": 479470107}  # Java's murmur2.
+
+    def agrees(topic, key):
+        partition = (hashes[key] & 0x7fffffff) % 7
+        data = batch({"key": key.encode(), "value": b"v"})
+        assert broker.kafka().produce(topic, data, partition)["ErrorCode"] == Errors.NONE
+        return write_with_http(broker, topic, key=key) == partition
+
+    client.create_topic("old", 7)
+    assert False in {agrees("old", key) for key in hashes}
+    assert "a topic created with `partitioner=murmur2`" in status_text(broker)
+    client.create_topic("new", 7, partitioner="murmur2")
+    broker.esk("topic", "delete", "old")
+    assert all(agrees("new", key) for key in hashes)
+    assert "warning" not in status_text(broker)
+
+
 @pytest.mark.slow
 def test_a_leader_notices_the_keys_that_another_node_forwards(cluster):
     client = cluster[1].client()

@@ -6,6 +6,7 @@ import pathlib
 import re
 import resource
 import shutil
+import signal
 import socket
 import tomllib
 
@@ -13,6 +14,7 @@ import pytest
 
 from harness import dead_letters, members, mirrors, queues, served, small_disks
 from harness.access import Admin
+from harness.broker import pause
 from harness.certificates import Authority
 from harness.incidents import commit, make_queue
 from harness.kafka import KafkaClient, batch
@@ -69,6 +71,15 @@ def test_deleted_records_stay_in_the_status_and_out_of_the_rate(cluster):
     for node in cluster:
         assert "deleted 777 records before the group archiver" in cause(node, "group_overtaken")
     until(lambda: "group_overtaken" not in warnings(cluster[1], 1))
+
+
+def test_deleting_finished_records_and_jobs_raises_no_warning(broker, client):
+    make_queue(client, *"abc")
+    queues.ack(client, queues.take(client))
+    commit_body = {"topic": "jobs", "partition": 0, "offset": 3}
+    assert client.post("/groups/archiver/commit", commit_body).status == 200
+    assert client.post("/topics/jobs/trim", {"partition": 0, "offset": 3}).status == 200
+    assert not warnings(broker) and not warnings(broker, 1)
 
 
 def test_the_progress_of_a_redrive_is_no_stuck_group(broker, client):
@@ -262,7 +273,8 @@ def test_many_aborted_transactions_are_reported_until_their_records_are_deleted(
     broker = make_broker("--memory", "32MiB")
     broker.client().create_topic("orders", 200)
     producer = Producer(broker.kafka())
-    for _ in range(450):  # The lists then have room for 673 ranges of 32 bytes each.
+    for count in range(450):  # The lists then have room for 673 ranges of 32 bytes each.
+        assert count != 100 or "aborts_use_memory" not in warnings(broker)
         data = batch("v", attributes=TRANSACTIONAL, producer_id=producer.id, epoch=producer.epoch,
                      sequence=0)
         parts = [{"Index": index, "Records": data} for index in range(200)]
@@ -270,8 +282,29 @@ def test_many_aborted_transactions_are_reported_until_their_records_are_deleted(
                       TopicData=[{"Name": "orders", "PartitionData": parts}])
         assert producer.end(False) == Errors.NONE
     assert "% of `--memory`, mainly for orders" in cause(broker, "aborts_use_memory")
-    broker.esk("topic", "delete", "orders")
-    until(lambda: "aborts_use_memory" not in warnings(broker))
+    assert "`seal_expired=true`" in warnings(broker)["aborts_use_memory"]["remedy"]
+    broker.esk("topic", "config", "orders", "retention_ms=1", "seal_expired=true")
+    client = broker.client()
+    until(lambda: client.post("/admin/run-retention").status == 200
+          and "aborts_use_memory" not in warnings(broker))
+
+
+@pytest.mark.slow
+def test_a_status_that_misses_a_coordinator_says_so_until_it_answers(make_cluster):
+    cluster = make_cluster(2)
+
+    def ask_during_a_pause():
+        """Finds nothing if the node is known to be down before the request arrives."""
+        cluster.settle()
+        until(lambda: not warnings(cluster[2]))
+        pause(cluster[1].process)  # It coordinates all groups.
+        try:
+            return warnings(cluster[2]).get("clients_unchecked")
+        finally:
+            cluster[1].process.send_signal(signal.SIGCONT)
+
+    assert "`esk status` again" in until(ask_during_a_pause)["remedy"]
+    until(lambda: not warnings(cluster[2]))
 
 
 def test_a_write_to_the_source_of_a_promoted_topic_is_reported(broker, make_broker, make_cluster):
