@@ -118,10 +118,30 @@ def test_a_group_that_never_commits_is_warned_until_it_does(broker, client):
     member = served.Consumer(kafka)
     served.settle(member)
     kafka.fetch("orders")
-    diagnosis(client, "The group g has been reading orders .* never committed.*",
+    diagnosis(client, "The group g has never committed an offset in orders, which it has been .*",
               lambda: kafka.fetch("orders", 3))
     commit(client, "g", 3)
     assert kafka.fetch("orders", 3) and not warnings(client)
+
+
+def test_consumers_that_keep_leaving_before_the_first_commit_are_warned(broker, client):
+    def restart():
+        with contextlib.closing(broker.kafka()) as kafka:
+            members.settle(members.Member(kafka, "g"))[0].leave()
+        return warnings(client, 100)
+
+    [warning] = until(restart)
+    assert (warning["reason"], warning["groups"]) == ("group_never_commits", ["g"])
+    assert re.search(r"an offset\. Its consumers have ended \d+ times", warning["cause"])
+    assert "may fail on the same record" in warning["remedy"]
+    commit(client, "g", 3)
+    assert not restart()
+
+
+def test_a_first_fetch_from_the_middle_to_the_end_is_no_start_at_the_end(broker, client):
+    served.settle(served.Consumer(broker.kafka()))
+    broker.kafka().fetch("orders", 1)
+    assert not client.get("/groups/g").json.get("remarks")
 
 
 def test_a_start_at_the_end_and_idle_members_are_only_remarks(broker, client):

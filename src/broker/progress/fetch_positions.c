@@ -93,7 +93,7 @@ static struct esk_fetch_position *open_position(struct esk_fetch_reader *reader,
         .group_id = note->group_id,
         .first_offset = note->asked_offset,
         .began_at_end =
-            note->asked_offset > note->start_offset && note->next_offset >= note->stable_offset,
+            note->asked_offset > note->start_offset && note->asked_offset >= note->stable_offset,
         .opened_ms = reader->now_ms,
     };
     shard->fetch_position_bytes += POSITION_BYTES;

@@ -11,6 +11,12 @@
 #define RETENTION_PERCENT_MAX 80
 #define HOT_LAG_MIN 100 /* A few records say nothing about a partition's traffic. */
 #define REFETCHES_MIN 3
+#define UNCOMMITTED_RESTARTS_MIN 5
+/* Fetches excuse a missing commit only for this time, because librdkafka also fetches for an
+ * application that hangs. It suffices for a sink that commits hourly. A very short stuck_after_ms
+ * lowers it to that time multiplied by the factor. */
+#define RARE_COMMIT_MS_MAX 7200000
+#define RARE_COMMIT_FACTOR 100
 /* The rate of a consumer that keeps committing one offset only approaches 0. */
 #define IDLE_OFFSETS_PER_S 0.01
 #define RATE_AGE_MS_MAX (UINT64_C(2) * ESK_RATE_WINDOW_MS)
@@ -52,6 +58,14 @@ static uint64_t waited_ms(const struct esk_group_facts *facts, size_t index) {
                ? ESK_MIN(unchanged_ms(facts, &facts->view->offsets[index]),
                          (uint64_t)own->lag.age_ms)
                : 0;
+}
+
+static bool is_commit_overdue(const struct esk_group_facts *facts, uint64_t age_ms) {
+    return age_ms >= RARE_COMMIT_MS_MAX || age_ms / RARE_COMMIT_FACTOR >= facts->stuck_after_ms;
+}
+
+static bool is_expected_to_commit(const struct esk_group_view *view) {
+    return strncmp(view->name, CONSOLE_GROUP_PREFIX, strlen(CONSOLE_GROUP_PREFIX)) != 0;
 }
 
 /* Trouble is over once it has not recurred for three of its periods. */
@@ -141,8 +155,7 @@ static bool has_commits(const struct esk_group_view *view, const char *topic, si
 static void find_uncommitted(const struct esk_group_facts *facts, struct esk_finding *found) {
     const struct esk_group_view *view = facts->view;
     uint64_t stable_ms = age_of(facts, view->signs.rebalanced_ms);
-    if (stable_ms < facts->stuck_after_ms ||
-        strncmp(view->name, CONSOLE_GROUP_PREFIX, strlen(CONSOLE_GROUP_PREFIX)) == 0) {
+    if (stable_ms < facts->stuck_after_ms || !is_expected_to_commit(view)) {
         return;
     }
     for (size_t next = 0, commit = 0; next < facts->fetch_count;) {
@@ -226,6 +239,35 @@ static uint64_t two_attempts_ms(const struct esk_group_facts *facts) {
                                                                                 : UINT64_MAX;
 }
 
+static bool fetches_got_nothing(const struct esk_group_facts *facts) {
+    bool got_nothing = facts->fetch_count > 0;
+    for (size_t i = 0; i < facts->fetch_count; i++) {
+        const struct esk_fetch_position *each = facts->fetches[i].position;
+        got_nothing &= each->next_offset == each->first_offset;
+    }
+    return got_nothing;
+}
+
+/* Consumers that end before the group's first commit leave neither a topic nor an offset behind.
+ * Groups of other protocol types, such as Kafka Connect's workers, have nothing to commit. */
+static void find_uncommitted_restarts(const struct esk_group_facts *facts,
+                                      struct esk_finding *finding) {
+    const struct esk_group_view *view = facts->view;
+    const struct esk_restarts *restarts = &view->signs.restarts;
+    uint64_t attempts_ms = two_attempts_ms(facts);
+    if (!view->signs.is_new || view->offset_count > 0 || attempts_ms == UINT64_MAX ||
+        !esk_slice_equal(view->protocol_type, esk_slice_text(ESK_CONSUMER_PROTOCOL_TYPE)) ||
+        !is_expected_to_commit(view) || fetches_got_nothing(facts)) {
+        return;
+    }
+    /* The length of the series is estimated from its last two consumers. */
+    uint64_t span_ms = attempts_ms - ESK_MIN(attempts_ms, age_of(facts, restarts->last_ms));
+    if (restarts->count >= UNCOMMITTED_RESTARTS_MIN &&
+        span_ms * restarts->count / 2 >= facts->stuck_after_ms) {
+        *finding = (struct esk_finding){true, .count = restarts->count};
+    }
+}
+
 /* Returns the commit that has changed last, or NULL. */
 static const struct esk_offset_view *last_changed(const struct esk_group_facts *facts) {
     const struct esk_offset_view *last = NULL;
@@ -289,7 +331,7 @@ static void find_stalls(const struct esk_group_facts *facts,
         } else if (!is_late || is_advancing(facts, commit)) {
             find_hot_partition(facts, i, found);
             continue;
-        } else if (reading.is_reading) {
+        } else if (reading.is_reading && !is_commit_overdue(facts, age_ms)) {
             kind = ESK_FINDING_COMMITS_RARELY;
         }
         diagnosis->stalled_count += kind != ESK_FINDING_COMMITS_RARELY;
@@ -457,6 +499,7 @@ struct esk_group_diagnosis esk_group_diagnose(const struct esk_group_facts *fact
         find_rebalances(facts, &diagnosis);
         find_stalls(facts, &diagnosis);
         find_uncommitted(facts, diagnosis.findings);
+        find_uncommitted_restarts(facts, &diagnosis.findings[ESK_FINDING_ENDS_UNCOMMITTED]);
         find_start_at_end(facts, diagnosis.findings);
         find_unsubscribed(facts->view, &diagnosis.findings[ESK_FINDING_UNSUBSCRIBED]);
         find_idle_members(facts->view, &diagnosis.findings[ESK_FINDING_IDLE_MEMBERS]);

@@ -34,7 +34,8 @@ enum esk_finding_kind {
     ESK_FINDING_WITHOUT_MEMBERS, /* The unread records that were deleted. */
     ESK_FINDING_STUCK,
     ESK_FINDING_NEVER_COMMITS,
-    ESK_FINDING_HOT_PARTITION, /* Its percentage of the topic's records. */
+    ESK_FINDING_ENDS_UNCOMMITTED, /* The consumers that have ended before any commit. */
+    ESK_FINDING_HOT_PARTITION,    /* Its percentage of the topic's records. */
     /* What retention does to the group meanwhile. It has at most one of these. */
     ESK_FINDING_OVERTAKEN,      /* The deleted records. */
     ESK_FINDING_NEAR_RETENTION, /* The percentage of the retention. */

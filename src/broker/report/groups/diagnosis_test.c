@@ -105,6 +105,46 @@ static void a_member_that_keeps_fetching_is_healthy(void **state) {
     EXPECT(BIT(COMMITS_RARELY));
 }
 
+static void fetches_excuse_a_missing_commit_only_for_a_time(void **state) {
+    (void)state;
+    add_reader();
+    commit_ago(2 * HOUR);
+    EXPECT(BIT(COMMITS_RARELY)); /* There was nothing to commit in the first hour. */
+    lags[0].lag.age_ms = 2 * HOUR;
+    EXPECT(BIT(STUCK));
+    facts.stuck_after_ms = 3 * HOUR;
+    EXPECT(0);
+    facts.stuck_after_ms = 10000;
+    commit_ago(16 * MINUTE);
+    EXPECT(BIT(COMMITS_RARELY));
+    commit_ago(17 * MINUTE);
+    EXPECT(BIT(STUCK));
+}
+
+static void only_lasting_restarts_without_a_commit_are_reported(void **state) {
+    (void)state;
+    view.offset_count = view.member_count = 0;
+    view.protocol_type = esk_slice_text("consumer");
+    view.signs.is_new = true;
+    view.signs.rebalanced_ms = NOW;
+    view.signs.restarts = (struct esk_restarts){4, NOW - 10 * MINUTE, NOW};
+    EXPECT(0);
+    view.signs.restarts = (struct esk_restarts){9, NOW - MINUTE, NOW};
+    EXPECT(0);
+    view.signs.restarts.count = 10;
+    EXPECT(BIT(ENDS_UNCOMMITTED));
+    view.signs.now_ms = NOW + HOUR;
+    EXPECT(0);
+    view.signs.now_ms = NOW;
+    view.member_count = 1;
+    add_reader()->first_offset = 510; /* It has nothing to read. */
+    EXPECT(0);
+    positions[0].first_offset = 0;
+    EXPECT(BIT(ENDS_UNCOMMITTED));
+    view.protocol_type = esk_slice_text("connect");
+    EXPECT(0);
+}
+
 static void a_static_member_that_keeps_restarting_is_stuck(void **state) {
     (void)state;
     struct esk_fetch_position *own = add_reader();
@@ -247,6 +287,8 @@ int main(void) {
         cmocka_unit_test_setup(a_stall_begins_when_both_the_commit_and_the_record_are_there,
                                set_up),
         cmocka_unit_test_setup(a_member_that_keeps_fetching_is_healthy, set_up),
+        cmocka_unit_test_setup(fetches_excuse_a_missing_commit_only_for_a_time, set_up),
+        cmocka_unit_test_setup(only_lasting_restarts_without_a_commit_are_reported, set_up),
         cmocka_unit_test_setup(a_static_member_that_keeps_restarting_is_stuck, set_up),
         cmocka_unit_test_setup(going_back_once_is_no_failure, set_up),
         cmocka_unit_test_setup(crashes_name_a_record_only_if_it_was_tried_twice, set_up),

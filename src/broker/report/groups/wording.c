@@ -19,6 +19,7 @@ static const struct {
     [ESK_FINDING_WITHOUT_MEMBERS] = {.reason = ESK_REASON_GROUP_WITHOUT_MEMBERS},
     [ESK_FINDING_STUCK] = {.reason = ESK_REASON_GROUP_STUCK},
     [ESK_FINDING_NEVER_COMMITS] = {.reason = ESK_REASON_GROUP_NEVER_COMMITS},
+    [ESK_FINDING_ENDS_UNCOMMITTED] = {.reason = ESK_REASON_GROUP_NEVER_COMMITS},
     [ESK_FINDING_HOT_PARTITION] = {.reason = ESK_REASON_PARTITION_HOT},
     [ESK_FINDING_OVERTAKEN] = {.reason = ESK_REASON_GROUP_OVERTAKEN},
     [ESK_FINDING_NEAR_RETENTION] = {.reason = ESK_REASON_GROUP_NEAR_RETENTION},
@@ -28,7 +29,8 @@ static const struct {
     [ESK_FINDING_COMMITS_RARELY] =
         {.remark = "The group keeps fetching from partition {partition} of {topic}, but its commit "
                    "there has not advanced for {time}. The lag counts from that commit, where a "
-                   "restarted consumer would begin."},
+                   "restarted consumer would begin. Unless it commits that rarely, check its "
+                   "consumers: some clients keep fetching while the application hangs."},
     [ESK_FINDING_UNSUBSCRIBED] =
         {.remark =
              "No member subscribes to {topic} any more, but the group's commits there still count "
@@ -139,6 +141,11 @@ static void warn(struct eski_group_wording *wording, const struct esk_group_view
                 &words->advice,
                 " The group has no commit yet, so each new process may fail on the same record.");
         }
+    } else if (kind == ESK_FINDING_ENDS_UNCOMMITTED) {
+        esk_buffer_format(&words->outcome, "Its consumers have ended %" PRIu64 " times in a row.",
+                          finding->count);
+        esk_buffer_append_text(&words->advice, "Unless the consumers had nothing to read, check "
+                                               "their log: each may fail on the same record.");
     } else if (kind == ESK_FINDING_QUEUE_FULL) {
         describe_full_queue(
             words,
