@@ -175,3 +175,21 @@ def test_esk_leaves_a_silent_server_before_its_timeout(make_broker):
         assert [command.returncode for command in commands] == [0] * 4
     assert second.client().values("out")[-1] == "two"
     assert [broker.client().get("/topics/new").status for broker in brokers] == [404, 200]
+
+
+@pytest.mark.slow
+def test_esk_does_not_repeat_a_write_without_sequences_because_of_silence(make_broker):
+    first, second = brokers = [make_broker("--bind-binary", "127.0.0.1:0") for _ in range(2)]
+    for broker in brokers:
+        broker.client().create_topic("t")
+    command = [esk_binary(), "--timeout", "1h", "--server", second.url, "--binary-server",
+               ",".join(broker.door("binary") for broker in brokers), "produce", "t", "--binary"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, bufsize=0) as writer:
+        writer.stdin.write(b"one\n")
+        until(lambda: first.client().values("t"))
+        with frozen(first):
+            writer.stdin.write(b"two\n")
+            for _ in range(2):  # Each of these commands finds the silence before it writes.
+                subprocess.run(command, input=b"later\n", check=True, timeout=60)
+    assert writer.returncode == 0
+    assert [broker.client().values("t") for broker in brokers] == [["one", "two"], ["later"] * 2]
