@@ -161,6 +161,8 @@ def test_records_do_not_steer_a_terminal(broker, client, options):
     code, output = on_terminal(*command)
     assert code == 0
     if options == ["--json"]:
+        warning, output = output.split("\n", 1)
+        assert warning == "esk: warning: --key-separator has no effect with --json"
         record = json.loads(output)
         assert (record["key"], record["value"]) == (HOSTILE, HOSTILE)
         assert output.isprintable() or output.rstrip("\n").isprintable()

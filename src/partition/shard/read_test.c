@@ -109,7 +109,8 @@ static void cached_reads_complete_in_the_readers_loop(void **state) {
     esk_read_release(&reading.read);
 }
 
-/* Deleted files free their disk space at once, and the read fails because its partition is gone. */
+/* A deleted file stays readable while it is open. A read that wants more than that file ends
+ * early, because its partition is gone. */
 static void a_partition_and_its_shard_may_end_while_a_read_is_away(void **state) {
     struct world *world = *state;
     struct reading first, second;
@@ -133,9 +134,11 @@ static void a_partition_and_its_shard_may_end_while_a_read_is_away(void **state)
     advance(world, UINT64_C(1000000000));
     assert_int_equal(world->stopped, 1);
     assert_int_equal(first.done, 1);
-    assert_int_equal(first.err, ESK_ERR_NOT_FOUND);
+    assert_int_equal(first.err, ESK_OK);
+    assert_true(first.read.records > 0);
     assert_int_equal(second.done, 1);
-    assert_int_equal(second.err, ESK_ERR_NOT_FOUND);
+    assert_int_equal(second.err, ESK_OK);
+    assert_in_range(second.read.next_offset, first.read.next_offset, RECORDS - 1);
     esk_read_release(&first.read);
     esk_read_release(&second.read);
     esk_log_shard_destroy(world->shard);

@@ -2,6 +2,8 @@
 /* The fake disk's nodes, and the operations that take a path. */
 #include "support/platform/fake_disk_private.h"
 
+#include <malloc.h>
+
 enum esk_err fake_step(struct fake_disk *disk, enum fake_call call, struct esk_error *error) {
     pthread_mutex_lock(&disk->lock);
     if (disk->fail_in > 0 && (disk->kind & call) && --disk->fail_in == 0) {
@@ -66,7 +68,10 @@ void fake_forget(struct fake_disk *disk, struct fake_node *node) {
 }
 
 void fake_resize(struct fake_disk *disk, struct fake_node *node, uint64_t size) {
-    node->bytes = esk_realloc(node->bytes, (size_t)size);
+    /* A sanitizer's realloc always copies, so a file must not need one for each append. */
+    if (size < node->size || size >= malloc_usable_size(node->bytes)) {
+        node->bytes = esk_realloc(node->bytes, (size_t)(size + size / 4));
+    }
     if (size > node->size) {
         memset(node->bytes + node->size, 0, (size_t)(size - node->size));
     }
