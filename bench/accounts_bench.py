@@ -20,7 +20,7 @@ from peers import mixed
 from peers.mixed import Load, Target
 
 OBJECTS = ["server/**/accounting.c.o", "server/connection/account.c.o",
-           "broker/report/clients/*.c.o"]
+           "broker/report/clients/*.c.o", "broker/progress/fetch_positions.c.o"]
 SAMPLES_PER_SECOND = 4000
 STACK_BYTES = 2048  # enough to unwind from a library call or a system call to its caller
 LIMIT_PERCENT = 2
