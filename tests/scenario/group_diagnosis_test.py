@@ -124,16 +124,15 @@ def test_a_group_that_never_commits_is_warned_until_it_does(broker, client):
     assert kafka.fetch("orders", 3) and not warnings(client)
 
 
-def test_consumers_that_keep_leaving_before_the_first_commit_are_warned(broker, client):
+def test_consumers_that_keep_leaving_before_the_first_commit_get_a_remark(broker, client):
     def restart():
         with contextlib.closing(broker.kafka()) as kafka:
             members.settle(members.Member(kafka, "g"))[0].leave()
-        return warnings(client, 100)
+        assert not warnings(client, 100)
+        return client.get("/groups/g?stuck_after_ms=100").json.get("remarks")
 
-    [warning] = until(restart)
-    assert (warning["reason"], warning["groups"]) == ("group_never_commits", ["g"])
-    assert re.search(r"an offset\. Its consumers have ended \d+ times", warning["cause"])
-    assert "may fail on the same record" in warning["remedy"]
+    [remark] = until(restart)
+    assert re.search(r"have ended \d+ times .* nothing to read.* fail on the same record", remark)
     commit(client, "g", 3)
     assert not restart()
 

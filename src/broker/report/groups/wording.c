@@ -19,7 +19,11 @@ static const struct {
     [ESK_FINDING_WITHOUT_MEMBERS] = {.reason = ESK_REASON_GROUP_WITHOUT_MEMBERS},
     [ESK_FINDING_STUCK] = {.reason = ESK_REASON_GROUP_STUCK},
     [ESK_FINDING_NEVER_COMMITS] = {.reason = ESK_REASON_GROUP_NEVER_COMMITS},
-    [ESK_FINDING_ENDS_UNCOMMITTED] = {.reason = ESK_REASON_GROUP_NEVER_COMMITS},
+    /* Nothing shows whether the consumers that have ended had anything to read. */
+    [ESK_FINDING_ENDS_UNCOMMITTED] =
+        {.remark = "The group has no commit yet, and its consumers have ended {figure} times in a "
+                   "row. That is normal for a job that has had nothing to read. Otherwise, check "
+                   "their log: each may fail on the same record."},
     [ESK_FINDING_HOT_PARTITION] = {.reason = ESK_REASON_PARTITION_HOT},
     [ESK_FINDING_OVERTAKEN] = {.reason = ESK_REASON_GROUP_OVERTAKEN},
     [ESK_FINDING_NEAR_RETENTION] = {.reason = ESK_REASON_GROUP_NEAR_RETENTION},
@@ -141,11 +145,6 @@ static void warn(struct eski_group_wording *wording, const struct esk_group_view
                 &words->advice,
                 " The group has no commit yet, so each new process may fail on the same record.");
         }
-    } else if (kind == ESK_FINDING_ENDS_UNCOMMITTED) {
-        esk_buffer_format(&words->outcome, "Its consumers have ended %" PRIu64 " times in a row.",
-                          finding->count);
-        esk_buffer_append_text(&words->advice, "Unless the consumers had nothing to read, check "
-                                               "their log: each may fail on the same record.");
     } else if (kind == ESK_FINDING_QUEUE_FULL) {
         describe_full_queue(
             words,
