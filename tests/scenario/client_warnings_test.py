@@ -179,6 +179,18 @@ def test_the_remedies_lead_a_client_through_its_tls_settings(secured, version):
     until(lambda: not warnings(client))
 
 
+def test_two_tls_mistakes_from_one_address_get_a_warning_each(secured):
+    client, context = secured.broker.client(), ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+
+    def shows_both():
+        secured.send("kafka", frame("ApiVersions", 0, {}, 1, "app"))
+        assert not secured.is_served(context)
+        causes = " ".join(each["cause"] for each in warnings(client, 200))
+        return causes.count("without TLS") == causes.count("rejected the broker's") == 1
+
+    until(shows_both, lambda: accounts(client))
+
+
 def test_a_client_that_rejects_the_certificate_and_resets_is_counted(secured):
     client, context = secured.broker.client(), ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.maximum_version = ssl.TLSVersion.TLSv1_2

@@ -16,6 +16,11 @@ struct job {
     struct esk_clients_listing all;     /* Listed only to see whether a crash loop has ended. */
 };
 
+struct refusal {
+    const struct esk_clients_row *row;
+    const struct esk_clients_error_row *error; /* NULL once it is counted with an earlier one. */
+};
+
 /* The instances of one application have many addresses, and must not fill the status. */
 static bool is_same_case(const struct esk_clients_row *one, const struct esk_clients_error_row *a,
                          const struct esk_clients_row *other,
@@ -25,17 +30,23 @@ static bool is_same_case(const struct esk_clients_row *one, const struct esk_cli
            strcmp(a->group, b->group) == 0;
 }
 
-static const struct esk_clients_error_row *lasting_error(const struct esk_clients_row *row,
-                                                         const struct esk_clients_rows *all,
-                                                         uint64_t lasting_ms) {
+/* Failed handshakes have no client id, so those of one address may come from several clients. Each
+ * kind is therefore a refusal of its own. */
+static void append_refusals(struct esk_buffer *out, const struct esk_clients_row *row,
+                            const struct esk_clients_rows *all, uint64_t lasting_ms) {
+    bool has_worst = false;
     for (size_t i = 0; i < row->error_count; i++) {
         const struct esk_clients_error_row *error = &row->errors[i];
+        bool is_handshake = strcmp(error->operation, ESK_CLIENTS_HANDSHAKE) == 0;
+        if (has_worst && !is_handshake) {
+            continue;
+        }
         if (esk_clients_error_lasts(error, lasting_ms) ||
             (esk_clients_error_recurs(error) && !esk_clients_has_recovered(row, error, all))) {
-            return error;
+            esk_buffer_append(out, &(struct refusal){row, error}, sizeof(struct refusal));
+            has_worst |= !is_handshake;
         }
     }
-    return NULL;
 }
 
 static const char *named(const char *name) {
@@ -74,25 +85,27 @@ static void warn_of_refusals(struct esk_problems *problems, const struct esk_cli
 
 static void check_refusals(struct esk_problems *problems, const struct esk_clients_rows *clients,
                            const struct esk_clients_rows *all, uint64_t lasting_ms) {
-    const struct esk_clients_error_row **errors =
-        esk_alloc_zeroed(clients->count + 1, sizeof(const void *));
+    struct esk_buffer found = {0};
     for (size_t i = 0; i < clients->count; i++) {
-        errors[i] = lasting_error(&clients->rows[i], all, lasting_ms);
+        append_refusals(&found, &clients->rows[i], all, lasting_ms);
     }
-    for (size_t i = 0; i < clients->count; i++) {
+    struct refusal *refusals = (void *)found.data;
+    size_t count = found.size / sizeof(*refusals);
+    for (size_t i = 0; i < count; i++) {
+        const struct refusal *first = &refusals[i];
         uint64_t address_count = 1;
-        for (size_t k = i + 1; errors[i] != NULL && k < clients->count; k++) {
-            if (errors[k] != NULL &&
-                is_same_case(&clients->rows[i], errors[i], &clients->rows[k], errors[k])) {
-                errors[k] = NULL;
+        for (size_t k = i + 1; first->error != NULL && k < count; k++) {
+            if (refusals[k].error != NULL &&
+                is_same_case(first->row, first->error, refusals[k].row, refusals[k].error)) {
+                refusals[k].error = NULL;
                 address_count++;
             }
         }
-        if (errors[i] != NULL) {
-            warn_of_refusals(problems, &clients->rows[i], errors[i], address_count);
+        if (first->error != NULL) {
+            warn_of_refusals(problems, first->row, first->error, address_count);
         }
     }
-    free((void *)errors);
+    esk_buffer_fini(&found);
 }
 
 /* Names the client that has for the longest time been sent to the node in vain. */
