@@ -92,8 +92,14 @@ static enum esk_err verify_item(const struct walk *walk, const struct esk_manife
     enum esk_err err =
         esk_remote_verify(&walk->location, item, operation->reads_all, &operation->error);
     if (is_fault(err)) {
-        const struct esk_tier_fault fault = {
-            {*item, esk_remote_path(&walk->location.owner, &item->name)}, operation->error};
+        struct esk_tier_fault fault = {{*item, esk_remote_path(&walk->location.owner, &item->name)},
+                                       operation->error};
+        if (err == ESK_ERR_NOT_FOUND) { /* The store's own message advises a verify. */
+            esk_fail(&fault.error, err,
+                     "%s: the object is missing; check --tier, then put the object back, move the "
+                     "consumers past it, or trim the partition",
+                     fault.object.path.text);
+        }
         esk_buffer_append(&operation->rows, &fault, sizeof(fault));
     }
     return is_fault(err) ? ESK_OK : err;
