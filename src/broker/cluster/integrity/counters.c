@@ -292,6 +292,11 @@ static void remember_counter(struct eski_integrity *integrity, size_t slot,
     if (known->run == message->own.run && known->value >= message->own.value) {
         return;
     }
+    /* A new run continues above the stored value, unless it reports a vote from an older copy. Any
+     * other lower value is from a displaced process, and would hide that its folder is outdated. */
+    if (message->own.value < known->value && message->has_voted_from_copy == 0) {
+        return;
+    }
     if (message->has_voted_from_copy != 0 && known->run != message->own.run) {
         integrity->exchanges[slot].went_on_without = true;
         if (!integrity->is_muted) {
