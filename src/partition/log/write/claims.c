@@ -95,9 +95,18 @@ static bool should_await_trim(const struct esk_partition *partition, uint64_t ba
            esk_log_shard_has_level(shard, ESK_LEVEL_BLOCKED_TRIMS);
 }
 
+/* A disk that is too full for a batch may have room for a part, which then needs no claim. */
+static uint64_t part_above_watermark(const struct esk_log_shard *shard, uint64_t batch_bytes) {
+    uint64_t room = esk_account_largest_batch(shard->options.storage); /* 1 stands for none. */
+    return room > 1 && !shard->segment_writer.stuck ? ESK_MIN(room, batch_bytes) : 0;
+}
+
 bool eski_claims_take_blocked(struct esk_partition *partition, uint64_t batch_bytes) {
     struct eski_shard_claims *all = &partition->shard->admission.claims;
     uint64_t bytes = all->blocked_bytes + batch_bytes + eski_claims_first_files(partition).bytes;
+    if (bytes > blocked_bytes_max(partition->shard)) {
+        bytes -= part_above_watermark(partition->shard, batch_bytes);
+    }
     if (batch_bytes > 0 && (bytes > blocked_bytes_max(partition->shard) ||
                             should_await_trim(partition, batch_bytes))) {
         return false;
