@@ -1,8 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads a journal file from the device through a sliding window. Uses O_DIRECT where the file
- * system supports it. Otherwise the file is synced and dropped from the page cache first, because a
- * page whose sync failed still reads correctly from the cache after a process restart. All calls
- * block and must run on a worker. */
+/* Reads a journal file and verifies its frames, for recovery and for the check before a backup.
+ * The caller opens a read window, which is a buffer with one piece of the file, and asks it for
+ * bytes or a frame at a position. The window loads another piece when needed, so a returned pointer
+ * is valid only until the next call. An unreadable block gives ESK_ERR_CORRUPT.
+ *
+ * The bytes must come from the disk. After a failed sync, the kernel's page cache can keep data
+ * that the disk never stored, even across a restart of the broker. Recovery would take that data
+ * for durable, and a power cut would then lose it. The file is therefore read with O_DIRECT. If the
+ * file system lacks that, the file is synced and its cached pages are dropped before it is read.
+ *
+ * All calls block, and must run on a worker. */
 #include "journal/files_private.h"
 
 #include "base/assert.h"
