@@ -32,8 +32,9 @@ class Trio:
 
     name = ""
 
-    def __init__(self, run: Any, tools: pathlib.Path) -> None:
+    def __init__(self, run: Any, tools: pathlib.Path, disks: Sequence[pathlib.Path] = ()) -> None:
         self.run, self.tools = run, tools
+        self.disks = disks or [run.folder] * 3  # the parent of each node's folder
         self.nodes: list[Any] = []
         self.addresses: list[str] = []
 
@@ -43,11 +44,14 @@ class Trio:
     def restart(self, node: Any) -> None:
         raise NotImplementedError
 
-    def close(self) -> None:
+    def kill(self) -> None:
         for node in self.nodes:
             if node.process is not None:
                 node.process.kill()
                 node.process.wait()
+
+    def close(self) -> None:
+        self.kill()
         for folder in self.run.folder.glob("*/"):
             shutil.rmtree(folder, ignore_errors=True)
 
@@ -115,7 +119,7 @@ class EskerTrio(Trio):
         node = self.run.broker("--bind-binary", "127.0.0.1:0", "--bind-kafka", doors["kafka"],
                                "--cluster-bind", doors["cluster"], "--cluster-key", str(key),
                                *(["--join", self.first] if self.nodes else []), *self.options,
-                               start=False)
+                               start=False, parent=self.disks[len(self.nodes)])
         node.program = self.program
         if not self.nodes:
             self.first: str = doors["cluster"]
@@ -146,7 +150,7 @@ class KafkaTrio(Trio):
     name = "Kafka, acks=all without fsync"
 
     def start(self) -> None:
-        self.nodes = [Kafka(self.tools, self.run.folder / f"kafka-{n}") for n in range(3)]
+        self.nodes = [Kafka(self.tools, self.disks[n] / f"kafka-{n}") for n in range(3)]
         self.addresses = [f"127.0.0.1:{node.port}" for node in self.nodes]
         voters = ",".join(f"{n}@127.0.0.1:{node.controller}" for n, node in enumerate(self.nodes))
         for number, node in enumerate(self.nodes):

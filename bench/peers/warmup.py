@@ -35,11 +35,12 @@ def busy_share(pids: list[int], load: Callable[[], object], seconds: float) -> f
     return busy / len(pids) / (time.monotonic() - began)
 
 
-def warm_up(run: Any, pids: list[int], load: Callable[[], object], name: str = "Kafka") -> None:
+def warm_up(run: Any, pids: list[int], load: Callable[[], object], name: str = "Kafka",
+            periods_max: int = PERIODS_MAX) -> None:
     """Repeats the load that is about to be measured against the JVMs with these pids."""
     if run.warmup_seconds == 0:
         return
-    end = time.monotonic() + PERIODS_MAX * run.warmup_seconds
+    end = time.monotonic() + periods_max * run.warmup_seconds
     while (share := busy_share(pids, load, run.warmup_seconds)) >= BUSY_SHARE_MAX:
         if time.monotonic() >= end:
             run.note(f"{name} is not warm: it still compiled for {share:.0%} of the time")
