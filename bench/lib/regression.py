@@ -5,6 +5,7 @@ Only ratios to something that was measured in the same run are judged, because a
 varies by more than any margin that would be useful.
 """
 from collections.abc import Iterator
+from statistics import median
 from typing import Any
 
 from lib import report
@@ -15,6 +16,21 @@ TAIL_MARGIN = 2.0  # One stall of the machine can decide a p99.
 RATE_UNITS = ("records/s", "MB/s")  # For all other units, a lower figure is better.
 # A faster broker makes more device requests, and idle cores only explain a rate.
 UNJUDGED = ("device requests", report.IDLE)
+WORSE, BETTER = "WORSE", "better"
+MARK_MARGIN = 1.05
+MARK_LATENCY_MARGIN = 1.25
+
+
+def mark(headline: dict[str, Any], name: str) -> str:
+    """Returns WORSE or BETTER if the two builds' ranges do not overlap, and their medians differ by
+    the margin. Chance puts one build's range above the other's once in 20 times with three rounds,
+    and once in 252 times with five."""
+    ours = report.rounds_of(headline)
+    low, high = sorted([ours, report.rounds_of(headline, name)], key=min)
+    margin = MARK_LATENCY_MARGIN if headline["unit"] == " ms" else MARK_MARGIN
+    if len(ours) < ROUNDS_MIN or min(high) <= max(low) or median(high) <= median(low) * margin:
+        return ""
+    return BETTER if (ours is high) == headline["unit"].endswith(RATE_UNITS) else WORSE
 
 
 def is_judged(headline: dict[str, Any], name: str) -> bool:

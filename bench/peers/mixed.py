@@ -75,13 +75,15 @@ class Load:
     behind_seconds: int = 0  # how far the consumers stay behind the producers
 
 
-def add_options(cases: Iterable[str], parser: argparse.ArgumentParser) -> None:
+def add_options(cases: Iterable[str], parser: argparse.ArgumentParser,
+                usual_peer: str = "Kafka") -> None:
     parser.add_argument("--case", action="append", choices=list(cases),
                         help="run and record only this case; may be repeated")
     instead = parser.add_mutually_exclusive_group()
-    instead.add_argument("--without", choices=["kafka"], help="run only Esker, as for a profile")
+    if usual_peer == "Kafka":
+        instead.add_argument("--without", choices=["kafka"], help="run only Esker")
     instead.add_argument("--other", metavar="ESKER", type=os.path.abspath,
-                         help="compare with this build of Esker instead of Kafka")
+                         help=f"compare with this build of Esker instead of {usual_peer}")
     for name, whose in ("--esker-option", "the build under test"), ("--other-option", "--other"):
         parser.add_argument(name, action="append", default=[], metavar="=--NAME=VALUE",
                             help=f"an option for {whose}, such as --shards=16")

@@ -13,13 +13,14 @@ from harness.broker import ROOT
 
 # The build type None has no optimisation, and so builds quickly.
 BUILD = ["cmake -B built -G Ninja -DCMAKE_BUILD_TYPE=None", "ninja --quiet -C built esker"]
+OPTIMIZED_BUILD = ["cmake --preset release -B built", BUILD[1]]
 
 
-def released_broker(commit):
+def released_broker(commit, optimized=False):
     """The path of its esker. The test is skipped in a tree without that commit."""
     folder = pathlib.Path(tempfile.gettempdir()) / f"esker-release-{commit}-{os.getuid()}"
     folder.mkdir(exist_ok=True)
-    program = folder / "esker"
+    program = folder / ("esker-optimized" if optimized else "esker")
     with (folder / "lock").open("a") as lock, tempfile.TemporaryDirectory(dir=folder) as work:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not program.exists():
@@ -32,7 +33,7 @@ def released_broker(commit):
             # files are newer.
             if (ROOT / "build" / "cargo").is_dir():
                 shutil.copytree(ROOT / "build" / "cargo", pathlib.Path(work) / "build" / "cargo")
-            for command in BUILD:
+            for command in OPTIMIZED_BUILD if optimized else BUILD:
                 subprocess.run(command.split(), cwd=work, check=True,
                                env={**os.environ, "ESK_RAFT_LIBRARY": ""})
             (pathlib.Path(work) / "built" / "esker").rename(program)
