@@ -12,7 +12,7 @@ import os
 import sys
 from typing import Any
 
-from lib import Run, report
+from lib import Run, tables
 from peers import cores
 from peers.mixed import alternating
 
@@ -96,11 +96,11 @@ def measure(run: Any, row: Row) -> None:
     unit, figure = FIGURES[row.figure]
     ours, *theirs = ([float(figure(each)) for each in found] for found in reports)
     run.headline(row.title, ours, unit, {"the other build": theirs[0]} if other else {})
-    cpu = report.figure_cell([each["cpu_us_per_record"] for each in reports[0]], " µs")
-    run.note(f"{row.title}: {report.figure_cell(ours, unit)}, broker CPU per record {cpu}")
+    cpu = tables.figure_cell([each["cpu_us_per_record"] for each in reports[0]], " µs")
+    run.note(f"{row.title}: {tables.figure_cell(ours, unit)}, broker CPU per record {cpu}")
     if other:
         run.say("  ratio to the other build: "
-                + report.ratio_cell(run.headlines[-1], "the other build"))
+                + tables.ratio_cell(run.headlines[-1], "the other build"))
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:

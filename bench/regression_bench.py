@@ -20,7 +20,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from lib import Process, Run, regression, report
+from lib import Process, Run, regression, report, tables
 from lib.cgroup import memory_limit
 from lib.host import CoreTime
 from lib.run import ROOT
@@ -149,9 +149,9 @@ def compare(run: Any, name: str, case: Case, builds: list[Build]) -> None:
             break
     run.say(f"{name}, rounds: {len(ours)}; the ratio, and this build against {other}")
     for row, mark in zip(rows, marks, strict=True):
-        cells = [report.figure_cell(report.rounds_of(row, who), row["unit"])
+        cells = [tables.figure_cell(tables.rounds_of(row, who), row["unit"])
                  for who in (None, other)]
-        run.say(f"  {row['what']:<23}{report.ratio_cell(row, other):<21}{mark:<8}"
+        run.say(f"  {row['what']:<23}{tables.ratio_cell(row, other):<21}{mark:<8}"
                 + " against ".join(cells))
     if regression.WORSE in marks:
         run.fail(f"{name} is worse than with {other}")

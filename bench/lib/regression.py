@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from statistics import median
 from typing import Any
 
-from lib import report
+from lib import report, tables
 
 ROUNDS_MIN = 3
 MARGIN = 1.25
@@ -25,8 +25,8 @@ def mark(headline: dict[str, Any], name: str) -> str:
     """Returns WORSE or BETTER if the two builds' ranges do not overlap, and their medians differ by
     the margin. Chance puts one build's range above the other's once in 20 times with three rounds,
     and once in 252 times with five."""
-    ours = report.rounds_of(headline)
-    low, high = sorted([ours, report.rounds_of(headline, name)], key=min)
+    ours = tables.rounds_of(headline)
+    low, high = sorted([ours, tables.rounds_of(headline, name)], key=min)
     margin = MARK_LATENCY_MARGIN if headline["unit"] == " ms" else MARK_MARGIN
     if len(ours) < ROUNDS_MIN or min(high) <= max(low) or median(high) <= median(low) * margin:
         return ""
@@ -34,13 +34,13 @@ def mark(headline: dict[str, Any], name: str) -> str:
 
 
 def is_judged(headline: dict[str, Any], name: str) -> bool:
-    return (len(report.ratios(headline, name)) >= ROUNDS_MIN
+    return (len(tables.ratios(headline, name)) >= ROUNDS_MIN
             and not headline["what"].endswith(UNJUDGED))
 
 
 def is_worse(headline: dict[str, Any], name: str, expected: list[float], margins: int = 1) -> bool:
     """Returns whether the best ratio found is worse than the worst expected one by the margin."""
-    found = report.ratios(headline, name)
+    found = tables.ratios(headline, name)
     margin = (TAIL_MARGIN if "p99" in headline["what"] else MARGIN) ** margins
     if headline["unit"].endswith(RATE_UNITS):
         return max(found) * margin < min(expected)
@@ -52,7 +52,7 @@ def against_build(run: dict[str, Any]) -> Iterator[str]:
     for headline in run["headlines"]:
         for name in headline["beside"]:
             if is_judged(headline, name) and is_worse(headline, name, [1]):
-                yield f"{headline['what']}: {report.ratio_cell(headline, name)} times {name}'s"
+                yield f"{headline['what']}: {tables.ratio_cell(headline, name)} times {name}'s"
 
 
 def comparable(run: dict[str, Any],
@@ -71,7 +71,7 @@ def against_record(run: dict[str, Any], recorded: dict[str, Any]) -> Iterator[st
     """Describes each ratio that is worse than the recorded one. Where the record lacks the range of
     its rounds, a second margin stands for it."""
     for headline, row, name in comparable(run, recorded):
-        expected = report.ratios(row, name)
+        expected = tables.ratios(row, name)
         if is_worse(headline, name, expected, 1 if len(expected) >= ROUNDS_MIN else 2):
             yield (f"{headline['what']}: the ratio to {name} is "
-                   f"{report.ratio_cell(headline, name)}, and was {report.ratio_cell(row, name)}")
+                   f"{tables.ratio_cell(headline, name)}, and was {tables.ratio_cell(row, name)}")

@@ -17,14 +17,15 @@ import json
 import pathlib
 import re
 import tomllib
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from statistics import median
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING or __package__:
-    from . import chart
+    from . import chart, tables
 else:  # This file runs as a script.
     import chart
+    import tables
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 RESULTS = ROOT / "bench" / "results.json"
@@ -33,7 +34,7 @@ README = ROOT / "README.md"
 INVENTORY = ROOT / "bench" / "README.md"
 CHART = ROOT / "docs/images/mixed-load.svg"
 TEXTS = tomllib.loads((ROOT / "bench" / "benchmarks.toml").read_text(encoding="utf-8"))
-README_TABLE = re.compile(r"^\| workload \|.*\n(?:\|.*\n)*", re.MULTILINE)
+README_TABLE = re.compile(r"^The cells give .*\n\n\| workload \|.*\n(?:\|.*\n)*", re.MULTILINE)
 INVENTORY_TABLE = re.compile(r"^\| benchmark \|.*\n(?:\|.*\n)*", re.MULTILINE)
 
 Results = dict[str, dict[str, Any]]  # the latest run of each benchmark, by the benchmark's name
@@ -43,15 +44,9 @@ NOTICE = ("<!-- Made from bench/results.json and benchmarks.toml by bench/lib/re
 MIXED_PREFIX = chart.PREFIX
 TAILS = {"p99.9": 0.999, "longest wait": 1}  # the share of the records that waited no longer
 IDLE = "idle cores"
-MIXED_COLUMNS = ["rate", "broker CPU per record", "end-to-end p99", *TAILS, "memory", IDLE]
-OPTIONAL_COLUMNS = [*TAILS, IDLE]  # A table has them only if one of its rows does.
-
-
-def number(value: float) -> str:
-    """1,234; 56.7; 0.89: three digits or more."""
-    if abs(value) >= 100 or value == int(value):
-        return f"{value:,.0f}"
-    return f"{value:#.3g}".rstrip(".")
+KAFKA = "Kafka, without fsync"
+SYNONYMS = {"Kafka, acks=all without fsync": KAFKA}
+SUMMARY_COLUMNS = ["rate", "broker CPU per record", "end-to-end p99", "memory"]
 
 
 def new_headline(what: str, value: float | list[float], unit: str,
@@ -66,81 +61,35 @@ def new_headline(what: str, value: float | list[float], unit: str,
                     if len(rounds(value)) > 1 else {})
 
 
-def rounds_of(headline: dict[str, Any], name: str | None = None) -> list[float]:
-    """Returns the rounds of Esker, or of what it was compared with, or else the median."""
-    if name is None:
-        return list(headline.get("rounds", [headline["value"]]))
-    return list(headline.get("beside_rounds", {}).get(name, [headline["beside"][name]]))
-
-
-def ratios(headline: dict[str, Any], name: str) -> list[float]:
-    """Returns Esker's figure divided by the other one, for each round in which that is not 0."""
-    ours, theirs = rounds_of(headline), rounds_of(headline, name)
-    if len(ours) != len(theirs):
-        theirs = [median(theirs)] * len(ours)
-    return [own / other for own, other in zip(ours, theirs, strict=True) if other]
-
-
-def figure_cell(rounds: list[float], unit: str) -> str:
-    spread = f" ({number(min(rounds))}–{number(max(rounds))})" if len(rounds) > 1 else ""
-    return number(median(rounds)) + unit + spread
-
-
-def ratio_cell(headline: dict[str, Any], name: str) -> str:
-    def text(ratio: float) -> str:
-        return f"{ratio:.0f}" if ratio >= 10 else f"{ratio:.{2 if ratio >= 0.095 else 3}f}"
-
-    found = ratios(headline, name)
-    spread = f" ({text(min(found))}–{text(max(found))})" if len(found) > 1 else ""
-    return text(median(found)) + spread if found else ""
-
-
-def headline_rows(headline: dict[str, Any]) -> Iterator[list[str]]:
-    first = [headline["what"], figure_cell(rounds_of(headline), headline["unit"])]
-    for name in headline["beside"]:
-        yield [*first, name, figure_cell(rounds_of(headline, name), headline["unit"]),
-               ratio_cell(headline, name)]
-        first = ["", ""]
-    if not headline["beside"]:
-        yield [*first, "", "", ""]
-
-
 def headlines_of(results: Results, names: Sequence[str]) -> list[dict[str, Any]]:
     return [each for name in names for each in results.get(name, {}).get("headlines", [])]
 
 
-def mixed_table(headlines: list[dict[str, Any]], titles: list[str] | None = None) -> str:
-    """Returns a row for each broker in each case of the mixed load, or in the given cases."""
-    cases: dict[str, dict[str, dict[str, str]]] = {}
-    for headline in headlines:
-        title, _, column = headline["what"].removeprefix(MIXED_PREFIX).rpartition(": ")
-        if headline["what"].startswith(MIXED_PREFIX) and (titles is None or title in titles):
-            for broker in None, *headline["beside"]:
-                cells = cases.setdefault(title, {}).setdefault(broker or "**Esker**", {})
-                cells[column] = figure_cell(rounds_of(headline, broker),
-                                            headline["unit"].removeprefix(" records"))
-    used = {column for brokers in cases.values() for cells in brokers.values() for column in cells}
-    columns = [name for name in MIXED_COLUMNS if name in used or name not in OPTIONAL_COLUMNS]
-    table = f"| workload | broker | {' | '.join(columns)} |\n|---|---|{'---:|' * len(columns)}\n"
-    for title, brokers in cases.items():
-        for row, (broker, cells) in enumerate(brokers.items()):
-            figures = " | ".join(cells.get(column, "") for column in columns)
-            table += f"| {'' if row else title} | {broker} | {figures} |\n"
-    return table if cases else ""
+def rows_of(section: dict[str, Any], results: Results) -> tables.Rows:
+    def renamed(headline: tables.Headline) -> tables.Headline:
+        what = headline["what"].removeprefix(MIXED_PREFIX).removeprefix(section.get("prefix", ""))
+        for pattern, replacement in section.get("rename", []):
+            what = re.sub(pattern, replacement, what)
+        return headline | {"what": what} | {
+            key: {SYNONYMS.get(name, name): each for name, each in headline.get(key, {}).items()}
+            for key in ("beside", "beside_rounds")}
+
+    rows = tables.by_workload(map(renamed, headlines_of(results, section["benchmarks"])))
+    return tables.with_baseline(rows, section.get("baseline", ""))
 
 
-def plain_table(headlines: list[dict[str, Any]], prefix: str) -> str:
-    """Returns a row for each figure and each comparison. The rows omit the prefix, and those of
-    one workload stay together."""
-    workloads = [headline["what"].partition(": ")[0] for headline in headlines]
-    headlines = sorted(headlines, key=lambda each: workloads.index(each["what"].partition(": ")[0]))
-    rows = [cells for headline in headlines if not headline["what"].startswith(MIXED_PREFIX)
-            for cells in headline_rows(headline | {"what": headline["what"].removeprefix(prefix)})]
-    width = 5 if any(cells[2] for cells in rows) else 2
-    table = [["workload", "Esker", "compared with", "its figure", "ratio"], *rows]
-    lines = [f"| {' | '.join(cells[:width])} |\n" for cells in table]
-    lines.insert(1, f"|{'|'.join(['---', '---:', '---', '---:', '---:'][:width])}|\n")
-    return "".join(lines) if rows else ""
+def summary(results: Results) -> str:
+    """Returns the ratios to Kafka of the sections' chosen workloads, if those are recorded."""
+    lines = []
+    for section in TEXTS["section"]:
+        rows = rows_of(section, results)
+        anchor = re.sub(r"[^\w -]", "", section["title"].lower()).replace(" ", "-")
+        lines += [[f"[{label}](#{anchor})",
+                   *(tables.brief_ratio(row[name], KAFKA) if name in row else ""
+                     for name in SUMMARY_COLUMNS)]
+                  for workload, label in section.get("summary", {}).items()
+                  if KAFKA in tables.peers_of(row := rows.get(workload, {}))]
+    return tables.markdown(["workload", *SUMMARY_COLUMNS], lines)
 
 
 def repeats_text(results: Results, names: Sequence[str]) -> str:
@@ -154,23 +103,21 @@ def repeats_text(results: Results, names: Sequence[str]) -> str:
 
 
 def section_text(section: dict[str, Any], results: Results) -> str:
-    """A section that lists benchmarks is left out until one of them has a figure."""
-    names = section.get("benchmarks", [])
-    headlines = headlines_of(results, names)
-    tables = [mixed_table(headlines), plain_table(headlines, section.get("prefix", ""))]
-    if "benchmarks" in section and not any(tables):
+    """A section is left out until one of its benchmarks has a figure."""
+    names, rows = section["benchmarks"], rows_of(section, results)
+    if not rows:
         return ""
     recorded = ", ".join(f"`{name}`" for name in names if headlines_of(results, [name]))
-    source = recorded and f"Measured by {recorded}.\n{repeats_text(results, names)}"
+    source = f"Measured by {recorded}.\n{repeats_text(results, names)}"
     return "\n".join(filter(None, [f"\n## {section['title']}\n", section.get("text", "") + source,
-                                   *tables]))
+                                   *tables.layout(rows)]))
 
 
 def page(results: Results) -> str:
     listed = {name for section in TEXTS["section"] for name in section.get("benchmarks", [])}
     others = {"title": "Other figures", "benchmarks": sorted(set(results) - listed)}
     sections = [section_text(section, results) for section in [*TEXTS["section"], others]]
-    return "".join([NOTICE, TEXTS["head"], *sections])
+    return "".join([NOTICE, TEXTS["head"].format(summary=summary(results)), *sections])
 
 
 def hardware(run: dict[str, Any]) -> str:
@@ -192,10 +139,11 @@ def inventory(text: str, results: Results) -> str:
 
 def readme(text: str, results: Results) -> str:
     """Returns the README's text with current medians in its table."""
-    headlines = headlines_of(results, TEXTS["readme"]["benchmarks"])
-    table = mixed_table([each for each in headlines if not each["what"].endswith(IDLE)],
-                        TEXTS["readme"]["cases"])
-    table = re.sub(r" \([\d,.]+–[\d,.]+\)", "", table)
+    table = tables.wide_table({
+        workload: {name: row[name] for name in SUMMARY_COLUMNS if name in row}
+        for workload, row in rows_of(TEXTS["readme"], results).items()
+        if workload in TEXTS["readme"]["cases"]})
+    table = re.sub(r" \([\d,.]+–[\d,.]+\)|; the disk alone: [\d,]+", "", table)
     return README_TABLE.sub(lambda old: table or old[0], text, count=1)
 
 

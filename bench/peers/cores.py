@@ -13,7 +13,7 @@ from collections.abc import Callable
 from statistics import median
 from typing import Any
 
-from lib import report
+from lib import tables
 from lib.process import Process
 from lib.run import ROOT
 from peers import mixed
@@ -124,11 +124,11 @@ def measure(run: Any, row: Row) -> None:
     for program, found in samples.items():
         cores = [min(each.total_us / each.thread_us, SHARDS) for each in found]
         thread_us = [each.thread_us for each in found]
-        total = report.figure_cell([each.total_us for each in found], " µs")
+        total = tables.figure_cell([each.total_us for each in found], " µs")
         run.note(f"{'  the other build' if program else title}: "
-                 f"{report.figure_cell(cores, ' cores')} with {found[-1].journals} journals; "
+                 f"{tables.figure_cell(cores, ' cores')} with {found[-1].journals} journals; "
                  f"CPU per record {total}, in the busiest thread ({found[-1].thread}) "
-                 + report.figure_cell(thread_us, " µs"))
+                 + tables.figure_cell(thread_us, " µs"))
         if program is None:
             run.goal(title, median(cores), CORES_GOAL, " cores", at_least=True)
             run.headline(f"{title}: estimate of usable cores", cores, "")

@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from statistics import median
 from typing import Any, TypeVar
 
-from lib import fio, report, tail
+from lib import fio, report, tables, tail
 from lib.disk import Disk
 from lib.host import CoreTime
 from lib.run import ROOT
@@ -289,7 +289,7 @@ def compare_builds(run: Any, title: str, load: Load, rounds: Rounds) -> None:
     _, other = rounds
     run.say(f"{title}, ratio to {other}: median (lowest–highest round)")
     for figure, headline in zip(figures, run.headlines[-len(figures):], strict=True):
-        run.say(f"  {FIGURES[figure][0]:<24}{report.ratio_cell(headline, other)}")
+        run.say(f"  {FIGURES[figure][0]:<24}{tables.ratio_cell(headline, other)}")
 
 
 def table_row(run: Any, load: Load, rounds: Rounds) -> None:

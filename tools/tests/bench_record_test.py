@@ -9,7 +9,7 @@ import pytest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "bench"))
-from lib import Run, cgroup, chart, fio, host, report
+from lib import Run, cgroup, chart, fio, host, report, tables
 from lib.trace import Trace
 from peers import mixed
 
@@ -30,7 +30,7 @@ def files(tmp_path, monkeypatch):
     monkeypatch.setattr(report, "README", tmp_path / "README.md")
     monkeypatch.setattr(report, "CHART", tmp_path / "chart.svg")
     monkeypatch.setattr(report, "INVENTORY", tmp_path / "inventory.md")
-    report.README.write_text("before\n\n| workload | old |\n|---|---|\n\nafter\n")
+    report.README.write_text("before\n\nThe cells give x\n\n| workload |\n|---|\n\nafter\n")
     report.INVENTORY.write_text("| benchmark | old |\n")
     monkeypatch.setenv("BENCH_DIR", str(tmp_path / "data"))
     return results, page
@@ -153,13 +153,42 @@ def test_a_stall_in_one_round_shows_in_the_tail_beside_rows_without_one(files, m
     stalled = calm | {"latencies": [[1, 990], [300, 9], [329, 1]]}
     monkeypatch.setattr(sys, "argv", ["first_bench.py"])
     with Run("a title", add_options=lambda parser: parser.add_argument("--other")) as run:
-        run.headline(report.MIXED_PREFIX + "old: memory", 7, " MB")
+        run.headline(report.MIXED_PREFIX + "old: memory", 7, " MB", {"Kafka": 8})
         mixed.table_row(run, mixed.Load("new", 1, 1), {"Esker": [calm, stalled, calm],
                                                        "Kafka": [calm] * 3})
-    header, _, old, ours, theirs = report.mixed_table(run.headlines).splitlines()
-    assert header.endswith("| end-to-end p99 | p99.9 | longest wait | memory |")
-    assert old == "| old | **Esker** |  |  |  |  |  | 7 MB |"
-    assert "| 4 ms (4–4) | 300 ms | 329 ms |" in ours and "| 4 ms (4–4) | 4 ms | 4 ms |" in theirs
+    *_, header, _, old, new = report.page({"first": {"headlines": run.headlines}}).splitlines()
+    assert header.endswith("| end-to-end p99 (ms) | p99.9 (ms) | longest wait (ms) | memory (MB) |")
+    assert old == "| old |  |  |  |  |  | **7** / 8 |"
+    assert "| **4** / 4 | **300** / 4 | **329** / 4 |" in new
+
+
+def rows_of(*figures):
+    return tables.by_workload(report.new_headline(what, value, " ms", beside)
+                              for what, value, beside in figures)
+
+
+def test_a_cell_keeps_each_peers_place_and_names_other_comparisons():
+    both = {"K": 2, "F": 3}
+    table, _ = tables.layout(rows_of(("a: x", 1, both), ("a: y", [4, 5, 9], both),
+                                     ("a: z", [20, 21, 22], {"F": 7}), ("a: x", 1, {"dd": 8})))
+    assert table.startswith("The cells give **Esker** / K / F.")
+    assert table.endswith("| a | **1** / 2 / 3; dd: 8 | **5 (4–9)** / 2 / 3 | **21** / – / 7 |\n")
+
+
+def test_figures_of_different_runs_are_not_merged():
+    assert len(rows_of(("a: x", 1, {"K": 2}), ("a: x", 3, {"dd": 4}))) == 2
+    for second, names in (5, ["a", "b", "alone"]), (6, ["a", "b"]):
+        rows = rows_of(("a: x", 1, {"alone": 5}), ("b: x", 2, {"alone": second}))
+        assert list(tables.with_baseline(rows, "alone")) == names
+
+
+def test_the_summary_has_the_ratios_of_recorded_workloads():
+    rate = report.new_headline("defaults, ext4: rate", 30, " MB/s", {report.KAFKA: 40})
+    _, _, row = report.summary({"kafka_tools": {"headlines": [rate]}}).splitlines()
+    assert row.endswith("(#kafkas-own-performance-tests) | 0.75 |  |  |  |")
+    for section in report.TEXTS["section"]:
+        if rows := report.rows_of(section, report.load()):
+            assert section.get("summary", {}).keys() <= rows.keys()
 
 
 def test_a_trace_counts_a_wait_where_it_began_and_finds_the_end_of_a_stall():
@@ -188,15 +217,14 @@ def test_a_benchmark_without_a_run_gets_one(files, monkeypatch):
     assert " cores (" in rows["start"] and "not recorded" in rows["deadlines"]
 
 
-def test_the_readme_has_a_row_for_each_broker(files):
+def test_the_readme_has_a_row_for_each_of_its_cases(files):
     title = report.TEXTS["readme"]["cases"][0]
     text = report.readme(report.README.read_text(encoding="utf-8"), {"mixed_load": {"headlines": [
         {"what": chart.PREFIX + what, "value": 3, "unit": unit, "beside": {"Kafka": 2000}}
         for what, unit in ((f"{title}: memory", " MB"), (f"{title}: rate", " records/s"),
                            ("another case: rate", ""))]}})
-    assert text.startswith("before\n\n| workload | broker")
-    assert text.endswith(f"|\n| {title} | **Esker** | 3/s |  |  | 3 MB |\n"
-                         "|  | Kafka | 2,000/s |  |  | 2,000 MB |\n\nafter\n")
+    assert text.startswith("before\n\nThe cells give **Esker** / Kafka.\n\n| workload | rate")
+    assert text.endswith(f"|\n| {title} | **3** / 2,000 | **3** / 2,000 |\n\nafter\n")
 
 
 def test_a_run_of_some_cases_keeps_the_others_with_their_commit(files):
