@@ -20,7 +20,55 @@ static const char *warning_for_repeat(enum esk_option option) {
                                                                    : NULL;
 }
 
+/* Each option has no effect while the other keeps its default. The start refuses further
+ * combinations. */
+static const struct {
+    enum esk_option option, needed;
+} needs[] = {
+    {ESK_OPTION_FLUSH_INTERVAL, ESK_OPTION_FLUSH_EVERY_RECORDS},
+    {ESK_OPTION_LEAD_DELAY, ESK_OPTION_CLUSTER_BIND},
+    {ESK_OPTION_STOP_DELAY, ESK_OPTION_CLUSTER_BIND},
+    {ESK_OPTION_BALANCE_DISK_PERCENT, ESK_OPTION_CLUSTER_BIND},
+    {ESK_OPTION_STRICT_ACLS, ESK_OPTION_AUTH},
+    {ESK_OPTION_SUPER_USERS, ESK_OPTION_AUTH},
+    {ESK_OPTION_ALLOW_WITHOUT_ACL, ESK_OPTION_AUTH},
+    {ESK_OPTION_BOOTSTRAP_KEY_FILE, ESK_OPTION_AUTH},
+    {ESK_OPTION_OIDC_AUDIENCE_CLAIM, ESK_OPTION_OIDC_JWKS},
+    {ESK_OPTION_OIDC_USER_CLAIM, ESK_OPTION_OIDC_JWKS},
+    {ESK_OPTION_OIDC_REFRESH_INTERVAL, ESK_OPTION_OIDC_JWKS},
+    {ESK_OPTION_OIDC_CONSOLE_SCOPE, ESK_OPTION_OIDC_CONSOLE_CLIENT},
+    {ESK_OPTION_TIER_TIMEOUT, ESK_OPTION_TIER},
+    {ESK_OPTION_TIER_INTERVAL, ESK_OPTION_TIER},
+    {ESK_OPTION_TIER_DELETE_DELAY, ESK_OPTION_TIER},
+};
+
+static bool differs_from_default(const struct esk_options *options, enum esk_option option) {
+    const char *text = options->values[option].text, *usual = esk_option_table[option].default_text;
+    return text != NULL && strcmp(text, usual != NULL ? usual : "") != 0;
+}
+
+/* Such a value asks for nothing, so nothing is ignored. */
+static bool turns_off(const struct esk_options *options, enum esk_option option) {
+    uint64_t number = options->values[option].number;
+    return (esk_option_table[option].type == ESK_OPTION_TYPE_DURATION && number == 0) ||
+           (option == ESK_OPTION_BALANCE_DISK_PERCENT && number == 100);
+}
+
+static void warn_of_unused(const struct esk_options *options, const struct esk_log *log) {
+    for (size_t i = 0; i < sizeof(needs) / sizeof(*needs); i++) {
+        if (!turns_off(options, needs[i].option) &&
+            differs_from_default(options, needs[i].option) &&
+            !differs_from_default(options, needs[i].needed)) {
+            ESK_LOG(log, ESK_LOG_WARN, "option-unused",
+                    "this option has no effect; remove it, or set the option that it needs",
+                    esk_field_text("option", esk_option_table[needs[i].option].name),
+                    esk_field_text("needs", esk_option_table[needs[i].needed].name));
+        }
+    }
+}
+
 void esk_options_warn(const struct esk_options *options, const struct esk_log *log) {
+    warn_of_unused(options, log);
     for (enum esk_option option = 0; (unsigned)option < ESK_OPTION_COUNT; option++) {
         const struct esk_option_value *value = &options->values[option];
         const char *warning = value->is_repeated ? warning_for_repeat(option) : NULL;

@@ -356,6 +356,7 @@ def test_an_option_without_effect_gets_a_warning(broker, tmp_path):
           for each in ("nodes", "drain 9", "resume 9", "remove 9", "move t 0 9")),
         *((f"{each} --json", "--key-separator :", "--key-separator has no effect with --json")
           for each in ("consume t", "search t --contains a", f"admin read-segment {tmp_path}/a")),
+        ("cluster ready", "--yes", "--yes has no effect without --override"),
         ("mirror status m", "--retries 1", "--retries has no effect without --wait"),
         (f"backup {tmp_path}/a --check", "--partial", "--partial has no effect with --check"),
         ("bench produce --requests 1", "--seconds 1", "--seconds has no effect with --requests"),

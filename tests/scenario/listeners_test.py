@@ -145,6 +145,19 @@ def test_a_request_for_the_rest_proxy_is_told_the_route(client):
     assert client.get("/topics/orders/other").error == "no such path"
 
 
+def test_an_option_is_reported_until_it_has_the_option_that_it_needs(make_broker):
+    def unused():
+        return {each["option"]: each["needs"] for each in broker.events("option-unused")}
+
+    broker = make_broker("--flush-interval", "2s", "--strict-acls", "--tier-interval", "1m",
+                         "--allow-without-acl=false", "--stop-delay", "0s")
+    assert unused() == {"flush-interval": "flush-every-records", "strict-acls": "auth",
+                        "tier-interval": "tier"}
+    broker = make_broker("--flush-interval", "2s", "--flush-every-records", "0", "--strict-acls",
+                         "--auth", "required")
+    assert not unused()
+
+
 def test_settings_without_effect_get_warnings(make_broker):
     broker = make_broker("--bind-kafka", "127.0.0.1:1", "--bind-kafka", "127.0.0.1:0", environment={
         "KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://kafka:9092",

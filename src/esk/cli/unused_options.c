@@ -16,6 +16,7 @@ static const struct {
     {ESK_TOOL_CLUSTER_RESUME, "count", WITHOUT, "wait"},
     {ESK_TOOL_CLUSTER_REMOVE, "count", WITHOUT, "wait"},
     {ESK_TOOL_CLUSTER_MOVE, "count", WITHOUT, "wait"},
+    {ESK_TOOL_CLUSTER_READY, "yes", WITHOUT, "override"},
     {ESK_TOOL_MIRROR_STATUS, "retries", WITHOUT, "wait"},
     {ESK_TOOL_CONSUME, "key-separator", WITH, "json"},
     {ESK_TOOL_SEARCH, "key-separator", WITH, "json"},
