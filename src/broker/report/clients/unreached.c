@@ -3,7 +3,8 @@
  * it has arrived nowhere: many clients ask once, and then retry the advertised address forever.
  *
  * An idle producer and a health check do the same, so a warning needs more. Either the client keeps
- * asking for its coordinator, or it works with other nodes while nobody arrives at this one. */
+ * asking for its coordinator, or it works with other nodes and asks faster than a periodic refresh
+ * would, while nobody arrives at this one. */
 #include "broker/report/clients/unreached.h"
 
 #include "base/min_max.h"
@@ -12,6 +13,8 @@
 #include <stdlib.h>
 
 #define REPEATS_MIN 5
+/* Java and librdkafka ask about once a second while they cannot reach a leader. */
+#define RETRY_GAP_MS_MAX 2000
 #define NAMESAKES_MAX 64 /* The most that are examined for one client. */
 
 struct evidence {
@@ -122,6 +125,16 @@ static uint64_t futile_ms_of(const struct evidence *evidence, const struct esk_r
     return referral->count * futile_ms / streak_ms >= REPEATS_MIN ? futile_ms : 0;
 }
 
+/* The client may spread its requests over all nodes that it has asked. */
+static bool asks_like_retry(const struct evidence *evidence, const struct esk_referral *referral) {
+    uint64_t count = 0;
+    for (size_t i = 0; i < evidence->count; i++) {
+        const struct esk_sighting *found = sighting_of(&evidence->reports[i], evidence->client);
+        count += found != NULL && found->was_referred ? referral->count - 1 : 0;
+    }
+    return referral->first_age_ms - referral->last_age_ms < count * RETRY_GAP_MS_MAX;
+}
+
 /* Returns whether the client is to be listed. */
 static bool judge(const struct evidence *evidence, const struct esk_referral *referral,
                   struct esk_unreached *found) {
@@ -135,7 +148,7 @@ static bool judge(const struct evidence *evidence, const struct esk_referral *re
     found->is_warning =
         referral->kind == ESK_REFERRAL_COORDINATOR
             ? !may_have_other_host(evidence, found->futile_ms + referral->last_age_ms)
-            : works && !has_anybody_arrived(evidence);
+            : works && asks_like_retry(evidence, referral) && !has_anybody_arrived(evidence);
     return true;
 }
 

@@ -90,6 +90,15 @@ static void a_producer_need_not_use_every_leader(void **state) {
     assert_int_equal(verdict_on("a"), REMARK);
 }
 
+static void a_periodic_refresh_raises_no_warning(void **state) {
+    (void)state;
+    for (unsigned i = 0; i < 40; i++, now_ms += 4000) {
+        ask("a", 1, ESK_REFERRAL_LEADER, 1);
+        arrive("a", 1);
+    }
+    assert_int_equal(verdict_on("a"), REMARK);
+}
+
 static void arrivals_and_referrals_expire(void **state) {
     (void)state;
     ask("a", 1, ESK_REFERRAL_COORDINATOR, 60);
@@ -152,6 +161,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_client_that_may_be_idle_gets_a_remark_until_it_arrives),
         TEST(a_producer_need_not_use_every_leader),
+        TEST(a_periodic_refresh_raises_no_warning),
         TEST(arrivals_and_referrals_expire),
         TEST(namesakes_neither_hide_a_fault_nor_add_up_to_one),
         TEST(a_client_with_another_host_at_the_node_raises_no_warning),
