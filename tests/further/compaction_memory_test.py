@@ -44,3 +44,11 @@ def test_a_batch_that_cannot_fit_is_skipped_with_a_warning(data_root):
         until(lambda: "too little memory to compact a large batch of state"
               in " ".join(node.esk("status", check=False).stdout.split()))
         assert node.client().consume("state", max_records=1)["records"][0]["offset"] == 0
+        problems = node.client().get("/status?stuck_after_ms=1").json["health"]["problems"]
+        assert ["at least 384 MiB" in each["remedy"] for each in problems
+                if each.get("topic") == "state"] == [True]
+        site.containers[0].limit_file.write_text(str(384 * MIB))
+        client = node.restart().client()
+        assert client.post("/admin/run-compaction").status == 200
+        until(lambda: client.consume("state", max_records=1)["records"][0]["offset"] > 0)
+        assert b"compaction_lacks_memory" not in client.get("/status?stuck_after_ms=1").body

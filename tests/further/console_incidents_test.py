@@ -91,6 +91,22 @@ def test_a_warning_leads_to_its_client(request, visit):
     tab.see("Send smaller records")
 
 
+def test_the_pages_of_a_topic_and_a_client_show_their_remarks(make_broker, make_cluster, visit):
+    address = make_cluster(0).reserve_address()
+    broker = make_broker("--advertise-kafka", address, "--auto-create-topics", "1")
+    broker.client().create_topic("orders")
+    for name in "ordres", "orders":
+        broker.kafka().call("Metadata", 12, Topics=[{"Name": name}], AllowAutoTopicCreation=True)
+    tab = visit(broker, "/topics/ordres", hurry=True)
+    tab.wait("/automatic.* topic orders/.test(document.querySelector('.remark')?.innerText)")
+    save(tab, "remark_of_topic")
+    tab.go("/topics/orders")
+    tab.wait("!document.querySelector('.remark')")
+    tab.go("/clients/details?client_id=test&address=127.0.0.1")
+    tab.see(f"The client has been sent to {address}")
+    save(tab, "remark_of_client")
+
+
 def test_pages_say_that_their_results_are_unconfirmed(request, visit):
     tab = visit(two_dead_nodes(request.getfixturevalue).broker, "/topics", hurry=True)
     tab.see("This page is unconfirmed")

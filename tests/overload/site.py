@@ -62,7 +62,7 @@ class Container:
             return
         try:
             (folder / file).write_text(str(limit_bytes))
-            self.folder = folder
+            self.folder, self.limit_file = folder, folder / file
         except OSError:
             folder.rmdir()
 

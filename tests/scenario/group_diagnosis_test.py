@@ -97,14 +97,14 @@ def test_every_node_tells_a_rare_committer_from_a_consumer_that_hangs(make_clust
     cluster = make_cluster(2, *OPTIONS)
     client = cluster.settle()[1].client()
     client.create_topic("orders")
-    client.produce("orders", "a", "b", "c")
-    commit(client, "g", 1)
     found = cluster.settle()[1].kafka().call("FindCoordinator", 3, Key="g")
+    commit(client, "g", 0)
     with contextlib.closing(KafkaClient(f"{found['Host']}:{found['Port']}", 60, "test")) as kafka:
         members.settle(members.Member(kafka, "g"))
         own, stranger = (cluster.leader("orders").kafka() for _ in range(2))
         stranger.client_id = "stranger"
-        own.fetch("orders", 1)
+        client.produce("orders", "a", "b", "c")  # Fetches excuse these for 100 times SOON_MS.
+        own.fetch("orders")
         for node in cluster:
             diagnosis(node.client(), "The group keeps fetching from partition 0 of orders.*",
                       lambda: own.fetch("orders", 3))
@@ -129,12 +129,54 @@ def test_consumers_that_keep_leaving_before_the_first_commit_get_a_remark(broker
         with contextlib.closing(broker.kafka()) as kafka:
             members.settle(members.Member(kafka, "g"))[0].leave()
         assert not warnings(client, 100)
+        assert not client.get("/groups?stuck_after_ms=100").json["groups"][0]["has_warnings"]
         return client.get("/groups/g?stuck_after_ms=100").json.get("remarks")
 
     [remark] = until(restart)
     assert re.search(r"have ended \d+ times .* nothing to read.* fail on the same record", remark)
     commit(client, "g", 3)
     assert not restart()
+
+
+@pytest.mark.parametrize("protocol", ["classic", "consumer"])
+def test_a_crash_loop_before_the_first_commit_names_its_record(broker, client, protocol):
+    def restart(offset):
+        with contextlib.closing(broker.kafka()) as kafka:
+            if protocol == "classic":
+                [member] = members.settle(members.Member(kafka, "g"))
+                kafka.fetch("orders", offset)
+                member.leave()
+            else:
+                served.settle(member := served.Consumer(kafka))
+                kafka.fetch("orders", offset)
+                member.beat(MemberEpoch=-1)
+        return warnings(client, 1)
+
+    assert not any(restart(3) for _ in range(6))  # A job with nothing to read.
+    [warning] = until(lambda: restart(1))
+    assert "failing on the record at offset 1 in partition 0 of orders" in warning["cause"]
+    assert paste_command(broker, warning["remedy"]).split()[-1] == "bad"
+    paste_command(broker, warning["remedy"], 1)
+    assert client.get("/groups/g").json["lag"] == 1 and "failing" not in str(warnings(client, 1))
+
+
+def test_a_rare_committer_that_assigns_its_own_partitions_is_healthy(broker, client):
+    own, stranger = broker.kafka(), broker.kafka()
+    stranger.client_id = "stranger"
+    members.commit(own, "g", {0: 1})
+    diagnosis(client, "The group keeps fetching .*", lambda: own.fetch("orders", 3))
+    own.close()
+    diagnosis(client, "The group g has no members.*", lambda: stranger.fetch("orders", 3))
+
+
+def test_a_start_at_the_end_is_seen_although_the_end_has_moved_on(broker, client):
+    kafka = broker.kafka()
+    served.settle(served.Consumer(kafka))
+    kafka.call("ListOffsets", 7, ReplicaId=-1,
+               Topics=[{"Name": "orders", "Partitions": [{"Timestamp": -1}]}])
+    client.produce("orders", "later")
+    kafka.fetch("orders", 3)
+    diagnosis(client, ".* began at the end of orders.*")
 
 
 def test_a_first_fetch_from_the_middle_to_the_end_is_no_start_at_the_end(broker, client):
@@ -149,7 +191,7 @@ def test_a_start_at_the_end_and_idle_members_are_only_remarks(broker, client):
     broker.kafka().fetch("orders", 3)
     commit(client, "g", 3)
     text = diagnosis(client, ".* began at the end of orders.*\n.* so 1 member is idle.*")
-    assert broker.esk("group", "describe", "g").stdout.count("\nremark ") == 2
+    until(lambda: broker.esk("group", "describe", "g").stdout.count("\nremark ") == 2)
     assert not warnings(client, 1)
     for member in running:
         member.beat(MemberEpoch=-1)

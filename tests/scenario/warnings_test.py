@@ -245,6 +245,21 @@ def test_a_limit_that_keeps_refusing_is_reported_by_every_node(make_cluster):
     until(lambda: not warnings(cluster[1], 500))
 
 
+def test_a_burst_of_refusals_is_no_warning_and_a_higher_limit_ends_them(make_broker):
+    def is_served():
+        with contextlib.suppress(OSError):
+            return broker.kafka().call("ApiVersions", 0)
+        return False
+
+    broker = make_broker("--kafka-max-connections-per-ip", "1")
+    assert is_served() and not is_served() and not is_served()
+    assert {"limit_near", "limit_refusing"} & set(warnings(broker)) == {"limit_near"}
+    until(lambda: not is_served() and "limit_refusing" in warnings(broker, 1000))
+    broker.restart("--kafka-max-connections-per-ip", "4")
+    assert all(is_served() for _ in range(3))
+    assert not {"limit_near", "limit_refusing"} & set(warnings(broker, 1000))
+
+
 def test_a_certificate_that_expires_soon_is_reported(make_broker, make_cluster, tmp_path):
     authority = Authority(tmp_path)
     old = authority.server(dates=("expiration_days = 3",))
@@ -282,6 +297,7 @@ def test_many_aborted_transactions_are_reported_until_their_records_are_deleted(
                       TopicData=[{"Name": "orders", "PartitionData": parts}])
         assert producer.end(False) == Errors.NONE
     assert "% of `--memory`, mainly for orders" in cause(broker, "aborts_use_memory")
+    assert warnings(broker)["aborts_use_memory"]["topic"] == "orders"
     assert "`seal_expired=true`" in warnings(broker)["aborts_use_memory"]["remedy"]
     broker.esk("topic", "config", "orders", "retention_ms=1", "seal_expired=true")
     client = broker.client()

@@ -73,6 +73,7 @@ struct esk_broker_shard {
     struct esk_counter step_entries_max;
     struct esk_connection_source *connection_source; /* Borrowed; see report/connections.h. */
     struct esk_u64_map fetch_readers;                /* See progress/fetch_positions.h. */
+    struct esk_fetch_position *ended_positions;      /* An owned array, or NULL. */
     uint64_t fetch_position_bytes;
     struct eski_rpc_state *rpcs;
     uint64_t source_bytes, source_record_bytes; /* See source/budget.h. */

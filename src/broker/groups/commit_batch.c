@@ -9,6 +9,7 @@
 #include "broker/groups/server_assigned_private.h"
 #include "broker/offsets/offsets_view.h"
 #include "groups/consumer_protocol.h"
+#include "groups/offsets/notes.h"
 
 #include <stdlib.h>
 
@@ -268,6 +269,12 @@ static struct esk_block *make_payload(struct plan *plan, int64_t time_ms) {
 static void committed(struct esk_submit *submit, enum esk_err err) {
     struct eski_commit_op *job = ESK_CONTAINER(submit, struct eski_commit_op, submit);
     job->group->commits_out--;
+    const struct esk_consumer_group_state *state =
+        err == ESK_OK ? eski_consumer_group_get_state(job->group) : NULL;
+    if (state != NULL) {
+        esk_consumer_group_note_committer((struct esk_consumer_group_state *)state,
+                                          job->batch->committer);
+    }
     if (err == ESK_OK && job->batch->rule == ESK_COMMIT_SEEK) {
         esk_rebalance_history_end_series(&job->group->history);
     }

@@ -49,6 +49,7 @@ struct esk_commit_batch {
     /* The request's version predates member epochs, so it fails with ESK_ERR_VERSION for a member
      * of the consumer or streams protocol. Needs no_forwarding. */
     bool is_classic_only;
+    uint64_t committer;            /* See esk_consumer_group_note_committer. Needs no_forwarding. */
     bool needs_heartbeat;          /* See esk_classic_admit_commit. Needs no_forwarding. */
     bool finds_offsets_view;       /* Items may name __consumer_offsets. Needs no_forwarding. */
     int64_t retention_ms;          /* As in struct esk_committed. */

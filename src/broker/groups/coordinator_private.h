@@ -68,6 +68,8 @@ struct eski_member_session {
     struct esk_block *task_offsets; /* A streams member's last report, or NULL. */
 };
 
+#define ESKI_FORMER_TOPICS_MAX 4
+
 /* The in-memory part of a group that has or had members, or that has work in progress. */
 struct eski_consumer_group {
     struct eski_group_coordinator *coordinator;
@@ -97,6 +99,10 @@ struct eski_consumer_group {
     uint64_t generation; /* The stored generation when it was last observed. */
     uint64_t rebalances; /* The number of rebalances since this struct was created. */
     struct esk_rebalance_history history;
+    /* Without commits, only these show what the last members subscribed to, and which client they
+     * were (esk_client_key). */
+    uint64_t former_topics[ESKI_FORMER_TOPICS_MAX], former_reader;
+    size_t former_topic_count;
     size_t name_size;
     uint8_t name[];
 };
@@ -152,12 +158,9 @@ eski_consumer_group_get_state(const struct eski_consumer_group *group) {
                              eski_consumer_group_name(group));
 }
 
-static inline void eski_consumer_group_add_event(struct eski_consumer_group *group,
-                                                 struct esk_rebalance_event *event) {
-    const struct esk_consumer_group_state *state = eski_consumer_group_get_state(group);
-    event->lacks_commits = state == NULL || state->commits.count == 0;
-    esk_rebalance_history_add(&group->history, event);
-}
+/* Adds the event to the group's history (signs.c). */
+void eski_consumer_group_add_event(struct eski_consumer_group *group,
+                                   struct esk_rebalance_event *event);
 
 /* Returns false if the coordinator has moved to another node, in which case this shard only
  * finishes the group's work in flight. */

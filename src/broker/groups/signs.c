@@ -13,6 +13,27 @@
 
 #define REBALANCES_LISTED 20
 
+void eski_consumer_group_add_event(struct eski_consumer_group *group,
+                                   struct esk_rebalance_event *event) {
+    const struct esk_consumer_group_state *state = eski_consumer_group_get_state(group);
+    event->lacks_commits = state == NULL || state->commits.count == 0;
+    esk_rebalance_history_add(&group->history, event);
+    if (!event->lacks_commits || event->member_count > 1 || event->host.size == 0) {
+        return;
+    }
+    struct esk_u64_map topics = {0};
+    uint64_t id;
+    void *topic;
+    eski_consumer_group_subscribed_topics(group->coordinator->shard, state, group, &topics);
+    for (size_t at = 0, count = 0;
+         count < ESKI_FORMER_TOPICS_MAX && esk_u64_map_next(&topics, &at, &id, &topic);) {
+        group->former_topics[count++] = id;
+        group->former_topic_count = count;
+    }
+    group->former_reader = esk_client_key(event->client_id, event->host);
+    esk_u64_map_fini(&topics);
+}
+
 static void add_rebalances(const struct esk_rebalance_history *history, bool lists_all,
                            struct esk_arena *arena, struct esk_group_signs *signs) {
     size_t most = lists_all ? REBALANCES_LISTED : 1;
@@ -74,6 +95,24 @@ static void add_readers(const struct esk_consumer_group_state *state,
     }
 }
 
+static void add_readers_without_members(const struct esk_consumer_group_state *state,
+                                        const struct eski_consumer_group *group,
+                                        struct esk_arena *arena, struct esk_group_signs *signs) {
+    const uint64_t *keys = state->committers;
+    if (state->commits.count == 0 && group != NULL) {
+        keys = &group->former_reader;
+        signs->reader_count = 1;
+    } else {
+        while (signs->reader_count < ESK_COMMITTERS_MAX && keys[signs->reader_count] != 0) {
+            signs->reader_count++;
+        }
+    }
+    signs->readers = esk_arena_alloc_array(arena, signs->reader_count, sizeof(*keys));
+    for (size_t i = 0; i < signs->reader_count; i++) {
+        signs->readers[i] = keys[i];
+    }
+}
+
 static void mark_unsubscribed(const struct esk_broker_shard *shard,
                               const struct esk_consumer_group_state *state,
                               const struct eski_consumer_group *group,
@@ -117,6 +156,8 @@ void esk_group_signs_add(const struct esk_broker_shard *shard,
     if (view->kind != ESK_GROUP_SHARE && view->member_count > 0) {
         add_readers(state, group, arena, view);
         mark_unsubscribed(shard, state, group, view);
+    } else if (view->kind != ESK_GROUP_SHARE) {
+        add_readers_without_members(state, group, arena, &view->signs);
     }
     add_removals(shard, state, arena, view);
 }
@@ -180,6 +221,7 @@ void esk_group_activity_serde(struct esk_serde *serde, struct esk_group_view *vi
     }
     for (size_t i = 0; i < view->offset_count; i++) {
         ESK_SERDE(serde, view->offsets[i].unchanged_ms);
+        ESK_SERDE(serde, view->offsets[i].interval_ms);
         ESK_SERDE(serde, view->offsets[i].is_unsubscribed);
     }
 }

@@ -28,7 +28,7 @@ struct esk_group_signs {
     int64_t rebalanced_ms; /* The time of the last event, or 0. */
     bool is_new;           /* The group had no commits at that time. */
     struct esk_restarts restarts;
-    uint64_t *readers; /* esk_client_key of each member that uses Kafka's protocol. */
+    uint64_t *readers; /* esk_client_key of each Kafka consumer of the group. */
     size_t reader_count;
 };
 

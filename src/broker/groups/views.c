@@ -236,6 +236,14 @@ static void view_topics(const struct viewing *viewing, const struct esk_commits 
          i = esk_commits_position(commits, commits->items[i].topic + 1, 0)) {
         add_topic(&topics, existing_topic(viewing->shard, commits->items[i].topic));
     }
+    const struct eski_consumer_group *group = viewing->group;
+    if (topics.count == 0 && viewing->scope->signs && view->member_count == 0 && group != NULL &&
+        esk_rebalance_history_restarts(&group->history).count > 0 &&
+        esk_rebalance_history_before(&group->history, NULL)->lacks_commits) {
+        for (size_t i = 0; i < group->former_topic_count; i++) {
+            add_topic(&topics, existing_topic(viewing->shard, group->former_topics[i]));
+        }
+    }
     view->topics = esk_arena_alloc_array(viewing->arena, topics.count, sizeof(*view->topics));
     size_t position = 0;
     void *topic;
@@ -280,6 +288,7 @@ static void view_offsets(const struct viewing *viewing, const struct esk_commits
                 .time_ms = commit->time_ms,
                 .offsets_per_s = esk_committed_rate(commit, now_ms),
                 .unchanged_ms = esk_committed_unchanged_ms(commit, now_ms),
+                .interval_ms = esk_committed_interval_ms(commit),
                 .removed_records = removed != NULL ? removed->offset : 0,
                 .metadata = keep_bytes(viewing, commit->metadata),
             };

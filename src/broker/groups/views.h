@@ -39,8 +39,9 @@ struct esk_offset_view {
     double offsets_per_s;     /* The rate at which the commit has recently advanced. */
     uint64_t removed_records; /* The offsets that were deleted before the group had read them. */
     struct esk_partition_signs *signs; /* NULL if there are none. */
-    /* The next two fields are part of the group's activity; see signs.h. */
+    /* The next three fields are part of the group's activity; see signs.h. */
     uint64_t unchanged_ms; /* See esk_committed_unchanged_ms. */
+    uint64_t interval_ms;  /* See esk_committed_interval_ms. */
     bool is_unsubscribed;  /* The group has members, and none subscribes to the topic. */
 };
 

@@ -122,6 +122,7 @@ void eski_shards_destroy(struct esk_broker *broker) {
         esk_metrics_destroy(shard->metrics);
         eski_token_cache_destroy(shard->token_cache);
         free(shard->key_monitor);
+        free(shard->ended_positions);
         esk_catalogue_fini(&shard->catalogue);
     }
     esk_node_links_destroy(broker->links);

@@ -59,7 +59,7 @@ struct esk_offset_query {
      */
     struct esk_backlog *backlog;
     const struct esk_error *cause; /* Internal: the details of ESK_ERR_COLD_STORAGE. */
-    uint64_t group_id;             /* Internal. */
+    uint64_t group_id;             /* The partition's Raft group. */
 };
 
 struct esk_offset_queries {

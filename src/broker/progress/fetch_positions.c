@@ -12,12 +12,17 @@
 #define EXPIRY_MS                                                                                  \
     3600000              /* A connection forgets a partition that it has not asked for this long. */
 #define LISTED_MAX 16384 /* The most positions in the response of one shard. */
+#define ENDED_SLOTS 256
+#define END_SLOTS 7 /* One partition suffices to show that a group began at the end. */
 
 struct esk_fetch_reader {
     struct esk_broker_shard *shard;
     uint64_t key;
     uint64_t now_ms, idle_noted_ms, swept_ms;
     struct esk_u64_map positions; /* By Raft group. */
+    struct {
+        uint64_t group_id, offset;
+    } ends[END_SLOTS];
 };
 
 static uint64_t now_ms(const struct esk_broker_shard *shard) {
@@ -53,11 +58,32 @@ static void forget_older(struct esk_fetch_reader *reader, uint64_t oldest_ms) {
     reader->positions = kept;
 }
 
+static void keep_ended(struct esk_broker_shard *shard, struct esk_fetch_position position) {
+    if (position.next_offset <= position.first_offset) {
+        return;
+    }
+    if (shard->ended_positions == NULL) {
+        shard->ended_positions = esk_alloc_zeroed(ENDED_SLOTS, sizeof(position));
+    }
+    struct esk_fetch_position *slot =
+        &shard->ended_positions[(position.reader + position.group_id) % ENDED_SLOTS];
+    bool continues = slot->reader == position.reader && slot->group_id == position.group_id &&
+                     slot->first_offset == position.first_offset &&
+                     position.opened_ms < slot->asked_ms + EXPIRY_MS;
+    position.ended_count = continues ? slot->ended_count + 1 : 1;
+    position.served_ms = continues ? slot->served_ms : position.served_ms;
+    *slot = position;
+}
+
 void esk_fetch_reader_destroy(struct esk_fetch_reader *reader) {
     if (reader == NULL) {
         return;
     }
     struct esk_u64_map *readers = &reader->shard->fetch_readers;
+    void *value;
+    for (size_t at = 0; esk_u64_map_next(&reader->positions, &at, NULL, &value);) {
+        keep_ended(reader->shard, *(const struct esk_fetch_position *)value);
+    }
     forget_older(reader, UINT64_MAX);
     esk_u64_map_remove(readers, (uintptr_t)reader);
     if (readers->count == 0) {
@@ -79,6 +105,19 @@ bool esk_fetch_reader_begin(struct esk_fetch_reader *reader, bool has_all_partit
     return is_due;
 }
 
+void esk_fetch_reader_note_end(struct esk_fetch_reader *reader, uint64_t group_id,
+                               uint64_t offset) {
+    reader->ends[group_id % END_SLOTS].group_id = group_id;
+    reader->ends[group_id % END_SLOTS].offset = offset;
+}
+
+static bool is_at_end(const struct esk_fetch_reader *reader, const struct esk_fetch_note *note) {
+    size_t slot = note->group_id % END_SLOTS;
+    return note->asked_offset >= note->stable_offset ||
+           (reader->ends[slot].group_id == note->group_id &&
+            reader->ends[slot].offset == note->asked_offset);
+}
+
 /* Returns NULL if the budget is used up. */
 static struct esk_fetch_position *open_position(struct esk_fetch_reader *reader,
                                                 const struct esk_fetch_note *note) {
@@ -92,8 +131,7 @@ static struct esk_fetch_position *open_position(struct esk_fetch_reader *reader,
         .reader = reader->key,
         .group_id = note->group_id,
         .first_offset = note->asked_offset,
-        .began_at_end =
-            note->asked_offset > note->start_offset && note->asked_offset >= note->stable_offset,
+        .began_at_end = note->asked_offset > note->start_offset && is_at_end(reader, note),
         .opened_ms = reader->now_ms,
     };
     shard->fetch_position_bytes += POSITION_BYTES;
@@ -159,6 +197,7 @@ static void serde_response(struct esk_serde *serde, struct esk_rpc *rpc) {
         ESK_SERDE(serde, position->asked_offset);
         ESK_SERDE(serde, position->next_offset);
         ESK_SERDE(serde, position->began_at_end);
+        ESK_SERDE(serde, position->ended_count);
         ESK_SERDE(serde, position->repeat_count);
         ESK_SERDE(serde, position->repeated_offset);
         ESK_SERDE(serde, position->opened_ms);
@@ -173,17 +212,26 @@ static int compare_keys(const void *a, const void *b) {
     return (left > right) - (left < right);
 }
 
+static bool is_wanted(const struct shard_rpc *call, uint64_t key) {
+    return call->reader_count > 0 &&
+           bsearch(&key, call->readers, call->reader_count, sizeof(key), compare_keys) != NULL;
+}
+
+static void append_position(struct esk_fetch_position copy, uint64_t time_ms,
+                            struct esk_buffer *out) {
+    copy.opened_ms = time_ms - copy.opened_ms;
+    copy.served_ms = time_ms - copy.served_ms;
+    copy.asked_ms = time_ms - copy.asked_ms;
+    copy.repeated_ms = time_ms - copy.repeated_ms;
+    esk_buffer_append(out, &copy, sizeof(copy));
+}
+
 static void append_positions(const struct esk_fetch_reader *reader, struct esk_buffer *out) {
     uint64_t time_ms = now_ms(reader->shard);
     void *value;
     for (size_t at = 0; out->size < LISTED_MAX * sizeof(struct esk_fetch_position) &&
                         esk_u64_map_next(&reader->positions, &at, NULL, &value);) {
-        struct esk_fetch_position copy = *(const struct esk_fetch_position *)value;
-        copy.opened_ms = time_ms - copy.opened_ms;
-        copy.served_ms = time_ms - copy.served_ms;
-        copy.asked_ms = time_ms - copy.asked_ms;
-        copy.repeated_ms = time_ms - copy.repeated_ms;
-        esk_buffer_append(out, &copy, sizeof(copy));
+        append_position(*(const struct esk_fetch_position *)value, time_ms, out);
     }
 }
 
@@ -192,11 +240,15 @@ static void serve(struct esk_rpc *rpc, struct esk_partition *partition) {
     struct esk_buffer found = {0};
     void *value;
     (void)partition;
-    for (size_t at = 0; call->reader_count > 0 &&
-                        esk_u64_map_next(&rpc->server->fetch_readers, &at, NULL, &value);) {
+    const struct esk_fetch_position *ended = rpc->server->ended_positions;
+    for (size_t i = 0; ended != NULL && i < ENDED_SLOTS; i++) {
+        if (ended[i].ended_count > 0 && is_wanted(call, ended[i].reader)) {
+            append_position(ended[i], now_ms(rpc->server), &found);
+        }
+    }
+    for (size_t at = 0; esk_u64_map_next(&rpc->server->fetch_readers, &at, NULL, &value);) {
         const struct esk_fetch_reader *reader = value;
-        if (bsearch(&reader->key, call->readers, call->reader_count, sizeof(uint64_t),
-                    compare_keys) != NULL) {
+        if (is_wanted(call, reader->key)) {
             append_positions(reader, &found);
         }
     }

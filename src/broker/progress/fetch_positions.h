@@ -2,8 +2,9 @@
 /* Where each Kafka connection reads in each partition. A Fetch names no group, so the diagnosis of
  * a group looks for the connections that have the client id and the host of one of its members.
  *
- * A connection's positions end with the connection. Once a shard's budget is used up, further
- * positions stay unknown. All functions run in the shard's loop, and none can fail. */
+ * A small cache keeps positions of closed connections that got records. Once a shard's budget is
+ * used up, further positions stay unknown. All functions run in the shard's loop, and none can
+ * fail. */
 #ifndef ESK_BROKER_PROGRESS_FETCH_POSITIONS_H
 #define ESK_BROKER_PROGRESS_FETCH_POSITIONS_H
 
@@ -14,7 +15,10 @@ struct esk_fetch_position {
     uint64_t group_id;                   /* The partition's Raft group. */
     uint64_t first_offset, asked_offset; /* Where the first and the last Fetch began. */
     uint64_t next_offset;                /* The offset after the last batch that was sent. */
-    bool began_at_end; /* The first Fetch skipped records, and reached the end of the log. */
+    bool began_at_end; /* The first Fetch skipped records, and began at the end of the log. */
+    /* Unless it is 0, this many connections in a row got records from first_offset on, and closed.
+     * served_ms is then that of the first, and all else is that of the last. */
+    uint32_t ended_count;
     /* The client has gone back to repeated_offset this many times in a row. */
     uint32_t repeat_count;
     uint64_t repeated_offset;
@@ -38,6 +42,9 @@ void esk_fetch_reader_destroy(struct esk_fetch_reader *reader); /* Accepts NULL.
  * which is due a few times a second, and only if the Fetch has examined all its partitions. */
 bool esk_fetch_reader_begin(struct esk_fetch_reader *reader, bool has_all_partitions);
 void esk_fetch_reader_note(struct esk_fetch_reader *reader, const struct esk_fetch_note *note);
+/* Notes that ListOffsets gave this offset as the end, which may have moved on by the first Fetch.
+ */
+void esk_fetch_reader_note_end(struct esk_fetch_reader *reader, uint64_t group_id, uint64_t offset);
 
 struct esk_fetch_listing {
     struct esk_buffer readers; /* The keys to look for, as an array of uint64_t. */

@@ -164,6 +164,9 @@ static void add_cause(const struct eski_health_job *job, enum esk_reason reason,
         .is_plural = list.count > 1,
     };
     problem.status = row->status;
+    if (reason == ESK_REASON_KEYS_SPLIT) {
+        esk_buffer_append_text(&problem.topic, values.detail);
+    }
     for (enum esk_reason effect = 0; effect < ESK_REASON_COUNT; effect++) {
         if (esk_reason_table[effect].follows[reason] &&
             job->query->health.reasons[effect].count > 0) {

@@ -47,7 +47,7 @@ void eski_check_end(struct eski_checks *checks, const struct esk_error *error);
 
 /* Warns if the usage is above the limit's warn_percent, and returns whether it did. */
 bool eski_warn_of_limit(struct esk_problems *problems, enum esk_limit limit, uint64_t used,
-                        uint64_t max, const char *subject);
+                        uint64_t max, const char *subject, const char *group);
 
 void eski_check_clients(struct eski_checks *checks);      /* client_warnings.c */
 void eski_check_groups(struct eski_checks *checks);       /* group_warnings.c */

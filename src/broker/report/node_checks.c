@@ -60,7 +60,7 @@ static struct percent percent_of(uint64_t used, uint64_t max) {
 /* --- Limits --- */
 
 bool eski_warn_of_limit(struct esk_problems *problems, enum esk_limit limit, uint64_t used,
-                        uint64_t max, const char *subject) {
+                        uint64_t max, const char *subject, const char *group) {
     const struct esk_limit_warning *row = &esk_limit_warning_table[limit];
     const struct percent percent = percent_of(used, max);
     if (row->percent == 0 || max == 0 || 100 * (double)used <= row->percent * (double)max) {
@@ -68,6 +68,7 @@ bool eski_warn_of_limit(struct esk_problems *problems, enum esk_limit limit, uin
     }
     esk_problems_add_case(problems, ESK_REASON_LIMIT_NEAR, percent.number,
                           &(struct esk_problem_values){.subject = subject,
+                                                       .about.group = group,
                                                        .detail = esk_limit_table[limit].name,
                                                        .figure = percent.text,
                                                        .outcome = row->refusal,
@@ -109,7 +110,7 @@ static bool check_limits(const struct job *job) {
         bool has_warned = warn_of_refusals(job, limit, &status) ||
                           ((!is_shared || job->checks->checks_catalogue) &&
                            eski_warn_of_limit(job->checks->problems, limit, usage->used, usage->max,
-                                              is_shared ? "the cluster" : subject_of(job)));
+                                              is_shared ? "the cluster" : subject_of(job), NULL));
         lacks_connections |= has_warned && limit == ESK_LIMIT_CONNECTIONS;
     }
     return lacks_connections;
@@ -176,7 +177,8 @@ static void check_aborts(const struct job *job) {
     if (total_bytes > job->node_stats.memory_budget_bytes / 8) {
         const struct percent share = percent_of(total_bytes, job->node_stats.memory_budget_bytes);
         warn(job, ESK_REASON_ABORTS_USE_MEMORY, total_bytes,
-             (struct esk_problem_values){.figure = share.text, .detail = topic});
+             (struct esk_problem_values){
+                 .figure = share.text, .detail = topic, .about.topic = topic});
     }
 }
 
@@ -188,7 +190,7 @@ static void check_compaction(const struct job *job) {
         const struct esk_topic *topic = esk_catalogue_topic_of(&job->shard->catalogue, group_id);
         if (topic != NULL && (topic->config.cleanup_policy & ESK_CLEANUP_COMPACT)) {
             warn(job, ESK_REASON_COMPACTION_LACKS_MEMORY, 1,
-                 (struct esk_problem_values){.detail = topic->name});
+                 (struct esk_problem_values){.detail = topic->name, .about.topic = topic->name});
             return;
         }
     }

@@ -13,7 +13,7 @@
 struct sent_problem {
     const char *reason;
     uint64_t weight;
-    struct esk_slice cause, effect, remedy;
+    struct esk_slice cause, effect, remedy, topic;
 };
 
 struct node_rpc {
@@ -67,6 +67,15 @@ static void serde_response(struct esk_serde *serde, struct esk_rpc *rpc) {
     }
     ESK_SERDE(serde, call->unlisted_count);
     serde_former_referrals(serde);
+    /* The topics come last, because release 0.7 neither sends nor reads them. */
+    bool has_topics = !esk_serde_is_decoding(serde) || esk_reader_left(&serde->in) > 0;
+    for (size_t i = 0; i < call->problem_count; i++) {
+        if (has_topics) {
+            esk_serde_bytes(serde, &call->problems[i].topic);
+        } else {
+            call->problems[i].topic = (struct esk_slice){0};
+        }
+    }
 }
 
 static void on_checked(struct eski_node_checks *checks) {
@@ -83,10 +92,12 @@ static void on_checked(struct eski_node_checks *checks) {
         for (size_t rank = 0; rank < cases->count; rank++) {
             const struct esk_problem *each = &cases->worst[rank];
             call->problems[call->problem_count++] =
-                (struct sent_problem){esk_reason_table[i].name, each->weight,
+                (struct sent_problem){esk_reason_table[i].name,
+                                      each->weight,
                                       esk_arena_copy(arena, esk_buffer_slice(&each->cause)),
                                       esk_arena_copy(arena, esk_buffer_slice(&each->effect)),
-                                      esk_arena_copy(arena, esk_buffer_slice(&each->remedy))};
+                                      esk_arena_copy(arena, esk_buffer_slice(&each->remedy)),
+                                      esk_arena_copy(arena, esk_buffer_slice(&each->topic))};
         }
     }
     call->unlisted_count = call->found.unlisted_count;
@@ -152,6 +163,7 @@ static void take_problem(struct esk_problems *problems, const struct sent_proble
             esk_buffer_append(&problem.cause, sent->cause.data, sent->cause.size);
             esk_buffer_append(&problem.effect, sent->effect.data, sent->effect.size);
             esk_buffer_append(&problem.remedy, sent->remedy.data, sent->remedy.size);
+            esk_buffer_append(&problem.topic, sent->topic.data, sent->topic.size);
             esk_problems_take(problems, reason, &problem);
             return;
         }

@@ -45,9 +45,27 @@ static void the_owners_are_the_bottleneck_only_if_more_journals_would_help(void 
     }
 }
 
+static void more_journals_end_the_bottleneck_of_the_same_work(void **state) {
+    (void)state;
+    struct esk_loop *all[SHARDS] = {&loops[0], &loops[1], &loops[2], &loops[3]};
+    const struct esk_probe probe = {.loop_cpu_ns = loop_cpu_ns};
+    const struct esk_broker_options options = {
+        .probe = &probe, .loops = all, .shard_count = SHARDS};
+    for (uint32_t journals = 2; journals <= SHARDS; journals++) {
+        struct eski_owner_load restarted = {0};
+        assert_false(eski_owner_load_sample(&restarted, &options, journals, 100));
+        for (uint32_t shard = 0; shard < journals; shard++) {
+            cpu_ns[shard] += 190 / journals;
+        }
+        assert_int_equal(eski_owner_load_sample(&restarted, &options, journals, 200),
+                         journals == 2);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_owners_are_the_bottleneck_only_if_more_journals_would_help),
+        cmocka_unit_test(more_journals_end_the_bottleneck_of_the_same_work),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

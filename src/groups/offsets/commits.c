@@ -26,6 +26,7 @@ void esk_committed_set_origin(struct esk_committed *commit, enum esk_commit_orig
 
 /* Kafka's auto.commit.interval.ms. A shorter wait for the next commit does not lower a rate. */
 #define COMMIT_INTERVAL_MS 5000
+#define PAUSE_S_MAX 0x7fff
 #define CHANGE_BYTES_MIN 7 /* Each of the seven fields takes at least one byte. */
 
 int esk_committed_compare(const struct esk_committed *left, const struct esk_committed *right) {
@@ -122,7 +123,9 @@ static void remove_marked(struct esk_commits *commits) {
 static struct esk_committed with_history(struct esk_committed next,
                                          const struct esk_committed *old) {
     next.recent_offsets = 0;
-    next.recent_ms = next.repeated_s = 0;
+    next.recent_ms = 0;
+    next.pause_s = 0;
+    next.is_repeated = false;
     if (old->time_ms > 0 && next.time_ms >= old->time_ms && next.offset >= old->offset &&
         next.offset - old->offset < ESK_RESTORE_GAP) {
         float elapsed_ms = (float)(next.time_ms - old->time_ms);
@@ -134,18 +137,25 @@ static struct esk_committed with_history(struct esk_committed next,
         if (elapsed_ms > UINT16_MAX) {
             next.recent_offsets *= UINT16_MAX / elapsed_ms; /* The rate stays the same. */
         }
-        if (next.offset == old->offset) {
-            int64_t repeated_s = old->repeated_s + next.time_ms / 1000 - old->time_ms / 1000;
-            next.repeated_s = (uint16_t)ESK_MIN(repeated_s, (int64_t)UINT16_MAX);
+        int64_t pause_s =
+            (old->is_repeated ? old->pause_s : 0) + next.time_ms / 1000 - old->time_ms / 1000;
+        next.is_repeated = next.offset == old->offset;
+        if (!next.is_repeated) {
+            pause_s = ESK_MAX(pause_s + 1, (int64_t)old->pause_s * 3 / 4);
         }
+        next.pause_s = (unsigned)ESK_MIN(pause_s, (int64_t)PAUSE_S_MAX) & PAUSE_S_MAX;
     }
     return next;
 }
 
 uint64_t esk_committed_unchanged_ms(const struct esk_committed *commit, int64_t now_ms) {
     uint64_t age_ms = now_ms > commit->time_ms ? (uint64_t)now_ms - (uint64_t)commit->time_ms : 0;
-    return commit->repeated_s == UINT16_MAX ? INT64_MAX
-                                            : age_ms + commit->repeated_s * UINT64_C(1000);
+    uint64_t repeated_s = commit->is_repeated ? (uint64_t)commit->pause_s : 0;
+    return repeated_s == PAUSE_S_MAX ? INT64_MAX : age_ms + repeated_s * 1000;
+}
+
+uint64_t esk_committed_interval_ms(const struct esk_committed *commit) {
+    return commit->is_repeated ? 0 : (uint64_t)commit->pause_s * 1000;
 }
 
 double esk_committed_rate(const struct esk_committed *commit, int64_t now_ms) {

@@ -34,11 +34,13 @@ struct esk_committed {
     /* If below 0, a Kafka client committed this value, and `offset` is 0. Only OffsetFetch shows
      * such a commit; for every other reader the partition has no commit. */
     int64_t negative_offset;
-    /* The commit has advanced by recent_offsets in the recent_ms before time_ms, and the same
-     * offset had then been committed for repeated_s. esk_commits_change maintains all three, and
-     * they are not stored. */
+    /* The commit has advanced by recent_offsets in the recent_ms before time_ms.
+     * esk_commits_change maintains these and the following fields, and they are not stored. */
     float recent_offsets;
-    uint16_t recent_ms, repeated_s;
+    uint16_t recent_ms;
+    /* If is_repeated, the same offset had been committed for pause_s at time_ms. Otherwise, pause_s
+     * is the result of esk_committed_interval_ms. Sharing the field keeps a commit at 64 bytes. */
+    unsigned pause_s : 15, is_repeated : 1;
 };
 
 enum esk_commit_origin esk_committed_origin(const struct esk_committed *commit);
@@ -53,9 +55,11 @@ static inline uint64_t esk_committed_position(const struct esk_committed *commit
 
 /* Returns the offsets per second by which the commit has recently advanced. */
 double esk_committed_rate(const struct esk_committed *commit, int64_t now_ms);
-/* Returns for how long the offset is known to have been the same. After 18 hours of repeated
+/* Returns for how long the offset is known to have been the same. After 9 hours of repeated
  * commits, the result is INT64_MAX. */
 uint64_t esk_committed_unchanged_ms(const struct esk_committed *commit, int64_t now_ms);
+/* Returns the longest recent time between two advances, rounded up, or 0 if it is unknown. */
+uint64_t esk_committed_interval_ms(const struct esk_committed *commit);
 
 /* A zeroed struct is valid and empty. */
 struct esk_commits {

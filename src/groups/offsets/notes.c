@@ -30,6 +30,15 @@ void esk_partition_note_removal(struct esk_partition_note *note, uint64_t count,
     note->removed_ms = now_ms;
 }
 
+void esk_consumer_group_note_committer(struct esk_consumer_group_state *group, uint64_t key) {
+    size_t at = 0;
+    while (at + 1 < ESK_COMMITTERS_MAX && group->committers[at] != key) {
+        at++;
+    }
+    memmove(&group->committers[1], &group->committers[0], at * sizeof(key));
+    group->committers[0] = key;
+}
+
 /* Estimates the offsets that a consumer has read between two commits, of which the first lies below
  * the end of a deletion. It may have read records that it had fetched earlier, and may have reset
  * its offset to either end of the log, so its previous rate is the best evidence. */

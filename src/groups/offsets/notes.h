@@ -29,6 +29,10 @@ struct esk_partition_note *esk_partition_note_obtain(struct esk_consumer_group_s
                                                      uint64_t topic, uint32_t partition);
 void esk_partition_note_removal(struct esk_partition_note *note, uint64_t count, int64_t now_ms);
 
+/* Keeps the esk_client_key of the last clients that committed without being members, newest first.
+ * The key 0 stands for any other commit, and ends the list. */
+void esk_consumer_group_note_committer(struct esk_consumer_group_state *group, uint64_t key);
+
 /* Works like esk_commits_change on the group's commits, but leaves deleted offsets that a commit
  * jumps over out of its rate. */
 void esk_consumer_group_advance(struct esk_consumer_group_state *group,

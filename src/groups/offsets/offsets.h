@@ -20,6 +20,8 @@
 
 #include <stdatomic.h>
 
+#define ESK_COMMITTERS_MAX 16
+
 /* The replicated state of a group, which only applied entries change. A group that has never had
  * members exists only while it has committed offsets. Any other group exists until it is
  * deleted. */
@@ -47,7 +49,8 @@ struct esk_consumer_group_state {
      * them. These rows are not replicated: only the coordinator adds to them
      * (broker/progress/overtaken.c). */
     struct esk_commits removed;
-    struct esk_commits notes; /* See notes.h. */
+    struct esk_commits notes;                /* See notes.h. */
+    uint64_t committers[ESK_COMMITTERS_MAX]; /* See esk_consumer_group_note_committer. */
     size_t name_size;
     uint8_t name[];
 };

@@ -12,9 +12,9 @@
 #define HOT_LAG_MIN 100 /* A few records say nothing about a partition's traffic. */
 #define REFETCHES_MIN 3
 #define UNCOMMITTED_RESTARTS_MIN 5
-/* Fetches excuse a missing commit only for this time, because librdkafka also fetches for an
- * application that hangs. It suffices for a sink that commits hourly. A very short stuck_after_ms
- * lowers it to that time multiplied by the factor. */
+/* librdkafka also fetches for an application that hangs. So fetches excuse a missing commit only
+ * for twice its usual interval, and at most for this time, which suffices for a sink that commits
+ * hourly. A very short stuck_after_ms lowers it to that time multiplied by the factor. */
 #define RARE_COMMIT_MS_MAX 7200000
 #define RARE_COMMIT_FACTOR 100
 /* The rate of a consumer that keeps committing one offset only approaches 0. */
@@ -60,8 +60,10 @@ static uint64_t waited_ms(const struct esk_group_facts *facts, size_t index) {
                : 0;
 }
 
-static bool is_commit_overdue(const struct esk_group_facts *facts, uint64_t age_ms) {
-    return age_ms >= RARE_COMMIT_MS_MAX || age_ms / RARE_COMMIT_FACTOR >= facts->stuck_after_ms;
+static bool is_commit_overdue(const struct esk_group_facts *facts,
+                              const struct esk_offset_view *commit, uint64_t age_ms) {
+    return (commit->interval_ms > 0 && age_ms / 2 >= commit->interval_ms) ||
+           age_ms >= RARE_COMMIT_MS_MAX || age_ms / RARE_COMMIT_FACTOR >= facts->stuck_after_ms;
 }
 
 static bool is_expected_to_commit(const struct esk_group_view *view) {
@@ -126,7 +128,8 @@ static struct reading reading_of(const struct esk_group_facts *facts,
          ++*next) {
         const struct esk_fetch_position *each = facts->fetches[*next].position;
         uint64_t from = committed != ESK_NO_COMMIT ? committed : each->first_offset;
-        if (order < 0 || each->next_offset < from || was_handed_over(facts, each)) {
+        if (order < 0 || each->ended_count > 0 || each->next_offset < from ||
+            was_handed_over(facts, each)) {
             continue;
         }
         bool refetches = each->repeat_count >= REFETCHES_MIN && each->repeated_offset >= from &&
@@ -140,7 +143,8 @@ static struct reading reading_of(const struct esk_group_facts *facts,
         all.reading_ms = ESK_MIN(all.reading_ms, each->served_ms);
     }
     all.is_reading &= count > 0;
-    all.refetch = refetch_count == count ? all.refetch : NULL;
+    /* A client that has once committed may read for another group by now. */
+    all.refetch = refetch_count == count && facts->view->member_count > 0 ? all.refetch : NULL;
     return all;
 }
 
@@ -155,7 +159,8 @@ static bool has_commits(const struct esk_group_view *view, const char *topic, si
 static void find_uncommitted(const struct esk_group_facts *facts, struct esk_finding *found) {
     const struct esk_group_view *view = facts->view;
     uint64_t stable_ms = age_of(facts, view->signs.rebalanced_ms);
-    if (stable_ms < facts->stuck_after_ms || !is_expected_to_commit(view)) {
+    if (view->member_count == 0 || stable_ms < facts->stuck_after_ms ||
+        !is_expected_to_commit(view)) {
         return;
     }
     for (size_t next = 0, commit = 0; next < facts->fetch_count;) {
@@ -189,7 +194,8 @@ static void find_start_at_end(const struct esk_group_facts *facts, struct esk_fi
                esk_group_fetch_compare(&facts->fetches[next], first) == 0;
              next++) {
             const struct esk_fetch_position *each = facts->fetches[next].position;
-            if (each->opened_ms <= joined_ms + LISTING_MS &&
+            if (facts->view->member_count > 0 && each->ended_count == 0 &&
+                each->opened_ms <= joined_ms + LISTING_MS &&
                 each->opened_ms + HANDOVER_MS > joined_ms) {
                 finding.is_found = true;
                 finding.offset = each->first_offset;
@@ -248,10 +254,37 @@ static bool fetches_got_nothing(const struct esk_group_facts *facts) {
     return got_nothing;
 }
 
-/* Consumers that end before the group's first commit leave neither a topic nor an offset behind.
+/* Finds the offset from which the last consumers all got records before they ended. */
+static struct esk_finding repeated_start(const struct esk_group_facts *facts,
+                                         uint64_t attempts_ms) {
+    struct esk_finding oldest = {0};
+    for (size_t next = 0; next < facts->fetch_count;) {
+        const struct esk_group_fetch *first = &facts->fetches[next];
+        struct esk_finding finding = {true, first->topic, first->partition,
+                                      .count = facts->view->signs.restarts.count};
+        uint64_t ended_count = 0;
+        for (; next < facts->fetch_count &&
+               esk_group_fetch_compare(&facts->fetches[next], first) == 0;
+             next++) {
+            const struct esk_fetch_position *each = facts->fetches[next].position;
+            if (each->ended_count > 0 && each->opened_ms <= attempts_ms + LISTING_MS) {
+                finding.is_found &= ended_count == 0 || finding.offset == each->first_offset;
+                finding.offset = each->first_offset;
+                finding.age_ms = ESK_MAX(finding.age_ms, each->served_ms);
+                ended_count += each->ended_count;
+            }
+        }
+        if (finding.is_found && ended_count >= 2) {
+            keep_older(&oldest, finding);
+        }
+    }
+    return oldest;
+}
+
+/* Before the group's first commit, only fetches tell a crash loop from a job with nothing to read.
  * Groups of other protocol types, such as Kafka Connect's workers, have nothing to commit. */
 static void find_uncommitted_restarts(const struct esk_group_facts *facts,
-                                      struct esk_finding *finding) {
+                                      struct esk_group_diagnosis *diagnosis) {
     const struct esk_group_view *view = facts->view;
     const struct esk_restarts *restarts = &view->signs.restarts;
     uint64_t attempts_ms = two_attempts_ms(facts);
@@ -262,9 +295,13 @@ static void find_uncommitted_restarts(const struct esk_group_facts *facts,
     }
     /* The length of the series is estimated from its last two consumers. */
     uint64_t span_ms = attempts_ms - ESK_MIN(attempts_ms, age_of(facts, restarts->last_ms));
-    if (restarts->count >= UNCOMMITTED_RESTARTS_MIN &&
-        span_ms * restarts->count / 2 >= facts->stuck_after_ms) {
-        *finding = (struct esk_finding){true, .count = restarts->count};
+    bool lasts = span_ms * restarts->count / 2 >= facts->stuck_after_ms;
+    const struct esk_finding start = repeated_start(facts, attempts_ms);
+    if (start.is_found && (lasts || diagnosis->rebalance != NULL)) {
+        diagnosis->findings[ESK_FINDING_RESTARTS] = start;
+    } else if (lasts && restarts->count >= UNCOMMITTED_RESTARTS_MIN) {
+        diagnosis->findings[ESK_FINDING_ENDS_UNCOMMITTED] =
+            (struct esk_finding){true, .count = restarts->count};
     }
 }
 
@@ -331,7 +368,7 @@ static void find_stalls(const struct esk_group_facts *facts,
         } else if (!is_late || is_advancing(facts, commit)) {
             find_hot_partition(facts, i, found);
             continue;
-        } else if (reading.is_reading && !is_commit_overdue(facts, age_ms)) {
+        } else if (reading.is_reading && !is_commit_overdue(facts, commit, age_ms)) {
             kind = ESK_FINDING_COMMITS_RARELY;
         }
         diagnosis->stalled_count += kind != ESK_FINDING_COMMITS_RARELY;
@@ -440,13 +477,13 @@ static void find_waiting_jobs(const struct esk_group_facts *facts, struct esk_fi
 
 /* --- Choosing among the findings of a consumer group --- */
 
-/* Consumers that assign partitions themselves are no members, and only their commits show them. */
+/* Consumers that assign partitions themselves are no members. Commits and fetches show them. */
 static void choose_without_members(const struct esk_group_facts *facts,
                                    struct esk_group_diagnosis *diagnosis) {
     struct esk_finding *found = diagnosis->findings, *stuck = &found[ESK_FINDING_STUCK];
     struct esk_finding *lost = &found[ESK_FINDING_OVERTAKEN],
                        *near = &found[ESK_FINDING_NEAR_RETENTION];
-    bool has_advanced = false, has_consumers = false;
+    bool has_advanced = false, has_consumers = found[ESK_FINDING_COMMITS_RARELY].is_found;
     for (size_t i = 0; i < facts->view->offset_count; i++) {
         const struct esk_offset_view *commit = &facts->view->offsets[i];
         has_advanced |= is_advancing(facts, commit);
@@ -479,6 +516,7 @@ static void choose(const struct esk_group_facts *facts, struct esk_group_diagnos
         is_explained |= found[kind].is_found;
     }
     found[ESK_FINDING_COMMITS_RARELY].is_found &= !is_explained;
+    found[ESK_FINDING_ENDS_UNCOMMITTED].is_found &= !is_explained;
 }
 
 /* Such a group only marks where the next redrive begins. It has no consumers, and a seek would make
@@ -499,7 +537,7 @@ struct esk_group_diagnosis esk_group_diagnose(const struct esk_group_facts *fact
         find_rebalances(facts, &diagnosis);
         find_stalls(facts, &diagnosis);
         find_uncommitted(facts, diagnosis.findings);
-        find_uncommitted_restarts(facts, &diagnosis.findings[ESK_FINDING_ENDS_UNCOMMITTED]);
+        find_uncommitted_restarts(facts, &diagnosis);
         find_start_at_end(facts, diagnosis.findings);
         find_unsubscribed(facts->view, &diagnosis.findings[ESK_FINDING_UNSUBSCRIBED]);
         find_idle_members(facts->view, &diagnosis.findings[ESK_FINDING_IDLE_MEMBERS]);

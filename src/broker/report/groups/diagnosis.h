@@ -8,7 +8,7 @@
 #include "broker/progress/fetch_positions.h"
 #include "broker/progress/progress.h"
 
-/* A position of a connection that has the client id and the host of a member. */
+/* A position of a connection that has the client id and the host of a consumer. */
 struct esk_group_fetch {
     const char *topic;
     uint32_t partition;
@@ -34,8 +34,7 @@ enum esk_finding_kind {
     ESK_FINDING_WITHOUT_MEMBERS, /* The unread records that were deleted. */
     ESK_FINDING_STUCK,
     ESK_FINDING_NEVER_COMMITS,
-    ESK_FINDING_ENDS_UNCOMMITTED, /* The consumers that have ended before any commit. */
-    ESK_FINDING_HOT_PARTITION,    /* Its percentage of the topic's records. */
+    ESK_FINDING_HOT_PARTITION, /* Its percentage of the topic's records. */
     /* What retention does to the group meanwhile. It has at most one of these. */
     ESK_FINDING_OVERTAKEN,      /* The deleted records. */
     ESK_FINDING_NEAR_RETENTION, /* The percentage of the retention. */
@@ -45,7 +44,8 @@ enum esk_finding_kind {
     ESK_FINDING_WITHOUT_WORKERS,
     /* The others are remarks, and raise no warning. */
     ESK_FINDING_COMMITS_RARELY,
-    ESK_FINDING_UNSUBSCRIBED, /* The topics. */
+    ESK_FINDING_ENDS_UNCOMMITTED, /* The consumers that have ended before any commit. */
+    ESK_FINDING_UNSUBSCRIBED,     /* The topics. */
     ESK_FINDING_BEGAN_AT_END,
     ESK_FINDING_IDLE_MEMBERS, /* The members without a partition. Needs the view's members. */
     ESK_FINDING_COUNT,

@@ -145,6 +145,48 @@ static void only_lasting_restarts_without_a_commit_are_reported(void **state) {
     EXPECT(0);
 }
 
+static void fetches_do_not_excuse_a_group_that_used_to_commit_often(void **state) {
+    (void)state;
+    add_reader();
+    commit_ago(5 * MINUTE);
+    offsets[0].interval_ms = 6000;
+    EXPECT(BIT(STUCK));
+    offsets[0].interval_ms = 10 * MINUTE;
+    EXPECT(BIT(COMMITS_RARELY));
+    offsets[0].unchanged_ms = 20 * MINUTE;
+    EXPECT(BIT(STUCK));
+}
+
+static void a_long_interval_between_commits_fades(void **state) {
+    (void)state;
+    struct esk_commits commits = {0};
+    esk_commits_change(&commits, &(struct esk_committed){.time_ms = NOW - HOUR}, 1);
+    assert_int_equal(esk_committed_interval_ms(commits.items), 0);
+    for (uint32_t i = 1; i <= 30; i++) {
+        esk_commits_change(
+            &commits, &(struct esk_committed){.offset = i, .time_ms = NOW + i * INT64_C(5000)}, 1);
+        assert_int_equal(esk_committed_interval_ms(commits.items) > HOUR / 2, i <= 3);
+    }
+    assert_int_equal(esk_committed_interval_ms(commits.items), 6000);
+    esk_commits_fini(&commits);
+}
+
+static void a_crash_loop_without_a_commit_must_get_the_same_records(void **state) {
+    (void)state;
+    view.offset_count = view.member_count = 0;
+    view.protocol_type = esk_slice_text("consumer");
+    view.signs.is_new = true;
+    view.signs.restarts = (struct esk_restarts){9, NOW - 10 * MINUTE, NOW};
+    add_reader()->ended_count = 1;
+    add_reader()->ended_count = 1;
+    positions[0].opened_ms = MINUTE;
+    EXPECT(BIT(ENDS_UNCOMMITTED));
+    positions[1].opened_ms = 6 * MINUTE;
+    EXPECT(BIT(RESTARTS));
+    positions[1].first_offset = 5;
+    EXPECT(BIT(ENDS_UNCOMMITTED));
+}
+
 static void a_static_member_that_keeps_restarting_is_stuck(void **state) {
     (void)state;
     struct esk_fetch_position *own = add_reader();
@@ -290,6 +332,9 @@ int main(void) {
         cmocka_unit_test_setup(fetches_excuse_a_missing_commit_only_for_a_time, set_up),
         cmocka_unit_test_setup(only_lasting_restarts_without_a_commit_are_reported, set_up),
         cmocka_unit_test_setup(a_static_member_that_keeps_restarting_is_stuck, set_up),
+        cmocka_unit_test_setup(fetches_do_not_excuse_a_group_that_used_to_commit_often, set_up),
+        cmocka_unit_test_setup(a_long_interval_between_commits_fades, set_up),
+        cmocka_unit_test_setup(a_crash_loop_without_a_commit_must_get_the_same_records, set_up),
         cmocka_unit_test_setup(going_back_once_is_no_failure, set_up),
         cmocka_unit_test_setup(crashes_name_a_record_only_if_it_was_tried_twice, set_up),
         cmocka_unit_test_setup(a_timed_job_that_gave_up_a_topic_is_not_failing, set_up),

@@ -106,7 +106,7 @@ static void judge_group(struct job *job) {
     if (view->member_count > ESK_GROUP_MEMBERS_MAX / 2) {
         char *subject = esk_text_format("the group %s", view->name);
         eski_warn_of_limit(job->review->problems, ESK_LIMIT_GROUP_MEMBERS, view->member_count,
-                           ESK_GROUP_MEMBERS_MAX, subject);
+                           ESK_GROUP_MEMBERS_MAX, subject, view->name);
         free(subject);
     }
 }

@@ -19,7 +19,7 @@ static const struct {
     [ESK_FINDING_WITHOUT_MEMBERS] = {.reason = ESK_REASON_GROUP_WITHOUT_MEMBERS},
     [ESK_FINDING_STUCK] = {.reason = ESK_REASON_GROUP_STUCK},
     [ESK_FINDING_NEVER_COMMITS] = {.reason = ESK_REASON_GROUP_NEVER_COMMITS},
-    /* Nothing shows whether the consumers that have ended had anything to read. */
+    /* No fetch shows that the consumers that have ended got the same records. */
     [ESK_FINDING_ENDS_UNCOMMITTED] =
         {.remark = "The group has no commit yet, and its consumers have ended {figure} times in a "
                    "row. That is normal for a job that has had nothing to read. Otherwise, check "

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/time_units.h"
 #include "broker/groups/commit_batch.h"
+#include "model/client_id.h"
 #include "server/kafka/groups/translation_private.h"
 #include "server/kafka/protocol/librdkafka.h"
 #include "server/kafka/transactions/coordinator_call.h"
@@ -183,6 +184,10 @@ void esk_kafka_offset_commit(struct esk_kafka_call *call) {
     own->batch.rule = ESK_COMMIT_FENCED;
     own->batch.member = (struct esk_member_identity){request->member_id, request->group_instance_id,
                                                      request->generation_id_or_member_epoch};
+    if (is_from_outside) {
+        own->batch.committer =
+            esk_client_key(call->client_id, esk_slice_text(call->session->client_host));
+    }
     own->batch.is_classic_only = call->version < MEMBER_EPOCH_VERSION;
     own->batch.retention_ms =
         request->retention_time_ms > 0 ? request->retention_time_ms : ESK_COMMIT_EXPIRES;

@@ -3,6 +3,8 @@
  * offset. */
 #include "server/kafka/offsets/queries_private.h"
 
+#include "broker/progress/fetch_positions.h"
+
 typedef struct esk_kafka_list_offsets_response_list_offsets_topic_response topic_answer;
 typedef struct esk_kafka_list_offsets_response_list_offsets_partition_response partition_answer;
 typedef struct esk_kafka_list_offsets_request_list_offsets_topic asked_topic;
@@ -90,6 +92,10 @@ static partition_answer listed_offset(struct esk_kafka_call *call, const asked_p
             (int64_t)(result->kind == ESK_OFFSET_EPOCH_END ? result->start_offset : result->offset);
         if (is_unstable && result->kind == ESK_OFFSET_END) {
             answer.offset = (int64_t)result->stable_offset;
+        }
+        if (result->kind == ESK_OFFSET_END) {
+            esk_fetch_reader_note_end(esk_kafka_fetch_reader(call), result->group_id,
+                                      (uint64_t)answer.offset);
         }
         answer.leader_epoch = call->version >= EPOCHS_SINCE_VERSION ? result->leader_epoch : -1;
     }

@@ -66,13 +66,16 @@ struct esk_kafka_session {
     struct esk_u64_map unwritten_batches; /* See records/batch_order_private.h. */
     void *fetch;                          /* The fetch session, or NULL; freed by end_fetch. */
     void (*end_fetch)(struct esk_kafka_session *session);
-    struct esk_fetch_reader *reader; /* NULL before the first Fetch. */
+    struct esk_fetch_reader *reader; /* See esk_kafka_fetch_reader. */
 };
 
 /* Makes `caller` the connection's identity, and takes ownership of it. The connection closes when
  * the caller's API key is revoked. When the key or the token expires, the requests in progress get
  * their responses, and the client must authenticate again before its next request. */
 void esk_kafka_session_admit(struct esk_kafka_session *session, struct esk_caller *caller);
+
+/* Returns the connection's fetch positions, which it creates on the first call. */
+struct esk_fetch_reader *esk_kafka_fetch_reader(const struct esk_kafka_call *call);
 
 struct esk_kafka_call {
     /* The API's request struct from wire/kafka/messages.h. One struct serves all versions,

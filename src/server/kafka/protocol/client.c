@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/time_units.h"
 #include "broker/progress/fetch_positions.h"
+#include "model/client_id.h"
 #include "server/connection/description.h"
 #include "server/connection/listener.h"
 
@@ -154,4 +155,13 @@ void esk_kafka_close_after_response(struct esk_kafka_call *call, const char *rea
             esk_slice_text(esk_arena_text(&call->arena, esk_slice_text(reason)));
     }
     eski_kafka_client_disconnect(request->client, reason);
+}
+
+struct esk_fetch_reader *esk_kafka_fetch_reader(const struct esk_kafka_call *call) {
+    struct esk_kafka_session *session = call->session;
+    if (session->reader == NULL) {
+        session->reader = esk_fetch_reader_create(
+            call->broker, esk_client_key(call->client_id, esk_slice_text(session->client_host)));
+    }
+    return session->reader;
 }

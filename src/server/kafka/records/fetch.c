@@ -13,7 +13,6 @@
 #include "broker/core/memory.h"
 #include "broker/metadata/replica_set.h"
 #include "broker/progress/fetch_positions.h"
-#include "model/client_id.h"
 #include "observe/limits.h"
 #include "server/connection/connection.h"
 #include "server/kafka/protocol/accounting.h"
@@ -331,13 +330,8 @@ static int32_t settle_quota(struct eski_fetch *fetch) {
 }
 
 static void note_positions(const struct eski_fetch *fetch) {
-    const struct esk_kafka_call *call = fetch->call;
-    struct esk_kafka_session *session = call->session;
-    if (session->reader == NULL) {
-        session->reader = esk_fetch_reader_create(
-            call->broker, esk_client_key(call->client_id, esk_slice_text(session->client_host)));
-    }
-    bool notes_all = esk_fetch_reader_begin(session->reader, !fetch->broker_fetch.is_continued);
+    struct esk_fetch_reader *reader = esk_kafka_fetch_reader(fetch->call);
+    bool notes_all = esk_fetch_reader_begin(reader, !fetch->broker_fetch.is_continued);
     for (const struct esk_fetch_item *item = fetch->broker_fetch.examined; item != NULL;
          item = item->next) {
         bool is_refused = item->err != ESK_OK || item->preferred_node != 0;
@@ -350,7 +344,7 @@ static void note_positions(const struct eski_fetch *fetch) {
                                                 .start_offset = item->start_offset,
                                                 .stable_offset = item->stable_offset,
                                                 .is_refused = is_refused};
-            esk_fetch_reader_note(session->reader, &note);
+            esk_fetch_reader_note(reader, &note);
         }
     }
 }
