@@ -81,6 +81,8 @@ struct eski_probation {
     bool has_fault;
 };
 
+#define ESKI_HEARD_BEATS (ESK_SILENCE_MS / ESK_HEARTBEAT_MS)
+
 struct eski_monitored_node {
     struct eski_endpoint endpoint;
     struct eski_peer_info peer_info;
@@ -98,6 +100,9 @@ struct eski_monitored_node {
     uint32_t one_way_beats;
     /* Heartbeat intervals for which the node has been dead while this node had a majority. */
     uint32_t absent_beats;
+    /* The heartbeat intervals for which a refused connection does not mean an exit, because the
+     * process has been heard in another way. */
+    uint32_t heard_beats_left;
     /* The start numbers of the runs that a later run has replaced, newest first. */
     uint64_t former_runs[ESKI_FORMER_RUNS_MAX];
     struct eski_probe probe;

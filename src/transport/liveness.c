@@ -3,7 +3,8 @@
  * so connections must work in both directions. A node is therefore dead if it sends no heartbeat
  * acks, and also if it sends no heartbeats of its own, which makes two nodes soon agree about each
  * other. A channel that ends is reopened at once, and a refused connection then means that the
- * process is gone. No stored data depends on liveness: a wrong result costs an election.
+ * process is gone, unless its heartbeats or relayed acks still arrive: a firewall can refuse too.
+ * No stored data depends on liveness: a wrong result costs an election.
  *
  * With many partitions that means thousands of elections, whose work would cause the next wrong
  * result. So the silence limit rises temporarily with each sign that nodes are short of CPU: an ack
@@ -84,7 +85,7 @@ static void declare_dead(struct esk_cluster *cluster, struct eski_monitored_node
         .is_absent = monitored->absent_beats > ABSENT_BEATS,
         .has_stopped = monitored->stopping_run != 0 &&
                        monitored->stopping_run == monitored->peer_info.status.start,
-        .has_exited = monitored->has_refused,
+        .has_exited = monitored->has_refused && monitored->heard_beats_left == 0,
         .drops_large_packets = monitored->padded_acks_left > 0 && monitored->loss_ms < LOSSY_MS &&
                                monitored->silent_beats > SILENT_BEATS};
     if (dead.drops_large_packets && !monitored->peer_info.status.drops_large_packets) {
@@ -124,6 +125,7 @@ static void beat_for(struct esk_cluster *cluster, struct eski_monitored_node *mo
     bool is_missed = monitored->peer_info.status.liveness == ESK_NODE_DEAD &&
                      cluster->options.events->has_majority(cluster->transports[0].shard);
     monitored->absent_beats = is_missed ? monitored->absent_beats + 1 : 0;
+    monitored->heard_beats_left -= monitored->heard_beats_left > 0;
     monitored->one_way_beats += monitored->silent_beats == 0;
     if (monitored->silent_beats == 0) {
         monitored->grace_ms -= ESK_MIN(monitored->grace_ms, GRACE_DECAY_MS);
@@ -217,6 +219,7 @@ void eski_liveness_received(struct esk_cluster *cluster, struct eski_monitored_n
         monitored->silent_beats = 0;
         monitored->has_acked = true;
         monitored->has_refused = false;
+        monitored->heard_beats_left = 0;
         if (status.start != monitored->peer_info.status.start) {
             monitored->one_way_beats = 0;
             retire_known_run(monitored);
@@ -275,6 +278,9 @@ void eski_liveness_on_heartbeat(struct esk_cluster *cluster, uint32_t node, bool
     size_t slot = slot_of(cluster, node);
     if (slot < ESKI_PEERS_MAX) {
         cluster->monitored[slot].one_way_beats = 0;
+        if (cluster->monitored[slot].peer_info.status.liveness == ESK_NODE_DEAD) {
+            cluster->monitored[slot].heard_beats_left = ESKI_HEARD_BEATS;
+        }
         if (wants_padding) {
             eski_link_test_begin(&cluster->monitored[slot]);
         }

@@ -231,6 +231,19 @@ static void a_closed_channel_and_a_refusal_take_no_time(void **state) {
     assert_int_equal(after_end(ESK_CHANNEL_REFUSED), ESK_NODE_DEAD);
 }
 
+static void a_refusal_is_no_exit_while_the_nodes_heartbeats_arrive(void **state) {
+    after_end(ESK_CHANNEL_REFUSED);
+    assert_true(esk_transport_status(world.transport, 2).has_exited);
+    for (int i = 0; i < 5; i++) {
+        eski_liveness_on_heartbeat(*state, 2, false);
+        after_ms(500);
+        assert_int_equal(after_end(ESK_CHANNEL_REFUSED), ESK_NODE_DEAD);
+        assert_false(esk_transport_status(world.transport, 2).has_exited);
+    }
+    after_ms(1000);
+    assert_true(esk_transport_status(world.transport, 2).has_exited);
+}
+
 static void an_old_write_stalls_a_node(void **state) {
     (void)state;
     assert_int_equal(after_ack(5, 1000), ESK_NODE_ALIVE);
@@ -499,6 +512,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(silence_takes_one_and_a_half_seconds, setup, teardown),
         cmocka_unit_test_setup_teardown(a_closed_channel_and_a_refusal_take_no_time, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(a_refusal_is_no_exit_while_the_nodes_heartbeats_arrive,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(an_old_write_stalls_a_node, setup, teardown),
         cmocka_unit_test_setup_teardown(a_new_start_gets_a_new_channel, setup, teardown),
         cmocka_unit_test_setup_teardown(of_two_channels_the_one_that_was_opened_later_counts, setup,

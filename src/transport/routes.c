@@ -97,6 +97,7 @@ void eski_probe_received(struct esk_cluster *cluster, struct eski_monitored_node
         eski_endpoint_close(cluster, &probe->endpoint);
         return;
     }
+    monitored->heard_beats_left = ESKI_HEARD_BEATS;
     if (probe->acks > 0 && probe->beats_left == ATTEMPT_BEATS) {
         return; /* Acks within one interval count once. */
     }

@@ -8,9 +8,17 @@
  * The numbers are not stored, because a change of coordinator ends all sessions' locks anyway. */
 #include "broker/queues/queue_private.h"
 
+#include "base/time_units.h"
+
+/* A firewall that rejects connections looks like an exit until a relay reaches the node. This is
+ * the time for trying two relays (transport/routes.c). */
+#define RELAY_SEARCH_NS (2 * ESK_NS_PER_S)
+
 static bool has_ended(const struct esk_broker_shard *shard, struct eski_gateway gateway) {
     const struct esk_node_status status = esk_broker_status(shard, gateway.node);
-    return status.has_exited || status.start != gateway.start;
+    return status.start != gateway.start ||
+           (status.has_exited &&
+            esk_loop_now_ns(shard->loop) >= status.silent_since_ns + RELAY_SEARCH_NS);
 }
 
 /* Returns the gateway's number, or 0 if none is free. The oldest number is reused first. */
