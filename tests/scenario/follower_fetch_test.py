@@ -63,6 +63,29 @@ def test_a_follower_serves_a_client_that_knows_no_leader_epochs_while_it_is_in_s
     racks.until(lambda: outcome(kafka.fetch("t", version=11)) == refusal)
 
 
+def test_a_stale_follower_refuses_the_next_fetch_of_a_large_session(racks):
+    """A session with eight partitions normally examines only those that have changed."""
+    racks[2].restart("--stop-delay", "1m")
+    racks[1].client().create_topic("wide", 18)
+    kafka = racks.settle()[2].kafka()
+    [topic] = kafka.call("Metadata", 9, Topics=[{"Name": "wide"}])["Topics"]
+    asked = [{"Topic": "wide", "Partitions": [
+        {"Partition": row["PartitionIndex"], "PartitionMaxBytes": 1000}
+        for row in topic["Partitions"] if row["LeaderId"] != 2]}]
+
+    def refusals(**fields):
+        return {row["PartitionIndex"] for topic in kafka.call("Fetch", 11, **fields)["Responses"]
+                for row in topic["Partitions"] if row["ErrorCode"]}
+
+    racks.until(lambda: not refusals(Topics=asked))
+    session_id = kafka.call("Fetch", 11, Topics=asked, SessionEpoch=0)["SessionId"]
+    assert not refusals(SessionId=session_id, SessionEpoch=1)
+    racks[2].process.terminate()
+    refused = racks.until(lambda: refusals(Topics=asked))
+    assert refusals(SessionId=session_id, SessionEpoch=2) >= refused
+    racks[2].kill9()
+
+
 def test_a_follower_hides_open_and_aborted_transactions(racks):
     follower = RackClient(racks[2], "b")
 
