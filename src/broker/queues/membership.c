@@ -56,7 +56,7 @@ static enum esk_err store_member(struct eski_queue *queue, const struct esk_queu
 
 /* Adds an unknown member that may have joined at the previous coordinator, whose session would
  * still last. UNKNOWN_MEMBER_ID would make it drop its share sessions, and the records on their
- * way. */
+ * way (franz-go 1.22, shareConsumer.manage in pkg/kgo/consumer_share.go). */
 static enum esk_err adopt_member(struct eski_queue *queue, struct esk_queue_heartbeat *heartbeat) {
     const struct eski_group_coordinator *coordinator = queue->group->coordinator;
     struct esk_queue_member member = heartbeat->member;

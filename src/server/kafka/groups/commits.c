@@ -40,9 +40,10 @@ static struct commit_call *create(struct esk_kafka_call *call, size_t partition_
     ESK_KAFKA_NEW(call, own->codes, partition_count);
     own->call = call;
     own->batch.finds_offsets_view = true;
-    /* When its coordinator freezes, librdkafka 2.16 gives up its member id after a session timeout,
-     * but still repeats that id's commits at the new coordinator. If these renewed the session, the
-     * group would wait for the old id again. Other clients may commit instead of heartbeating. */
+    /* When its coordinator freezes, librdkafka 2.16 gives up its member id after a session timeout
+     * (rd_kafka_cgrp_session_timeout_check in rdkafka_cgrp.c), but still repeats that id's commits
+     * at the new coordinator. If these renewed the session, the group would wait for the old id
+     * again. Other clients may commit instead of heartbeating. */
     own->batch.needs_heartbeat = esk_kafka_is_librdkafka(call->session);
     return own;
 }

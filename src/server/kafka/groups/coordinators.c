@@ -62,10 +62,10 @@ find(struct coordinator_call *own, int8_t type, struct esk_slice key) {
     return found;
 }
 
-/* In send_offsets_to_transaction, librdkafka looks up the group's coordinator three times within
- * 300 ms. After that it waits, without a timeout, until one of its connections opens or closes
- * (confluentinc/librdkafka#5456). An election takes longer than that, so the broker closes the
- * connection, which starts the next lookup. */
+/* In send_offsets_to_transaction, librdkafka 2.16 looks up the group's coordinator three times
+ * within 300 ms. After that it waits, without a timeout, until one of its connections opens or
+ * closes (confluentinc/librdkafka#5456). An election takes longer than that, so the broker closes
+ * the connection, which starts the next lookup. */
 static void count_group_lookup(struct esk_kafka_call *call, int16_t error_code) {
     struct esk_kafka_session *session = call->session;
     bool has_failed = error_code == ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE;

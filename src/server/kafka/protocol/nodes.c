@@ -47,9 +47,11 @@ static struct esk_kafka_node locate_node(struct esk_kafka_call *call,
     return node;
 }
 
-/* Sarama 1.61 and the share consumer of Java 4.4 leave a crashed node only when Metadata omits it.
- * librdkafka leaves it anyway, and may hang after an omission (librdkafka.h). Without a majority,
- * clients need the addresses of all nodes that may come back. */
+/* Two clients leave a crashed node only when Metadata omits it: a group of Sarama 1.61 and 1.62
+ * (joinSync in consumer_group.go keeps the cached coordinator), and the share
+ * consumer of Java 4.4 (ShareConsumeRequestManager.poll). librdkafka leaves it anyway, and may hang
+ * after an omission (librdkafka.h). Without a majority, clients need the addresses of all nodes
+ * that may come back. */
 static bool is_omitted(const struct esk_kafka_call *call, const struct esk_node_view *view) {
     return view->is_absent ||
            (!view->is_alive && esk_broker_status(call->broker, view->id).has_exited &&

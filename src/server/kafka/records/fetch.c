@@ -28,8 +28,9 @@
 #define TIMESTAMP_VERSION 2 /* First version whose messages use magic 1. */
 #define BATCH_VERSION 4
 #define ZSTD_VERSION 10
-/* longlang/phpkafka sends this version without a leader epoch, and never looks up a leader again.
- * It works with Kafka because followers serve any Fetch from this version on. */
+/* longlang/phpkafka 1.2.5 sends this version without a leader epoch, and never looks up a leader
+ * again (fetchMessages and initFetchOptions in src/Consumer/Consumer.php). It works with Kafka
+ * because followers serve any Fetch from this version on. */
 #define FOLLOWER_VERSION 11
 #define LEADER_VERSION 16 /* First version with leader hints (KIP-951). */
 #define READ_COMMITTED 1

@@ -4,15 +4,10 @@
 #include "server/kafka/topics/topics_private.h"
 
 #include "base/list.h"
-#include "base/time_units.h"
 #include "broker/cluster/planned_restart.h"
 #include "model/names.h"
 #include "server/kafka/protocol/isolation.h"
 #include "server/kafka/protocol/topic_lookup.h"
-
-/* The longest wait of one request for leaders that are about to announce themselves. */
-#define LEADERS_WAIT_MS 1000
-#define LEADERS_POLL_MS 2
 
 struct eski_topic_listing *eski_listing_create(struct esk_kafka_call *call, size_t capacity) {
     struct eski_topic_listing *listing = esk_kafka_alloc(call, 1, sizeof(*listing));
@@ -121,32 +116,6 @@ static void on_listing_stats(struct esk_stats_query *query) {
     listing->done(listing);
 }
 
-struct leaders_wait {
-    struct eski_topic_listing *listing;
-    struct esk_timer timer;
-    uint64_t deadline_ns;
-    size_t row;
-};
-
-/* Waits for the new leaders, and then collects the stats. An answer without a leader fails
- * kafka-go's writes, and one with the old leader uses up one of Sarama's three retries. After
- * either, franz-go 1.22's consumers do not ask again for 5 s (MetadataMinAge). */
-static void await_leaders(struct esk_timer *timer) {
-    struct leaders_wait *wait = ESK_CONTAINER(timer, struct leaders_wait, timer);
-    struct esk_stats_query *query = &wait->listing->query;
-    struct esk_broker_shard *shard = wait->listing->call->broker;
-    struct esk_loop *loop = esk_broker_shard_loop(shard);
-    while (wait->row < query->count &&
-           !esk_broker_expects_leader(shard, query->rows[wait->row].group_id)) {
-        wait->row++;
-    }
-    if (wait->row < query->count && esk_loop_now_ns(loop) < wait->deadline_ns) {
-        esk_timer_start(loop, timer, esk_loop_now_ns(loop) + LEADERS_POLL_MS * ESK_NS_PER_MS);
-    } else {
-        esk_broker_collect_stats(shard, query);
-    }
-}
-
 void eski_listing_collect(struct eski_topic_listing *listing,
                           void (*done)(struct eski_topic_listing *listing)) {
     struct esk_stats_query *query = &listing->query;
@@ -167,12 +136,7 @@ void eski_listing_collect(struct eski_topic_listing *listing,
     }
     listing->done = done;
     query->done = on_listing_stats;
-    struct leaders_wait *wait = esk_kafka_alloc(listing->call, 1, sizeof(*wait));
-    uint64_t now_ns = esk_loop_now_ns(esk_broker_shard_loop(listing->call->broker));
-    *wait = (struct leaders_wait){.listing = listing,
-                                  .timer.run = await_leaders,
-                                  .deadline_ns = now_ns + LEADERS_WAIT_MS * ESK_NS_PER_MS};
-    await_leaders(&wait->timer);
+    eski_listing_await_leaders(listing);
 }
 
 struct eski_node_ids eski_node_ids(struct esk_kafka_call *call, const struct esk_node_set *set) {

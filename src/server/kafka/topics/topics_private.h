@@ -155,6 +155,8 @@ void eski_listing_add_uuid(struct eski_topic_listing *listing, struct esk_kafka_
  * UNKNOWN_TOPIC_OR_PARTITION. */
 void eski_listing_collect(struct eski_topic_listing *listing,
                           void (*done)(struct eski_topic_listing *listing));
+/* Starts the listing's query once no partition expects a new leader, or after a second. */
+void eski_listing_await_leaders(struct eski_topic_listing *listing);
 
 struct eski_node_ids {
     const int32_t *items;
