@@ -9,6 +9,7 @@
  *    is not the cause, and the pipeline leaves the silent server as if it had disconnected. */
 #include "base/time_units.h"
 #include "client/pipeline_private.h"
+#include "client/socket/silence.h"
 
 #include <sys/epoll.h>
 
@@ -120,21 +121,6 @@ static bool awaits_bytes(const struct esk_pipeline *pipeline) {
                : pipeline->channel.state != ESKI_CHANNEL_CLOSED;
 }
 
-/* Returns whether a write without sequences keeps the pipeline at its silent server, which may
- * still store it. A program asks for that by giving a new connection as much time as a request. */
-static bool awaits_write(const struct esk_pipeline *pipeline) {
-    if (pipeline->connect_timeout_ns < pipeline->request_timeout_ns) {
-        return false;
-    }
-    for (struct esk_link *at = pipeline->requests.next; at != &pipeline->requests; at = at->next) {
-        const struct eski_slot *slot = eski_slot_at(at);
-        if (slot->is_sent && esk_es01_writes_records(slot->opcode) && !slot->is_sequenced) {
-            return true;
-        }
-    }
-    return false;
-}
-
 void eski_probe_run(struct esk_pipeline *pipeline) {
     struct eski_probe *probe = &pipeline->probe;
     if (pipeline->target.server_count < 2 || !awaits_bytes(pipeline)) {
@@ -145,10 +131,9 @@ void eski_probe_run(struct esk_pipeline *pipeline) {
         eski_probe_reset(pipeline);
     }
     /* A server that has closed the greeting is no better than the silent one. */
-    if (is_answered(pipeline, &probe->other) && probe->other.channel.fd >= 0 &&
-        !awaits_write(pipeline)) {
+    if (is_answered(pipeline, &probe->other) && probe->other.channel.fd >= 0) {
         struct esk_client_error error;
-        eski_client_fail(&error, ESK_CLIENT_CONNECT, "%s port %s does not respond",
+        eski_client_fail(&error, ESK_CLIENT_CONNECT, "%s port %s " ESK_SILENT_SERVER_TEXT,
                          pipeline->target.host, pipeline->target.port);
         pipeline->is_server_failing = true;
         eski_pipeline_disconnect(pipeline, &error);

@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from harness.broker import esk_binary, pause
+from harness.broker import TIMEOUT_S, esk_binary, pause
 from harness.kafka_errors import Errors
 from harness.members import Member, describe, settle
 from harness.queues import ACCEPT, Sharer, ack, configure, seen, take
@@ -68,6 +68,20 @@ def test_metadata_omits_a_crashed_node_and_waits_for_its_successor(cluster, idle
     until(has_moved)
     assert len(without_waiting) <= 1  # The death may be noticed while one response is built.
     assert len(connect(cluster[1]).call("Metadata", 12, Topics=[])["Brokers"]) == 3
+
+
+def test_metadata_for_franz_go_waits_for_a_crash_that_is_not_known_yet(cluster):
+    cluster[1].client().create_topic("t", 3)
+    kafka, other = connect(cluster.settle()[1], "kgo"), cluster[1].kafka()
+    pause(cluster[3].process)
+    kafka.call("Metadata", 12, Topics=[{"Name": "t"}])  # A silent node only delays the response.
+    began = time.monotonic()
+    kafka.send("Metadata", 12, Topics=[{"Name": "t"}])
+    other.call("Metadata", 12, Topics=[{"Name": "t"}])
+    cluster[3].kill9()
+    leaders = {row["LeaderId"] for row in kafka.receive()["Topics"][0]["Partitions"]}
+    has_waited = time.monotonic() > began + 0.2
+    assert leaders == {1, 2} or has_waited
 
 
 @pytest.fixture
@@ -184,12 +198,15 @@ def test_esk_does_not_repeat_a_write_without_sequences_because_of_silence(make_b
         broker.client().create_topic("t")
     command = [esk_binary(), "--timeout", "1h", "--server", second.url, "--binary-server",
                ",".join(broker.door("binary") for broker in brokers), "produce", "t", "--binary"]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, bufsize=0) as writer:
+    with contextlib.ExitStack() as stack:
+        writer = stack.enter_context(subprocess.Popen(
+            command, stdin=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0))
+        stack.callback(writer.kill)
         writer.stdin.write(b"one\n")
         until(lambda: first.client().values("t"))
         with frozen(first):
-            writer.stdin.write(b"two\n")
-            for _ in range(2):  # Each of these commands finds the silence before it writes.
-                subprocess.run(command, input=b"later\n", check=True, timeout=60)
-    assert writer.returncode == 0
-    assert [broker.client().values("t") for broker in brokers] == [["one", "two"], ["later"] * 2]
+            _, message = writer.communicate(b"two\n", TIMEOUT_S)
+            subprocess.run(command, input=b"later\n", check=True, timeout=TIMEOUT_S)
+    assert writer.returncode == 1
+    assert b"does not respond" in message and b"but may have been written" in message
+    assert second.client().values("t") == ["later"]

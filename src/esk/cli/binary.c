@@ -48,8 +48,6 @@ void esk_binary_init(struct esk_binary *binary, const struct esk_session *sessio
     options->tls_cert_file = identity->cert;
     options->tls_key_file = identity->cert_key;
     options->gzip = esk_arguments_number(session->arguments, "gzip") != 0;
-    /* With equal timeouts, libesker does not give up a write early at a silent server. esk would
-     * repeat that write, and both attempts could be stored. */
     options->connect_timeout_ms = (uint32_t)settings->timeout_ms;
     options->request_timeout_ms = (uint32_t)settings->timeout_ms;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sends the requests of `esk produce` and tracks their outcome. A signal may end the process at any
  * time, so the message that reports the progress is always kept up to date. */
+#include "client/socket/silence.h"
 #include "esk/cli/binary.h"
 #include "esk/cli/interrupt.h"
 #include "esk/commands/produce/produce_private.h"
@@ -111,6 +112,14 @@ static void count_result(struct eski_produce_state *producer, uint64_t partition
     }
 }
 
+/* Returns whether a silent server has the write, and may store it when it resumes. A repetition
+ * would double the records, unless the write is conditional. */
+static bool may_be_stored_later(const struct eski_produce_state *producer,
+                                const struct esk_client_error *error) {
+    return error->code == ESK_CLIENT_LOST && strstr(error->text, ESK_SILENT_SERVER_TEXT) != NULL &&
+           !producer->request.is_conditional;
+}
+
 static int send_binary(struct eski_produce_state *producer) {
     struct esk_retry *retry = &producer->retry;
     size_t count = producer->request.record_count;
@@ -150,7 +159,7 @@ static int send_binary(struct eski_produce_state *producer) {
                               stored != ESK_ES01_WRITTEN_NOTHING;
     } while (result != ESK_CLIENT_OK && esk_client_code_retriable(result) &&
              (stored != ESK_ES01_WRITTEN_IN_PART || retry->is_idempotent) &&
-             esk_retry_pause(retry, error.text, 0));
+             !may_be_stored_later(producer, &error) && esk_retry_pause(retry, error.text, 0));
     for (size_t i = 0; i < count && result == ESK_CLIENT_OK; i++) {
         count_result(producer, written[i].partition, written[i].offset);
     }
