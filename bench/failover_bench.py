@@ -56,6 +56,9 @@ def inflict(run: Any, site: Site, node: Any, case: str, clients: list[Applicatio
         node.process.wait()
         site.launch(node)
     site.settle()
+    if number == signal.SIGKILL:
+        # franz-go may notice the return after 5 s, and then looks up no leader for another 5 s.
+        watch(run, clients)
     return watch(run, clients)
 
 
@@ -72,9 +75,9 @@ def measure(run: Any, site: Site, case: str, commands: dict[str, list[Any]]) -> 
             client.await_start()
         site.settle()
         watch(run, clients)
-        for turn in range(1 if run.quick else 3):
+        for turn, node in enumerate(site.nodes[:1] if run.quick else site.nodes):
             began = time.monotonic()
-            ended = inflict(run, site, site.nodes[turn % size], case, clients)
+            ended = inflict(run, site, node, case, clients)
             for client in clients:
                 pauses = client.pauses(began, ended)
                 longest[client.name] = max(longest[client.name], *pauses.values())
@@ -84,8 +87,25 @@ def measure(run: Any, site: Site, case: str, commands: dict[str, list[Any]]) -> 
     return longest
 
 
+def report(run: Any, case: str, rounds: dict[str, dict[str, list[float]]]) -> None:
+    """`rounds` has the pauses by client and site. To keep the page short, a restart has one row for
+    Sarama, whose own timers dominate, and one for the slowest of the other clients."""
+    title = CASES[case][0]
+    rows: dict[str, dict[str, list[float]]] = {}
+    for name, sites in rounds.items():
+        if case != "freeze" or name == "ES01":
+            run.goal(f"{title}: {name}", max(sites["Esker"]),
+                     SILENCE_GOAL_S if case == "freeze" else GOAL_S, " s")
+        is_merged = CASES[case][2] == signal.SIGTERM and name != "Sarama"
+        row = rows.setdefault("all but Sarama" if is_merged else name, {})
+        for site, pauses in sites.items():
+            row[site] = list(map(max, pauses, row.get(site, pauses)))
+    for name, row in rows.items():
+        run.headline(f"{title}: {name}", row.pop("Esker"), " s", row)
+
+
 def main() -> int:
-    with Run("Failover", seconds=8, rounds=1, quick_seconds=6, add_options=add_options) as run:
+    with Run("Failover", seconds=6, rounds=1, quick_seconds=6, add_options=add_options) as run:
         sites: list[Site] = [EskerSite(run, build) for build in mixed.builds(run)]
         if mixed.has_kafka(run) or run.record:
             mixed.get_tools(run)
@@ -96,11 +116,7 @@ def main() -> int:
             for site in mixed.alternating(sites, run.rounds):
                 for name, pause in measure(run, site, case, commands).items():
                     rounds[name].setdefault(site.name, []).append(pause)
-            for name, others in rounds.items():
-                what, ours = f"{CASES[case][0]}: {name}", others.pop("Esker")
-                run.headline(what, ours, " s", others)
-                if case != "freeze" or name == "ES01":
-                    run.goal(what, max(ours), SILENCE_GOAL_S if case == "freeze" else GOAL_S, " s")
+            report(run, case, rounds)
     return int(run.code)
 
 

@@ -6,6 +6,7 @@ NUMBER of its input to partition NUMBER % 3, and prints `producer NUMBER` or `re
 group and a queue worker print `group NUMBER` and `queue NUMBER`. A transactional loop copies the
 records to OUTPUT_TOPIC, and prints `transactions NUMBER` after the commit.
 """
+import math
 import pathlib
 import subprocess
 import sys
@@ -23,8 +24,8 @@ ALL_KINDS = ["producer", "group", "queue", "transactions"]
 KINDS = {"Java": ALL_KINDS, "librdkafka": ALL_KINDS, "franz-go": ALL_KINDS, "Sarama": ALL_KINDS[:2],
          "HTTP": ALL_KINDS[:3], "ES01": ALL_KINDS[:2]}
 NATIVE = {"HTTP": "http", "ES01": "binary"}  # The listeners of the clients that Kafka cannot serve.
-INTERVAL_S = 0.1
-PAUSE_S_MAX = 120.0
+INTERVAL_S = 0.25
+PAUSE_S_MAX = 30.0
 
 
 def command_of(name: str, folder: pathlib.Path) -> list[Any]:
@@ -54,6 +55,7 @@ class Applications:
         self.seen: dict[str, dict[int, float]] = {kind: {} for kind in KINDS[name]}
         self.refused: dict[int, float] = {}
         self.awaited_until = 0.0
+        self.stuck: set[str] = set()  # The applications that have paused for PAUSE_S_MAX.
         self.closing = threading.Event()
         self.process = subprocess.Popen(
             [*command, ",".join(addresses), "applications", name, f"{name}-out"],
@@ -70,8 +72,10 @@ class Applications:
 
     def feed(self) -> None:
         while not self.closing.wait(INTERVAL_S):
-            self.made.append(time.monotonic())
-            print(len(self.made) - 1, file=self.process.stdin, flush=True)
+            first = len(self.made)
+            self.made += [time.monotonic()] * PARTITIONS
+            print("".join(f"{number}\n" for number in range(first, len(self.made))), end="",
+                  file=self.process.stdin, flush=True)
 
     def listen(self) -> None:
         for kind, number in map(str.split, self.process.stdout or []):
@@ -86,19 +90,25 @@ class Applications:
 
     def pauses(self, began: float, ended: float) -> dict[str, float]:
         """Returns each application's longest wait for a record that was made in that time, or just
-        before. A record that has not arrived counts as PAUSE_S_MAX."""
-        due = [(number, made) for number, made in enumerate(self.made)
-               if began - INTERVAL_S <= made < ended and number not in self.refused]
-        return {kind: max((times[number] - made if number in times else PAUSE_S_MAX
-                           for number, made in due), default=PAUSE_S_MAX)
+        before, up to PAUSE_S_MAX."""
+        return {kind: min(PAUSE_S_MAX, max((times.get(number, math.inf) - made for number, made
+                                            in self.due(began, ended)), default=math.inf))
                 for kind, times in self.seen.items()}
 
+    def due(self, began: float, ended: float) -> list[tuple[int, float]]:
+        return [(number, made) for number, made in enumerate(self.made)
+                if began - INTERVAL_S <= made < ended and number not in self.refused]
+
     def await_records(self, ended: float) -> None:
-        while (PAUSE_S_MAX in self.pauses(self.awaited_until, ended).values()
-               and time.monotonic() < ended + PAUSE_S_MAX):
-            if self.process.poll() is not None:
-                raise RuntimeError(f"the applications of {self.name} have exited")
-            time.sleep(INTERVAL_S)
+        """Never waits again for an application whose figure cannot get worse."""
+        for number, made in self.due(self.awaited_until, ended):
+            for kind, times in self.seen.items():
+                while not (number in times or number in self.refused or kind in self.stuck):
+                    if self.process.poll() is not None:
+                        raise RuntimeError(f"the applications of {self.name} have exited")
+                    if time.monotonic() > made + PAUSE_S_MAX:
+                        self.stuck.add(kind)
+                    time.sleep(INTERVAL_S)
         self.awaited_until = ended
 
     def count_refused(self, began: float) -> int:

@@ -5,14 +5,15 @@ import contextlib
 import pathlib
 import secrets
 import tempfile
+import time
 from typing import Any
 
 from harness.kafka import KafkaClient
 from peers import mixed
-from peers.clusters import wait_until
 from peers.peers import Kafka, free_port
 
 PARTITIONS = 3
+SETTLE_S_MAX = 180
 
 
 class Site(abc.ABC):
@@ -62,7 +63,11 @@ class Site(abc.ABC):
             except OSError:
                 return False
 
-        wait_until(has_settled, f"preferred leaders in {self.name}")
+        deadline = time.monotonic() + SETTLE_S_MAX
+        while not has_settled():
+            if time.monotonic() > deadline or any(node.process.poll() for node in self.nodes):
+                raise RuntimeError(f"a node of {self.name} has exited, or does not lead again")
+            time.sleep(0.5)
 
     def close(self) -> None:
         for node in self.nodes:
@@ -98,12 +103,19 @@ class EskerSite(Site):
         return [node.door(protocol) for node in self.nodes]
 
 
+class QuickKafka(Kafka):
+    """Without the optimizing compiler, a JVM starts sooner and leaves the cores to the clients."""
+
+    def java(self, *arguments: str) -> Any:
+        return super().java("-XX:TieredStopAtLevel=1", *arguments)
+
+
 class KafkaSite(Site):
     def __init__(self, run: Any) -> None:
         super().__init__(run, "Kafka")
 
     def make_nodes(self, size: int, folder: pathlib.Path) -> list[Any]:
-        nodes = [Kafka(mixed.TOOLS, folder / str(number)) for number in range(size)]
+        nodes = [QuickKafka(mixed.TOOLS, folder / str(number)) for number in range(size)]
         settings: dict[str, object] = {
             "offsets.topic.replication.factor": size,
             "controller.quorum.voters": ",".join(

@@ -68,7 +68,9 @@ def work() -> None:
 for application in consume, work:
     threading.Thread(target=application, daemon=True).start()
 producer = Client(f"/topics/{TOPIC}")
-for number in map(int, sys.stdin):
-    batch = [{"value": str(number), "partition": number % 3, "sequence": number // 3}]
+# One request takes all waiting lines, as Kafka's producers do. No line is split in the pipe.
+while lines := os.read(0, 65536).split():
+    batch = [{"value": str(number), "partition": number % 3, "sequence": number // 3}
+             for number in map(int, lines)]
     answer = producer.call("produce", producer_id="bench", records=batch)
     report("refused" if "error" in answer else "producer", batch)

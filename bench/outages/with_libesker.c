@@ -6,6 +6,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
+
+#define PIPE_BYTES 65536
 
 static struct esk_client_options options;
 static const char *topic;
@@ -25,10 +28,27 @@ static void *consume(void *consumer) {
             continue;
         }
         for (size_t i = 0; i < batch.count; i++) {
-            printf("group %.*s", (int)batch.messages[i].value_size,
+            printf("group %.*s\n", (int)batch.messages[i].value_size,
                    (const char *)batch.messages[i].value);
         }
         (void)!esk_consumer_commit(consumer, NULL);
+    }
+}
+
+static void produce(struct esk_client *producer, char *lines) {
+    static struct esk_client_record records[PIPE_BYTES / 2];
+    size_t count = 0;
+    for (char *line; (line = strsep(&lines, "\n")) != NULL && *line != '\0';) {
+        records[count++] =
+            (struct esk_client_record){.value = line,
+                                       .value_size = strlen(line),
+                                       .partition = (int32_t)(strtol(line, NULL, 10) % 3),
+                                       .sequence = ESK_CLIENT_SEQUENCE_NONE};
+    }
+    bool is_written =
+        esk_client_produce(producer, topic, records, count, NULL, NULL) == ESK_CLIENT_OK;
+    for (size_t i = 0; i < count; i++) {
+        printf("%s %s\n", is_written ? "producer" : "refused", (const char *)records[i].value);
     }
 }
 
@@ -50,14 +70,11 @@ int main(int count, char **words) {
     pthread_create(&thread, NULL, consume, consumer);
     options.idempotent = true;
     check(esk_client_open(&options, &producer, &error), &error);
-    for (char line[32]; fgets(line, sizeof line, stdin);) {
-        const struct esk_client_record record = {.value = line,
-                                                 .value_size = strlen(line),
-                                                 .partition = (int32_t)(strtol(line, NULL, 10) % 3),
-                                                 .sequence = ESK_CLIENT_SEQUENCE_NONE};
-        bool is_written =
-            esk_client_produce(producer, topic, &record, 1, NULL, NULL) == ESK_CLIENT_OK;
-        printf("%s %s", is_written ? "producer" : "refused", line);
+    /* One request takes all waiting lines, as Kafka's producers do. The pipe splits no line. */
+    static char lines[PIPE_BYTES + 1];
+    for (ssize_t size; (size = read(STDIN_FILENO, lines, PIPE_BYTES)) > 0;) {
+        lines[size] = '\0';
+        produce(producer, lines);
     }
     return 0;
 }
