@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What lets applications with default settings go on after a restart, a crash or a freeze."""
 import contextlib
+import itertools
 import signal
 import subprocess
 import time
@@ -36,13 +37,22 @@ def frozen(*brokers):
 
 def test_only_a_librdkafka_producer_whose_offsets_are_overdue_is_disconnected(broker):
     broker.client().create_topic("t")
-    slow, stuck = (Producer(connect(broker), name, protocol=1) for name in ("slow", "stuck"))
+
+    def send_in_time():
+        """If this test stalls between the two requests, their offsets are overdue too."""
+        with contextlib.suppress(ConnectionError):
+            producer = Producer(connect(broker), next(names), protocol=1)
+            assert producer.send_offset("h", "t", 1) == Errors.NONE
+            return producer
+
+    names = map(str, itertools.count())
+    slow = until(send_in_time)
+    stuck = Producer(connect(broker), "stuck", protocol=1)
     other = Producer(connect(broker, "sarama"), "other", protocol=1)
-    assert slow.send_offset("h", "t", 1) == Errors.NONE
     for producer in other, stuck:
         assert producer.call("AddOffsetsToTxn", 0, GroupId="g")["ErrorCode"] == Errors.NONE
     assert stuck.kafka.raw.read_to_end() == b""
-    stuck.kafka = connect(broker)
+    stuck.kafka = broker.kafka()
     assert stuck.send_offset("g", "t", 7) == Errors.NONE
     assert [producer.end(True) for producer in (stuck, slow, other)] == [Errors.NONE] * 3
     assert stable_offset_of(broker.kafka(), "g", "t") == (Errors.NONE, 7)
