@@ -56,9 +56,6 @@ def inflict(run: Any, site: Site, node: Any, case: str, clients: list[Applicatio
         node.process.wait()
         site.launch(node)
     site.settle()
-    if number == signal.SIGKILL:
-        # franz-go may notice the return after 5 s, and then looks up no leader for another 5 s.
-        watch(run, clients)
     return watch(run, clients)
 
 
@@ -76,6 +73,10 @@ def measure(run: Any, site: Site, case: str, commands: dict[str, list[Any]]) -> 
         site.settle()
         watch(run, clients)
         for turn, node in enumerate(site.nodes[:1] if run.quick else site.nodes):
+            if case == "kill":
+                # franz-go refreshes its leaders up to 5 s after the last change, and then not for
+                # another 5 s.
+                watch(run, clients)
             began = time.monotonic()
             ended = inflict(run, site, node, case, clients)
             for client in clients:
