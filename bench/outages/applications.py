@@ -91,19 +91,25 @@ class Applications:
     def pauses(self, began: float, ended: float) -> dict[str, float]:
         """Returns each application's longest wait for a record that was made in that time, or just
         before, up to PAUSE_S_MAX."""
-        return {kind: min(PAUSE_S_MAX, max((times.get(number, math.inf) - made for number, made
-                                            in self.due(began, ended)), default=math.inf))
-                for kind, times in self.seen.items()}
+        return {kind: min(PAUSE_S_MAX, max(self.arrival(kind, number) - made
+                                           for number, made in self.due(began, ended)))
+                for kind in self.seen}
+
+    def arrival(self, kind: str, number: int) -> float:
+        """For a write that the producer gave up, the partition's next record stands in."""
+        while number in self.refused:
+            number += PARTITIONS
+        return self.seen[kind].get(number, math.inf)
 
     def due(self, began: float, ended: float) -> list[tuple[int, float]]:
         return [(number, made) for number, made in enumerate(self.made)
-                if began - INTERVAL_S <= made < ended and number not in self.refused]
+                if began - INTERVAL_S <= made < ended]
 
     def await_records(self, ended: float) -> None:
         """Never waits again for an application whose figure cannot get worse."""
         for number, made in self.due(self.awaited_until, ended):
-            for kind, times in self.seen.items():
-                while not (number in times or number in self.refused or kind in self.stuck):
+            for kind in self.seen:
+                while self.arrival(kind, number) == math.inf and kind not in self.stuck:
                     if self.process.poll() is not None:
                         raise RuntimeError(f"the applications of {self.name} have exited")
                     if time.monotonic() > made + PAUSE_S_MAX:
