@@ -88,23 +88,6 @@ def measure(run: Any, site: Site, case: str, commands: dict[str, list[Any]]) -> 
     return longest
 
 
-def report(run: Any, case: str, rounds: dict[str, dict[str, list[float]]]) -> None:
-    """`rounds` has the pauses by client and site. To keep the page short, a restart has one row for
-    Sarama, whose own timers dominate, and one for the slowest of the other clients."""
-    title = CASES[case][0]
-    rows: dict[str, dict[str, list[float]]] = {}
-    for name, sites in rounds.items():
-        if case != "freeze" or name == "ES01":
-            run.goal(f"{title}: {name}", max(sites["Esker"]),
-                     SILENCE_GOAL_S if case == "freeze" else GOAL_S, " s")
-        is_merged = CASES[case][2] == signal.SIGTERM and name != "Sarama"
-        row = rows.setdefault("all but Sarama" if is_merged else name, {})
-        for site, pauses in sites.items():
-            row[site] = list(map(max, pauses, row.get(site, pauses)))
-    for name, row in rows.items():
-        run.headline(f"{title}: {name}", row.pop("Esker"), " s", row)
-
-
 def main() -> int:
     with Run("Failover", seconds=6, rounds=1, quick_seconds=6, add_options=add_options) as run:
         sites: list[Site] = [EskerSite(run, build) for build in mixed.builds(run)]
@@ -117,7 +100,11 @@ def main() -> int:
             for site in mixed.alternating(sites, run.rounds):
                 for name, pause in measure(run, site, case, commands).items():
                     rounds[name].setdefault(site.name, []).append(pause)
-            report(run, case, rounds)
+            for name, others in rounds.items():
+                what, ours = f"{CASES[case][0]}: {name}", others.pop("Esker")
+                run.headline(what, ours, " s", others)
+                if case != "freeze" or name == "ES01":
+                    run.goal(what, max(ours), SILENCE_GOAL_S if case == "freeze" else GOAL_S, " s")
     return int(run.code)
 
 
