@@ -103,19 +103,12 @@ class EskerSite(Site):
         return [node.door(protocol) for node in self.nodes]
 
 
-class QuickKafka(Kafka):
-    """Without the optimizing compiler, a JVM starts sooner and leaves the cores to the clients."""
-
-    def java(self, *arguments: str) -> Any:
-        return super().java("-XX:TieredStopAtLevel=1", *arguments)
-
-
 class KafkaSite(Site):
     def __init__(self, run: Any) -> None:
         super().__init__(run, "Kafka")
 
     def make_nodes(self, size: int, folder: pathlib.Path) -> list[Any]:
-        nodes = [QuickKafka(mixed.TOOLS, folder / str(number)) for number in range(size)]
+        nodes = [Kafka(mixed.TOOLS, folder / str(number)) for number in range(size)]
         settings: dict[str, object] = {
             "offsets.topic.replication.factor": size,
             "controller.quorum.voters": ",".join(
@@ -123,6 +116,8 @@ class KafkaSite(Site):
         for topic in "transaction.state.log", "share.coordinator.state.topic":
             settings |= {f"{topic}.replication.factor": size, f"{topic}.min.isr": min(size, 2)}
         for number, node in enumerate(nodes):
+            # Without the optimizing compiler, a JVM starts sooner and leaves cores to the clients.
+            node.jvm_options = ["-XX:TieredStopAtLevel=1"]
             node.format("AThreeNodesForTheBencA", settings | {"node.id": number})
         return nodes
 

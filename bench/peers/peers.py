@@ -70,6 +70,7 @@ class Kafka(Peer):
     def __init__(self, tools, folder):
         super().__init__(tools, folder)
         self.name = KAFKA_NAME
+        self.jvm_options = []
         self.controller = free_port()
         self.port = free_port()
 
@@ -79,7 +80,7 @@ class Kafka(Peer):
         return (tools / "kafka" / "done").exists() and (tools / "peerload").exists()
 
     def java(self, *arguments):
-        return ["java", *JVM, "-cp", str(self.tools / "kafka" / "*"), *arguments]
+        return ["java", *JVM, *self.jvm_options, "-cp", str(self.tools / "kafka" / "*"), *arguments]
 
     def start(self, settings=None):
         self.format(base64.urlsafe_b64encode(uuid.uuid4().bytes).decode().rstrip("="), settings)
