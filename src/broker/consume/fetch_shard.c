@@ -172,8 +172,9 @@ static enum esk_err check_position(struct esk_fetch_item *item, struct esk_parti
         item->stable_offset = esk_partition_stable_offset(partition);
     }
     if (eski_fetch_is_at_follower(item, partition)) {
-        /* No watch reports that a follower has become stale, so each fetch must check again. */
-        item->shard_fetch->lacks_watch = true;
+        /* No watch reports that a follower has become stale, so each fetch must check again.
+         * A fetch with a rack does so anyway, and its quota must know that it has caught up. */
+        item->shard_fetch->lacks_watch |= item->shard_fetch->fetch->rack_nodes == NULL;
         return eski_fetch_check_follower(item, partition);
     }
     enum esk_err err = eski_check_leader(item->shard_fetch->owner, partition, item->leader_epoch);
