@@ -13,7 +13,7 @@ import tempfile
 import pytest
 
 from harness import Broker, crashes, namespaces
-from harness.broker import has_test_hooks
+from harness.broker import BrokerFailed, has_test_hooks
 from harness.cluster import Cluster
 from harness.small_disks import SmallDisk
 from harness.tmpfs import usable_tmpfs
@@ -102,7 +102,11 @@ def make_broker(request, data_root):
     problems = []
     for broker in made:
         if broker.running:
-            code = broker.stop()
+            try:
+                code = broker.stop()
+            except BrokerFailed:
+                broker.kill9()
+                code = "SIGKILL, because SIGTERM had no effect"
             if code != 0:
                 problems.append(f"stopped with {code}\n{broker.log_text()}")
     report = getattr(request.node, "report_call", None)

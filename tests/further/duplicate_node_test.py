@@ -29,6 +29,14 @@ def expect_refused(broker):
     assert "another process" in str(broker.events("node-duplicate"))
 
 
+def wait_until_displaced(cluster, original, copy):
+    """A peer that has not heard from the copy yet would still prefer the original."""
+    for peer in cluster:
+        if peer is not original:
+            peer.wait_for_event("node-alive", node=original.node,
+                                address=copy.wait_for_event("node")["address"])
+
+
 def test_a_copy_of_a_running_node_is_refused(cluster, nodes):
     leader, original, copy = nodes
     expect_refused(copy.start(ready=False))
@@ -45,14 +53,11 @@ def test_a_node_that_a_copy_has_displaced_exits_and_is_rebuilt(cluster, nodes):
     leader, original, copy = nodes
     produce(leader, LATE[:3])
     wait_until_remembered(cluster, original, leader)
-    peers = [broker for broker in cluster if broker is not original]
     pause(original.process)
     try:
         # The old address is silent, as it is when a pod comes back with a new IP address.
         copy.start(ready=False).wait_for_event("catalogue-rebuilt")
-        for peer in peers:
-            peer.wait_for_event("node-alive", node=original.node,
-                                address=copy.wait_for_event("node")["address"])
+        wait_until_displaced(cluster, original, copy)
         copy.kill9()
     finally:
         original.process.send_signal(signal.SIGCONT)
@@ -70,6 +75,7 @@ def test_restarts_do_not_let_two_copies_displace_each_other(cluster, nodes):
     pause(original.process)
     try:
         copy.start(ready=False).wait_for_event("ready")
+        wait_until_displaced(cluster, original, copy)
     finally:
         original.process.send_signal(signal.SIGCONT)
     expect_refused(original)

@@ -22,7 +22,7 @@ EVIDENCE = re.compile(r'"event": ?"crashed"|assertion failed: .*\.[ch]:\d+\)|: r
 _lock = threading.RLock()
 _running = []
 _found = []  # Pairs of a process id and a description.
-_expected = set()
+_expected = set()  # They outlast their test, because a log's last lines may be read after it.
 
 
 class WatchedProcess(subprocess.Popen):
@@ -78,7 +78,6 @@ class Watch:
             crashes = [f"process {pid} crashed: {text}" for pid, text in _found
                        if pid not in _expected]
             _found.clear()
-            _expected.clear()
         return crashes
 
     def close(self):

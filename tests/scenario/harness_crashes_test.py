@@ -48,6 +48,7 @@ def test_sanitized_and_hidden_by_a_script(broker):
                            "consume", "t", "--offset", "0", "--follow"],
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE) as shell:
         assert shell.stdout.readline()
+        shell.communicate()  # A closed pipe would end esk before the signal does.
 
 def test_declared(broker):
     crashes.expect(broker.process)
@@ -69,4 +70,5 @@ def test_only_undeclared_crashes_fail_a_test(tmp_path, data_root):
     passing = {"test_declared", "test_only_killed"}
     if not is_sanitized():
         passing.add("test_sanitized_and_hidden_by_a_script")
-    assert set(re.findall(r"teardown of (\w+) _*\nprocess \d+ crashed", output)) == cases - passing
+    crashed = set(re.findall(r"teardown of (\w+) _*\nprocess \d+ crashed", output))
+    assert crashed == cases - passing, output

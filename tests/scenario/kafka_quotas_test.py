@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Kafka's quotas forget a burst and do no more than slow a client. Those that Esker does not
 enforce are stored and listed."""
+import contextlib
 import re
 import subprocess
 
@@ -137,9 +138,19 @@ def test_only_a_connection_under_a_produce_quota_has_kafkas_receive_buffer(broke
     assert receive_buffer(slow) == kafkas
     assert set_quotas(other, "client-id", "test", producer_byte_rate=10**9) == Errors.NONE
     assert receive_buffer(other) == kafkas
-    assert set_quotas(other, "client-id", "slow", producer_byte_rate=None) == Errors.NONE
-    until(lambda: slow.produce("t", batch(b"x" * 900_000)) and receive_buffer(slow) > kafkas)
     slow.close()
+
+    def grows_without_the_quota():
+        """Linux grows a buffer only when a connection is faster than ever, so this one is new."""
+        assert set_quotas(other, "client-id", "slow", producer_byte_rate=10**9) == Errors.NONE
+        with contextlib.closing(KafkaClient(broker.door("kafka"), client_id="slow")) as freed:
+            assert receive_buffer(freed) == kafkas
+            assert set_quotas(other, "client-id", "slow", producer_byte_rate=None) == Errors.NONE
+            freed.produce("t", large)
+            return receive_buffer(freed) > kafkas
+
+    large = batch(b"x" * 900_000)
+    until(grows_without_the_quota)
 
 
 def test_client_sockets_use_the_hosts_keepalive(broker):
