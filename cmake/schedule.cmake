@@ -10,7 +10,8 @@ set(ESK_LONG_TESTS interop.clients crash.damage scenario.http_input scenario.rec
     further.cluster_history further.kafka_compare further.kafka_frameworks further.packages
     further.mirror_kafka further.mirror_rehearsal further.rolling_restarts
     further.power_cut further.valgrind scenario.log_model scenario.programs scenario.incidents
-    scenario.watermark scenario.tier_stores
+    scenario.watermark scenario.tier_stores crash.copying_file_systems scenario.stored_features
+    scenario.stored_mirror
     further.deployment further.openapi server.http.reservation storage.space.ballast
     sim.seeds.slow sim.journal_seeds.slow sim.mutations sim.replica_rules)
 

@@ -51,7 +51,6 @@ DOCUMENT = """<!-- Made from definitions/health.toml by tools/generate_health.py
 A warning changes neither the verdict nor readiness, and ends by itself. `esk status` shows the
 five worst; `--all` and the console show up to five of each row. Warnings about
 clients, groups, queues and transactions need an admin key.
-[Troubleshooting](../guides/troubleshooting.md) has an example.
 
 | reason | severity | cause | effect | remedy |
 |---|---|---|---|---|

@@ -364,7 +364,8 @@ static void build_frame(struct esk_journal *journal, struct eski_write_slot *slo
 
 /* Returns true if a frame should be built now. While a write is in flight, a second write starts
  * only when as much data is queued as is in flight, or SECOND_WRITE_BYTES. Smaller frames would
- * double the CPU spent on writes and still could not be acknowledged before the first write. */
+ * double the CPU spent on writes and still could not be acknowledged before the first write. A
+ * disk that favours latency needs only half as much. */
 static bool is_due(const struct esk_journal *journal) {
     if (journal->commit.frame_count == 0) {
         return !esk_list_empty(&journal->commit.queue) || journal->commit.want_empty ||
@@ -372,6 +373,7 @@ static bool is_due(const struct esk_journal *journal) {
     }
     uint64_t waiting = journal->commit.position - journal->commit.built_position;
     uint64_t out = journal->commit.built_position - journal->commit.written_position;
+    out /= eski_journal_favours_latency(journal) ? 2 : 1;
     return waiting > 0 && (waiting >= out || waiting >= SECOND_WRITE_BYTES);
 }
 

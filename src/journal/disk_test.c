@@ -3,6 +3,9 @@
  * write modes other than O_DIRECT. */
 #include "support/journal/journal_fixture.h"
 
+#include "platform/disk_load.h"
+#include "platform/disk_scheduler.h"
+
 static struct fixture f;
 
 static int setup(void **unused) {
@@ -654,6 +657,29 @@ static void relaxed_mode_rolls_only_with_one_file_unsynced(void **unused) {
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
+static void a_slow_disk_gets_filled_files_unless_its_bandwidth_is_short(void **state) {
+    (void)state;
+    uint64_t index = write_burst();
+    struct esk_disk_load *load = esk_disk_load_of(f.options.scheduler);
+    for (int is_short = 1; is_short >= 0; is_short--) {
+        load->short_until_ns = is_short ? UINT64_MAX : 0;
+        for (int i = 0; i < 8; i++, index++) {
+            load->fastest_flush_ns = 2000000;
+            append_index(&f, 7, index);
+            fake_run_loop(&f.fake);
+            while (run_one(&f.fake.workers[f.options.writes_max])) { /* The helper runs first. */
+                fake_run_loop(&f.fake);
+            }
+            fake_run_all(&f.fake);
+        }
+        assert_int_equal(f.journal->rotation.current->filled_bytes,
+                         is_short ? 0 : f.options.file_bytes);
+    }
+    fixture_crash(&f);
+    fixture_recover(&f);
+    assert_range(1, index - 1);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(the_first_file_is_prepared_after_the_first_response),
@@ -687,6 +713,7 @@ int main(void) {
         TEST(relaxed_entries_are_durable_after_the_interval),
         TEST(a_strict_entry_is_synced_at_once_in_relaxed_mode),
         TEST(relaxed_mode_rolls_only_with_one_file_unsynced),
+        TEST(a_slow_disk_gets_filled_files_unless_its_bandwidth_is_short),
     };
     return cmocka_run_group_tests_name("disk", tests, NULL, NULL);
 }

@@ -7,8 +7,9 @@
  * A file grows during use only if it is the first after a start, if the next file is not ready in
  * time, or if a single frame is larger than the file.
  *
- * A heavy load leaves no time to fill new files with zeros (prepare.c). When it ends, the journal
- * leaves such a file early, because each write to it is several times slower.
+ * Under a heavy load, new files are filled with zeros (prepare.c) only if the disk favours latency
+ * (platform/disk_load.h). The journal leaves an unfilled file as soon as it can afford a filled
+ * one, because each write to it is several times slower.
  *
  * To erase a forgotten group, the journal removes the files that may have its payloads. It leaves
  * the current file early if that is one of them, and expedites checkpoints until all are released.
@@ -21,6 +22,8 @@
 #include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
+#include "platform/disk_load.h"
+#include "platform/disk_scheduler.h"
 
 #include <stdlib.h>
 
@@ -131,8 +134,14 @@ static double time_until_full_ns(const struct esk_journal *journal) {
     return time_to_write_ns(journal, end - ESK_MIN(end, current->position));
 }
 
-/* Returns whether frames go to unfilled blocks, although the load is now so light that each file
- * could be filled while half of the previous one is written. */
+bool eski_journal_favours_latency(const struct esk_journal *journal) {
+    return journal->mode != ESKI_MODE_RELAXED &&
+           esk_disk_load_favours_latency(esk_disk_load_of(journal->options.scheduler),
+                                         esk_loop_now_ns(journal->options.loop));
+}
+
+/* Returns whether frames go to unfilled blocks, although the disk has bandwidth to spare, or the
+ * load is so light that each file could be filled while half of the previous one is written. */
 static bool wants_filled_file(const struct esk_journal *journal) {
     const struct eski_journal_rotation *rotation = &journal->rotation;
     const struct eski_file *current = rotation->current;
@@ -142,8 +151,9 @@ static bool wants_filled_file(const struct esk_journal *journal) {
     }
     uint64_t slices = journal->options.file_bytes / PACE_STEPS / ESKI_FILL_SLICE_BYTES;
     uint64_t step_ns = 2 * slices * ESKI_FILL_SHARE * rotation->fastest_slice_ns;
-    return esk_loop_now_ns(journal->options.loop) - rotation->pace_since_ns >=
-           ESK_MAX(step_ns, LIGHT_STEP_NS_MIN);
+    return eski_journal_favours_latency(journal) ||
+           esk_loop_now_ns(journal->options.loop) - rotation->pace_since_ns >=
+               ESK_MAX(step_ns, LIGHT_STEP_NS_MIN);
 }
 
 /* Returns the size for the next file. A light load's new files are first filled with zeros, so
@@ -155,7 +165,8 @@ static uint64_t next_file_bytes(const struct esk_journal *journal) {
     uint64_t bytes = FIRST_FILE_BYTES;
     grown = wants_filled_file(journal) ? 0 : grown; /* A small file is ready sooner. */
     while (bytes < options->file_bytes &&
-           (bytes < grown || time_to_write_ns(journal, bytes) < FILE_LIFE_NS)) {
+           (bytes < grown || (time_to_write_ns(journal, bytes) < FILE_LIFE_NS &&
+                              !eski_journal_favours_latency(journal)))) {
         bytes *= 2;
     }
     return ESK_MIN(bytes, options->file_bytes);
@@ -234,6 +245,8 @@ void eski_files_prepare(struct esk_journal *journal) {
     atomic_store_explicit(&journal->rotation.fill_pause_ns, fill_pause_ns(journal, left_ns),
                           memory_order_relaxed);
     atomic_store_explicit(&journal->rotation.fill_left_ns, (uint64_t)left_ns, memory_order_relaxed);
+    atomic_store_explicit(&journal->rotation.always_fills, eski_journal_favours_latency(journal),
+                          memory_order_relaxed);
     if (!wanted || journal->rotation.next || journal->rotation.preparing ||
         journal->state != ESKI_JOURNAL_RUNNING || journal->commit.stalled > 0 ||
         (journal->rotation.prepare_no_space && journal->retry_at_ns != 0)) {

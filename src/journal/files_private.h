@@ -127,6 +127,7 @@ enum esk_err eski_cut_run(struct esk_journal *journal, uint64_t number, uint64_t
                           struct esk_error *error);
 
 /* The following functions run in the loop. */
+bool eski_journal_favours_latency(const struct esk_journal *journal); /* See disk_load.h. */
 void eski_files_prepare(struct esk_journal *journal); /* Starts preparing the next file if due. */
 /* Switches to the next file if that is ready and the current file is full or should be left. */
 bool eski_files_roll(struct esk_journal *journal, size_t frame_bytes);

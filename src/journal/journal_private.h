@@ -97,6 +97,7 @@ struct eski_journal_rotation {
     struct eski_file_header header; /* The header fields common to this generation's files. */
     /* The helper's pause after each slice of zeros, and the time until its file is needed. */
     atomic_uint_fast64_t fill_pause_ns, fill_left_ns;
+    atomic_bool always_fills; /* The helper fills its file even if that makes it late. */
     atomic_uint_fast64_t fastest_slice_ns; /* The helper's shortest write of a slice, or 0. */
     /* When the journal began to fill the current step, which is 1/PACE_STEPS of a file. */
     uint64_t pace_since_ns;

@@ -20,6 +20,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+/* The slice when time is short, which is the most that a cloud volume counts as one operation. */
+#define HURRIED_SLICE_BYTES (256u << 10)
 #define FIRST_SLICES UINT64_C(4) /* One slow slice among the first does not end it. */
 /* The most bytes after a released file's last frame that are overwritten with zeros. */
 #define CLEARED_BYTES_MAX (1u << 20)
@@ -252,7 +254,7 @@ static enum esk_err extend(struct esk_journal *journal, struct esk_file *file,
     struct esk_platform *platform = journal->options.platform;
     enum esk_err err = esk_file_allocate(file, *filled_bytes, until - *filled_bytes, error);
     const bool needs_zeros = err == ESK_ERR_UNSUPPORTED;
-    uint8_t *zeros = memset(eski_aligned_alloc(ESKI_FILL_SLICE_BYTES), 0, ESKI_FILL_SLICE_BYTES);
+    uint8_t *zeros = memset(eski_aligned_alloc(HURRIED_SLICE_BYTES), 0, HURRIED_SLICE_BYTES);
     uint64_t busy_ns = 0;
     err = needs_zeros ? ESK_OK : err;
     for (uint64_t count = 0; err == ESK_OK && *filled_bytes < until; count++) {
@@ -262,16 +264,17 @@ static enum esk_err extend(struct esk_journal *journal, struct esk_file *file,
         if (atomic_load_explicit(&journal->abandon, memory_order_relaxed)) {
             err = esk_fail(error, ESK_ERR_AGAIN, "the journal is closing");
         }
-        if (err != ESK_OK || (!has_time && !needs_zeros)) {
+        if (err != ESK_OK || (!has_time && !needs_zeros && !journal->rotation.always_fills)) {
             break;
         }
-        const struct esk_slice part =
-            esk_slice(zeros, (size_t)ESK_MIN(left, ESKI_FILL_SLICE_BYTES));
+        const struct esk_slice part = esk_slice(
+            zeros, (size_t)ESK_MIN(left, has_time ? ESKI_FILL_SLICE_BYTES : HURRIED_SLICE_BYTES));
         const uint64_t begun_ns = esk_monotonic_ns(platform);
         err = esk_disk_write(journal->options.scheduler, ESK_DISK_BACKGROUND_WRITE, file, part,
                              *filled_bytes, error);
         *filled_bytes += part.size;
-        if (err == ESK_OK && journal->mode != ESKI_MODE_DIRECT && *filled_bytes % SYNC_BYTES == 0) {
+        if (err == ESK_OK && journal->mode != ESKI_MODE_DIRECT &&
+            *filled_bytes % SYNC_BYTES < part.size) {
             err = final_error(esk_file_sync(file, error)); /* Avoids one large sync at the end. */
         }
         const uint64_t slice_ns = esk_monotonic_ns(platform) - begun_ns;

@@ -34,6 +34,7 @@ struct esk_log_shard_options {
     /* The least bytes that one partition must get at once for a direct write; 0 disables direct
      * writes. */
     uint64_t range_bytes_min;
+    bool adapts_range_bytes; /* That size rises while the disk has bandwidth to spare. */
     unsigned open_files_max; /* The most segment files kept open between uses. */
     /* The memory for the indexes of sealed segments. The indexes of active segments are thinned out
      * when they exceed it too. 0 means no limit. */

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "base/min_max.h"
 #include "platform/condition.h"
+#include "platform/disk_load.h"
 #include "platform/disk_queue_private.h"
 #include "platform/huge_page.h"
 
@@ -25,6 +26,7 @@ struct esk_disk_scheduler {
     /* Copies of the queue's values, for readers that take no lock. */
     atomic_uint_fast64_t window_bytes, journal_bytes, saturated_until_ns;
     atomic_uint_fast64_t service_until_ns, bulk_until_ns;
+    struct esk_disk_load load;
     pthread_mutex_t mutex; /* Protects the queue. */
     struct eski_disk_queue queue;
 };
@@ -39,10 +41,11 @@ static void publish(struct esk_disk_scheduler *scheduler) {
 
 struct esk_disk_scheduler *esk_disk_scheduler_create(struct esk_platform *platform,
                                                      const struct esk_disk_sizes *sizes) {
-    static const struct esk_disk_sizes usual = {ESK_DISK_UNIT_BYTES, ESK_HUGE_PAGE_BYTES};
+    static const struct esk_disk_sizes usual = {ESK_DISK_UNIT_BYTES, ESK_HUGE_PAGE_BYTES, 0};
     struct esk_disk_scheduler *scheduler = esk_alloc_zeroed(1, sizeof(*scheduler));
     scheduler->platform = platform;
     scheduler->sizes = sizes != NULL ? *sizes : usual;
+    scheduler->load.unit_bytes = scheduler->sizes.unit_bytes;
     pthread_mutex_init(&scheduler->mutex, NULL);
     eski_disk_queue_init(&scheduler->queue, scheduler->sizes.unit_bytes);
     publish(scheduler);
@@ -97,6 +100,12 @@ static struct esk_disk_permit acquire(struct esk_disk_scheduler *scheduler, enum
     pthread_cond_init(&waiter.granted, NULL);
     lock(scheduler);
     eski_disk_queue_push(&scheduler->queue, &waiter.request, work, wanted_bytes, prefers_whole);
+    /* Each further part would cost the waiting producer the disk's latency once more. */
+    if (work == ESK_DISK_PRODUCE &&
+        wanted_bytes <= esk_disk_load_backlog_bytes_max(&scheduler->load) &&
+        esk_disk_load_favours_latency(&scheduler->load, scheduler->queue.now_ns)) {
+        waiter.request.permit.bytes = wanted_bytes;
+    }
     wake_granted(scheduler);
     while (esk_deadline_queued(&waiter.request.turn)) {
         esk_condition_wait(&waiter.granted, &scheduler->mutex, ESKI_DISK_HUNG_NS);
@@ -167,6 +176,7 @@ enum esk_err esk_disk_read(struct esk_disk_scheduler *scheduler, struct esk_file
 void esk_disk_report_flush(struct esk_disk_scheduler *scheduler, uint64_t bytes,
                            uint64_t duration_ns) {
     lock(scheduler);
+    esk_disk_load_note_flush(&scheduler->load, ESK_MAX(duration_ns, scheduler->sizes.flush_ns_min));
     eski_disk_queue_note_flush(&scheduler->queue, bytes, duration_ns);
     pthread_mutex_unlock(&scheduler->mutex);
 }
@@ -184,6 +194,10 @@ void esk_disk_report_batch(struct esk_disk_scheduler *scheduler, bool is_bulk, u
         now_ns + PRODUCER_NS) {
         atomic_store_explicit(until_ns, now_ns + PRODUCER_NS, memory_order_relaxed);
     }
+}
+
+struct esk_disk_load *esk_disk_load_of(struct esk_disk_scheduler *scheduler) {
+    return &scheduler->load;
 }
 
 uint64_t esk_disk_window_bytes(const struct esk_disk_scheduler *scheduler) {

@@ -28,8 +28,9 @@ enum esk_disk_work {
 /* The sizes from which all thresholds of bulk work derive. Tests and the simulation make them
  * small. */
 struct esk_disk_sizes {
-    uint32_t unit_bytes;  /* The smallest window. A transfer up to this size is never split. */
-    uint32_t chunk_bytes; /* What the readahead loads at once: whole blocks, up to a huge page. */
+    uint32_t unit_bytes;   /* The smallest window. A transfer up to this size is never split. */
+    uint32_t chunk_bytes;  /* What the readahead loads at once: whole blocks, up to a huge page. */
+    uint32_t flush_ns_min; /* Makes a disk count as at least this slow (disk_load.h); usually 0. */
 };
 
 struct esk_disk_permit {
@@ -73,6 +74,8 @@ void esk_disk_report_flush(struct esk_disk_scheduler *scheduler, uint64_t bytes,
                            uint64_t duration_ns);
 /* Reports that a batch has arrived, and whether its topic has a backlog. It takes no lock. */
 void esk_disk_report_batch(struct esk_disk_scheduler *scheduler, bool is_bulk, uint64_t now_ns);
+/* Returns the disk's measure of load (disk_load.h), which the scheduler owns. */
+struct esk_disk_load *esk_disk_load_of(struct esk_disk_scheduler *scheduler);
 /* These two return the windows without taking a lock. */
 uint64_t esk_disk_window_bytes(const struct esk_disk_scheduler *scheduler);
 uint64_t esk_disk_journal_window_bytes(const struct esk_disk_scheduler *scheduler);

@@ -43,10 +43,18 @@ static void examine(struct esk_mail *own) {
     uint64_t now_ns = esk_loop_now_ns(pacer->loop);
     pthread_mutex_lock(&pacer->mutex);
     bool has_work = pacer->first != NULL;
+    if (has_work && pacer->latest_ns == 0) {
+        pacer->latest_ns = now_ns + pacer->pace->interval_ms_max * ESK_NS_PER_MS;
+    }
+    if (pacer->expects_next) {
+        pacer->expects_next = false;
+        pacer->due_ns = ESK_MIN(now_ns + ESK_NS_PER_MS, pacer->latest_ns);
+    }
     if (has_work && (pacer->is_urgent || now_ns >= pacer->due_ns)) {
         pacer->released = pacer->first;
         pacer->first = NULL;
         pacer->bytes = 0;
+        pacer->latest_ns = 0;
         pacer->is_urgent = false;
     } else {
         pacer->state = has_work ? ESK_PACER_TIMED : ESK_PACER_IDLE;
@@ -94,12 +102,15 @@ void esk_pacer_init(struct esk_pacer *pacer, struct esk_loop *loop, struct esk_p
 }
 
 /* Adds a mail with the mutex held. Returns whether the loop must be told. */
-static bool add(struct esk_pacer *pacer, struct esk_mail *mail, uint64_t bytes, bool may_wait) {
+static bool add(struct esk_pacer *pacer, struct esk_mail *mail, uint64_t bytes,
+                enum esk_pacer_wait wait) {
     mail->next = NULL;
     *(pacer->first == NULL ? &pacer->first : &pacer->last->next) = mail;
     pacer->last = mail;
     pacer->bytes += bytes;
-    pacer->is_urgent |= !may_wait || pacer->bytes >= ESK_PACER_BYTES_MAX;
+    pacer->is_urgent |= wait == ESK_WAIT_NOT ||
+                        (wait == ESK_WAIT_FOR_INTERVAL && pacer->bytes >= ESK_PACER_BYTES_MAX);
+    pacer->expects_next |= wait == ESK_WAIT_FOR_NEXT;
     if (pacer->state == ESK_PACER_IDLE || (pacer->state == ESK_PACER_TIMED && pacer->is_urgent)) {
         pacer->state = ESK_PACER_ACTIVE;
         return true;
@@ -107,11 +118,12 @@ static bool add(struct esk_pacer *pacer, struct esk_mail *mail, uint64_t bytes, 
     return false;
 }
 
-void esk_pacer_run(struct esk_pacer *pacer, struct esk_mail *mail, uint64_t bytes, bool may_wait) {
+void esk_pacer_run(struct esk_pacer *pacer, struct esk_mail *mail, uint64_t bytes,
+                   enum esk_pacer_wait wait) {
     pthread_mutex_lock(&pacer->mutex);
-    bool is_paced =
-        pacer->state != ESK_PACER_IDLE || (may_wait && pacer->pace->interval_ms_max > 0);
-    bool wakes = is_paced && add(pacer, mail, bytes, may_wait);
+    bool is_paced = pacer->state != ESK_PACER_IDLE ||
+                    (wait != ESK_WAIT_NOT && pacer->pace->interval_ms_max > 0);
+    bool wakes = is_paced && add(pacer, mail, bytes, wait);
     pthread_mutex_unlock(&pacer->mutex);
     if (wakes) {
         post(pacer, examine);

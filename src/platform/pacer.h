@@ -27,6 +27,13 @@ struct esk_pace {
     atomic_uint_fast64_t write_ns;             /* The smoothed duration of a write. */
 };
 
+/* How long a mail may wait. */
+enum esk_pacer_wait {
+    ESK_WAIT_NOT,          /* It runs at once, and so do all waiting mails. */
+    ESK_WAIT_FOR_INTERVAL, /* It runs by the end of the interval. */
+    ESK_WAIT_FOR_NEXT, /* Its sender's next mail is about to follow, and it waits 1 ms for that. */
+};
+
 enum esk_pacer_state {
     ESK_PACER_IDLE,   /* All mails have run. */
     ESK_PACER_ACTIVE, /* The pacer's own mail is posted or running. */
@@ -38,6 +45,7 @@ struct esk_pacer {
     struct esk_pace *pace;
     bool needs_duration;       /* No write was reported since work was last released. */
     uint64_t due_ns;           /* The end of the interval in which work was last released. */
+    uint64_t latest_ns;        /* When the waiting mails must run at the latest; 0 if none waits. */
     struct esk_mail *released; /* The mails that are about to run. */
     struct esk_timer timer;
     struct esk_mail mail;
@@ -46,15 +54,16 @@ struct esk_pacer {
     struct esk_mail *first, *last;
     uint64_t bytes;
     bool is_urgent;
+    bool expects_next; /* A mail with ESK_WAIT_FOR_NEXT has come since the loop last looked. */
 };
 
 void esk_pacer_init(struct esk_pacer *pacer, struct esk_loop *loop, struct esk_pace *pace);
 /* Reports how long a mail's write took from its release. Runs in the pacer's loop. */
 void esk_pacer_report(struct esk_pacer *pacer, uint64_t write_ns);
 
-/* Runs the mail, which will write `bytes`, in the pacer's loop by the end of the interval. A mail
- * that may not wait also releases all waiting mails. Any loop may call this. If the pacer's loop
- * does, the mail may run during the call. */
-void esk_pacer_run(struct esk_pacer *pacer, struct esk_mail *mail, uint64_t bytes, bool may_wait);
+/* Runs the mail, which will write `bytes`, in the pacer's loop. Any loop may call this. If the
+ * pacer's loop does, the mail may run during the call. */
+void esk_pacer_run(struct esk_pacer *pacer, struct esk_mail *mail, uint64_t bytes,
+                   enum esk_pacer_wait wait);
 
 #endif

@@ -68,7 +68,7 @@ static void begin(uint32_t interval_ms) {
 
 static void add(uint64_t bytes, bool may_wait) {
     mails[given].run = run_in_order;
-    esk_pacer_run(&pacer, &mails[given++], bytes, may_wait);
+    esk_pacer_run(&pacer, &mails[given++], bytes, may_wait ? ESK_WAIT_FOR_INTERVAL : ESK_WAIT_NOT);
 }
 
 static size_t give(uint64_t time_us, uint64_t bytes, bool may_wait) {
@@ -160,6 +160,40 @@ static void the_interval_follows_the_duration_of_writes(void **state) {
     assert_int_equal(interval_ms_after(200), 1);
 }
 
+static size_t give_first_of_several(uint64_t time_us) {
+    clock_ns = time_us * 1000;
+    mails[given].run = run_in_order;
+    esk_pacer_run(&pacer, &mails[given++], ESK_PACER_BYTES_MAX, ESK_WAIT_FOR_NEXT);
+    return deliver();
+}
+
+static size_t fire_timer(void) {
+    clock_ns = timer_ns;
+    pacer.timer.run(&pacer.timer);
+    return deliver();
+}
+
+static void work_waits_briefly_for_the_next_of_its_sender(void **state) {
+    (void)state;
+    begin(5);
+    assert_int_equal(give_first_of_several(10000), 1);
+    assert_int_equal(give_first_of_several(10100), 2);
+    assert_int_equal(give(10200, 1, false), 0);
+    assert_int_equal(give_first_of_several(10300), 1);
+    assert_int_equal(fire_timer(), 0);
+    assert_int_equal(clock_ns, 11300000);
+}
+
+static void such_waits_end_with_the_longest_interval(void **state) {
+    (void)state;
+    begin(5);
+    give_first_of_several(10000);
+    for (uint64_t ms = 10; ms < 15; ms++) {
+        size_t waiting = give_first_of_several(ms * 1000 + 500);
+        assert_int_equal(fire_timer(), ms < 14 ? waiting : 0);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(work_runs_once_in_each_interval),
@@ -168,6 +202,8 @@ int main(void) {
         cmocka_unit_test(urgent_work_bypasses_an_idle_pacer),
         cmocka_unit_test(nothing_waits_without_an_interval),
         cmocka_unit_test(the_interval_follows_the_duration_of_writes),
+        cmocka_unit_test(work_waits_briefly_for_the_next_of_its_sender),
+        cmocka_unit_test(such_waits_end_with_the_longest_interval),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

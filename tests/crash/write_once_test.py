@@ -10,6 +10,12 @@ BLOCK = 4096
 END_MARK = 12
 
 
+@pytest.fixture(autouse=True)
+def fixed_size(monkeypatch):
+    """By default, the size depends on the disk (further/slow_volume_test.py)."""
+    monkeypatch.setenv("ESKER_WRITE_ONCE_BYTES", "56KiB")
+
+
 def large(number):
     return f"<{number}>".center(65536, chr(ord("a") + number % 26))
 

@@ -106,6 +106,7 @@ static void draw_sizes(struct sim_random *random, struct esk_broker_options *opt
     options->tail_bytes = sim_one_in(random, 2) ? shards * sim_between(random, 20000, 100000) : 0;
     options->record_bytes_max = 16384;
     options->write_once_bytes = sim_one_in(random, 2) ? 64 + sim_scaled(random, 2000) : 0;
+    options->adapts_write_once_bytes = true;
     options->retention_interval_ms = sim_between(random, 200, 2000);
     options->compaction_interval_ms = sim_between(random, 200, 2000);
     options->scrub_interval_ms = options->compaction_interval_ms + options->retention_interval_ms;

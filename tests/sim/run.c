@@ -150,6 +150,7 @@ void sim_run_seeds(sim_scenario scenario, uint64_t first, uint64_t count, unsign
 struct esk_disk_scheduler *sim_run_create_scheduler(struct sim_run *run, struct sim_world *world) {
     struct esk_disk_sizes sizes;
     sizes.unit_bytes = 256u << sim_below(&run->random, 5);
+    sizes.flush_ns_min = sizes.unit_bytes <= 512 ? 2000000 : 0;
     sizes.chunk_bytes = SIM_PAGE * (uint32_t)sim_scaled(&run->random, 3);
     return esk_disk_scheduler_create(&world->platform, sim_one_in(&run->random, 4) ? NULL : &sizes);
 }

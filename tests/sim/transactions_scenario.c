@@ -201,6 +201,7 @@ static void draw_options(struct tx *tx) {
     options->flush_every_records = !sim_one_in(random, 4);
     options->memory_bytes = options->shard_count * sim_between(random, 100000, 400000);
     options->write_once_bytes = sim_one_in(random, 2) ? 64 + sim_scaled(random, 2000) : 0;
+    options->adapts_write_once_bytes = true;
     options->retention_interval_ms = sim_between(random, 50, 1000);
     options->compaction_interval_ms = sim_between(random, 50, 1000);
     options->key_map_bytes = sim_one_in(random, 2) ? TX_SHARDS : 4000;

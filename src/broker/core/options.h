@@ -75,7 +75,8 @@ struct esk_broker_options {
     /* When one partition gets this many bytes at once, the batches bypass the journal (a direct
      * write). With 0, all batches go through the journal. */
     uint64_t write_once_bytes;
-    uint64_t memory_bytes; /* The whole budget for requests, memory tails and caches. */
+    bool adapts_write_once_bytes; /* That size rises while the disk has bandwidth to spare. */
+    uint64_t memory_bytes;        /* The whole budget for requests, memory tails and caches. */
     uint64_t record_bytes_max;
     uint32_t fetch_records_max;
     uint64_t fetch_bytes_max;

@@ -130,6 +130,7 @@ void eski_shard_options(struct esk_broker *broker, uint32_t index, const char *j
         .tail_flush_bytes = ESK_MIN(MOVE_BYTES, budgets->tail_bytes / 8),
         /* A direct write waits for its sync, which relaxed flushing must avoid. */
         .range_bytes_min = given->flush_every_records == 1 ? given->write_once_bytes : 0,
+        .adapts_range_bytes = given->adapts_write_once_bytes,
         .open_files_max = OPEN_FILES_MAX * broker->shard_count / broker->journal_count,
         .scrub_bytes_per_second =
             (given->scrub_bytes_per_second + broker->journal_count - 1) / broker->journal_count,

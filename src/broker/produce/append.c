@@ -7,6 +7,8 @@
 #include "broker/core/broker_private.h"
 #include "model/record_batch.h"
 #include "partition/span.h"
+#include "platform/disk_load.h"
+#include "platform/disk_scheduler.h"
 
 static void append_back(struct esk_mail *mail) {
     struct esk_append *append = ESK_CONTAINER(mail, struct esk_append, mail);
@@ -88,6 +90,18 @@ static void append_run(struct esk_mail *mail) {
     esk_partition_submit(partition, &append->submit);
 }
 
+/* On a slow disk, a request that just misses a write loses more time than the others would by
+ * waiting for it. */
+static enum esk_pacer_wait choose_wait(const struct esk_broker_shard *shard,
+                                       const struct esk_append *append) {
+    if (append->expects_next && shard->broker->options.flush_every_records == 1 &&
+        esk_disk_load_favours_latency(esk_disk_load_of(shard->broker->storage.scheduler),
+                                      esk_loop_now_ns(shard->loop))) {
+        return ESK_WAIT_FOR_NEXT;
+    }
+    return append->may_wait ? ESK_WAIT_FOR_INTERVAL : ESK_WAIT_NOT;
+}
+
 void esk_broker_append(struct esk_broker_shard *shard, struct esk_append *append) {
     ESK_ASSERT(append->batch->size <= ESK_APPEND_BYTES_MAX);
     ESK_ASSERT(append->batch->capacity - append->batch->size >= ESK_APPEND_SPARE_BYTES);
@@ -96,5 +110,6 @@ void esk_broker_append(struct esk_broker_shard *shard, struct esk_append *append
     append->in_sync_failure = ESK_IN_SYNC_ENOUGH;
     eski_operation_begin(shard);
     append->mail.run = append_run;
-    esk_pacer_run(&owner->owned->pacer, &append->mail, append->batch->size, append->may_wait);
+    esk_pacer_run(&owner->owned->pacer, &append->mail, append->batch->size,
+                  choose_wait(shard, append));
 }

@@ -35,6 +35,7 @@ struct esk_append {
     /* The batch may wait for up to flush_delay_ms, to share a journal write with other batches. It
      * waits before it becomes a Raft entry, so followers get fewer messages and writes too. */
     bool may_wait;
+    bool expects_next; /* The producer is about to send another request. */
     /* Receives the errors of esk_partition_submit. */
     void (*done)(struct esk_append *append, enum esk_err err);
     uint64_t base_offset;                     /* Output. */

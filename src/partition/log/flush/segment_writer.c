@@ -219,7 +219,8 @@ static struct eski_tail_flush *pick_full(struct esk_log_shard *shard) {
     while (flush == NULL && (link = esk_list_first(&shard->segment_writer.full)) != NULL) {
         struct esk_partition *partition = ESK_CONTAINER(link, struct esk_partition, flush.full);
         esk_list_remove(link);
-        if (partition->tail.bytes >= shard->options.tail_flush_bytes) {
+        if (partition->tail.bytes >= shard->options.tail_flush_bytes &&
+            !partition->direct_write.needs_files) {
             flush = eski_tail_flush_create(partition, ESKI_TAIL_FLUSH_BYTES_MAX, false);
         }
     }

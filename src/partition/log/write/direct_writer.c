@@ -29,6 +29,7 @@
 #include "partition/log/flush/tail_flush_private.h"
 #include "partition/log/name.h"
 #include "partition/log/write/batch_reference.h"
+#include "platform/disk_load.h"
 #include "platform/disk_scheduler.h"
 #include "platform/disk_window.h"
 #include "platform/huge_page.h"
@@ -46,6 +47,8 @@
 #define BULK_BACKLOG_UNITS 6
 /* The least window of the journal while a thread for direct writes is idle: 1 MiB. */
 #define IDLE_THREAD_UNITS 4
+/* A tail of this many times tail_flush_bytes (4 MiB) shows that the segment writer is behind. */
+#define LAGGING_TAIL_FLUSHES 8
 
 void eski_direct_writer_init(struct eski_direct_writer *direct_writer, uint64_t allowance_bytes) {
     esk_list_init(&direct_writer->queue);
@@ -61,6 +64,10 @@ void eski_direct_writer_fini(struct eski_direct_writer *direct_writer) {
 
 uint64_t eski_disk_window_bytes(const struct esk_log_shard *shard) {
     return esk_disk_window_bytes(shard->options.storage->scheduler);
+}
+
+static struct esk_disk_load *load_of(const struct esk_log_shard *shard) {
+    return esk_disk_load_of(shard->options.storage->scheduler);
 }
 
 uint64_t eski_topic_flow(struct esk_partition *partition) {
@@ -293,6 +300,10 @@ static struct eski_pending_entry *select_range(const struct esk_partition *parti
     struct eski_pending_entry *next;
     *bytes = last->batch_bytes;
     uint64_t most = ESK_MIN(eski_disk_window_bytes(partition->shard), RANGE_BYTES_MAX);
+    if (esk_disk_load_favours_latency(load_of(partition->shard),
+                                      esk_loop_now_ns(partition->shard->loop))) {
+        most = RANGE_BYTES_MAX;
+    }
     while ((*bytes < most || *bytes < partition->shard->options.range_bytes_min) &&
            (next = next_pending(last)) != NULL && next->batch_bytes > 0) {
         last = next;
@@ -318,6 +329,26 @@ static bool allows_ranges(const struct esk_partition *partition) {
            eski_active_segment(partition)->limit_bytes >= SEGMENT_RANGES_MIN * least;
 }
 
+/* Returns whether the partition's batches are written twice up to the disk's break-even size,
+ * because the journal alone answers sooner. */
+static bool prefers_journal(const struct esk_partition *partition) {
+    const struct esk_log_shard *shard = partition->shard;
+    return shard->options.adapts_range_bytes &&
+           esk_disk_load_favours_latency(load_of(shard), esk_loop_now_ns(shard->loop)) &&
+           partition->tail.bytes < LAGGING_TAIL_FLUSHES * shard->options.tail_flush_bytes;
+}
+
+/* The batches that the journal is writing count too, but not references: a small remainder that
+ * follows a direct write joins its references, and so is acknowledged with them. */
+static bool is_worth_a_range(const struct esk_partition *partition, uint64_t bytes) {
+    const struct esk_log_shard *shard = partition->shard;
+    uint64_t journal_bytes =
+        ESK_MIN(partition->direct_write.journal_bytes, shard->direct_writer.journal_bytes);
+    return bytes >= shard->options.range_bytes_min &&
+           (!prefers_journal(partition) ||
+            bytes + journal_bytes >= esk_disk_load_break_even_bytes(load_of(shard)));
+}
+
 /* Starts a direct write of the held entries, or passes them to the journal. `turns` is the queue
  * whose turn the partition has, or NULL. If entries stay held outside of a queue, the journal is
  * writing other entries, and the partition is queued again when one of those is durable. */
@@ -337,13 +368,16 @@ static void write_held_entries(struct esk_partition *partition, struct eski_flow
         }
         uint64_t bytes;
         const struct eski_pending_entry *last = select_range(partition, &bytes);
-        if (bytes < least && next_pending(last) == NULL && direct_write->journal_bytes >= least) {
+        if (bytes < least && next_pending(last) == NULL && direct_write->journal_bytes >= least &&
+            !prefers_journal(partition)) {
             return; /* More batches are likely to arrive while the journal is writing. */
         }
-        bool is_wanted = bytes >= least && allows_ranges(partition) &&
+        bool is_wanted = is_worth_a_range(partition, bytes) && allows_ranges(partition) &&
                          !partition->shard->segment_writer.stuck &&
                          !eski_file_lock_has(partition, ESKI_USE_REPAIR);
         direct_write->needs_index = is_wanted && !eski_partition_is_indexed(partition);
+        direct_write->needs_files = is_wanted && !direct_write->needs_index &&
+                                    eski_file_lock_has(partition, ESKI_USE_FLUSH);
         if (is_wanted && !direct_write->needs_index &&
             (eski_file_lock_allows(partition, ESKI_USE_DIRECT_WRITE) ||
              ESK_MUTATED(RANGE_BESIDE_MOVE))) {
@@ -396,15 +430,26 @@ static bool must_hold(const struct eski_pending_entry *pending) {
     }
     bool is_large = bytes * RANGE_BATCHES_MAX >= least &&
                     partition->direct_write.journal_bytes + bytes >= least;
+    if (prefers_journal(partition)) { /* Batches that arrive together must stay together. */
+        is_large =
+            bytes * RANGE_BATCHES_MAX >= esk_disk_load_break_even_bytes(load_of(partition->shard));
+    }
     return ((is_large || should_gather(partition)) && allows_ranges(partition)) ||
            !try_enter_journal(pending, false);
 }
 
+static void set_backlog(struct esk_log_shard *shard, uint64_t bytes) {
+    esk_disk_load_note_backlog(load_of(shard), shard->direct_writer.backlog_bytes, bytes,
+                               esk_loop_now_ns(shard->loop));
+    shard->direct_writer.backlog_bytes = bytes;
+}
+
 static void report_batch(const struct eski_pending_entry *pending) {
-    const struct esk_log_shard *shard = pending->partition->shard;
+    struct esk_log_shard *shard = pending->partition->shard;
     struct esk_disk_scheduler *scheduler = shard->options.storage->scheduler;
     struct eski_topic_backlog *backlog = backlog_of(pending->partition);
     uint64_t now_ns = esk_loop_now_ns(shard->loop);
+    set_backlog(shard, shard->direct_writer.backlog_bytes + pending->batch_bytes);
     backlog->bytes += pending->batch_bytes;
     if (backlog->bytes > BULK_BACKLOG_UNITS * (uint64_t)esk_disk_sizes(scheduler).unit_bytes) {
         ESK_REACHED(BULK_PRODUCER);
@@ -420,6 +465,7 @@ void eski_direct_writer_take(struct eski_pending_entry *pending) {
     struct esk_log_shard *shard = pending->partition->shard;
     struct eski_direct_write_state *direct_write = &pending->partition->direct_write;
     if (direct_write->held == NULL && !must_hold(pending)) {
+        direct_write->needs_files = false;
         to_journal(pending);
         return;
     }
@@ -439,9 +485,11 @@ void eski_direct_writer_take(struct eski_pending_entry *pending) {
 }
 
 void eski_direct_writer_on_durable(struct eski_pending_entry *pending) {
-    pending->partition->shard->direct_writer.journal_bytes -= pending->append.entry.payload.size;
+    struct esk_log_shard *shard = pending->partition->shard;
+    shard->direct_writer.journal_bytes -= pending->append.entry.payload.size;
     pending->partition->direct_write.journal_bytes -= pending->batch_bytes;
     if (pending->batch_bytes > 0) {
+        set_backlog(shard, shard->direct_writer.backlog_bytes - pending->batch_bytes);
         backlog_of(pending->partition)->bytes -= pending->batch_bytes;
     }
     if (pending->reference != NULL) {

@@ -33,6 +33,9 @@ struct eski_direct_write_state {
      * write begins meanwhile, because a replay would not find its segment. */
     uint64_t lone_roll_offset;
     bool needs_index; /* A direct write was left out, because the index was not in memory. */
+    /* A direct write was left out, because the segment writer had the files. That writer leaves the
+     * tail to the next direct write, since it would otherwise never let one begin. */
+    bool needs_files;
 };
 
 #define ESKI_BACKLOG_SLOTS 251
@@ -51,6 +54,7 @@ struct eski_direct_writer {
     /* The partitions that wait for room in the journal's window, and for a thread, by topic. */
     struct eski_flow_queue journal_turns, range_turns;
     uint64_t journal_bytes; /* What the journal has yet to write of the entries. */
+    uint64_t backlog_bytes; /* The batches that are not yet durable. */
     /* The held batches that this node accepted as a leader. admission.c cannot slow down the
      * others, which could therefore keep it busy for good. */
     uint64_t own_held_bytes;

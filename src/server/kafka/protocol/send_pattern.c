@@ -7,6 +7,8 @@
 #define IN_FLIGHT_MAX 5
 /* A quarter of the default batch.size of Java's producer. */
 #define SMALL_BATCH_BYTES 4096
+/* Larger batches may be written once, and a partition has only one such write at a time. */
+#define JOURNAL_BATCH_BYTES (64u << 10)
 /* Each request that no response prompted lets this many requests wait, up to the maximum. */
 #define CREDIT_STEP 8
 #define CREDIT_MAX 32
@@ -40,7 +42,16 @@ bool esk_send_pattern_request(struct esk_send_pattern *pattern, uint64_t batch_c
     bool has_room = batch_count > 1 && bytes < batch_count * SMALL_BATCH_BYTES;
     if (++pattern->in_flight >= IN_FLIGHT_MAX && !has_room) {
         pattern->credit /= 2;
+        pattern->expected_count = IN_FLIGHT_MAX - 1;
+        pattern->expects_next = false;
         return false;
+    }
+    pattern->expects_next = pattern->expected_count > 0 && pattern->in_flight < IN_FLIGHT_MAX;
+    pattern->expected_count -= pattern->expects_next;
+    /* The journal has two writes in flight, so it writes three requests while two are on their way.
+     */
+    if (pattern->expected_count == 1 && bytes <= batch_count * JOURNAL_BATCH_BYTES) {
+        pattern->expects_next = false;
     }
     if (is_unprompted && pattern->credit + CREDIT_STEP <= CREDIT_MAX) {
         pattern->credit += CREDIT_STEP;

@@ -9,7 +9,9 @@
  * - It sends again some time after its last request, although it got no response in between.
  *
  * A producer with five requests in flight can send no more. It may wait only if its batches have
- * room, because its next request then carries the records that arrived in the meantime. */
+ * room, because its next request then carries the records that arrived in the meantime. If its
+ * batches are full, it replaces each answered request at once. Those requests can wait for each
+ * other, and then share a write. */
 #ifndef ESK_SERVER_KAFKA_PROTOCOL_SEND_PATTERN_H
 #define ESK_SERVER_KAFKA_PROTOCOL_SEND_PATTERN_H
 
@@ -21,7 +23,9 @@ struct esk_send_pattern {
     uint64_t requested_ns, answered_ns;
     uint64_t turnaround_ns; /* About the shortest recent time from a response to a request. */
     uint32_t in_flight;
-    uint32_t credit; /* The number of requests that may still wait without a new sign. */
+    uint32_t credit;         /* The number of requests that may still wait without a new sign. */
+    uint32_t expected_count; /* The requests that may still come before five are in flight again. */
+    bool expects_next;       /* The last request is probably followed at once by another. */
 };
 
 /* Records a request whose batches have `bytes` in all, and returns whether it may wait for

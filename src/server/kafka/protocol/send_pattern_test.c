@@ -84,6 +84,32 @@ static void a_round_trip_is_no_pause(void **state) {
     }
 }
 
+static unsigned count_expectations(struct esk_send_pattern *pattern, unsigned depth,
+                                   uint64_t bytes) {
+    unsigned count = 0;
+    for (unsigned i = 0; i < depth; i++) {
+        esk_send_pattern_request(pattern, 1, bytes, 1, DELAY_NS);
+        count += pattern->expects_next;
+    }
+    for (unsigned i = 0; i < depth; i++) {
+        esk_send_pattern_answer(pattern, 1);
+    }
+    return count;
+}
+
+static void only_a_producer_that_reached_its_limit_is_expected_to_send_more(void **state) {
+    (void)state;
+    struct esk_send_pattern pattern = {0};
+    assert_int_equal(count_expectations(&pattern, 4, 200000), 0);
+    assert_int_equal(count_expectations(&pattern, 5, 200000), 0);
+    assert_int_equal(count_expectations(&pattern, 5, 200000), 4);
+    assert_int_equal(count_expectations(&pattern, 5, 16000), 3);
+    assert_false(pattern.expects_next);
+    for (int i = 0; i < 6; i++) {
+        assert_int_equal(count_expectations(&pattern, 1, 200000), i < 4);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_producer_that_sends_after_each_response_waits_only_at_first),
@@ -91,6 +117,7 @@ int main(void) {
         cmocka_unit_test(the_waits_end_when_a_producer_changes),
         cmocka_unit_test(a_producer_at_its_limit_waits_only_if_its_batches_have_room),
         cmocka_unit_test(a_round_trip_is_no_pause),
+        cmocka_unit_test(only_a_producer_that_reached_its_limit_is_expected_to_send_more),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -57,7 +57,7 @@ struct produce {
     uint32_t **record_counts; /* Those that the batches claim, by topic and partition. */
     int16_t acks;
     bool has_failure;
-    bool may_wait;
+    bool may_wait, expects_next;
     struct part *parts; /* Each part is the batch of one existing, authorized partition. */
     struct part **end;
     size_t part_count;
@@ -210,6 +210,7 @@ static void append_parts(struct esk_kafka_call *call) {
         part->append.connection_id = (uintptr_t)call->session;
         part->append.needs_min_in_sync = produce->acks == ACKS_ALL;
         part->append.may_wait = produce->may_wait;
+        part->append.expects_next = produce->expects_next;
         part->append.done = on_appended;
         produce->writing++;
         esk_broker_append(call->broker, &part->append);
@@ -474,6 +475,7 @@ static void on_topics_added(void *context) {
     produce->may_wait = esk_send_pattern_request(&call->session->produces, produce->part_count,
                                                  produce->received_bytes, now_ns(call), delay_ns) &&
                         request->transactional_id.data == NULL;
+    produce->expects_next = call->session->produces.expects_next;
     produce->response.throttle_time_ms = esk_kafka_throttle_produce(call, produce->received_bytes);
     size_t effort = LOOP_EFFORT;
     produce->unchecked = produce->parts;

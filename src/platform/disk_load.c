@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements disk_load.h. */
+#include "platform/disk_load.h"
+
+#include "base/min_max.h"
+#include "base/time_units.h"
+
+#define SLOW_FLUSH_NS 500000 /* Local SSDs are faster, and network volumes slower. */
+/* A direct write takes five flushes' time, in which 125 MB/s write one unit twice for every 0.8 ms
+ * that a flush takes. */
+#define FLUSH_NS_PER_UNIT 800000
+#define BREAK_EVEN_UNITS_MAX 3
+#define SHORT_NS ESK_NS_PER_S
+/* The shards report eighths of a unit, so that small batches seldom write the shared counter. */
+#define STEPS_PER_UNIT 8
+
+void esk_disk_load_note_flush(struct esk_disk_load *load, uint64_t duration_ns) {
+    if (load->fastest_flush_ns == 0 || duration_ns < load->fastest_flush_ns) {
+        load->fastest_flush_ns = ESK_MAX(duration_ns, 1);
+    }
+    if (load->flush_count < ESK_DISK_LOAD_FLUSHES_MIN) {
+        load->flush_count++;
+    }
+}
+
+static bool is_slow(const struct esk_disk_load *load) {
+    return load->fastest_flush_ns >= SLOW_FLUSH_NS &&
+           load->flush_count >= ESK_DISK_LOAD_FLUSHES_MIN;
+}
+
+uint64_t esk_disk_load_break_even_bytes(const struct esk_disk_load *load) {
+    uint64_t bytes = load->unit_bytes * load->fastest_flush_ns / FLUSH_NS_PER_UNIT;
+    return ESK_MIN(bytes, BREAK_EVEN_UNITS_MAX * load->unit_bytes);
+}
+
+uint64_t esk_disk_load_backlog_bytes_max(const struct esk_disk_load *load) {
+    return esk_disk_load_break_even_bytes(load) * 9 / 4;
+}
+
+void esk_disk_load_note_backlog(struct esk_disk_load *load, uint64_t before_bytes, uint64_t bytes,
+                                uint64_t now_ns) {
+    const uint64_t step_bytes = ESK_MAX(load->unit_bytes / STEPS_PER_UNIT, 1);
+    const uint64_t change = (bytes / step_bytes - before_bytes / step_bytes) * step_bytes;
+    if (change == 0) {
+        return;
+    }
+    const uint64_t total = atomic_fetch_add(&load->backlog_bytes, change) + change;
+    const uint64_t most = now_ns < load->short_until_ns ? esk_disk_load_break_even_bytes(load)
+                                                        : esk_disk_load_backlog_bytes_max(load);
+    if (is_slow(load) && total > most) {
+        load->short_until_ns = now_ns + SHORT_NS;
+    }
+}
+
+bool esk_disk_load_favours_latency(const struct esk_disk_load *load, uint64_t now_ns) {
+    return is_slow(load) && now_ns >= load->short_until_ns;
+}

@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "platform/disk_load.h"
+
+#include "base/time_units.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#define KIB UINT64_C(1024)
+
+static struct esk_disk_load load;
+
+static void begin(uint64_t flush_us) {
+    load = (struct esk_disk_load){.unit_bytes = 256 * KIB};
+    for (int i = 0; i < ESK_DISK_LOAD_FLUSHES_MIN; i++) {
+        assert_false(esk_disk_load_favours_latency(&load, 0));
+        esk_disk_load_note_flush(&load, i == 3 ? flush_us * 1000 : ESK_NS_PER_S);
+    }
+}
+
+/* Lets the backlog rise by `kib` and fall again. */
+static bool favours_latency_after(uint64_t kib, uint64_t ms) {
+    esk_disk_load_note_backlog(&load, 0, kib * KIB, ms * ESK_NS_PER_MS);
+    esk_disk_load_note_backlog(&load, kib * KIB, 0, ms * ESK_NS_PER_MS);
+    return esk_disk_load_favours_latency(&load, ms * ESK_NS_PER_MS);
+}
+
+static void one_fast_flush_shows_a_fast_disk(void **state) {
+    (void)state;
+    begin(200);
+    assert_false(favours_latency_after(0, 1));
+}
+
+static void the_break_even_size_follows_the_latency_up_to_a_limit(void **state) {
+    (void)state;
+    begin(1000);
+    assert_int_equal(esk_disk_load_break_even_bytes(&load), 320 * KIB);
+    begin(10000);
+    assert_int_equal(esk_disk_load_break_even_bytes(&load), 768 * KIB);
+}
+
+static void a_backlog_between_the_limits_changes_nothing(void **state) {
+    (void)state;
+    begin(2000);
+    assert_true(favours_latency_after(1000, 0));
+    assert_false(favours_latency_after(2000, 1));
+    for (uint64_t ms = 500; ms <= 5000; ms += 500) {
+        assert_false(favours_latency_after(1000, ms));
+    }
+    assert_false(favours_latency_after(500, 5900));
+    assert_true(favours_latency_after(500, 6100));
+    assert_true(favours_latency_after(1000, 6200));
+}
+
+static void the_backlogs_of_the_shards_add_up(void **state) {
+    (void)state;
+    begin(2000);
+    for (uint64_t kib = 0; kib < 1000; kib++) {
+        esk_disk_load_note_backlog(&load, kib * KIB, (kib + 1) * KIB, 0);
+    }
+    assert_false(favours_latency_after(1000, 0));
+    esk_disk_load_note_backlog(&load, 1000 * KIB, 0, 0);
+    assert_int_equal(load.backlog_bytes, 0);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(one_fast_flush_shows_a_fast_disk),
+        cmocka_unit_test(the_break_even_size_follows_the_latency_up_to_a_limit),
+        cmocka_unit_test(a_backlog_between_the_limits_changes_nothing),
+        cmocka_unit_test(the_backlogs_of_the_shards_add_up),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,57 @@
+# SPDX-License-Identifier: Apache-2.0
+"""On a disk with the latency of a cloud volume, the load decides which batches are written once."""
+import runpy
+
+import pytest
+
+from harness.broker import ROOT
+from harness.mounts import keep_mounts_private
+from harness.waiting import until
+
+cloud_volume = runpy.run_path(str(ROOT / "bench" / "lib" / "volume.py"))["cloud_volume"]
+SMALL = [str(number) for number in range(40)]  # These flushes show the disk's latency.
+LARGE = "x" * 100_000
+
+pytestmark = pytest.mark.root
+
+
+@pytest.fixture(scope="module")
+def volume(tmp_path_factory):
+    keep_mounts_private()
+    with cloud_volume(tmp_path_factory.mktemp("slow")) as mount:
+        yield mount
+
+
+def prepare(broker):
+    client = broker.client()
+    client.create_topic("t", 1)
+    for value in SMALL:
+        client.produce("t", value)
+    return client
+
+
+def is_written_once(client, written, *values):
+    def count():
+        return [line for line in client.get("/metrics").body.splitlines()
+                if line.startswith(b"esker_storage_written_once")]
+
+    before = count()
+    client.produce("t", *values)
+    written += values
+    return count() != before
+
+
+def test_the_journal_takes_large_batches_while_bandwidth_is_spare(volume, make_broker):
+    broker = make_broker(data_dir=volume / "default")
+    client, written = prepare(broker), list(SMALL)
+    assert not is_written_once(client, written, LARGE)
+    until(lambda: is_written_once(client, written, *[LARGE] * 18)
+          and is_written_once(client, written, LARGE), "a burst makes bandwidth short")
+    until(lambda: not is_written_once(client, written, LARGE), "the shortage ends")
+    broker.kill9()
+    assert broker.start().client().values("t") == written
+
+
+def test_a_given_size_applies_under_any_load(volume, make_broker):
+    client = prepare(make_broker("--write-once-bytes", "56KiB", data_dir=volume / "given"))
+    assert any(is_written_once(client, [], LARGE) for _ in range(3))
