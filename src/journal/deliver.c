@@ -83,7 +83,8 @@ void eski_flushed(struct eski_write_slot *slot) {
         esk_counter_add(&journal->options.metrics->flushes, 1);
         esk_histogram_record(&journal->options.metrics->flush_duration_ns, slot->duration_ns);
     }
-    if (slot->syncing ? journal->sync.is_awaited : journal->mode != ESKI_MODE_RELAXED) {
+    if (slot->result == ESK_OK &&
+        (slot->syncing ? journal->sync.is_awaited : journal->mode != ESKI_MODE_RELAXED)) {
         uint64_t bytes =
             slot->syncing ? journal->sync.position - journal->commit.durable_position : slot->size;
         esk_disk_report_flush(journal->options.scheduler, bytes, slot->duration_ns);

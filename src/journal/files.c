@@ -245,7 +245,9 @@ void eski_files_prepare(struct esk_journal *journal) {
     atomic_store_explicit(&journal->rotation.fill_pause_ns, fill_pause_ns(journal, left_ns),
                           memory_order_relaxed);
     atomic_store_explicit(&journal->rotation.fill_left_ns, (uint64_t)left_ns, memory_order_relaxed);
-    atomic_store_explicit(&journal->rotation.always_fills, eski_journal_favours_latency(journal),
+    atomic_store_explicit(&journal->rotation.always_fills,
+                          eski_journal_favours_latency(journal) &&
+                              !journal->rotation.is_short_of_space,
                           memory_order_relaxed);
     if (!wanted || journal->rotation.next || journal->rotation.preparing ||
         journal->state != ESKI_JOURNAL_RUNNING || journal->commit.stalled > 0 ||

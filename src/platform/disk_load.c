@@ -10,6 +10,14 @@
  * that a flush takes. */
 #define FLUSH_NS_PER_UNIT 800000
 #define BREAK_EVEN_UNITS_MAX 3
+#define USUAL_MB_PER_SECOND 125
+#define LOW_MB_PER_SECOND_MAX 90 /* A busy processor can lower the rate this far. */
+#define LOW_MB_PER_SECOND_MIN                                                                      \
+    20 /* Below this rate, slow flushes have other causes than bandwidth. */
+#define LOW_NS (60 * ESK_NS_PER_S)
+/* The disk is at its limit when flushes have taken this many times the fastest for AT_LIMIT_NS. */
+#define QUEUED_FLUSH_FACTOR 3
+#define AT_LIMIT_NS (800 * ESK_NS_PER_MS)
 #define SHORT_NS ESK_NS_PER_S
 /* The shards report eighths of a unit, so that small batches seldom write the shared counter. */
 #define STEPS_PER_UNIT 8
@@ -23,6 +31,23 @@ void esk_disk_load_note_flush(struct esk_disk_load *load, uint64_t duration_ns) 
     }
 }
 
+void esk_disk_load_note_period(struct esk_disk_load *load, const struct esk_disk_period *period,
+                               uint64_t now_ns) {
+    bool is_queued =
+        period->flush_ns > QUEUED_FLUSH_FACTOR * period->flush_count * load->fastest_flush_ns &&
+        period->bytes * ESK_NS_PER_US >= LOW_MB_PER_SECOND_MIN * period->duration_ns;
+    load->queued_ns = is_queued ? load->queued_ns + period->duration_ns : 0;
+    load->queued_bytes = is_queued ? load->queued_bytes + period->bytes : 0;
+    load->is_at_limit = load->queued_ns >= AT_LIMIT_NS;
+    if (load->queued_ns >= AT_LIMIT_NS) {
+        uint64_t rate = load->queued_bytes * ESK_NS_PER_US / load->queued_ns;
+        load->low_mb_per_second = rate < LOW_MB_PER_SECOND_MAX ? rate : 0;
+        load->low_until_ns = now_ns + LOW_NS;
+    } else if (now_ns >= load->low_until_ns) {
+        load->low_mb_per_second = 0;
+    }
+}
+
 static bool is_slow(const struct esk_disk_load *load) {
     return load->fastest_flush_ns >= SLOW_FLUSH_NS &&
            load->flush_count >= ESK_DISK_LOAD_FLUSHES_MIN;
@@ -30,11 +55,9 @@ static bool is_slow(const struct esk_disk_load *load) {
 
 uint64_t esk_disk_load_break_even_bytes(const struct esk_disk_load *load) {
     uint64_t bytes = load->unit_bytes * load->fastest_flush_ns / FLUSH_NS_PER_UNIT;
+    const uint64_t low = load->low_mb_per_second;
+    bytes = low > 0 ? bytes * low / USUAL_MB_PER_SECOND : bytes;
     return ESK_MIN(bytes, BREAK_EVEN_UNITS_MAX * load->unit_bytes);
-}
-
-uint64_t esk_disk_load_backlog_bytes_max(const struct esk_disk_load *load) {
-    return esk_disk_load_break_even_bytes(load) * 9 / 4;
 }
 
 void esk_disk_load_note_backlog(struct esk_disk_load *load, uint64_t before_bytes, uint64_t bytes,
@@ -45,8 +68,8 @@ void esk_disk_load_note_backlog(struct esk_disk_load *load, uint64_t before_byte
         return;
     }
     const uint64_t total = atomic_fetch_add(&load->backlog_bytes, change) + change;
-    const uint64_t most = now_ns < load->short_until_ns ? esk_disk_load_break_even_bytes(load)
-                                                        : esk_disk_load_backlog_bytes_max(load);
+    const uint64_t size = esk_disk_load_break_even_bytes(load);
+    const uint64_t most = now_ns < load->short_until_ns || load->is_at_limit ? size : size * 9 / 4;
     if (is_slow(load) && total > most) {
         load->short_until_ns = now_ns + SHORT_NS;
     }

@@ -7,13 +7,17 @@
  * the decision does not undo its own cause. Any other producer's backlog grows as soon as the disk
  * cannot keep up.
  *
- * The limits follow from the break-even size, which a cloud volume writes twice in the time of a
- * direct write's flushes. Bandwidth is short once the backlog exceeds 2.25 times that size, and
- * until the backlog has stayed below that size for a second.
+ * The limits follow from the break-even size, which the disk writes twice in the time of a direct
+ * write's flushes. Bandwidth becomes short when the backlog exceeds 2.25 times that size, or the
+ * size itself while the disk is at its limit. It stays short until the backlog has been below that
+ * size for a second. The disk is assumed to write 125 MB/s, unless it has lately shown a lower
+ * limit.
  *
- * Any thread may call the functions, which take no lock. */
+ * Any thread may call the functions, which take no lock. Flushes and periods come one at a time. */
 #ifndef ESK_PLATFORM_DISK_LOAD_H
 #define ESK_PLATFORM_DISK_LOAD_H
+
+#include "platform/disk_window.h"
 
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -27,16 +31,21 @@ struct esk_disk_load {
     atomic_uint_fast64_t fastest_flush_ns; /* 0 until the first flush. */
     atomic_uint flush_count;               /* It stops at ESK_DISK_LOAD_FLUSHES_MIN. */
     atomic_uint_fast64_t backlog_bytes, short_until_ns;
+    /* The latest periods in a row in which flushes have waited behind many other bytes. */
+    uint64_t queued_ns, queued_bytes;
+    atomic_bool is_at_limit;
+    atomic_uint_fast64_t low_mb_per_second; /* The lower limit, or 0. */
+    uint64_t low_until_ns;
 };
 
 void esk_disk_load_note_flush(struct esk_disk_load *load, uint64_t duration_ns);
+void esk_disk_load_note_period(struct esk_disk_load *load, const struct esk_disk_period *period,
+                               uint64_t now_ns);
 /* Reports that one shard's part of the backlog has changed. */
 void esk_disk_load_note_backlog(struct esk_disk_load *load, uint64_t before_bytes, uint64_t bytes,
                                 uint64_t now_ns);
 /* Returns false on a disk so fast that the processor limits a producer, and not the latency. */
 bool esk_disk_load_favours_latency(const struct esk_disk_load *load, uint64_t now_ns);
 uint64_t esk_disk_load_break_even_bytes(const struct esk_disk_load *load);
-/* Returns the backlog above which bandwidth becomes short. */
-uint64_t esk_disk_load_backlog_bytes_max(const struct esk_disk_load *load);
 
 #endif

@@ -66,12 +66,45 @@ static void the_backlogs_of_the_shards_add_up(void **state) {
     assert_int_equal(load.backlog_bytes, 0);
 }
 
+/* Reports a second that ends at `ms`, in which every flush took 10 ms. */
+static void note_slow_second(uint64_t mb, uint64_t ms) {
+    const struct esk_disk_period period = {.duration_ns = 100 * ESK_NS_PER_MS,
+                                           .bytes = mb * 100000,
+                                           .flush_count = 1,
+                                           .flush_ns = 10 * ESK_NS_PER_MS};
+    for (int i = 0; i < 10; i++) {
+        esk_disk_load_note_period(&load, &period, ms * ESK_NS_PER_MS);
+    }
+}
+
+static void a_disk_at_its_limit_takes_no_backlog_above_the_break_even_size(void **state) {
+    (void)state;
+    begin(2000);
+    note_slow_second(5, 1000);
+    assert_true(favours_latency_after(1000, 1000));
+    note_slow_second(125, 2000);
+    assert_true(favours_latency_after(500, 2000));
+    assert_false(favours_latency_after(1000, 2000));
+}
+
+static void a_low_limit_lowers_the_break_even_size_for_a_minute(void **state) {
+    (void)state;
+    begin(2000);
+    note_slow_second(50, 1000);
+    note_slow_second(1, 60000);
+    assert_int_equal(esk_disk_load_break_even_bytes(&load), 256 * KIB);
+    note_slow_second(1, 61000);
+    assert_int_equal(esk_disk_load_break_even_bytes(&load), 640 * KIB);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_fast_flush_shows_a_fast_disk),
         cmocka_unit_test(the_break_even_size_follows_the_latency_up_to_a_limit),
         cmocka_unit_test(a_backlog_between_the_limits_changes_nothing),
         cmocka_unit_test(the_backlogs_of_the_shards_add_up),
+        cmocka_unit_test(a_disk_at_its_limit_takes_no_backlog_above_the_break_even_size),
+        cmocka_unit_test(a_low_limit_lowers_the_break_even_size_for_a_minute),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,6 +3,7 @@
  * Event loops take the mutex too, so no I/O happens under it. */
 #include "platform/disk_scheduler.h"
 
+#include "base/checked.h"
 #include "base/list.h"
 #include "base/memory.h"
 #include "base/min_max.h"
@@ -75,6 +76,9 @@ static bool lock_within_period(struct esk_disk_scheduler *scheduler) {
 static void lock(struct esk_disk_scheduler *scheduler) {
     if (lock_within_period(scheduler)) {
         uint64_t now_ns = scheduler->queue.now_ns;
+        struct esk_disk_period period = scheduler->queue.period;
+        period.duration_ns = now_ns - scheduler->queue.period_began_ns;
+        esk_disk_load_note_period(&scheduler->load, &period, now_ns);
         eski_disk_queue_end_period(&scheduler->queue,
                                    now_ns < atomic_load(&scheduler->bulk_until_ns) &&
                                        now_ns >= atomic_load(&scheduler->service_until_ns));
@@ -100,11 +104,14 @@ static struct esk_disk_permit acquire(struct esk_disk_scheduler *scheduler, enum
     pthread_cond_init(&waiter.granted, NULL);
     lock(scheduler);
     eski_disk_queue_push(&scheduler->queue, &waiter.request, work, wanted_bytes, prefers_whole);
-    /* Each further part would cost the waiting producer the disk's latency once more. */
-    if (work == ESK_DISK_PRODUCE &&
-        wanted_bytes <= esk_disk_load_backlog_bytes_max(&scheduler->load) &&
+    /* In parts below the backlog's size, a direct write would pay the disk's latency several times,
+     * and the copying of tails would fall behind the journal. */
+    if (work != ESK_DISK_READ &&
         esk_disk_load_favours_latency(&scheduler->load, scheduler->queue.now_ns)) {
-        waiter.request.permit.bytes = wanted_bytes;
+        uint64_t most = scheduler->load.backlog_bytes * 3 / 2;
+        most = ESK_ALIGN_UP(most, (uint64_t)ESK_FILE_ALIGNMENT);
+        waiter.request.permit.bytes =
+            ESK_MAX(waiter.request.permit.bytes, ESK_MIN(wanted_bytes, most));
     }
     wake_granted(scheduler);
     while (esk_deadline_queued(&waiter.request.turn)) {

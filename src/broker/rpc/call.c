@@ -107,7 +107,7 @@ static void end_call(struct eski_rpc_call *call, enum esk_err err) {
     struct esk_error *error = &call->rpc->error;
     stop_waiting(call);
     if (err == ESK_ERR_NOT_LEADER || err == ESK_ERR_NO_QUORUM) {
-        err = call->rpc->node == 0
+        err = call->rpc->node == 0 || call->rpc->node == call->home->broker->node
                   ? eski_no_leader(error)
                   : esk_fail(error, ESK_ERR_UNAVAILABLE,
                              "%s does not answer; esk cluster nodes shows its state",
