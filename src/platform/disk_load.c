@@ -18,6 +18,8 @@
 /* The disk is at its limit when flushes have taken this many times the fastest for AT_LIMIT_NS. */
 #define QUEUED_FLUSH_FACTOR 3
 #define AT_LIMIT_NS (800 * ESK_NS_PER_MS)
+/* The accepted rate follows quickly, because the journal meanwhile builds up unwritten tails. */
+#define ACCEPTED_SPAN_S 0.1
 #define SHORT_NS ESK_NS_PER_S
 /* The shards report eighths of a unit, so that small batches seldom write the shared counter. */
 #define STEPS_PER_UNIT 8
@@ -28,6 +30,29 @@ void esk_disk_load_note_flush(struct esk_disk_load *load, uint64_t duration_ns) 
     }
     if (load->flush_count < ESK_DISK_LOAD_FLUSHES_MIN) {
         load->flush_count++;
+    }
+}
+
+static bool is_slow(const struct esk_disk_load *load) {
+    return load->fastest_flush_ns >= SLOW_FLUSH_NS &&
+           load->flush_count >= ESK_DISK_LOAD_FLUSHES_MIN;
+}
+
+static void smooth(double *rate, uint64_t bytes, uint64_t duration_ns, double span_s) {
+    *rate = (*rate * span_s + (double)bytes / 1e6) / (span_s + (double)duration_ns / 1e9);
+}
+
+static void update_rates(struct esk_disk_load *load, const struct esk_disk_period *period,
+                         uint64_t now_ns) {
+    smooth(&load->accepted_rate, atomic_exchange(&load->accepted_bytes, 0), period->duration_ns,
+           ACCEPTED_SPAN_S);
+    smooth(&load->rate, period->bytes, period->duration_ns, 1);
+    load->rate_max = ESK_MAX(load->rate_max, load->rate);
+    const uint64_t low = load->low_mb_per_second;
+    const double limit =
+        low > 0 ? (double)low : ESK_MAX(load->rate_max, (double)USUAL_MB_PER_SECOND);
+    if (2 * load->accepted_rate > limit) {
+        load->above_half_until_ns = now_ns + SHORT_NS / 2;
     }
 }
 
@@ -46,11 +71,7 @@ void esk_disk_load_note_period(struct esk_disk_load *load, const struct esk_disk
     } else if (now_ns >= load->low_until_ns) {
         load->low_mb_per_second = 0;
     }
-}
-
-static bool is_slow(const struct esk_disk_load *load) {
-    return load->fastest_flush_ns >= SLOW_FLUSH_NS &&
-           load->flush_count >= ESK_DISK_LOAD_FLUSHES_MIN;
+    update_rates(load, period, now_ns);
 }
 
 uint64_t esk_disk_load_break_even_bytes(const struct esk_disk_load *load) {
@@ -67,12 +88,19 @@ void esk_disk_load_note_backlog(struct esk_disk_load *load, uint64_t before_byte
     if (change == 0) {
         return;
     }
+    if (bytes > before_bytes) {
+        load->accepted_bytes += change;
+    }
     const uint64_t total = atomic_fetch_add(&load->backlog_bytes, change) + change;
     const uint64_t size = esk_disk_load_break_even_bytes(load);
     const uint64_t most = now_ns < load->short_until_ns || load->is_at_limit ? size : size * 9 / 4;
     if (is_slow(load) && total > most) {
         load->short_until_ns = now_ns + SHORT_NS;
     }
+}
+
+bool esk_disk_load_needs_single_writes(const struct esk_disk_load *load, uint64_t now_ns) {
+    return now_ns < load->above_half_until_ns && now_ns < load->short_until_ns;
 }
 
 bool esk_disk_load_favours_latency(const struct esk_disk_load *load, uint64_t now_ns) {

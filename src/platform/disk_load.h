@@ -36,6 +36,11 @@ struct esk_disk_load {
     atomic_bool is_at_limit;
     atomic_uint_fast64_t low_mb_per_second; /* The lower limit, or 0. */
     uint64_t low_until_ns;
+    atomic_uint_fast64_t accepted_bytes; /* What has joined the backlog in this period. */
+    /* Smoothed, in MB/s: the accepted batches, all transfers, and their highest rate. */
+    double accepted_rate, rate, rate_max;
+    /* Batches arrive at more than half of the disk's rate, so not all can be written twice. */
+    atomic_uint_fast64_t above_half_until_ns;
 };
 
 void esk_disk_load_note_flush(struct esk_disk_load *load, uint64_t duration_ns);
@@ -46,6 +51,8 @@ void esk_disk_load_note_backlog(struct esk_disk_load *load, uint64_t before_byte
                                 uint64_t now_ns);
 /* Returns false on a disk so fast that the processor limits a producer, and not the latency. */
 bool esk_disk_load_favours_latency(const struct esk_disk_load *load, uint64_t now_ns);
+/* Returns whether bandwidth is short because of the load itself, and not after a mere stall. */
+bool esk_disk_load_needs_single_writes(const struct esk_disk_load *load, uint64_t now_ns);
 uint64_t esk_disk_load_break_even_bytes(const struct esk_disk_load *load);
 
 #endif

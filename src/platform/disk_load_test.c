@@ -97,6 +97,19 @@ static void a_low_limit_lowers_the_break_even_size_for_a_minute(void **state) {
     assert_int_equal(esk_disk_load_break_even_bytes(&load), 640 * KIB);
 }
 
+static void only_a_load_above_half_of_the_bandwidth_needs_single_writes(void **state) {
+    (void)state;
+    const struct esk_disk_period period = {.duration_ns = 100 * ESK_NS_PER_MS};
+    for (uint64_t mb = 40; mb <= 80; mb += 40) {
+        begin(2000);
+        for (uint64_t ms = 100; ms <= 3000; ms += 100) {
+            assert_false(favours_latency_after(mb * 100, ms));
+            esk_disk_load_note_period(&load, &period, ms * ESK_NS_PER_MS);
+        }
+        assert_int_equal(esk_disk_load_needs_single_writes(&load, 3 * ESK_NS_PER_S), mb == 80);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_fast_flush_shows_a_fast_disk),
@@ -105,6 +118,7 @@ int main(void) {
         cmocka_unit_test(the_backlogs_of_the_shards_add_up),
         cmocka_unit_test(a_disk_at_its_limit_takes_no_backlog_above_the_break_even_size),
         cmocka_unit_test(a_low_limit_lowers_the_break_even_size_for_a_minute),
+        cmocka_unit_test(only_a_load_above_half_of_the_bandwidth_needs_single_writes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

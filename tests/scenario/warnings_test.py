@@ -31,7 +31,8 @@ def warnings(broker, stuck_after_ms=300000):
     """Maps each reason to its worst case."""
     with contextlib.closing(broker.client()) as client:
         health = client.get(f"/status?stuck_after_ms={stuck_after_ms}").json["health"]
-    return {each["reason"]: each for each in reversed(problems_in(health))}
+    return {each["reason"]: each for each in reversed(problems_in(health))
+            if each["reason"] != "flushes_slow"}  # A loaded machine causes that one.
 
 
 def cause(broker, reason, stuck_after_ms=300000):

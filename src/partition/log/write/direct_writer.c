@@ -96,15 +96,16 @@ static struct eski_pending_entry *next_pending(const struct eski_pending_entry *
 /* --- Passing entries to the journal --- */
 
 /* The journal's window shrinks when its writes are slow, so that more batches are written only
- * once. While the direct writes leave a thread idle, the disk is not overloaded, and a small window
- * would only keep a backlog alive. With relaxed flushing, entries become durable too late to say
- * anything about the disk. */
+ * once. While the direct writes leave a thread idle and the disk can write the load twice, a small
+ * window would only keep a backlog alive. With relaxed flushing, entries become durable too late to
+ * say anything about the disk. */
 static bool journal_has_room(const struct esk_log_shard *shard) {
     const struct esk_disk_scheduler *scheduler = shard->options.storage->scheduler;
     uint64_t most = esk_disk_journal_window_bytes(scheduler);
     if (shard->options.range_bytes_min == 0) {
         most = eski_disk_window_bytes(shard) / ESK_JOURNAL_WINDOW_DIVISOR;
-    } else if (shard->direct_writer.out < ESKI_RANGES_OUT_MAX) {
+    } else if (shard->direct_writer.out < ESKI_RANGES_OUT_MAX &&
+               !esk_disk_load_needs_single_writes(load_of(shard), esk_loop_now_ns(shard->loop))) {
         most = ESK_MAX(most, IDLE_THREAD_UNITS * (uint64_t)esk_disk_sizes(scheduler).unit_bytes);
     }
     return shard->direct_writer.journal_bytes < most ||
