@@ -9,7 +9,6 @@ import dataclasses
 import os
 import pathlib
 import subprocess
-import sys
 import tempfile
 import time
 from collections.abc import Iterator
@@ -136,7 +135,7 @@ def java_producer(topic: Topic, batch_bytes: int = 0) -> list[str]:
 
 
 def librdkafka_producer(topic: Topic) -> list[str]:
-    return [sys.executable, str(pathlib.Path(__file__).with_name("librdkafka_producer.py")),
+    return ["/usr/bin/python3", str(pathlib.Path(__file__).with_name("librdkafka_producer.py")),
             topic.address, topic.name, str(RECORD_BYTES)]
 
 
