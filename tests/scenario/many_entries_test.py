@@ -53,6 +53,9 @@ def test_a_request_waits_for_a_missing_majority_once_and_delays_no_stop(cluster)
     cluster[3].kill9()
     cluster.until(lambda: sum(node["health"] == "dead"
                               for node in cluster.get(last, "/cluster")["nodes"]) == 2)
+    probe = last.kafka()
+    cluster.until(lambda: len(errors(probe.call("DescribeGroups", 5, Groups=NAMES))) == len(NAMES),
+                  "the node has stepped down as a coordinator")
 
     def send_all():
         clients = {api: last.kafka() for api in REQUESTS}
