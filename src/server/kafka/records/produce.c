@@ -475,7 +475,8 @@ static void on_topics_added(void *context) {
     produce->may_wait = esk_send_pattern_request(&call->session->produces, produce->part_count,
                                                  produce->received_bytes, now_ns(call), delay_ns) &&
                         request->transactional_id.data == NULL;
-    produce->expects_next = call->session->produces.expects_next;
+    produce->expects_next =
+        call->session->produces.expects_next && request->transactional_id.data == NULL;
     produce->response.throttle_time_ms = esk_kafka_throttle_produce(call, produce->received_bytes);
     size_t effort = LOOP_EFFORT;
     produce->unchecked = produce->parts;
