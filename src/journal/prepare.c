@@ -22,7 +22,6 @@
 
 /* The slice when time is short, which is the most that a cloud volume counts as one operation. */
 #define HURRIED_SLICE_BYTES (256u << 10)
-#define FIRST_SLICES UINT64_C(4) /* One slow slice among the first does not end it. */
 /* The most bytes after a released file's last frame that are overwritten with zeros. */
 #define CLEARED_BYTES_MAX (1u << 20)
 /* The least size of a new file on a nearly full disk; a smaller file is not worth a roll. */
@@ -259,8 +258,7 @@ static enum esk_err extend(struct esk_journal *journal, struct esk_file *file,
     err = needs_zeros ? ESK_OK : err;
     for (uint64_t count = 0; err == ESK_OK && *filled_bytes < until; count++) {
         const uint64_t left = until - *filled_bytes;
-        const bool has_time =
-            has_time_to_fill(journal, left, busy_ns / ESK_MAX(count, FIRST_SLICES));
+        const bool has_time = has_time_to_fill(journal, left, busy_ns / ESK_MAX(count, 1));
         if (atomic_load_explicit(&journal->abandon, memory_order_relaxed)) {
             err = esk_fail(error, ESK_ERR_AGAIN, "the journal is closing");
         }

@@ -160,7 +160,12 @@ static void batches_of_other_leaders_do_not_hold_back_a_producer(void **state) {
         run_all(on_node(1));
         fake_run_loop(&slow->fake);
     } while (deliver_one());
-    assert_true(records_at(2)->direct_write.held_bytes > 1000);
+    uint64_t held_bytes = 0;
+    for (const struct esk_link *link = records_at(2)->direct_write.held;
+         link != NULL && link != &records_at(2)->pending; link = link->next) {
+        held_bytes += ESK_CONTAINER(link, struct eski_pending_entry, link)->batch_bytes;
+    }
+    assert_true(held_bytes > 1000);
     slow->shard->admission.batches.allowance_bytes = 0;
     struct esk_disk_scheduler *usual = slow->storage.scheduler;
     const struct esk_disk_sizes sizes = {.unit_bytes = 25}; /* The window has 100 bytes. */

@@ -47,18 +47,25 @@ static bool is_nearly_full(const struct esk_log_shard *shard) {
            (unwritten > 0 && esk_journal_fullness(shard->journal) > NEARLY_FULL);
 }
 
-/* On a full disk, batches are refused instead of waiting for their turns. */
-static bool is_busy(const struct esk_log_shard *shard, const struct esk_submit *batch) {
+static bool holds_enough_for_the_disk(const struct esk_log_shard *shard) {
     const struct eski_direct_writer *writer = &shard->direct_writer;
-    uint64_t most = 2 * eski_disk_window_bytes(shard) +
-                    writer->holding_count * GATHERED_RANGES * shard->options.range_bytes_min;
-    if (writer->own_held_bytes <= most &&
-        (batch->block->size <= shard->admission.credit_bytes || !is_nearly_full(shard))) {
-        return false;
-    }
-    return !shard->stopping && !shard->failed && !shard->segment_writer.stuck &&
-           esk_journal_frames_left(shard->journal) == UINT64_MAX &&
-           esk_log_shard_has_space(shard) && esk_counter_get(&shard->metrics.is_full) == 0;
+    return writer->own_held_bytes >
+           2 * eski_disk_window_bytes(shard) +
+               writer->holding_count * GATHERED_RANGES * shard->options.range_bytes_min;
+}
+
+/* The segment writer, the journal and admission each notice a full disk by themselves. */
+static bool lacks_disk_space(const struct esk_log_shard *shard) {
+    return shard->segment_writer.stuck || esk_journal_frames_left(shard->journal) != UINT64_MAX ||
+           !esk_log_shard_has_space(shard) || esk_counter_get(&shard->metrics.is_full) != 0;
+}
+
+/* A shard that cannot write refuses batches, because their turns might never come. */
+static bool is_busy(const struct esk_log_shard *shard, const struct esk_submit *batch) {
+    bool has_backlog =
+        holds_enough_for_the_disk(shard) ||
+        (batch->block->size > shard->admission.credit_bytes && is_nearly_full(shard));
+    return has_backlog && !shard->stopping && !shard->failed && !lacks_disk_space(shard);
 }
 
 bool eski_admission_awaits_room(const struct esk_log_shard *shard) {

@@ -37,7 +37,8 @@
 /* The most bytes in one direct write, because its first batch is acknowledged only after its last
  * is written. */
 #define RANGE_BYTES_MAX (4u << 20)
-/* A batch smaller than range_bytes_min divided by this value does not begin a direct write. */
+/* A batch smaller than range_bytes_min divided by this value does not begin a direct write. Many
+ * small producers of one partition would otherwise wait for two syncs instead of one. */
 #define RANGE_BATCHES_MAX 16
 /* Direct writes are used only if a segment can hold this many times range_bytes_min, because a
  * segment roll costs several syncs that producers wait for. */
@@ -47,7 +48,8 @@
 #define BULK_BACKLOG_UNITS 6
 /* The least window of the journal while a thread for direct writes is idle: 1 MiB. */
 #define IDLE_THREAD_UNITS 4
-/* A tail of this many times tail_flush_bytes (4 MiB) shows that the segment writer is behind. */
+/* A tail of this many times tail_flush_bytes (4 MiB) shows that the segment writer is behind. A
+ * producer whose batches grow would otherwise stay far below a slow disk's bandwidth. */
 #define LAGGING_TAIL_FLUSHES 8
 
 void eski_direct_writer_init(struct eski_direct_writer *direct_writer, uint64_t allowance_bytes) {
@@ -102,7 +104,7 @@ static struct eski_pending_entry *next_pending(const struct eski_pending_entry *
 static bool journal_has_room(const struct esk_log_shard *shard) {
     const struct esk_disk_scheduler *scheduler = shard->options.storage->scheduler;
     uint64_t most = esk_disk_journal_window_bytes(scheduler);
-    if (shard->options.range_bytes_min == 0) {
+    if (shard->options.range_bytes_min == 0) { /* A smaller window would only cost operations. */
         most = eski_disk_window_bytes(shard) / ESK_JOURNAL_WINDOW_DIVISOR;
     } else if (shard->direct_writer.out < ESKI_RANGES_OUT_MAX &&
                !esk_disk_load_needs_single_writes(load_of(shard), esk_loop_now_ns(shard->loop))) {
@@ -131,7 +133,6 @@ static void to_journal(struct eski_pending_entry *pending) {
     struct eski_direct_write_state *direct_write = &pending->partition->direct_write;
     if (direct_write->held == &pending->link) {
         direct_write->held = next_pending(pending) == NULL ? NULL : pending->link.next;
-        direct_write->held_bytes -= pending->batch_bytes;
         direct_writer->own_held_bytes -= pending->is_own ? pending->batch_bytes : 0;
         direct_writer->holding_count -= direct_write->held == NULL;
         eski_admission_wake(pending->partition->shard);
@@ -303,7 +304,7 @@ static struct eski_pending_entry *select_range(const struct esk_partition *parti
     uint64_t most = ESK_MIN(eski_disk_window_bytes(partition->shard), RANGE_BYTES_MAX);
     if (esk_disk_load_favours_latency(load_of(partition->shard),
                                       esk_loop_now_ns(partition->shard->loop))) {
-        most = RANGE_BYTES_MAX;
+        most = RANGE_BYTES_MAX; /* The window would split a producer's requests in flight. */
     }
     while ((*bytes < most || *bytes < partition->shard->options.range_bytes_min) &&
            (next = next_pending(last)) != NULL && next->batch_bytes > 0) {
@@ -474,12 +475,6 @@ void eski_direct_writer_take(struct eski_pending_entry *pending) {
         direct_write->held = &pending->link;
         shard->direct_writer.holding_count++;
     }
-    uint64_t least = shard->options.range_bytes_min;
-    if (direct_write->held_bytes < least &&
-        direct_write->held_bytes + pending->batch_bytes >= least) {
-        esk_list_remove(&direct_write->queue_link); /* It no longer needs a turn at the journal. */
-    }
-    direct_write->held_bytes += pending->batch_bytes;
     pending->is_own = eski_is_leading(pending->partition);
     shard->direct_writer.own_held_bytes += pending->is_own ? pending->batch_bytes : 0;
     enqueue(pending->partition);

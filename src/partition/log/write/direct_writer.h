@@ -21,7 +21,6 @@ struct eski_pending_entry;
 /* The direct write state of a partition. */
 struct eski_direct_write_state {
     struct esk_link *held; /* The first pending entry not yet passed to the journal, or NULL. */
-    uint64_t held_bytes;   /* The batch bytes of that entry and the later ones. */
     struct esk_link queue_link; /* The link in one of the direct writer's three queues. */
     uint64_t topic_flow;        /* See eski_topic_flow; 0 until it is needed. */
     /* The batch bytes of entries that the journal has but that are not yet durable. */
