@@ -129,7 +129,7 @@ test)
         run_tests release -R "$1"
     else
         export ESKER_TEST_TMPFS=1
-        ESKER_TESTS_PER_CORE=${ESKER_TESTS_PER_CORE:-3} run_tests release -LE 'further|slow'
+        ESKER_TESTS_PER_CORE=${ESKER_TESTS_PER_CORE:-5} run_tests release -LE 'further|slow'
     fi
     ;;
 quick)

@@ -40,12 +40,16 @@ def check_file(path: str, text: str, everywhere: Words, in_names: Words) -> list
         found += find(everywhere, without_quotes(text))
     else:
         names = everywhere | in_names
+        clean: set[str] = set()
         found += [(0, message) for _, message in find(names, path)]
         for token in C_TOKEN.finditer(text):
             if token[0].startswith("/*"):
                 found += find(everywhere, without_quotes(token[0]), token.start())
-            elif token[0][0] not in "\"'":
-                found += find(names, token[0], token.start())
+            elif token[0] not in clean and token[0][0] not in "\"'":
+                in_token = list(find(names, token[0], token.start()))
+                found += in_token
+                if not in_token:
+                    clean.add(token[0])
     lines = [text.count("\n", 0, position) + 1 for position, _ in found]
     return [f"{path}:{line}: {message}" for line, (_, message) in zip(lines, found, strict=True)]
 

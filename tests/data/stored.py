@@ -9,10 +9,13 @@ folder.tar.xz is a data folder as a broker of that version left it when it was k
   requests  what was asked after another start, in order: key, method, path, body, and the status
             and answer that came
 """
+import functools
 import hashlib
 import json
 import pathlib
+import subprocess
 import tarfile
+import tempfile
 from typing import Any
 
 import pytest
@@ -29,6 +32,19 @@ AGES = [pytest.param(0, id="new"), pytest.param(10, id="ten_years_old", marks=py
 # Numbers that go up while a broker runs, and how much too low a start may show them.
 RISING = {"term": 0, "last_index": 0, "commit_index": 0, "applied_index": 0, "match_index": 0,
           "last_used_ms": 3_600_000}
+
+
+@functools.cache
+def extracted(path: pathlib.Path) -> tuple[tempfile.TemporaryDirectory[str], float]:
+    """Returns a folder with the archive's files, and the time of the newest. The journals' zeros
+    become holes, so that each case's copy is cheap."""
+    folder = tempfile.TemporaryDirectory(prefix="esker-stored-")
+    with tempfile.TemporaryDirectory() as whole, tarfile.open(path) as archive:
+        # Extraction filters are not in every Python 3.11.
+        archive.extraction_filter = getattr(tarfile, "data_filter", None)
+        archive.extractall(whole)
+        subprocess.run(["cp", "-aT", "--sparse=always", whole, folder.name], check=True)
+        return folder, max(member.mtime for member in archive)
 
 
 class Stored:
@@ -56,11 +72,9 @@ class Stored:
     def unpack(self, to: pathlib.Path, monkeypatch: pytest.MonkeyPatch, years: int = 0) -> None:
         """Also sets the clock of the test's programs to `years` after the data was stored, so that
         no result depends on today's date."""
-        with tarfile.open(self.archive) as archive:
-            # Zeros become holes again. Extraction filters are not in every Python 3.11.
-            archive.extraction_filter = getattr(tarfile, "data_filter", None)
-            archive.extractall(to)
-            stored_at_s = max(member.mtime for member in archive)
+        folder, stored_at_s = extracted(self.archive)
+        to.mkdir(parents=True, exist_ok=True)
+        subprocess.run(["cp", "-a", *pathlib.Path(folder.name).iterdir(), to], check=True)
         set_clock(monkeypatch, stored_at_s + 60 + years * YEAR_S)
 
 

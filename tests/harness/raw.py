@@ -58,14 +58,17 @@ class RawConnection:
 
     def read_to_end(self):
         """What is left until the peer closes or resets."""
+        data = bytearray(self.pending)
         try:
             while True:
                 more = self.socket.recv(65536)
                 if not more:
                     break
-                self.pending += more
+                data += more
         except ConnectionResetError:
             pass
+        finally:
+            self.pending = bytes(data)
         found, self.pending = self.pending, b""
         return found
 

@@ -2,6 +2,9 @@
 # The simulation: the layers from base to broker, over a platform whose clock, threads and disk come
 # from one seed.
 
+# This level shortens the build, and a run spends most of its time outside of this code.
+add_compile_options(-O1)
+
 # The sources that use the macros of base/mutation.h are compiled a second time, with the macros on.
 # A program links these objects first, so the linker takes only the others from the libraries. CMake
 # lists the sources again when a table of mutations changes.
