@@ -155,7 +155,7 @@ static void end_backoff_for_new_run(const struct call *call) {
 /* Returns whether all replicas are compacted. */
 static bool compact_replicas(const struct call *call) {
     struct eski_erasures *erasures = call->shard->cleaning->erasures;
-    bool are_compacted = true;
+    bool are_compacted = true, needs_pass = false;
     for (uint32_t i = 0; i < call->scope->groups.count; i++) {
         struct esk_partition *partition = find_replica(call, i);
         const uint64_t offset = call->scope->offsets[i];
@@ -167,11 +167,15 @@ static bool compact_replicas(const struct call *call) {
             add_partition_wait(call, ESK_ERASURE_REPLICA_BEHIND, i);
             are_compacted = false;
         } else if (!is_compacted(partition, end_of(partition, offset))) {
-            add_partition_wait(call, request_compaction(partition, end_of(partition, offset)), i);
+            const enum esk_erasure_reason reason =
+                request_compaction(partition, end_of(partition, offset));
+            add_partition_wait(call, reason, i);
             are_compacted = false;
+            /* A pass before the tombstones are sealed would rewrite the older segments in vain. */
+            needs_pass |= reason != ESK_ERASURE_NOT_SEALED;
         }
     }
-    if (!are_compacted && !erasures->awaits_pass) {
+    if (needs_pass && !erasures->awaits_pass) {
         erasures->awaits_pass = true;
         erasures->pass.done = pass_done;
         esk_log_shard_run_compaction(call->shard, &erasures->pass);

@@ -21,8 +21,9 @@ struct eski_record_view {
     struct esk_schema_validator *validator; /* With `checks`; NULL if the topic has no schema. */
     struct eski_condition *conditions;      /* In the request's arena. */
     size_t condition_count;
-    struct eski_listed_key *keys; /* The body's keys, sorted, in the request's arena; or NULL. */
+    struct eski_listed_key *keys; /* The body's keys, in the request's arena; or NULL. */
     size_t key_count;
+    bool are_keys_sorted;
     bool ignores_case;
     struct esk_buffer plain_text; /* A part of a record without escapes, or in small letters. */
     struct eski_decoder decoder;

@@ -41,7 +41,6 @@ enum esk_err eski_record_view_read_keys(struct esk_request *request, struct eski
         }
         view->keys[view->key_count++] = (struct eski_listed_key){esk_slice(bytes, size), i};
     }
-    qsort(view->keys, view->key_count, sizeof *view->keys, compare_keys);
     return ESK_OK;
 }
 
@@ -58,6 +57,10 @@ int64_t eski_record_view_find_key(struct eski_record_view *view, const struct es
     uint32_t id;
     if (record->key.data == NULL) {
         return -1;
+    }
+    if (!view->are_keys_sorted) { /* In the event loop, sorting would delay other requests. */
+        qsort(view->keys, view->key_count, sizeof *view->keys, compare_keys);
+        view->are_keys_sorted = true;
     }
     int64_t index = find(view, record->key);
     json->size = 0;
