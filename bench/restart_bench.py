@@ -154,9 +154,9 @@ def start(site: Site) -> Figures:
 def catch_up(site: Site) -> Figures:
     def write(count: int) -> None:
         client = cluster[1].client()
-        for first in range(0, partitions, 4):
-            client.produce("t", *({"value": "v" * 10_000, "partition": first + number % 4}
-                                  for number in range(4 * count)))
+        for _ in range(count):
+            client.produce("t", *({"value": "v" * 10_000, "partition": partition}
+                                  for partition in range(partitions)))
 
     def sizes(node: int) -> set[bytes]:
         lines = cluster[node].client().get("/metrics").body.splitlines()

@@ -24,6 +24,7 @@ from peers.pair import Figures
 
 READAHEAD_KIB = 2560
 OLD_PARTITIONS = 4
+ERASED_KEYS = 10_000
 P99_RATIO_GOAL = 4
 RATE_RATIO_GOAL = 0.75
 WARMUP_SECONDS = 0.5
@@ -51,10 +52,19 @@ class Site:
     def esk(self, *words: str) -> Command:
         return [os.environ["ESK_BINARY"], "--server", self.broker.url, *words]
 
-    def clean(self, topic: str, command: str, **settings: object) -> Command:
+    def configure(self, topic: str, **settings: object) -> None:
         if self.broker.client().put(f"/topics/{topic}/config", settings).status != 200:
             raise SystemExit(f"FAIL  the topic {topic} refused the settings {settings}")
+
+    def clean(self, topic: str, command: str, **settings: object) -> Command:
+        self.configure(topic, **settings)
         return self.esk("admin", command)
+
+    def erase(self, topic: str) -> Command:
+        self.configure(topic, cleanup_policy="compact")
+        keys = self.folder / "keys"
+        keys.write_text("".join(f"customer-{number * 10}\n" for number in range(ERASED_KEYS)))
+        return self.esk("topic", "erase", topic, "--yes", "--keys-file", str(keys))
 
 
 @dataclasses.dataclass(frozen=True)
@@ -62,6 +72,7 @@ class Case:
     title: str
     commands: Callable[[Site], list[Command]]
     topics: tuple[str, ...] = ()  # those with old records that it needs
+    runs_to_its_end: bool = False  # for work whose steps differ
 
 
 CASES = {
@@ -79,6 +90,8 @@ CASES = {
                     ("old",)),
     "compaction": Case("compaction", lambda site: [
         site.clean("table", "run-compaction", cleanup_policy="compact")], ("table",)),
+    "erasure": Case("an erasure", lambda site: [site.erase("customers")], ("customers",),
+                    runs_to_its_end=True),
 }
 
 
@@ -112,13 +125,21 @@ def beside(site: Site, case: Case) -> Figures:
             stack.callback(process.kill)
             return process
 
-        service = start(site.produce(f"service{next(mixed.TOPIC_NUMBERS)}", parts=16, keyed=True,
-                                     rate=2000, warmup=WARMUP_SECONDS))
+        def start_service() -> subprocess.Popen[bytes]:
+            return start(site.produce(f"service{next(mixed.TOPIC_NUMBERS)}", parts=16, keyed=True,
+                                      rate=2000, warmup=WARMUP_SECONDS))
+
+        service = start_service()
         time.sleep(WARMUP_SECONDS + 0.3)
         before, began = sum(disk.transferred_bytes()), time.monotonic()
         cores = CoreTime()
         others = [start(command) for command in case.commands(site)]
-        found = report_of(service) | cores.shares()
+        windows = [report_of(service)]
+        while case.runs_to_its_end and (code := others[0].poll()) != 0:
+            if code is not None:
+                raise SystemExit(f"FAIL  {others[0].args!r}")
+            windows.append(report_of(start_service()))
+        found = max(windows, key=lambda window: window["produce_p99_ms"]) | cores.shares()
         rate = (sum(disk.transferred_bytes()) - before) / (time.monotonic() - began)
         if others and not case.topics:
             rate = report_of(others[0])["records_per_second"] * 1024
