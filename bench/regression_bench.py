@@ -38,30 +38,47 @@ from peers.mixed import Build, Load, Rounds, Target
 from peers.pair import Figures
 
 WARMUP_SECONDS = 3
-CONFIRMING_ROUNDS = 2
+CONFIRMING_ROUNDS = (2, 4)
 MEMORY_MIB = 1024  # of the broker with a backlog or slow readers, including its page cache
 SLOW_READERS = 200
 SLOW_BYTES_PER_TICK = 8192
 FAILOVER_PARTITIONS = 300
+SERVICE = Load("a service", 16, 2000, keyed=True)
 FIGURES = mixed.FIGURES | {
     "mb_per_second": ("rate", " MB/s"),
     "read_mb_per_second": ("the readers' rate", " MB/s"),
+    "p99_ms": ("p99", " ms"),
     "max_ms": ("longest wait", " ms"),
 }
 COSTS = ("cpu_us", "memory_mb")
 
 
+def service_p99_ms(run: Any, target: Target) -> float:
+    """A load at full speed has no useful latency of its own, which would only show how long the
+    producers' buffers are. So it runs a second time, beside this service."""
+    return mixed.run_load(run, target, SERVICE, keep=True, secs=run.seconds, warmup=1)["p99_ms"]
+
+
 def mixed_load(name: str, run: Any, build: Build) -> Figures:
-    with contextlib.ExitStack() as stack:
-        return mixed.run_load(run, mixed.start_esker(run, stack, build, keep=True),
-                              mixed_load_bench.CASES[name].load, secs=run.seconds,
-                              warmup=0 if run.quick else WARMUP_SECONDS)
+    load = mixed_load_bench.CASES[name].load
+    with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor() as pool:
+        target = mixed.start_esker(run, stack, build, keep=True)
+        found = mixed.run_load(run, target, load, secs=run.seconds,
+                               warmup=0 if run.quick else WARMUP_SECONDS)
+        if not load.rate:
+            service = pool.submit(service_p99_ms, run, target)
+            mixed.run_load(run, target, load, secs=run.seconds, warmup=1)
+            found["p99_ms"] = service.result()
+        return found
 
 
 def producer_test(run: Any, build: Build) -> Figures:
     with (perf_tools.brokers(run, build, perf_tools.Place()) as target,
           perf_tools.new_topic(run, target, 1) as topic):
-        return perf_tools.produce(run, topic, perf_tools.java_producer(topic), 1)[0]
+        command = perf_tools.java_producer(topic)
+        found = perf_tools.produce(run, topic, command, 1)[0]
+        with perf_tools.new_topic(run, target, 1) as other, perf_tools.producing(other, command):
+            return found | {"p99_ms": service_p99_ms(run, target)}
 
 
 def backlog(run: Any, build: Build) -> Figures:
@@ -83,8 +100,8 @@ def slow_readers(run: Any, build: Build) -> Figures:
             crowd.add("fetcher", functools.partial(fetcher, site, "usual", number), manner)
         target = Target(build.name, [node.pid], {"addr": site.address(node, "kafka", manner)})
         began = time.monotonic()
-        service = pool.submit(mixed.run_load, run, target, Load("a service", 16, 2000, keyed=True),
-                              keep=True, warmup=0 if run.quick else WARMUP_SECONDS)
+        service = pool.submit(mixed.run_load, run, target, SERVICE, keep=True,
+                              warmup=0 if run.quick else WARMUP_SECONDS)
         # The readers leave in time, because a broker may starve the service while they stay.
         crowd.run_until(service.done, 2 * (WARMUP_SECONDS + run.seconds))
         rate = manner.received / (time.monotonic() - began) / 1e6
@@ -109,7 +126,8 @@ def failover(run: Any, build: Build) -> Figures:
         if found["errors"]:
             run.fail(f"failover, {build.name}: {found['errors']} records were lost or duplicated")
         return perf_tools.figures(rest, found["records"], seconds) | cores.shares() | {
-            "records_per_second": found["records"] / seconds, "max_ms": found["max_ms"]}
+            "records_per_second": found["records"] / seconds, "p99_ms": found["p99_ms"],
+            "max_ms": found["max_ms"]}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -118,23 +136,22 @@ class Case:
     figures: tuple[str, ...] = ("records_per_second", *COSTS, "p99_ms")
 
 
-# At full speed, a latency would only show how long the producers' buffers are.
 CASES = {
     "20k": Case(functools.partial(mixed_load, "20k")),
-    "keyed": Case(functools.partial(mixed_load, "keyed"), ("records_per_second", *COSTS)),
-    "producer-test": Case(producer_test, ("mb_per_second", *COSTS)),
+    "keyed": Case(functools.partial(mixed_load, "keyed")),
+    "producer-test": Case(producer_test, ("mb_per_second", *COSTS, "p99_ms")),
     "backlog": Case(backlog),
     "slow-readers": Case(slow_readers, ("read_mb_per_second", *COSTS, "p99_ms")),
-    "failover": Case(failover, ("records_per_second", *COSTS, "max_ms")),
+    "failover": Case(failover, ("records_per_second", *COSTS, "p99_ms", "max_ms")),
 }
 
 
 def compare(run: Any, name: str, case: Case, builds: list[Build]) -> None:
-    """A case with a worse figure gets more rounds, and is then judged by all of them."""
+    """A case with a worse or doubtful figure gets more rounds, and is then judged by all of them."""
     rounds: Rounds = {build.name: [] for build in builds}
     other = builds[1].name
-    order = mixed.alternating(builds, run.rounds + CONFIRMING_ROUNDS)
-    for count in run.rounds, CONFIRMING_ROUNDS:
+    order = mixed.alternating(builds, run.rounds + sum(CONFIRMING_ROUNDS))
+    for count in run.rounds, *CONFIRMING_ROUNDS:
         for _ in range(count * len(builds)):
             build = next(order)
             os.sync()
@@ -145,16 +162,19 @@ def compare(run: Any, name: str, case: Case, builds: list[Build]) -> None:
                                     {other: [each[key] for each in theirs]})
                 for key in case.figures]
         marks = ["" if run.quick else regression.mark(row, other) for row in rows]
-        if regression.WORSE not in marks:
+        is_confirmed = regression.WORSE in marks and len(ours) > run.rounds
+        if is_confirmed or not {regression.WORSE, regression.DOUBTFUL} & set(marks):
             break
     run.say(f"{name}, rounds: {len(ours)}; the ratio, and this build against {other}")
     for row, mark in zip(rows, marks, strict=True):
         cells = [tables.figure_cell(tables.rounds_of(row, who), row["unit"])
                  for who in (None, other)]
-        run.say(f"  {row['what']:<23}{tables.ratio_cell(row, other):<21}{mark:<8}"
+        run.say(f"  {row['what']:<23}{tables.ratio_cell(row, other):<21}{mark:<10}"
                 + " against ".join(cells))
     if regression.WORSE in marks:
         run.fail(f"{name} is worse than with {other}")
+    elif regression.DOUBTFUL in marks:
+        run.fail(f"{name} may be worse than with {other}; repeat it with more --rounds")
 
 
 def previous_commit(changelog: str) -> str:

@@ -4,6 +4,7 @@
 Only ratios to something that was measured in the same run are judged, because a machine's speed
 varies by more than any margin that would be useful.
 """
+import math
 from collections.abc import Iterator
 from statistics import median
 from typing import Any
@@ -16,21 +17,30 @@ TAIL_MARGIN = 2.0  # One stall of the machine can decide a p99.
 RATE_UNITS = ("records/s", "MB/s")  # For all other units, a lower figure is better.
 # A faster broker makes more device requests, and idle cores only explain a rate.
 UNJUDGED = ("device requests", report.IDLE)
-WORSE, BETTER = "WORSE", "better"
+WORSE, DOUBTFUL, BETTER = "WORSE", "DOUBTFUL", "better"
 MARK_MARGIN = 1.05
 MARK_LATENCY_MARGIN = 1.25
 
 
+def cost_ratio(ours: float, theirs: float, unit: str) -> float:
+    """Returns a ratio that is above 1 if our figure is the worse one."""
+    dividend, divisor = (theirs, ours) if unit.endswith(RATE_UNITS) else (ours, theirs)
+    if divisor == 0:
+        return math.inf if dividend else 1
+    return dividend / divisor
+
+
 def mark(headline: dict[str, Any], name: str) -> str:
-    """Returns WORSE or BETTER if the two builds' ranges do not overlap, and their medians differ by
-    the margin. Chance puts one build's range above the other's once in 20 times with three rounds,
-    and once in 252 times with five."""
-    ours = tables.rounds_of(headline)
-    low, high = sorted([ours, tables.rounds_of(headline, name)], key=min)
+    """Judges the median of the rounds' ratios, because the two builds of one round have met the
+    machine in the same state. A worse median is DOUBTFUL if any round was not worse."""
+    ratios = [cost_ratio(ours, theirs, headline["unit"]) for ours, theirs in
+              zip(tables.rounds_of(headline), tables.rounds_of(headline, name), strict=True)]
     margin = MARK_LATENCY_MARGIN if headline["unit"] == " ms" else MARK_MARGIN
-    if len(ours) < ROUNDS_MIN or min(high) <= max(low) or median(high) <= median(low) * margin:
+    if len(ratios) < ROUNDS_MIN:
         return ""
-    return BETTER if (ours is high) == headline["unit"].endswith(RATE_UNITS) else WORSE
+    if median(ratios) > margin:
+        return WORSE if min(ratios) > 1 else DOUBTFUL
+    return BETTER if median(ratios) < 1 / margin and max(ratios) < 1 else ""
 
 
 def is_judged(headline: dict[str, Any], name: str) -> bool:

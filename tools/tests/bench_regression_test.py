@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The comparison with the previous release marks only what lies beyond the rounds' noise."""
+"""The comparison with the previous release judges paired rounds, and repeats doubtful cases."""
 import pathlib
 import sys
 
@@ -17,7 +17,10 @@ from peers.mixed import Build
     ("better", " MB/s", [109, 110, 111], [99, 100, 101]),
     ("WORSE", " MB", [109, 110, 111], [99, 100, 101]),
     ("better", " µs", [89, 90, 91], [99, 100, 101]),
-    ("", " µs", [101, 150, 150], [99, 100, 101]),  # The ranges touch.
+    ("WORSE", " µs", [110, 220, 330], [100, 200, 300]),  # The machine's speed varies.
+    ("DOUBTFUL", " ms", [95, 146, 146], [100, 100, 100]),
+    ("", " µs", [80, 80, 101], [100, 100, 100]),
+    ("", " µs", [0, 0, 0], [0, 0, 0]),
     ("", " µs", [104, 104, 104], [100, 100, 100]),
     ("", " ms", [124, 124, 124], [100, 100, 100]),
     ("WORSE", " ms", [126, 126, 126], [100, 100, 100]),
@@ -25,11 +28,12 @@ from peers.mixed import Build
     ("WORSE", " MB/s", [0, 0, 0], [1, 1, 1]),
     ("WORSE", " µs", [1, 1, 1], [0, 0, 0]),
 ])
-def test_a_mark_needs_separate_ranges_and_a_margin(mark, unit, ours, theirs):
+def test_a_mark_follows_the_ratios_of_the_rounds(mark, unit, ours, theirs):
     assert regression.mark(report.new_headline("a", ours, unit, {"old": theirs}), "old") == mark
 
 
-@pytest.mark.parametrize("costs, code", [([1, 1, 1], 0), ([2, 2, 2, 1, 1], 0), ([2] * 5, 1)])
+@pytest.mark.parametrize("costs, code", [([1, 1, 1], 0), ([2, 2, 1, 1, 1], 0), ([2] * 5, 1),
+                                         ([2] * 3 + [1] * 6, 0), ([2, 2, 1] * 3, 1)])
 def test_a_worse_figure_fails_only_if_more_rounds_confirm_it(tmp_path, monkeypatch, capsys, costs,
                                                              code):
     monkeypatch.setenv("BENCH_DIR", str(tmp_path))
@@ -44,8 +48,8 @@ def test_a_worse_figure_fails_only_if_more_rounds_confirm_it(tmp_path, monkeypat
     with Run("a title") as run:
         regression_bench.compare(run, "case", regression_bench.Case(turn, ("cpu_us",)),
                                  [Build(name, None, []) for name in "ab"])
-    assert "".join(order) == "abbaabbaab"[:2 * len(costs)]
-    assert run.code == code == capsys.readouterr().out.count("WORSE")
+    assert "".join(order) == ("abba" * 5)[:2 * len(costs)]
+    assert run.code == code == capsys.readouterr().out.count("FAIL")
 
 
 def test_the_previous_release_is_the_newest_with_a_commit():
