@@ -17,7 +17,7 @@ from harness.traffic import Traffic
 
 BY_CHANCE = re.compile(rb'm_[0-9a-f]{16}|k_[0-9a-f]{16}|\d{13}|"(?:term|leader|\w+_index)":\d+'
                        rb'|"(?:uuid|topic_id|cursor)":"[^"]*"'
-                       rb'|"(?:lag_ms|catch_up_ms|\w+_per_s)":[\w.]+')
+                       rb'|"(?:lag_ms|catch_up_ms|scanned_bytes|\w+_per_s)":[\w.]+')
 
 
 def numbered(partition, *sequences):
