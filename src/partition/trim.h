@@ -17,5 +17,8 @@ uint64_t esk_partition_trim_end(struct esk_partition *partition, int64_t before_
 bool esk_partition_has_passed_epoch(const struct esk_partition *partition, int32_t epoch);
 /* Returns the node of a voter without room for which a blocked leader waits, or else 0. */
 uint32_t esk_partition_blocking_node(const struct esk_partition *partition);
+/* Returns whether this replica is a blocked leader of a topic's partition, and has waited for 1 s
+ * for a full voter, or for 5 s for a voter that needs a snapshot. */
+bool esk_partition_is_stalled(const struct esk_partition *partition);
 
 #endif

@@ -43,12 +43,12 @@ def segment_bytes(folder, end):
 class Incident:
     """`logs` are the partitions of the topic that fills the disks of the brokers in `full`."""
 
-    def __init__(self, run, remedy):
+    def __init__(self, run, remedy, **settings):
         self.run, self.remedy, self.full, self.clients = run, remedy, [], Clients(run)
         self.has_started_without_store = False
         run.note(f"the remedy will be {remedy.__name__}")
         self.logs = topics.create_temporary(run, "bulk", run.random.choice([1, 2, 3]),
-                                            **SETTINGS.get(remedy, {}))
+                                            **SETTINGS.get(remedy, {}), **settings)
         self.write(STORED_MIB)
         run.await_replicas()
         self.stored = [(broker, run.site.folder(broker, log), log.end)
@@ -178,8 +178,9 @@ def free_other_space(incident):
             incident.run.disks[broker.data_dir].give_back()
 
 
+TIERED = {"tiered": True, "local_retention_bytes": -2}
 SETTINGS = {
-    lower_local_retention: {"tiered": True, "local_retention_bytes": -2},
+    lower_local_retention: TIERED,
     allow_compaction: {"cleanup_policy": "compact", "min_compaction_lag_ms": upkeep.DAY_MS},
 }
 
@@ -248,7 +249,9 @@ def stall_partitions(run, _log):
                           free_other_space])
     full, dead, healthy = draw.sample(run.site.brokers, 3)
     leader = draw.choice([dead, dead, healthy])
-    incident = Incident(run, remedy)
+    # The other remedies need a commit before they free a tiered partition's files.
+    is_tiered = remedy in (delete_topic, free_other_space) and draw.random() < 0.6
+    incident = Incident(run, remedy, **TIERED if is_tiered else {})
     incident.full = [full]
     [single] = topics.create_temporary(run, "single", replicas=1)
     upkeep.lead_at(run, single, healthy)

@@ -200,8 +200,6 @@ def request_trims(run, logs):
         return answer.status == 200
 
     def over_kafka(log):
-        if not run.site.find(log):  # Metadata names no leader that has yet to commit an entry.
-            return over_http(log)
         asked = {"PartitionIndex": log.partition, "Offset": log.start}
         response = run.site.try_once(log, "DeleteRecords", 2, TimeoutMs=5000,
                                      Topics=[{"Name": log.topic, "Partitions": [asked]}])

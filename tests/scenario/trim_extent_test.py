@@ -1,15 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
 """A trim settles its extent once, frees a full follower, and deletes nothing that arrives later."""
 import contextlib
+import shutil
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from harness.bucket import figures
+from harness.kafka import batch
 from harness.kafka_errors import Errors
-from harness.small_disks import MIB, write
+from harness.small_disks import MIB, write, write_until
 from harness.transactions import Producer
 from harness.waiting import until
+
+REFUSED = Errors.NOT_LEADER_OR_FOLLOWER
 
 
 def trim(client, **body):
@@ -207,3 +212,104 @@ def test_expired_records_stay_deleted_when_the_dead_leader_leads_again(fill_node
     cluster[1].start()
     until(lambda: cluster.leader("t") is cluster[1])
     assert starts(cluster[1].client())[0] >= start
+
+
+# --- Under a new leader, which can commit nothing ---
+
+
+@pytest.fixture
+def stall_at_node_2(make_disk, make_cluster):
+    """Another program fills node 3's disk, and the leader dies. Returns the cluster, that disk and
+    the log end. Node 2 also has the only replica of the topic "other"."""
+    def stall(*options, **config):
+        cluster, disk = make_cluster(2, "--shards", "1", *options), make_disk(64)
+        cluster.add(data_dir=disk.data_dir)
+        client = cluster.settle()[1].client()
+        client.create_topic("t", segment_bytes=MIB, **config)
+        client.create_topic("other", replicas=1)
+        cluster[1].esk("cluster", "move", "t", "0", "1", "2", "3", "--wait")
+        cluster[1].esk("cluster", "move", "other", "0", "2", "--wait")
+        until(lambda: cluster.leader("t") is cluster[1])
+        for count in range(16):
+            if count >= 6:  # A full node frees its spare files, so this repeats.
+                watermark = cluster.get(cluster[3], "/status")["disk"]["refuses_below_bytes"]
+                if shutil.disk_usage(disk.folder).free >= watermark:
+                    disk.leave(watermark - MIB // 4)
+            write_until(client, "t", 200)
+        if config.get("tiered"):
+            until(lambda: figures(client)["cold_end_offset"])
+        end = end_after_one_more(cluster[1])
+        cluster[1].kill9()
+        for node in cluster.running:
+            kafka = node.kafka()
+            until(lambda kafka=kafka: metadata(kafka, "t")["Partitions"][0]["LeaderId"] == 2)
+        assert cluster[2].kafka().produce("t", batch("v"))["ErrorCode"] == REFUSED
+        return cluster, disk, end
+    return stall
+
+
+def metadata(kafka, topic):
+    return kafka.call("Metadata", 12, Topics=[{"Name": topic}])["Topics"][0]
+
+
+def begin_fetch(node, **offsets):
+    """Sends a Fetch that may wait longer than the test does, and returns its connection."""
+    kafka = node.kafka()
+    kafka.send("Fetch", 12, ReplicaId=-1, MaxWaitMs=600000, MinBytes=1, Topics=[
+        {"Topic": topic, "Partitions": [{"FetchOffset": offset, "PartitionMaxBytes": MIB}]}
+        for topic, offset in offsets.items()])
+    return kafka
+
+
+def outcomes(response):
+    return sorted((row["ErrorCode"], bool(row["Records"]))
+                  for topic in response["Responses"] for row in topic["Partitions"])
+
+
+@pytest.mark.root
+def test_kafka_clients_free_a_partition_that_stalls_under_a_new_leader(stall_at_node_2):
+    cluster, _, end = stall_at_node_2()
+    leader = cluster[2]
+    kafka, client = leader.kafka(), leader.client()
+    assert kafka.fetch("t", end)["ErrorCode"] == REFUSED
+
+    # Consumers of both topics are neither refused in a loop nor held up.
+    consumer = begin_fetch(leader, t=end, other=0)
+    config = {"share.auto.offset.reset": "earliest"}
+    until(lambda: client.put("/groups/workers/config", config).status == 200)
+    client.produce("other", "job")
+    assert outcomes(consumer.receive()) == [(Errors.NONE, True), (REFUSED, False)]
+    shared = kafka.call("ShareFetch", 2, GroupId="workers", MemberId="m", MaxRecords=1, Topics=[
+        {"TopicId": metadata(kafka, topic)["TopicId"], "Partitions": [{}]}
+        for topic in ("t", "other")])
+    assert outcomes(shared) == [(Errors.NONE, False), (Errors.NONE, True)]
+
+    consumer = begin_fetch(leader, t=0)
+    answer = kafka.call("DeleteRecords", 2, TimeoutMs=30000,
+                        Topics=[{"Name": "t", "Partitions": [{"Offset": -1}]}])
+    [row] = answer["Topics"][0]["Partitions"]
+    assert (row["ErrorCode"], row["LowWatermark"]) == (Errors.NONE, end)
+    assert outcomes(consumer.receive()) in ([(Errors.OFFSET_OUT_OF_RANGE, False)],
+                                            [(REFUSED, False)])
+    assert end_after_one_more(leader) > end
+    assert starts(client) == [end]
+
+
+@pytest.mark.root
+@pytest.mark.slow
+@pytest.mark.parametrize("remedy", ["free other space", "bring back another replica"])
+def test_a_stalled_tiered_partition_resumes_after_each_printed_remedy(stall_at_node_2, data_root,
+                                                                      remedy):
+    (data_root / "store").mkdir()
+    cluster, disk, end = stall_at_node_2("--tier", f"file://{data_root}/store",
+                                         "--tier-interval", "50ms", tiered=True)
+    said = cluster[3].esk("topic", "trim", "t", "--before", "end", check=False).stderr
+    assert "node 3), which has no room" in said and "tiered" in said and remedy in said
+    if remedy == "free other space":
+        disk.give_back()
+    else:
+        cluster[1].start()
+    assert end_after_one_more(cluster[2]) > end
+    command = said.partition("run: esk ")[2].split()
+    until(lambda: cluster[3].esk(*command, check=False).returncode == 0)
+    assert starts(cluster[2].client()) == [end]

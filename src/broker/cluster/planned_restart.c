@@ -6,6 +6,7 @@
 #include "base/time_units.h"
 #include "broker/cluster/registration_private.h"
 #include "broker/metadata/leaders_private.h"
+#include "broker/metadata/stalled_leader.h"
 
 #define POLL_MS 20
 /* How long a leader's announcement is expected. It covers a failed transfer and an election. */
@@ -59,7 +60,8 @@ static uint64_t last_contact_ns(const struct esk_broker_shard *shard,
 }
 
 bool esk_broker_expects_leader(const struct esk_broker_shard *shard, uint64_t group_id) {
-    uint32_t leader = esk_broker_leader(shard, group_id);
+    uint32_t leader =
+        esk_broker_leader(shard, group_id) ?: esk_broker_stalled_leader(shard, group_id);
     if (leader != 0) {
         return esk_broker_status(shard, leader).is_in_doubt;
     }

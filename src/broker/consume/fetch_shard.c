@@ -6,6 +6,8 @@
 #include "broker/consume/fetch_private.h"
 
 #include "base/min_max.h"
+#include "broker/metadata/replica_set.h"
+#include "broker/metadata/stalled_leader.h"
 #include "broker/offsets/offsets_view.h"
 #include "model/limits.h"
 #include "model/offset_range.h"
@@ -50,6 +52,15 @@ static void close_if_nearly_full(struct eski_shard_fetch *shard_fetch,
     }
 }
 
+/* Metadata sends the client back to a stalled leader, so an immediate refusal would only make it
+ * repeat the fetch without a pause. */
+static bool awaits_stall_end(const struct esk_fetch_item *item,
+                             const struct esk_partition *partition) {
+    const struct esk_broker_shard *owner = item->shard_fetch->owner;
+    return item->err == ESK_ERR_NOT_LEADER && partition != NULL &&
+           esk_broker_stalled_leader(owner, item->group_id) == esk_broker_node(owner);
+}
+
 /* Finishes examining an item: watches its partition if the fetch may still wait, and otherwise ends
  * the wait. `partition` may be NULL if the item has an error. */
 static void watch_or_end(struct esk_fetch_item *item, struct esk_partition *partition) {
@@ -60,7 +71,8 @@ static void watch_or_end(struct esk_fetch_item *item, struct esk_partition *part
     item->watch.changed = on_changed;
     bool is_at_end = item->err == ESK_OK && item->offset >= eski_fetch_end(item);
     bool needs_watch = shard_fetch->may_wait || shard_fetch->fetch->keeps_watches;
-    if (!is_at_end || (needs_watch && !esk_partition_watch(partition, &item->watch))) {
+    bool may_wait = is_at_end || awaits_stall_end(item, partition);
+    if (!may_wait || (needs_watch && !esk_partition_watch(partition, &item->watch))) {
         shard_fetch->may_wait = false;
         shard_fetch->lacks_watch = true;
     }

@@ -6,6 +6,9 @@
 
 #include <stdlib.h>
 
+/* The flags of an announcement. */
+enum { FLAG_ENDED = 1, FLAG_STALLED = 2 };
+
 struct eski_leaders {
     struct esk_broker_shard *shard;
     struct esk_u64_map by_group;
@@ -47,7 +50,7 @@ void eski_leader_info_forget(struct esk_broker_shard *shard, uint64_t group_id) 
 static void record_leadership(struct esk_broker_shard *shard, uint64_t group_id,
                               const struct eski_leader_info *heard) {
     struct eski_leader_info *known = esk_u64_map_get(&shard->leaders->by_group, group_id);
-    if (known == NULL && !heard->has_ended) {
+    if (known == NULL && (!heard->has_ended || heard->is_stalled)) {
         known = esk_alloc_zeroed(1, sizeof(*known));
         esk_u64_map_put(&shard->leaders->by_group, group_id, known);
     }
@@ -97,7 +100,8 @@ static void write_leadership(uint64_t group_id, const struct eski_leader_info *l
                              struct esk_buffer *out) {
     esk_buffer_uvarint(out, group_id);
     esk_buffer_uvarint(out, (uint32_t)leadership->epoch);
-    esk_buffer_u8(out, leadership->has_ended);
+    esk_buffer_u8(out, (uint8_t)((leadership->has_ended ? FLAG_ENDED : 0) |
+                                 (leadership->is_stalled ? FLAG_STALLED : 0)));
     esk_buffer_uvarint(out, leadership->size_bytes);
     esk_buffer_uvarint(out, leadership->behind_bytes);
     write_nodes(&leadership->in_sync, out);
@@ -108,7 +112,9 @@ static bool read_leadership(struct esk_reader *reader, uint64_t *group_id,
                             struct eski_leader_info *leadership) {
     *group_id = esk_read_uvarint(reader);
     leadership->epoch = (int32_t)(esk_read_uvarint32(reader) & INT32_MAX);
-    leadership->has_ended = esk_read_u8(reader) != 0;
+    const uint8_t flags = esk_read_u8(reader);
+    leadership->has_ended = flags != 0;
+    leadership->is_stalled = (flags & FLAG_STALLED) != 0;
     leadership->size_bytes = esk_read_uvarint(reader);
     leadership->behind_bytes = esk_read_uvarint(reader);
     leadership->in_sync = read_nodes(reader);

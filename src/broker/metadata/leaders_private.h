@@ -19,6 +19,7 @@ struct eski_leader_info {
     uint32_t node;
     int32_t epoch;
     bool has_ended;
+    bool is_stalled; /* See stalled_leader.h. Such a node does not lead, so has_ended is set too. */
     struct esk_node_set in_sync; /* Includes learners. */
     /* The current voters, which the placement does not show during a move. */
     struct esk_node_set voters;

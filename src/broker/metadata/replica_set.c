@@ -3,6 +3,7 @@
 #include "broker/metadata/replica_set.h"
 
 #include "broker/metadata/leaders_private.h"
+#include "broker/metadata/stalled_leader.h"
 
 bool esk_node_set_has(const struct esk_node_set *set, uint32_t node) {
     for (uint32_t i = 0; i < set->count; i++) {
@@ -42,17 +43,25 @@ struct esk_node_status esk_broker_status(const struct esk_broker_shard *shard, u
                                     : (struct esk_node_status){.liveness = ESK_NODE_DEAD};
 }
 
+/* Returns the announcing node, or 0 if it has died or restarted since. */
+static uint32_t live_announcer(const struct esk_broker_shard *shard,
+                               const struct eski_leader_info *leadership) {
+    const struct esk_node_status status = esk_broker_status(shard, leadership->node);
+    return status.liveness != ESK_NODE_DEAD && status.start == leadership->start ? leadership->node
+                                                                                 : 0;
+}
+
 uint32_t esk_broker_leader(const struct esk_broker_shard *shard, uint64_t group_id) {
     if (esk_broker_is_standalone(shard)) {
         return shard->broker->node;
     }
     const struct eski_leader_info *leadership = eski_leader_info_of(shard, group_id);
-    if (leadership == NULL || leadership->has_ended) {
-        return 0;
-    }
-    const struct esk_node_status status = esk_broker_status(shard, leadership->node);
-    return status.liveness != ESK_NODE_DEAD && status.start == leadership->start ? leadership->node
-                                                                                 : 0;
+    return leadership != NULL && !leadership->has_ended ? live_announcer(shard, leadership) : 0;
+}
+
+uint32_t esk_broker_stalled_leader(const struct esk_broker_shard *shard, uint64_t group_id) {
+    const struct eski_leader_info *leadership = eski_leader_info_of(shard, group_id);
+    return leadership != NULL && leadership->is_stalled ? live_announcer(shard, leadership) : 0;
 }
 
 struct esk_replica_set esk_broker_replica_set(const struct esk_broker_shard *shard,

@@ -8,6 +8,8 @@
 #include "base/mutation.h"
 #include "base/time_units.h"
 #include "broker/core/visits_private.h"
+#include "broker/metadata/replica_set.h"
+#include "broker/metadata/stalled_leader.h"
 #include "broker/offsets/offsets_view.h"
 #include "broker/offsets/trim_leader_private.h"
 #include "broker/rpc/rpc.h"
@@ -213,15 +215,26 @@ static bool begins_slow_query(struct slow_query begun, struct esk_partition *par
     return true;
 }
 
+static enum esk_err check_replica(const struct esk_broker_shard *shard,
+                                  const struct esk_partition *partition,
+                                  const struct esk_offset_query *query) {
+    /* Any replica describes the producers that it has applied, as in Kafka. */
+    if (partition != NULL && query->kind == ESK_OFFSET_PRODUCERS) {
+        return ESK_OK;
+    }
+    if (partition != NULL && is_for_trim(query) && esk_partition_is_blocked_leader(partition) &&
+        !esk_partition_awaits_gap(partition) &&
+        esk_broker_stalled_leader(shard, query->group_id) == esk_broker_node(shard)) {
+        return ESK_OK;
+    }
+    return eski_check_leader(shard, partition, query->checks_epoch ? query->current_epoch : -1);
+}
+
 static void begin_query(struct round *round, struct esk_broker_shard *shard,
                         struct esk_offset_query *query) {
     struct esk_partition *partition = esk_log_shard_find(shard->owned->log, query->group_id);
     struct share *share = &round->shares[shard->index];
-    /* Any replica describes the producers that it has applied, as in Kafka. */
-    query->err =
-        query->kind == ESK_OFFSET_PRODUCERS && partition != NULL
-            ? ESK_OK
-            : eski_check_leader(shard, partition, query->checks_epoch ? query->current_epoch : -1);
+    query->err = check_replica(shard, partition, query);
     if (query->err != ESK_OK) {
         return;
     }

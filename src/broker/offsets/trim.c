@@ -109,7 +109,8 @@ static enum esk_err explain_full_replica(const struct esk_broker_shard *shard,
     }
     const char *remedy = "free other space on that node";
     if (topic != NULL && topic->config.tiered) {
-        remedy = "a tiered partition frees nothing before that, so free other space on that node";
+        remedy = "a tiered partition frees nothing before that, so enlarge that disk, free other "
+                 "space on it";
     } else if ((uint64_t)item->value < item->high_watermark) {
         remedy = "trim more records, free other space on that node";
     }

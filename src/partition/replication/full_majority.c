@@ -22,6 +22,7 @@
 
 #include "base/time_units.h"
 #include "partition/log/tier.h"
+#include "partition/trim.h"
 
 #define BLOCKED_NS ESK_NS_PER_S /* How long nothing must have been committed. */
 /* After this long without a commit, a voter counts as stalled whatever the reason is. */
@@ -50,6 +51,11 @@ static bool is_blocked_for(const struct esk_partition *partition, uint64_t durat
     const struct eski_replica *replica = partition->replica;
     return replica->blocked_since_ns != 0 && replica->blocked_index == partition->applied_index &&
            eski_now_ns(partition) >= replica->blocked_since_ns + duration_ns;
+}
+
+bool esk_partition_is_stalled(const struct esk_partition *partition) {
+    return partition->machine == NULL && esk_partition_is_blocked_leader(partition) &&
+           is_blocked_for(partition, eski_majority_lacks_room(partition) ? BLOCKED_NS : STALLED_NS);
 }
 
 /* Returns whether the voter lacks so few committed entries that its watermark leaves room for them.

@@ -70,6 +70,8 @@ static void notify_cluster(struct esk_partition *partition) {
         if (has_resigned) {
             eski_reads_end(partition, ESK_OK); /* Waiting readers retry at the next leader. */
             eski_partition_mark_ready(partition);
+        } else if (!has_ended(partition)) {
+            eski_reads_wake(partition); /* Fetches may wait at a leader that could not commit. */
         }
     }
     if (!has_ended(partition) && !leadership->notified_membership &&

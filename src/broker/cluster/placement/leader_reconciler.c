@@ -19,6 +19,7 @@
 #include "broker/metadata/leaders_private.h"
 #include "partition/follower_reads.h"
 #include "partition/salvage.h"
+#include "partition/trim.h"
 
 #include <stdlib.h>
 
@@ -257,11 +258,34 @@ static bool reconcile_as_leader(struct eski_leader_reconciler *leader_reconciler
 
 static void announce_end(struct esk_broker_shard *shard, uint64_t group_id) {
     const struct eski_leader_info *known = eski_leader_info_of(shard, group_id);
-    if (known != NULL && known->node == shard->broker->node && !known->has_ended) {
+    if (known != NULL && known->node == shard->broker->node &&
+        (!known->has_ended || known->is_stalled)) {
         struct eski_leader_info ended = *known;
         ended.has_ended = true;
+        ended.is_stalled = false;
         eski_leader_info_announce(shard, group_id, ended);
     }
+}
+
+/* Announces a blocked leader that has not led yet, once its wait counts as a stall
+ * (metadata/stalled_leader.h). */
+static void announce_stall(struct esk_broker_shard *shard, const struct esk_partition *partition,
+                           const struct esk_placement *placement) {
+    const struct eski_leader_info *known = eski_leader_info_of(shard, placement->group_id);
+    const int32_t epoch = esk_partition_leader_epoch(partition);
+    if (known != NULL && (known->epoch > epoch || (known->epoch == epoch && known->is_stalled))) {
+        return;
+    }
+    if (!esk_partition_is_stalled(partition) ||
+        !esk_broker_has_level(shard->broker, ESK_LEVEL_TRIM_EXTENTS)) {
+        announce_end(shard, placement->group_id); /* This node may have led in an earlier epoch. */
+        return;
+    }
+    const struct esk_configuration wanted = eski_placement_configuration(placement);
+    struct eski_leader_info stall =
+        group_status_of(shard, partition, placement, &wanted).leadership;
+    stall.has_ended = stall.is_stalled = true;
+    eski_leader_info_announce(shard, placement->group_id, stall);
 }
 
 /* Returns true if a live node has announced that it leads the group in a later epoch. A stalled
@@ -290,6 +314,10 @@ static bool reconcile_role(struct eski_leader_reconciler *leader_reconciler, uin
     }
     if (partition != NULL) {
         esk_partition_change_membership(partition, NULL);
+    }
+    if (partition != NULL && placement.count > 0 && esk_partition_is_blocked_leader(partition)) {
+        announce_stall(shard, partition, &placement);
+        return true;
     }
     announce_end(shard, group_id);
     return false;
@@ -337,7 +365,8 @@ static void begin_tick(struct eski_leader_reconciler *leader_reconciler, uint64_
             leader_reconciler->routine_position = 0;
             break;
         }
-        if (esk_partition_leader(partition) == shard->broker->node) {
+        if (esk_partition_leader(partition) == shard->broker->node ||
+            esk_partition_is_blocked_leader(partition)) {
             esk_u64_map_put(&leader_reconciler->open, esk_partition_group_id(partition),
                             leader_reconciler);
         }

@@ -16,7 +16,8 @@
 struct eski_share_row {
     struct esk_share_partition topic_partition;
     bool is_in_session;
-    int16_t code; /* The Kafka error that prevents reading this partition, or NONE. */
+    bool is_stalled; /* See broker/metadata/stalled_leader.h. */
+    int16_t code;    /* The Kafka error that prevents reading this partition, or NONE. */
     struct esk_slice topic;
     uint64_t topic_id;
     bool has_acknowledgements;

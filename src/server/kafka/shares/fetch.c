@@ -10,12 +10,19 @@ typedef struct esk_kafka_share_fetch_response_partition_data response_partition;
 
 struct share_fetch {
     struct eski_share_exchange exchange;
-    /* Has one item per session partition, or no items if nothing is fetched. */
+    /* Has one item per fetched partition, or no items if nothing is fetched. */
     struct esk_queue_take take;
+    /* A take waits for the leaders of all its partitions, so it has the stalled ones only if the
+     * session has no others. */
+    bool skips_stalled;
     enum esk_err err;
     int32_t throttle_ms;
     uint64_t acl_version; /* The version of the ACLs that authorized the request. */
 };
+
+static bool is_fetched(const struct share_fetch *fetch, const struct eski_share_row *row) {
+    return row->is_in_session && !(row->is_stalled && fetch->skips_stalled);
+}
 
 static void fill_records(struct share_fetch *fetch, const struct esk_queue_take_item *item,
                          response_partition *data) {
@@ -69,8 +76,8 @@ static void answer_share_fetch(struct share_fetch *fetch) {
     response.responses.items = ESK_KAFKA_NEW(call, topics, exchange->count);
     for (const struct eski_share_row *row = exchange->rows; row < exchange->rows + exchange->count;
          row++) {
-        *data =
-            fill_partition(fetch, row, fetch->take.count > 0 && row->is_in_session ? item++ : NULL);
+        *data = fill_partition(fetch, row,
+                               fetch->take.count > 0 && is_fetched(fetch, row) ? item++ : NULL);
         if (exchange->step.epoch != ESK_SHARE_OPENS && !row->has_acknowledgements &&
             data->records.size == 0 && data->error_code == ESK_KAFKA_ERR_NONE) {
             continue;
@@ -164,10 +171,13 @@ static void acknowledge_and_take(struct share_fetch *fetch) {
         .start = eski_share_setting(exchange, ESK_GROUP_SHARE_AUTO_OFFSET_RESET),
         .shows_uncommitted = eski_share_setting(exchange, ESK_GROUP_SHARE_ISOLATION_LEVEL) == 0,
     };
+    for (size_t i = 0; i < exchange->count; i++) {
+        fetch->skips_stalled |= exchange->rows[i].is_in_session && !exchange->rows[i].is_stalled;
+    }
     ESK_KAFKA_NEW(call, take->items, exchange->step.topic_partitions.count);
     for (const struct eski_share_row *row = exchange->rows; row < exchange->rows + exchange->count;
          row++) {
-        if (row->is_in_session) {
+        if (is_fetched(fetch, row)) {
             take->items[take->count++] = (struct esk_queue_take_item){
                 row->topic, row->topic_id, (uint32_t)row->topic_partition.partition,
                 .err = row->code == ESK_KAFKA_ERR_NONE ? ESK_OK : ESK_ERR_NOT_FOUND};

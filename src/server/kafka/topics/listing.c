@@ -5,6 +5,7 @@
 
 #include "base/list.h"
 #include "broker/cluster/planned_restart.h"
+#include "broker/metadata/stalled_leader.h"
 #include "model/names.h"
 #include "server/kafka/protocol/isolation.h"
 #include "server/kafka/protocol/topic_lookup.h"
@@ -157,6 +158,7 @@ struct eski_replicas eski_replicas_of(const struct eski_topic_listing *listing,
     uint32_t leader = esk_kafka_check_isolation(call, row->group_id) && replica_set.leader == 0
                           ? esk_broker_last_leader(call->broker, row->group_id)
                           : replica_set.leader;
+    leader = leader != 0 ? leader : esk_broker_stalled_leader(call->broker, row->group_id);
     leader = leader != 0 ? leader : esk_broker_outgoing_leader(call->broker, row->group_id);
     bool is_led = esk_kafka_node(listing->nodes, leader) != NULL;
     struct esk_node_set offline = {0};
