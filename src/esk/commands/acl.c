@@ -4,6 +4,7 @@
 #include "esk/commands/commands.h"
 #include "esk/output/listing.h"
 #include "model/names.h"
+#include "wire/json/members.h"
 
 #include <stdlib.h>
 
@@ -134,19 +135,14 @@ struct expansion {
     const char *name;
 };
 
-static void write_member(struct esk_json_writer *writer, const char *name, const char *text) {
-    esk_json_write_key(writer, name);
-    esk_json_write_string(writer, esk_slice_text(text));
-}
-
 static void open_acl(struct expansion *expansion) {
     esk_json_open_object(&expansion->writer);
-    write_member(&expansion->writer, "resource_type", expansion->type->option);
-    write_member(&expansion->writer, "resource_name", expansion->name);
-    write_member(&expansion->writer, "pattern_type",
-                 expansion->type == CLUSTER
-                     ? "literal"
-                     : esk_arguments_text(expansion->arguments, "resource-pattern-type"));
+    esk_json_add_text(&expansion->writer, "resource_type", expansion->type->option);
+    esk_json_add_text(&expansion->writer, "resource_name", expansion->name);
+    esk_json_add_text(&expansion->writer, "pattern_type",
+                      expansion->type == CLUSTER
+                          ? "literal"
+                          : esk_arguments_text(expansion->arguments, "resource-pattern-type"));
 }
 
 static void write_operation(struct expansion *expansion, const char *operation) {
@@ -163,10 +159,10 @@ static void write_operation(struct expansion *expansion, const char *operation) 
         for (uint32_t user = 0; user < principals->count; user++) {
             for (uint32_t host = 0; host == 0 || host < hosts->count; host++) {
                 open_acl(expansion);
-                write_member(writer, "operation", operation);
-                write_member(writer, "permission", sides[side].permission);
-                write_member(writer, "principal", principals->texts[user]);
-                write_member(writer, "host", hosts->count > 0 ? hosts->texts[host] : "*");
+                esk_json_add_text(writer, "operation", operation);
+                esk_json_add_text(writer, "permission", sides[side].permission);
+                esk_json_add_text(writer, "principal", principals->texts[user]);
+                esk_json_add_text(writer, "host", hosts->count > 0 ? hosts->texts[host] : "*");
                 esk_json_close_object(writer);
             }
         }

@@ -7,6 +7,7 @@
 
 #include "base/min_max.h"
 #include "esk/cli/interrupt.h"
+#include "wire/json/members.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -66,11 +67,6 @@ static bool sends_carried(const struct eski_import_step *step) {
     return is_alike;
 }
 
-static void write_number(struct esk_json_writer *writer, const char *name, uint32_t number) {
-    esk_json_write_key(writer, name);
-    esk_json_write_uint64(writer, number);
-}
-
 /* Sets step->id. A refusal is left to the caller, in esk_schema_list_status. A new id lies above
  * those of the exported registry, which its other topics may need. */
 static int post(struct eski_import_schemas *schemas, struct eski_import_step *step) {
@@ -80,8 +76,8 @@ static int post(struct eski_import_schemas *schemas, struct eski_import_step *st
     bool is_carried = sends_carried(step);
     esk_json_open_object(&writer);
     esk_tool_schema_write(is_carried ? step->schema : step->there, is_carried, &writer);
-    write_number(&writer, "id", step->id);
-    write_number(&writer, "version", step->version);
+    esk_json_add_uint64(&writer, "id", step->id);
+    esk_json_add_uint64(&writer, "version", step->version);
     esk_json_close_object(&writer);
     char *rest = esk_text_format("/versions?import=true&deleted=%s&min_id=%" PRIu64,
                                  step->deletes ? "true" : "false", schemas->id_max + 1);

@@ -2,6 +2,7 @@
 /* Tests the writer's exact output, the escaping of every byte at every position of a block, and
  * base64 in both directions. */
 #include "wire/json/base64.h"
+#include "wire/json/members.h"
 #include "wire/json/writer.h"
 
 #include <setjmp.h>
@@ -14,6 +15,29 @@
 static void expect_text(const struct esk_buffer *buffer, const char *expected) {
     assert_int_equal(buffer->size, strlen(expected));
     assert_memory_equal(buffer->data, expected, buffer->size);
+}
+
+static void members_are_null_only_where_promised(void **state) {
+    (void)state;
+    const bool known = true, unknown = false;
+    struct esk_buffer buffer = {0};
+    struct esk_json_writer w = esk_json_writer(&buffer);
+    esk_json_open_object(&w);
+    esk_json_add_uint64_or_null(&w, "a", known, UINT64_MAX);
+    esk_json_add_uint64_or_null(&w, "b", unknown, 1);
+    esk_json_add_int64_or_null(&w, "c", known, -1);
+    esk_json_add_int64_or_null(&w, "d", unknown, 1);
+    esk_json_add_text(&w, "e", "");
+    esk_json_add_text(&w, "f", NULL);
+    esk_json_add_text_or_null(&w, "g", "x");
+    esk_json_add_text_or_null(&w, "h", "");
+    esk_json_add_text_or_null(&w, "i", NULL);
+    esk_json_add_string_or_null(&w, "j", esk_slice_text("y"));
+    esk_json_add_string_or_null(&w, "k", esk_slice_text(""));
+    esk_json_close_object(&w);
+    expect_text(&buffer, "{\"a\":18446744073709551615,\"b\":null,\"c\":-1,\"d\":null,\"e\":\"\","
+                         "\"f\":null,\"g\":\"x\",\"h\":null,\"i\":null,\"j\":\"y\",\"k\":null}");
+    esk_buffer_fini(&buffer);
 }
 
 static void commas_are_inserted(void **state) {
@@ -267,6 +291,7 @@ static void base64_refuses_all_but_its_alphabet(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(members_are_null_only_where_promised),
         cmocka_unit_test(commas_are_inserted),
         cmocka_unit_test(every_byte_has_its_escape_at_every_place),
         cmocka_unit_test(a_string_of_escapes_alone_grows_six_times),

@@ -5,6 +5,7 @@
 #include "esk/commands/bench/load.h"
 #include "esk/commands/commands.h"
 #include "esk/commands/produce/request.h"
+#include "wire/json/members.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -21,11 +22,6 @@ static void write_real(struct esk_json_writer *writer, const char *key, double n
     int size = snprintf(text, sizeof(text), "%.3f", number);
     esk_json_write_key(writer, key);
     esk_json_write_raw(writer, esk_slice(text, (size_t)size));
-}
-
-static void write_count(struct esk_json_writer *writer, const char *key, uint64_t number) {
-    esk_json_write_key(writer, key);
-    esk_json_write_uint64(writer, number);
 }
 
 static const struct quantile {
@@ -47,14 +43,14 @@ static void report_json(struct esk_session *session, const struct esk_load *load
     double seconds = seconds_of(result);
     struct esk_json_writer writer = esk_json_writer(&session->out);
     esk_json_open_object(&writer);
-    write_count(&writer, "connections", load->connections);
-    write_count(&writer, "in_flight", load->in_flight);
-    write_count(&writer, "rate", load->rate);
+    esk_json_add_uint64(&writer, "connections", load->connections);
+    esk_json_add_uint64(&writer, "in_flight", load->in_flight);
+    esk_json_add_uint64(&writer, "rate", load->rate);
     write_real(&writer, "seconds", seconds);
-    write_count(&writer, "requests", result->requests);
-    write_count(&writer, "records", result->records);
-    write_count(&writer, "bytes", result->bytes);
-    write_count(&writer, "errors", result->errors);
+    esk_json_add_uint64(&writer, "requests", result->requests);
+    esk_json_add_uint64(&writer, "records", result->records);
+    esk_json_add_uint64(&writer, "bytes", result->bytes);
+    esk_json_add_uint64(&writer, "errors", result->errors);
     if (result->first_error[0]) {
         esk_json_write_key(&writer, "first_error");
         esk_json_write_text(&writer, result->first_error);
@@ -182,7 +178,7 @@ static int ensure_topic(struct esk_session *session, const char *topic, uint32_t
     esk_json_open_object(&writer);
     esk_json_write_key(&writer, "name");
     esk_json_write_text(&writer, topic);
-    write_count(&writer, "partitions", *count);
+    esk_json_add_uint64(&writer, "partitions", *count);
     esk_json_close_object(&writer);
     enum esk_err err =
         esk_http_client_send(&session->client, "POST", "/topics", esk_buffer_slice(&body), &error);

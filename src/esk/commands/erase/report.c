@@ -3,6 +3,7 @@
 #include "esk/cli/timestamp.h"
 #include "esk/commands/erase/erase_private.h"
 #include "esk/output/table.h"
+#include "wire/json/members.h"
 
 #include <inttypes.h>
 
@@ -73,11 +74,6 @@ static int64_t expiry_ms(const struct eski_erase *erase, const struct eski_key_p
     return expires ? place->last_timestamp_ms + erase->retention_ms : -1;
 }
 
-static void write_number(struct esk_json_writer *writer, const char *name, uint64_t number) {
-    esk_json_write_key(writer, name);
-    esk_json_write_uint64(writer, number);
-}
-
 static void write_key_text(struct esk_json_writer *writer, const struct eski_erased_key *key) {
     const struct esk_slice text = esk_slice_text(key->text);
     esk_json_write_string(writer,
@@ -89,11 +85,11 @@ static void write_place(struct esk_json_writer *writer, const struct eski_erase 
     esk_json_open_object(writer);
     esk_json_write_key(writer, "key");
     write_key_text(writer, place->key);
-    write_number(writer, "partition", place->partition);
-    write_number(writer, "values", place->value_count);
-    write_number(writer, "last_offset", place->last_offset);
+    esk_json_add_uint64(writer, "partition", place->partition);
+    esk_json_add_uint64(writer, "values", place->value_count);
+    esk_json_add_uint64(writer, "last_offset", place->last_offset);
     if (!erase->is_compacted && expiry_ms(erase, place) >= 0) {
-        write_number(writer, "expires_ms", (uint64_t)expiry_ms(erase, place));
+        esk_json_add_uint64(writer, "expires_ms", (uint64_t)expiry_ms(erase, place));
     }
     esk_json_close_object(writer);
 }
@@ -105,9 +101,9 @@ static int print_json(const struct eski_erase *erase, const char *outcome) {
     esk_json_write_text(&writer, erase->topic);
     esk_json_write_key(&writer, "outcome");
     esk_json_write_text(&writer, outcome);
-    write_number(&writer, "keys", erase->key_count);
-    write_number(&writer, "keys_found", count_found_keys(erase));
-    write_number(&writer, "tombstones", erase->tombstone_count);
+    esk_json_add_uint64(&writer, "keys", erase->key_count);
+    esk_json_add_uint64(&writer, "keys_found", count_found_keys(erase));
+    esk_json_add_uint64(&writer, "tombstones", erase->tombstone_count);
     esk_json_write_key(&writer, "found");
     esk_json_open_array(&writer);
     for (size_t i = 0; i < erase->place_count; i++) {

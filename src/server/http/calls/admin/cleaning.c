@@ -3,16 +3,12 @@
 #include "broker/topics/cleaning.h"
 #include "broker/topics/scrub.h"
 #include "server/http/calls/calls_private.h"
+#include "wire/json/members.h"
 
 struct cleaning_call {
     struct esk_request *request;
     struct esk_cleaning cleaning;
 };
-
-static void write_number(struct esk_json_writer *writer, const char *name, uint64_t number) {
-    esk_json_write_key(writer, name);
-    esk_json_write_uint64(writer, number);
-}
 
 /* --- Running retention on demand --- */
 
@@ -20,10 +16,10 @@ static void retained(struct esk_cleaning *cleaning) {
     struct esk_request *request = ESK_CONTAINER(cleaning, struct cleaning_call, cleaning)->request;
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
-    write_number(&writer, "segments_deleted", cleaning->segments);
-    write_number(&writer, "bytes_freed", cleaning->bytes_freed);
+    esk_json_add_uint64(&writer, "segments_deleted", cleaning->segments);
+    esk_json_add_uint64(&writer, "bytes_freed", cleaning->bytes_freed);
     if (cleaning->open_segments > 0) {
-        write_number(&writer, "open_segments_kept", cleaning->open_segments);
+        esk_json_add_uint64(&writer, "open_segments_kept", cleaning->open_segments);
     }
     esk_json_close_object(&writer);
     esk_respond(request, 200);
@@ -41,9 +37,9 @@ static void compacted(struct esk_cleaning *cleaning) {
     struct esk_request *request = ESK_CONTAINER(cleaning, struct cleaning_call, cleaning)->request;
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
-    write_number(&writer, "segments_compacted", cleaning->segments);
-    write_number(&writer, "records_removed", cleaning->records_removed);
-    write_number(&writer, "bytes_freed", cleaning->bytes_freed);
+    esk_json_add_uint64(&writer, "segments_compacted", cleaning->segments);
+    esk_json_add_uint64(&writer, "records_removed", cleaning->records_removed);
+    esk_json_add_uint64(&writer, "bytes_freed", cleaning->bytes_freed);
     esk_json_close_object(&writer);
     esk_respond(request, 200);
 }
@@ -70,12 +66,12 @@ static void scrubbed(struct esk_scrub *scrub, enum esk_err err) {
     }
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
-    write_number(&writer, "nodes_checked", scrub->nodes_checked);
-    write_number(&writer, "nodes_missed", scrub->nodes_missed);
-    write_number(&writer, "files_checked", scrub->totals.files_checked);
-    write_number(&writer, "bytes_checked", scrub->totals.bytes_checked);
-    write_number(&writer, "files_repaired", scrub->totals.files_repaired);
-    write_number(&writer, "files_damaged", scrub->totals.files_damaged);
+    esk_json_add_uint64(&writer, "nodes_checked", scrub->nodes_checked);
+    esk_json_add_uint64(&writer, "nodes_missed", scrub->nodes_missed);
+    esk_json_add_uint64(&writer, "files_checked", scrub->totals.files_checked);
+    esk_json_add_uint64(&writer, "bytes_checked", scrub->totals.bytes_checked);
+    esk_json_add_uint64(&writer, "files_repaired", scrub->totals.files_repaired);
+    esk_json_add_uint64(&writer, "files_damaged", scrub->totals.files_damaged);
     esk_json_close_object(&writer);
     esk_respond(request, 200);
 }

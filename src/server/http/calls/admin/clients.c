@@ -5,6 +5,7 @@
 #include "broker/report/problems.h"
 #include "model/client_remedies.h"
 #include "server/http/calls/calls_private.h"
+#include "wire/json/members.h"
 
 #define LIMIT_DEFAULT 100
 
@@ -16,19 +17,10 @@ struct clients_call {
     struct esk_buffer words; /* Scratch space for one text. */
 };
 
-static void write_known(struct esk_json_writer *writer, const char *name, const char *text) {
-    esk_json_write_key(writer, name);
-    if (text[0] != '\0') {
-        esk_json_write_text(writer, text);
-    } else {
-        esk_json_write_null(writer);
-    }
-}
-
 /* Writes the scratch text, and empties it. */
 static void write_words(struct clients_call *call, struct esk_json_writer *writer,
                         const char *name) {
-    write_known(writer, name, esk_problem_text(&call->words));
+    esk_json_add_text_or_null(writer, name, esk_problem_text(&call->words));
     call->words.size = 0;
 }
 
@@ -37,10 +29,10 @@ static void write_error(struct clients_call *call, struct esk_json_writer *write
                         const struct esk_clients_error_row *error) {
     esk_json_open_object(writer);
     eski_write_text(writer, "kind", error->kind);
-    write_known(writer, "topic", error->topic);
-    write_known(writer, "group", error->group);
+    esk_json_add_text_or_null(writer, "topic", error->topic);
+    esk_json_add_text_or_null(writer, "group", error->group);
     eski_write_text(writer, "operation", error->operation);
-    write_known(writer, "client_id", error->client_id);
+    esk_json_add_text_or_null(writer, "client_id", error->client_id);
     esk_json_write_key(writer, "transient");
     esk_json_write_bool(writer, error->is_transient);
     eski_write_number(writer, "count", error->count);
@@ -107,10 +99,10 @@ static void write_row(struct clients_call *call, struct esk_json_writer *writer,
     esk_json_open_object(writer);
     esk_clients_append_id(&call->words, row);
     write_words(call, writer, "client_id");
-    write_known(writer, "user", row->user);
+    esk_json_add_text_or_null(writer, "user", row->user);
     eski_write_text(writer, "address", row->address);
     eski_write_text(writer, "protocol", row->protocol);
-    write_known(writer, "software", row->software);
+    esk_json_add_text_or_null(writer, "software", row->software);
     eski_write_number(writer, "idle_ms", row->idle_ms);
     for (unsigned t = 0; t < ESK_TRAFFIC_COUNT; t++) {
         write_amount(writer, row, names[t], row->traffic[t]);

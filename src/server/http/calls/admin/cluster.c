@@ -9,6 +9,7 @@
 #include "broker/report/raft.h"
 #include "catalogue/nodes/node_listeners.h"
 #include "server/http/calls/calls_private.h"
+#include "wire/json/members.h"
 
 void eski_write_nodes(struct esk_json_writer *writer, const char *name,
                       const struct esk_node_set *set) {
@@ -18,15 +19,6 @@ void eski_write_nodes(struct esk_json_writer *writer, const char *name,
         esk_json_write_uint64(writer, set->nodes[i]);
     }
     esk_json_close_array(writer);
-}
-
-static void write_text_or_null(struct esk_json_writer *writer, const char *name, const char *text) {
-    esk_json_write_key(writer, name);
-    if (text != NULL && *text != '\0') {
-        esk_json_write_text(writer, text);
-    } else {
-        esk_json_write_null(writer);
-    }
 }
 
 static void write_listeners(struct esk_json_writer *writer, const char *list) {
@@ -83,20 +75,20 @@ static void write_node(struct esk_json_writer *writer, const struct esk_node_ove
     eski_write_number(writer, "node", member->id);
     eski_write_text(writer, "state", states[member->state]);
     eski_write_text(writer, "health", healths[node->liveness]);
-    write_text_or_null(writer, "name", member->name);
-    write_text_or_null(writer, "rack", node->rack);
-    write_text_or_null(writer, "address", member->address);
-    write_text_or_null(writer, "http", member->http);
-    write_text_or_null(writer, "binary", member->binary);
-    write_text_or_null(writer, "kafka", node->kafka);
+    esk_json_add_text_or_null(writer, "name", member->name);
+    esk_json_add_text_or_null(writer, "rack", node->rack);
+    esk_json_add_text_or_null(writer, "address", member->address);
+    esk_json_add_text_or_null(writer, "http", member->http);
+    esk_json_add_text_or_null(writer, "binary", member->binary);
+    esk_json_add_text_or_null(writer, "kafka", node->kafka);
     if (node->listeners[0] != '\0') {
         write_listeners(writer, node->listeners);
     }
     if (member->security != NULL) {
         eski_write_text(writer, "security", member->security);
     }
-    write_text_or_null(writer, "version", is_self ? ESK_VERSION : member->version);
-    write_text_or_null(writer, "commit", is_self ? esk_git_commit : member->commit);
+    esk_json_add_text_or_null(writer, "version", is_self ? ESK_VERSION : member->version);
+    esk_json_add_text_or_null(writer, "commit", is_self ? esk_git_commit : member->commit);
     eski_write_number(writer, "feature_level", member->level);
     eski_write_number(writer, "replicas", node->replicas);
     eski_write_number(writer, "leaders", node->leaders);

@@ -2,24 +2,10 @@
 /* Runs the requests to /admin/mirrors, and writes their responses. */
 #include "broker/mirror/control/patterns.h"
 #include "server/http/calls/admin/mirrors_private.h"
+#include "wire/json/members.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
-
-static void write_text_or_null(struct esk_json_writer *writer, const char *name,
-                               struct esk_slice text) {
-    esk_json_write_key(writer, name);
-    esk_json_write_string(writer, text.size > 0 ? text : esk_slice(NULL, 0));
-}
-
-static void write_if_known(struct esk_json_writer *writer, const char *name, bool is_known,
-                           uint64_t number) {
-    if (is_known) {
-        eski_write_number(writer, name, number);
-    } else {
-        write_text_or_null(writer, name, esk_slice(NULL, 0));
-    }
-}
 
 /* A list of exclusions is omitted if it is empty. */
 static void write_patterns(struct esk_json_writer *writer, const char *name, struct esk_slice list,
@@ -53,17 +39,19 @@ static void write_state(struct esk_json_writer *writer,
 
 static void write_settings(struct esk_json_writer *writer,
                            const struct esk_catalogue_mirror_defined *settings) {
-    write_text_or_null(writer, "name", settings->name);
-    write_text_or_null(writer, "bootstrap_servers", settings->bootstrap_servers);
-    write_patterns(writer, "topics", settings->topics, false);
-    write_patterns(writer, "groups", settings->groups, false);
-    write_patterns(writer, "exclude_topics", settings->topics, true);
-    write_patterns(writer, "exclude_groups", settings->groups, true);
+    esk_json_add_string_or_null(writer, "name", settings->name);
+    esk_json_add_string_or_null(writer, "bootstrap_servers", settings->bootstrap_servers);
+    const bool excluded = true, included = false;
+    write_patterns(writer, "topics", settings->topics, included);
+    write_patterns(writer, "groups", settings->groups, included);
+    write_patterns(writer, "exclude_topics", settings->topics, excluded);
+    write_patterns(writer, "exclude_groups", settings->groups, excluded);
     esk_json_write_key(writer, "acls");
     esk_json_write_bool(writer, settings->acls);
-    write_text_or_null(writer, "schema_registry", settings->schema_registry);
-    write_text_or_null(writer, "credentials", settings->credentials);
-    write_if_known(writer, "bytes_per_sec", settings->bytes_per_sec > 0, settings->bytes_per_sec);
+    esk_json_add_string_or_null(writer, "schema_registry", settings->schema_registry);
+    esk_json_add_string_or_null(writer, "credentials", settings->credentials);
+    esk_json_add_uint64_or_null(writer, "bytes_per_sec", settings->bytes_per_sec > 0,
+                                settings->bytes_per_sec);
 }
 
 static void write_partition(struct esk_json_writer *writer,
@@ -75,10 +63,10 @@ static void write_partition(struct esk_json_writer *writer,
     eski_write_text(writer, "topic", row->topic);
     eski_write_number(writer, "partition", row->partition);
     eski_write_text(writer, "state", states[row->state]);
-    write_if_known(writer, "copied_offset", row->is_known, row->copied_offset);
-    write_if_known(writer, "source_end_offset", row->source_end_offset >= 0,
-                   (uint64_t)row->source_end_offset);
-    write_if_known(writer, "lag_ms", row->is_known, row->lag_ms);
+    esk_json_add_uint64_or_null(writer, "copied_offset", row->is_known, row->copied_offset);
+    esk_json_add_uint64_or_null(writer, "source_end_offset", row->source_end_offset >= 0,
+                                (uint64_t)row->source_end_offset);
+    esk_json_add_uint64_or_null(writer, "lag_ms", row->is_known, row->lag_ms);
     esk_json_write_key(writer, "error");
     if (row->error[0] != '\0') {
         esk_json_write_text(writer, row->error);
@@ -174,7 +162,7 @@ static void write_comparison(struct esk_json_writer *writer,
             esk_buffer_format(&cursor, ":%" PRIu64, next->offsets[i]);
         }
     }
-    write_text_or_null(writer, "cursor", esk_buffer_slice(&cursor));
+    esk_json_add_string_or_null(writer, "cursor", esk_buffer_slice(&cursor));
     esk_buffer_fini(&cursor);
 }
 

@@ -2,6 +2,7 @@
 /* GET /raft lists the Raft groups with their role, term, indexes and replicas. */
 #include "broker/report/raft.h"
 #include "server/http/calls/calls_private.h"
+#include "wire/json/members.h"
 
 #define GROUP_BYTES_MAX 1200 /* The JSON size of one group with the most replicas. */
 
@@ -22,21 +23,16 @@ static const char *role_name(enum esk_role role) {
     return "unknown";
 }
 
-static void write_number(struct esk_json_writer *writer, const char *key, uint64_t number) {
-    esk_json_write_key(writer, key);
-    esk_json_write_uint64(writer, number);
-}
-
 static void write_replicas(struct esk_json_writer *writer, const struct esk_raft_status *group) {
     esk_json_write_key(writer, "replicas");
     esk_json_open_array(writer);
     for (uint32_t i = 0; i < group->replica_count; i++) {
         const struct esk_raft_member *replica = &group->replicas[i];
         esk_json_open_object(writer);
-        write_number(writer, "node", replica->node);
+        esk_json_add_uint64(writer, "node", replica->node);
         esk_json_write_key(writer, "voter");
         esk_json_write_bool(writer, replica->voter);
-        write_number(writer, "match_index", replica->match_index);
+        esk_json_add_uint64(writer, "match_index", replica->match_index);
         esk_json_close_object(writer);
     }
     esk_json_close_array(writer);
@@ -44,11 +40,11 @@ static void write_replicas(struct esk_json_writer *writer, const struct esk_raft
 
 static void write_group(struct esk_json_writer *writer, const struct esk_raft_status *group) {
     esk_json_open_object(writer);
-    write_number(writer, "group_id", group->group_id);
+    esk_json_add_uint64(writer, "group_id", group->group_id);
     esk_json_write_key(writer, "topic");
     if (group->topic != NULL) {
         esk_json_write_text(writer, group->topic);
-        write_number(writer, "partition", group->partition);
+        esk_json_add_uint64(writer, "partition", group->partition);
     } else {
         esk_json_write_null(writer);
         esk_json_write_key(writer, "partition");
@@ -56,16 +52,16 @@ static void write_group(struct esk_json_writer *writer, const struct esk_raft_st
     }
     esk_json_write_key(writer, "role");
     esk_json_write_text(writer, group->is_lost ? "lost" : role_name(group->role));
-    write_number(writer, "term", group->term);
+    esk_json_add_uint64(writer, "term", group->term);
     esk_json_write_key(writer, "leader");
     if (group->leader) {
         esk_json_write_uint64(writer, group->leader);
     } else {
         esk_json_write_null(writer);
     }
-    write_number(writer, "last_index", group->last_index);
-    write_number(writer, "commit_index", group->commit_index);
-    write_number(writer, "applied_index", group->applied_index);
+    esk_json_add_uint64(writer, "last_index", group->last_index);
+    esk_json_add_uint64(writer, "commit_index", group->commit_index);
+    esk_json_add_uint64(writer, "applied_index", group->applied_index);
     write_replicas(writer, group);
     esk_json_close_object(writer);
 }
@@ -76,7 +72,7 @@ static bool fill_raft(struct esk_request *request, struct esk_buffer *out) {
     struct esk_json_writer writer = esk_json_writer(out);
     if (request->position == 0) { /* The list is never empty: the catalogue's group comes first. */
         esk_json_open_object(&writer);
-        write_number(&writer, "node", listing->node);
+        esk_json_add_uint64(&writer, "node", listing->node);
         esk_json_write_key(&writer, "partitions");
         esk_json_open_array(&writer);
     }

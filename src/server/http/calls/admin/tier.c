@@ -5,6 +5,7 @@
 
 #include "broker/tier/tier.h"
 #include "wire/http/target.h"
+#include "wire/json/members.h"
 
 /* The most objects listed in one response, which then has about 2 MB. */
 #define OBJECTS_MAX 10000
@@ -20,31 +21,13 @@ static struct esk_tier_operation *operation_of(struct esk_request *request) {
 
 /* --- Writing the results of tiered storage operations --- */
 
-static void write_if_known(struct esk_json_writer *writer, const char *name, bool is_known,
-                           int64_t number) {
-    esk_json_write_key(writer, name);
-    if (is_known) {
-        esk_json_write_int64(writer, number);
-    } else {
-        esk_json_write_null(writer);
-    }
-}
-
-static void write_text_or_null(struct esk_json_writer *writer, const char *name, const char *text) {
-    esk_json_write_key(writer, name);
-    if (text != NULL) {
-        esk_json_write_text(writer, text);
-    } else {
-        esk_json_write_null(writer);
-    }
-}
-
 static void write_cluster(struct esk_json_writer *writer,
                           const struct esk_tier_operation *operation) {
     char text[ESK_UUID_TEXT_BYTES];
     esk_uuid_text(operation->cluster.bytes, text);
     eski_write_text(writer, "cluster", text);
-    write_if_known(writer, "copied_ms", operation->copied_ms != 0, operation->copied_ms);
+    esk_json_add_int64_or_null(writer, "copied_ms", operation->copied_ms != 0,
+                               operation->copied_ms);
 }
 
 static void write_partition(struct esk_json_writer *writer, const struct esk_tier_partition *row) {
@@ -74,9 +57,9 @@ static void write_status(struct esk_json_writer *writer,
     const struct esk_tier_status *status = &operation->status;
     const struct esk_tier_partition *rows = (const void *)operation->rows.data;
     bool has_failure = status->last_failure.time_ms != 0;
-    write_text_or_null(writer, "store", status->location);
+    esk_json_add_text(writer, "store", status->location);
     eski_write_text(writer, "state", status->location ? standings[status->claim_state] : "off");
-    write_text_or_null(writer, "restore", phases[status->phase]);
+    esk_json_add_text(writer, "restore", phases[status->phase]);
     if (status->restoring_partitions > 0) {
         esk_json_write_key(writer, "restore_progress");
         esk_json_open_object(writer);
@@ -85,10 +68,10 @@ static void write_status(struct esk_json_writer *writer,
         esk_json_close_object(writer);
     }
     write_cluster(writer, operation);
-    write_if_known(writer, "clock_skew_ms", status->knows_skew, status->skew_ms);
+    esk_json_add_int64_or_null(writer, "clock_skew_ms", status->knows_skew, status->skew_ms);
     eski_write_number(writer, "deleted_topics", status->deleted_topics);
-    write_text_or_null(writer, "last_error", has_failure ? status->last_failure.error.text : NULL);
-    write_if_known(writer, "last_error_ms", has_failure, status->last_failure.time_ms);
+    esk_json_add_text(writer, "last_error", has_failure ? status->last_failure.error.text : NULL);
+    esk_json_add_int64_or_null(writer, "last_error_ms", has_failure, status->last_failure.time_ms);
     esk_json_write_key(writer, "partitions");
     esk_json_open_array(writer);
     for (size_t i = 0; i < operation->rows.size / sizeof(*rows); i++) {
@@ -115,7 +98,7 @@ static void write_objects(struct esk_json_writer *writer,
         eski_write_number(writer, "end_offset", object->item.end_offset - 1);
         eski_write_number(writer, "size_bytes", object->item.size);
         eski_write_text(writer, "object", object->path.text);
-        write_if_known(writer, "uploaded_ms", true, object->item.uploaded_ms);
+        esk_json_add_int64(writer, "uploaded_ms", object->item.uploaded_ms);
         if (are_faults) {
             eski_write_text(writer, "error", ((const struct esk_tier_fault *)object)->error.text);
         }
@@ -152,7 +135,7 @@ static void write_steps(struct esk_json_writer *writer,
         is_ok &= steps[i].error.code == ESK_OK;
         esk_json_open_object(writer);
         eski_write_text(writer, "step", steps[i].name);
-        write_text_or_null(writer, "error", steps[i].error.code ? steps[i].error.text : NULL);
+        esk_json_add_text(writer, "error", steps[i].error.code ? steps[i].error.text : NULL);
         esk_json_close_object(writer);
     }
     esk_json_close_array(writer);

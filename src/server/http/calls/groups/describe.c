@@ -6,34 +6,10 @@
 
 #include "groups/consumer_protocol.h"
 #include "model/names.h"
+#include "wire/json/members.h"
 
 #include <stdio.h>
 #include <stdlib.h>
-
-/* A NULL slice becomes null. */
-static void write_label(struct esk_json_writer *writer, const char *key, struct esk_slice bytes) {
-    esk_json_write_key(writer, key);
-    esk_json_write_string(writer, bytes);
-}
-
-static struct esk_slice null_if_empty(struct esk_slice text) {
-    return text.size == 0 ? esk_slice(NULL, 0) : text;
-}
-
-static void write_number(struct esk_json_writer *writer, const char *key, uint64_t number) {
-    esk_json_write_key(writer, key);
-    esk_json_write_uint64(writer, number);
-}
-
-static void write_if_known(struct esk_json_writer *writer, const char *key, bool is_known,
-                           int64_t number) {
-    esk_json_write_key(writer, key);
-    if (is_known) {
-        esk_json_write_int64(writer, number);
-    } else {
-        esk_json_write_null(writer);
-    }
-}
 
 static void write_rate(struct esk_json_writer *writer, const char *key, bool is_known,
                        double per_s) {
@@ -50,12 +26,12 @@ static void write_lag(struct esk_json_writer *writer, const struct esk_group_vie
     bool has_times = is_known && !lag->lacks_times;
     bool has_rates = has_times && view->has_rates;
     int64_t catch_up_ms = is_partial ? -1 : esk_lag_catch_up_ms(lag);
-    write_if_known(writer, "lag", is_known, lag->records);
-    write_if_known(writer, "lag_ms", has_times, lag->age_ms);
+    esk_json_add_int64_or_null(writer, "lag", is_known, lag->records);
+    esk_json_add_int64_or_null(writer, "lag_ms", has_times, lag->age_ms);
     write_rate(writer, "produced_per_s", has_times, lag->produced_per_s);
     write_rate(writer, "consumed_per_s", has_rates, lag->consumed_per_s);
-    write_if_known(writer, "catch_up_ms", has_rates && catch_up_ms >= 0, catch_up_ms);
-    write_if_known(writer, "retention_percent", has_times, lag->retention_percent);
+    esk_json_add_int64_or_null(writer, "catch_up_ms", has_rates && catch_up_ms >= 0, catch_up_ms);
+    esk_json_add_int64_or_null(writer, "retention_percent", has_times, lag->retention_percent);
 }
 
 static void write_state(struct esk_json_writer *writer, const struct esk_group_view *view,
@@ -71,16 +47,16 @@ static void write_state(struct esk_json_writer *writer, const struct esk_group_v
         [ESK_GROUP_SYNCING] = "syncing",     [ESK_GROUP_RECONCILING] = "reconciling",
         [ESK_GROUP_NOT_READY] = "not_ready", [ESK_GROUP_STABLE] = "stable",
     };
-    write_label(writer, "kind", null_if_empty(esk_slice_text(kinds[view->kind])));
-    write_label(writer, "state", esk_slice_text(phases[view->phase]));
+    esk_json_add_string_or_null(writer, "kind", esk_slice_text(kinds[view->kind]));
+    esk_json_add_string(writer, "state", esk_slice_text(phases[view->phase]));
     write_lag(writer, view, &lag.total, lag.unavailable_partitions > 0);
     uint64_t removed = 0;
     for (size_t i = 0; i < view->offset_count; i++) {
         removed += view->offsets[i].removed_records;
     }
-    write_number(writer, "removed_records", removed);
+    esk_json_add_uint64(writer, "removed_records", removed);
     if (lag.unavailable_partitions > 0) {
-        write_number(writer, "unavailable_partitions", lag.unavailable_partitions);
+        esk_json_add_uint64(writer, "unavailable_partitions", lag.unavailable_partitions);
     }
 }
 
@@ -104,9 +80,9 @@ static void write_group(struct esk_json_writer *writer, const struct list_call *
     const struct esk_group_totals *totals = &call->totals;
     const struct esk_group_view *view = &totals->listing.groups[position];
     esk_json_open_object(writer);
-    write_label(writer, "group", esk_slice_text(view->name));
-    write_number(writer, "members", view->member_count);
-    write_number(writer, "generation", view->generation);
+    esk_json_add_string(writer, "group", esk_slice_text(view->name));
+    esk_json_add_uint64(writer, "members", view->member_count);
+    esk_json_add_uint64(writer, "generation", view->generation);
     esk_json_write_key(writer, "topics");
     esk_json_open_array(writer);
     for (uint32_t i = 0; i < view->topic_count; i++) {
@@ -231,13 +207,15 @@ static void write_rebalances(struct esk_json_writer *writer, const struct esk_gr
     for (size_t i = 0; i < signs->rebalance_count; i++) {
         const struct esk_rebalance_event *event = &signs->rebalances[i];
         esk_json_open_object(writer);
-        write_number(writer, "time_ms", (uint64_t)event->time_ms);
-        write_number(writer, "generation", event->generation);
-        write_label(writer, "cause", esk_slice_text(esk_rebalance_cause_name(event->cause)));
-        write_label(writer, "member_id", null_if_empty(event->member_id));
-        write_label(writer, "client_id", null_if_empty(event->client_id));
-        write_label(writer, "host", null_if_empty(plain_host(event->host)));
-        write_label(writer, "reason", is_admin ? null_if_empty(event->reason) : esk_slice(NULL, 0));
+        esk_json_add_uint64(writer, "time_ms", (uint64_t)event->time_ms);
+        esk_json_add_uint64(writer, "generation", event->generation);
+        esk_json_add_string(writer, "cause",
+                            esk_slice_text(esk_rebalance_cause_name(event->cause)));
+        esk_json_add_string_or_null(writer, "member_id", event->member_id);
+        esk_json_add_string_or_null(writer, "client_id", event->client_id);
+        esk_json_add_string_or_null(writer, "host", plain_host(event->host));
+        esk_json_add_string_or_null(writer, "reason",
+                                    is_admin ? event->reason : esk_slice(NULL, 0));
         esk_json_close_object(writer);
     }
     esk_json_close_array(writer);
@@ -247,11 +225,11 @@ static void write_head(struct esk_json_writer *writer, struct group_call *call) 
     const struct esk_group_progress *progress = &call->progress;
     const struct esk_group_view *view = &progress->description.view;
     esk_json_open_object(writer);
-    write_label(writer, "group", esk_slice_text(view->name));
+    esk_json_add_string(writer, "group", esk_slice_text(view->name));
     write_state(writer, view, progress->lag);
-    write_number(writer, "generation", view->generation);
-    write_label(writer, "protocol_type", null_if_empty(view->protocol_type));
-    write_label(writer, "protocol", null_if_empty(view->protocol));
+    esk_json_add_uint64(writer, "generation", view->generation);
+    esk_json_add_string_or_null(writer, "protocol_type", view->protocol_type);
+    esk_json_add_string_or_null(writer, "protocol", view->protocol);
     eski_write_problems(writer, &call->problems);
     eski_write_texts(writer, "remarks", &call->remarks);
     if (view->signs.rebalance_count > 0) {
@@ -263,10 +241,10 @@ static void write_head(struct esk_json_writer *writer, struct group_call *call) 
 
 static void open_member(struct esk_json_writer *writer, const struct esk_member_view *member) {
     esk_json_open_object(writer);
-    write_label(writer, "member_id", member->id);
-    write_label(writer, "instance_id", member->instance_id);
-    write_label(writer, "client_id", member->client_id);
-    write_label(writer, "host", plain_host(member->host));
+    esk_json_add_string(writer, "member_id", member->id);
+    esk_json_add_string(writer, "instance_id", member->instance_id);
+    esk_json_add_string(writer, "client_id", member->client_id);
+    esk_json_add_string(writer, "host", plain_host(member->host));
     esk_json_write_key(writer, "assignment");
     esk_json_open_array(writer);
 }
@@ -283,8 +261,9 @@ static void write_of_member(struct group_call *call) {
         call->is_member_open = true;
     } else if (call->held_position < held->partition_count) {
         esk_json_open_object(writer);
-        write_label(writer, "topic", held->name);
-        write_number(writer, "partition", esk_consumer_partition(held, call->held_position++));
+        esk_json_add_string(writer, "topic", held->name);
+        esk_json_add_uint64(writer, "partition",
+                            esk_consumer_partition(held, call->held_position++));
         esk_json_close_object(writer);
     } else if (esk_consumer_topics_next(held)) {
         bool is_shown = esk_topic_name_check(held->name, NULL) == ESK_OK &&
@@ -303,15 +282,17 @@ static void write_row(struct esk_json_writer *writer, const struct esk_group_vie
     static const struct esk_offset_view none;
     const struct esk_offset_view *commit = row->commit != NULL ? row->commit : &none;
     esk_json_open_object(writer);
-    write_label(writer, "topic", row->topic);
-    write_number(writer, "partition", row->partition);
-    write_label(writer, "member_id", row->member != NULL ? row->member->id : esk_slice(NULL, 0));
-    write_if_known(writer, "committed", row->commit != NULL, (int64_t)commit->offset);
-    write_if_known(writer, "committed_ms", commit->time_ms > 0, commit->time_ms);
-    write_label(writer, "metadata", commit->metadata);
-    write_number(writer, "start_offset", row->start_offset);
-    write_number(writer, "high_watermark", row->high_watermark);
-    write_lag(writer, view, &row->lag, false);
+    esk_json_add_string(writer, "topic", row->topic);
+    esk_json_add_uint64(writer, "partition", row->partition);
+    esk_json_add_string(writer, "member_id",
+                        row->member != NULL ? row->member->id : esk_slice(NULL, 0));
+    esk_json_add_int64_or_null(writer, "committed", row->commit != NULL, (int64_t)commit->offset);
+    esk_json_add_int64_or_null(writer, "committed_ms", commit->time_ms > 0, commit->time_ms);
+    esk_json_add_string(writer, "metadata", commit->metadata);
+    esk_json_add_uint64(writer, "start_offset", row->start_offset);
+    esk_json_add_uint64(writer, "high_watermark", row->high_watermark);
+    const bool is_partial = false;
+    write_lag(writer, view, &row->lag, is_partial);
     esk_json_close_object(writer);
 }
 

@@ -8,6 +8,7 @@
 #include "broker/groups/settings.h"
 #include "broker/progress/progress.h"
 #include "broker/queues/call.h"
+#include "wire/json/members.h"
 
 enum { WAITING, IN_FLIGHT, DELAYED, ARCHIVING, DEAD, REMOVED, STATE_COUNT };
 
@@ -49,21 +50,15 @@ static void write_counts(struct esk_json_writer *writer, const uint64_t *counts,
     }
 }
 
-static void write_text_or_null(struct esk_json_writer *writer, const char *key,
-                               struct esk_slice text) {
-    esk_json_write_key(writer, key);
-    esk_json_write_string(writer, text.size > 0 ? text : esk_slice(NULL, 0));
-}
-
 static void write_head(const struct describe_call *call, struct esk_json_writer *writer) {
     uint64_t totals[STATE_COUNT] = {0};
     for (size_t i = 0; i < call->progress.row_count; i++) {
         count_row(call, i, totals);
     }
     esk_json_open_object(writer);
-    write_text_or_null(writer, "group", call->progress.group);
-    write_text_or_null(writer, "dead_letter_topic", call->queue_call.dead_letter_topic);
-    write_text_or_null(writer, "dead_letter_error", call->queue_call.dead_letter_error);
+    esk_json_add_string_or_null(writer, "group", call->progress.group);
+    esk_json_add_string_or_null(writer, "dead_letter_topic", call->queue_call.dead_letter_topic);
+    esk_json_add_string_or_null(writer, "dead_letter_error", call->queue_call.dead_letter_error);
     write_counts(writer, totals, call->progress.lag.unavailable_partitions > 0);
     if (call->progress.lag.unavailable_partitions > 0) {
         eski_write_number(writer, "unavailable_partitions",
@@ -84,9 +79,10 @@ static bool fill_counts(struct esk_request *request, struct esk_buffer *out) {
         uint64_t counts[STATE_COUNT] = {0};
         count_row(call, request->position++, counts);
         esk_json_open_object(&writer);
-        write_text_or_null(&writer, "topic", row->topic);
+        esk_json_add_string_or_null(&writer, "topic", row->topic);
         eski_write_number(&writer, "partition", row->partition);
-        write_counts(&writer, counts, false);
+        const bool is_partial = false;
+        write_counts(&writer, counts, is_partial);
         esk_json_close_object(&writer);
         if (out->size > ESK_FILL_BYTES / 2) {
             return false;
