@@ -258,7 +258,9 @@ void esk_acl_table_destroy(struct esk_acl_table *table) {
     free(table);
 }
 
-static void end_change(struct esk_acl_table *table) {
+/* Ends a change of the contents, for which the caller has taken the lock. The cached decisions and
+ * the snapshot are dropped, because they describe the old contents. */
+static void publish_and_unlock(struct esk_acl_table *table) {
     esk_map_fini(&table->decisions);
     atomic_store(&table->count, table->contents.all.count);
     atomic_fetch_add(&table->version, 1);
@@ -280,8 +282,9 @@ void esk_acl_table_add(struct esk_acl_table *table, const struct esk_acl *acl) {
         stored->network = esk_acl_network_parse(acl->host);
         pthread_mutex_lock(&table->lock);
         esk_map_put(&table->contents.all, esk_buffer_slice(&key), stored);
-        update_indexes(&table->contents, stored, true);
-        end_change(table);
+        const bool adds = true;
+        update_indexes(&table->contents, stored, adds);
+        publish_and_unlock(table);
     }
     esk_buffer_fini(&key);
 }
@@ -292,9 +295,10 @@ void esk_acl_table_remove(struct esk_acl_table *table, const struct esk_acl *acl
     pthread_mutex_lock(&table->lock);
     struct stored_acl *stored = esk_map_remove(&table->contents.all, esk_buffer_slice(&key));
     if (stored != NULL) {
-        update_indexes(&table->contents, stored, false);
+        const bool adds = false;
+        update_indexes(&table->contents, stored, adds);
     }
-    end_change(table);
+    publish_and_unlock(table);
     release_acl(stored);
     esk_buffer_fini(&key);
 }
@@ -303,7 +307,7 @@ void esk_acl_table_replace(struct esk_acl_table *table, struct esk_acl_table **s
     pthread_mutex_lock(&table->lock);
     const struct contents old = table->contents;
     table->contents = (*source)->contents;
-    end_change(table);
+    publish_and_unlock(table);
     (*source)->contents = old;
     esk_acl_table_destroy(*source);
     *source = NULL;

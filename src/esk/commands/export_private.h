@@ -92,7 +92,7 @@ bool eski_import_schemas_names(const struct eski_import_schemas *schemas,
                                const struct esk_tool_schema *schema, bool is_key, bool is_guid);
 /* Fails if a record would change its meaning. Applies --register-schemas and
  * --allow-schema-conflicts. */
-int eski_import_schemas_settle(struct eski_import_schemas *schemas);
+int eski_import_schemas_reconcile(struct eski_import_schemas *schemas);
 /* Registers the carried schemas, and sets their `copy`. */
 int eski_import_schemas_register(struct eski_import_schemas *schemas);
 /* An earlier import may have left a version deleted that records name. Registers it again with the

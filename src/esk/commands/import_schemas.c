@@ -15,6 +15,9 @@
 #define SAMPLES_MAX 16
 #define SAMPLE_BYTES_MAX 11 /* What follows the supposed id in a binary number of 16 bytes. */
 
+/* The values of `is_key`, which also index schemas->named. */
+enum { IN_VALUES, IN_KEYS };
+
 /* The keys, or the values, that begin with one id or name one GUID. A binary number looks like an
  * id and a short payload: 20,000,000 in eight bytes begins like the id 1. Samples of the payloads
  * tell the two apart, once the export's last line has given all the schemas. */
@@ -30,8 +33,8 @@ struct uses {
 void eski_import_schemas_fini(struct eski_import_schemas *schemas) {
     esk_schema_list_fini(&schemas->carried);
     esk_schema_list_fini(&schemas->registry);
-    esk_map_fini(&schemas->named[false]);
-    esk_map_fini(&schemas->named[true]);
+    esk_map_fini(&schemas->named[IN_VALUES]);
+    esk_map_fini(&schemas->named[IN_KEYS]);
     esk_map_fini(&schemas->rewrites);
     esk_arena_fini(&schemas->arena);
 }
@@ -101,12 +104,13 @@ static bool decodes_most(struct esk_tool_schema *schema, const struct uses *uses
 
 /* An id of the topic's own subject for the keys, or for the values, always counts as an id. Any
  * other counts only if its schema decodes at least half of the samples. */
-static void find_numbers(struct eski_import_schemas *schemas, bool is_key) {
+static void mark_binary_numbers(struct eski_import_schemas *schemas, bool is_key) {
     for (size_t i = 0; i < schemas->carried.count; i++) {
         struct esk_tool_schema *schema = schemas->carried.schemas[i];
         uint8_t room[ESK_SCHEMA_NAME_BYTES_MAX];
+        const bool is_guid = false;
         struct uses *uses =
-            esk_map_get(&schemas->named[is_key], esk_tool_schema_name(schema, false, room));
+            esk_map_get(&schemas->named[is_key], esk_tool_schema_name(schema, is_guid, room));
         if (uses != NULL) {
             uses->is_certain |= is_key ? schema->is_of_keys : schema->is_of_values;
             uses->is_number = !uses->is_certain && !decodes_most(schema, uses);
@@ -153,8 +157,8 @@ static int compare(struct eski_import_schemas *schemas, struct esk_tool_schema *
     return code;
 }
 
-static int compare_part(struct eski_import_schemas *schemas, bool is_key,
-                        struct findings *findings) {
+static int compare_with_registry(struct eski_import_schemas *schemas, bool is_key,
+                                 struct findings *findings) {
     struct esk_map seen = {0};
     int code = ESK_EXIT_DONE;
     for (size_t i = 0; code == ESK_EXIT_DONE && i < schemas->carried.count * 2; i++) {
@@ -175,7 +179,8 @@ static bool has_option(const struct eski_import_schemas *schemas, const char *na
     return esk_arguments_number(schemas->registry.retry->session->arguments, name) != 0;
 }
 
-static int judge(const struct eski_import_schemas *schemas, const struct findings *findings) {
+static int refuse_conflicts(const struct eski_import_schemas *schemas,
+                            const struct findings *findings) {
     if (findings->conflict_count == 0 || has_option(schemas, "allow-schema-conflicts")) {
         return ESK_EXIT_DONE;
     }
@@ -188,12 +193,12 @@ static int judge(const struct eski_import_schemas *schemas, const struct finding
 }
 
 /* An earlier release's export cannot be compared, so this only warns. */
-static int settle_old_export(struct eski_import_schemas *schemas) {
+static int check_old_export(struct eski_import_schemas *schemas) {
     struct esk_slice name;
     void *value;
     size_t position = 0;
     char text[ESK_SCHEMA_FRAME_TEXT_BYTES];
-    if (!esk_map_next(&schemas->named[false], &position, &name, &value)) {
+    if (!esk_map_next(&schemas->named[IN_VALUES], &position, &name, &value)) {
         return ESK_EXIT_DONE;
     }
     const struct esk_schema_frame frame = frame_of(name);
@@ -230,7 +235,7 @@ static int warn_of_uncarried(struct eski_import_schemas *schemas) {
     }
     size_t position = 0, left = has_subject ? UNCARRIED_MAX : 0;
     for (void *uses; code == ESK_EXIT_DONE && there == NULL && left > 0 &&
-                     esk_map_next(&schemas->named[false], &position, &name, &uses);) {
+                     esk_map_next(&schemas->named[IN_VALUES], &position, &name, &uses);) {
         const struct esk_schema_frame frame = frame_of(name);
         if (frame.guid == NULL && !is_carried(schemas, frame.id)) {
             code = esk_schema_list_fetch_named(&schemas->registry, &frame, &there);
@@ -252,7 +257,8 @@ static void plan_rewrites(struct eski_import_schemas *schemas) {
         const struct esk_tool_schema *schema = schemas->carried.schemas[i / 2];
         bool is_guid = i % 2;
         uint8_t room[ESK_SCHEMA_NAME_BYTES_MAX], new_room[ESK_SCHEMA_NAME_BYTES_MAX];
-        if (schema->copy == NULL || !eski_import_schemas_names(schemas, schema, false, is_guid)) {
+        if (schema->copy == NULL ||
+            !eski_import_schemas_names(schemas, schema, IN_VALUES, is_guid)) {
             continue;
         }
         struct esk_slice name = esk_tool_schema_name(schema, is_guid, room);
@@ -271,7 +277,7 @@ void eski_import_schemas_rewrite(const struct eski_import_schemas *schemas,
                                  struct esk_tool_record *record, struct esk_arena *arena) {
     struct esk_schema_frame frame;
     const struct esk_tool_schema *copy =
-        schemas->digest != 0 && esk_tool_record_frame(record, false, &frame)
+        schemas->digest != 0 && esk_tool_record_frame(record, IN_VALUES, &frame)
             ? esk_map_get(&schemas->rewrites, frame.name)
             : NULL;
     if (copy == NULL) {
@@ -303,14 +309,14 @@ static int register_all(struct eski_import_schemas *schemas, struct findings *fi
         return ESK_EXIT_DONE;
     }
     *findings = (struct findings){0};
-    code = compare_part(schemas, true, findings);
+    code = compare_with_registry(schemas, IN_KEYS, findings);
     if (code == ESK_EXIT_DONE && findings->unknown[0] != '\0') {
         findings->conflict_count++;
         findings->has_key_conflict = true;
         (void)esk_print_error(0, "the schema of the keys cannot keep its %s on this broker",
                               findings->unknown);
     }
-    return code == ESK_EXIT_DONE ? judge(schemas, findings) : code;
+    return code == ESK_EXIT_DONE ? refuse_conflicts(schemas, findings) : code;
 }
 
 /* Finds out whether --register-schemas would keep the ids of the topic's values. */
@@ -323,8 +329,9 @@ static int check_ids_stay(struct eski_import_schemas *schemas, bool *do_stay) {
     for (size_t i = 0; *do_stay && i < subject.history.count; i++) {
         struct esk_tool_schema *schema = subject.history.schemas[i];
         const struct esk_tool_schema *match = eski_import_subject_match(schemas, &subject, schema);
+        const bool is_guid = false;
         *do_stay = match == NULL || match->id == schema->id ||
-                   !eski_import_schemas_names(schemas, schema, false, false);
+                   !eski_import_schemas_names(schemas, schema, IN_VALUES, is_guid);
     }
     free(name);
     free(origin);
@@ -350,17 +357,19 @@ static int warn_of_unknown(struct eski_import_schemas *schemas, const char *name
                                  quote);
 }
 
-int eski_import_schemas_settle(struct eski_import_schemas *schemas) {
+int eski_import_schemas_reconcile(struct eski_import_schemas *schemas) {
     struct findings findings = {0};
     bool registers = has_option(schemas, "register-schemas");
     if (schemas->is_old_export) {
-        return settle_old_export(schemas);
+        return check_old_export(schemas);
     }
-    find_numbers(schemas, false);
-    find_numbers(schemas, true);
-    int code = compare_part(schemas, true, &findings);
-    code = code == ESK_EXIT_DONE && !registers ? compare_part(schemas, false, &findings) : code;
-    code = code == ESK_EXIT_DONE ? judge(schemas, &findings) : code;
+    mark_binary_numbers(schemas, IN_VALUES);
+    mark_binary_numbers(schemas, IN_KEYS);
+    int code = compare_with_registry(schemas, IN_KEYS, &findings);
+    code = code == ESK_EXIT_DONE && !registers
+               ? compare_with_registry(schemas, IN_VALUES, &findings)
+               : code;
+    code = code == ESK_EXIT_DONE ? refuse_conflicts(schemas, &findings) : code;
     if (code == ESK_EXIT_DONE && registers) {
         code = register_all(schemas, &findings);
     } else if (code == ESK_EXIT_DONE && findings.unknown[0] != '\0') {

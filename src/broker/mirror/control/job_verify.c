@@ -27,9 +27,9 @@ struct comparison {
     size_t row;
 };
 
-static void advance(struct verification *verification);
+static void compare_next_or_finish(struct verification *verification);
 
-static void compared(struct esk_rpc *rpc, enum esk_err err) {
+static void on_compared(struct esk_rpc *rpc, enum esk_err err) {
     struct comparison *comparison = ESK_CONTAINER(rpc, struct comparison, call.rpc);
     const struct esk_mirror_verify_call *call = &comparison->call;
     struct verification *verification = comparison->verification;
@@ -48,10 +48,10 @@ static void compared(struct esk_rpc *rpc, enum esk_err err) {
         verification->cursor->offsets[comparison->row - job->next] =
             call->is_done ? ESK_MIRROR_CURSOR_DONE : call->next_offset;
     }
-    row->is_settled = false;
+    row->is_being_compared = false;
     verification->busy_count--;
     free(comparison);
-    advance(verification);
+    compare_next_or_finish(verification);
 }
 
 static bool may_call(const struct verification *verification) {
@@ -102,7 +102,7 @@ static void finish(struct verification *verification) {
     free(verification);
 }
 
-static void advance(struct verification *verification) {
+static void compare_next_or_finish(struct verification *verification) {
     struct eski_mirror_job *job = verification->job;
     struct esk_mirror_cursor *cursor = verification->cursor;
     for (; cursor->count > 0 && cursor->offsets[0] == ESK_MIRROR_CURSOR_DONE; job->next++) {
@@ -115,18 +115,18 @@ static void advance(struct verification *verification) {
         if (i == cursor->count) {
             cursor->offsets[cursor->count++] = 0;
         }
-        if (row->is_settled || cursor->offsets[i] == ESK_MIRROR_CURSOR_DONE) {
+        if (row->is_being_compared || cursor->offsets[i] == ESK_MIRROR_CURSOR_DONE) {
             continue;
         }
         struct comparison *comparison = esk_alloc(sizeof(*comparison));
         *comparison = (struct comparison){.call.rpc = {.kind = &esk_mirror_verify_rpc,
                                                        .group_id = row->group_id,
                                                        .wait_ms = ESK_RPC_STORAGE_WAIT_MS,
-                                                       .done = compared},
+                                                       .done = on_compared},
                                           .call.from_offset = cursor->offsets[i],
                                           .verification = verification,
                                           .row = job->next + i};
-        row->is_settled = true; /* Until the call ends. */
+        row->is_being_compared = true;
         verification->call_count++;
         verification->busy_count++;
         esk_rpc_send(job->shard, &comparison->call.rpc);
@@ -159,5 +159,5 @@ void eski_mirror_verify(struct eski_mirror_job *job) {
     }
     struct verification *verification = esk_alloc(sizeof(*verification));
     *verification = (struct verification){.job = job, .cursor = cursor};
-    advance(verification);
+    compare_next_or_finish(verification);
 }

@@ -32,6 +32,7 @@ struct esk_mirror_partition {
     uint32_t partition, partition_count;
     enum esk_mirror_phase phase; /* The topic's phase in the catalogue. */
     bool is_settled;             /* Further queries of the leaders skip this partition. */
+    bool is_being_compared;      /* A verification has an RPC in flight for this partition. */
     /* The leader's status; see struct esk_mirror_status_call. */
     bool is_known;
     enum esk_mirror_partition_state state;

@@ -45,6 +45,9 @@
 #define REFUSAL_LOG_INTERVAL_NS (10 * ESK_NS_PER_S)
 #define LEADER_VERSION 10 /* First version with leader hints (KIP-951). */
 
+typedef struct esk_kafka_produce_request_topic_produce_data topic_data;
+typedef struct esk_kafka_produce_response_partition_produce_response partition_result;
+
 struct part {
     struct part *next;
     struct esk_slice topic;
@@ -412,58 +415,83 @@ static uint32_t claimed_record_count(struct esk_slice records) {
                : 0;
 }
 
-static void add_topic(void *context, int32_t index) {
-    struct esk_kafka_call *call = context;
+/* Returns NONE, or the Kafka error for all partitions of the topic. */
+static int16_t open_writable_topic(struct esk_kafka_call *call, const topic_data *data,
+                                   struct esk_topic_view *topic) {
+    int16_t code = eski_kafka_open_topic(call, data->name, &data->topic_id, topic);
+    if (code == ESK_KAFKA_ERR_NONE &&
+        esk_offsets_view_has_group(call->broker, topic->groups.first)) {
+        (void)esk_kafka_fail(call, ESK_ERR_INVALID, ESK_OFFSETS_VIEW_NAME " is read-only");
+        return ESK_KAFKA_ERR_INVALID_TOPIC_EXCEPTION;
+    }
+    return code;
+}
+
+/* Begins the response for the topic at `index`, with topic_code and no offsets for each partition.
+ * Returns the partitions' results. */
+static partition_result *begin_topic_response(struct esk_kafka_call *call, int32_t index,
+                                              struct esk_slice name, int16_t topic_code) {
     struct produce *produce = call->state;
     const struct esk_kafka_produce_request *request = call->request;
-    const struct esk_kafka_produce_request_topic_produce_data *data =
-        &request->topic_data.items[index];
-    struct esk_kafka_produce_response_topic_produce_response *answer = &produce->topics[index];
-    struct esk_topic_view topic;
-    int16_t code = eski_kafka_open_topic(call, data->name, &data->topic_id, &topic);
-    if (code == ESK_KAFKA_ERR_NONE &&
-        esk_offsets_view_has_group(call->broker, topic.groups.first)) {
-        (void)esk_kafka_fail(call, ESK_ERR_INVALID, ESK_OFFSETS_VIEW_NAME " is read-only");
-        code = ESK_KAFKA_ERR_INVALID_TOPIC_EXCEPTION;
-    }
-    struct eski_batch_validation validation = {
-        .costs = &produce->costs, .call = call, .now_ms = esk_wall_ms(call->options->platform)};
-    if (code == ESK_KAFKA_ERR_NONE) {
-        validation.config = memcpy(esk_arena_alloc(&call->arena, sizeof topic.config),
-                                   &topic.config, sizeof topic.config);
-        validation.record_bytes_max = esk_topic_record_bytes_max(call->broker, &topic.config);
-        topic.name = esk_arena_copy(&call->arena, topic.name);
-    }
-    struct esk_slice name_or_id =
-        call->version >= ESKI_KAFKA_TOPIC_ID_VERSION
-            ? esk_slice(data->topic_id.bytes, sizeof(data->topic_id.bytes))
-            : data->name;
-    answer->name =
-        code == ESK_KAFKA_ERR_NONE ? topic.name : esk_arena_copy(&call->arena, data->name);
-    ESK_KAFKA_NEW(call, produce->record_counts[index], data->partition_data.count);
-    answer->topic_id = data->topic_id;
-    answer->partition_responses.count = data->partition_data.count;
-    answer->partition_responses.items =
-        ESK_KAFKA_NEW(call, validation.result, data->partition_data.count);
-    for (int32_t i = 0; i < data->partition_data.count; i++, validation.result++) {
-        *validation.result = (struct esk_kafka_produce_response_partition_produce_response){
+    const topic_data *data = &request->topic_data.items[index];
+    partition_result *results;
+    ESK_KAFKA_NEW(call, results, data->partition_data.count);
+    for (int32_t i = 0; i < data->partition_data.count; i++) {
+        results[i] = (partition_result){
             .index = data->partition_data.items[i].index,
-            .error_code = code,
+            .error_code = topic_code,
             .base_offset = -1,
             .log_append_time_ms = -1,
             .log_start_offset = -1,
             .current_leader = {-1, -1, NULL},
         };
+    }
+    produce->topics[index].name = name;
+    produce->topics[index].topic_id = data->topic_id;
+    produce->topics[index].partition_responses.count = data->partition_data.count;
+    produce->topics[index].partition_responses.items = results;
+    return results;
+}
+
+/* Adds the batches of the request's topic at `index` to the produce, or records why not. */
+static void add_topic(void *context, int32_t index) {
+    struct esk_kafka_call *call = context;
+    struct produce *produce = call->state;
+    const struct esk_kafka_produce_request *request = call->request;
+    const topic_data *data = &request->topic_data.items[index];
+    struct esk_topic_view topic;
+    const int16_t topic_code = open_writable_topic(call, data, &topic);
+    struct eski_batch_validation validation = {
+        .costs = &produce->costs, .call = call, .now_ms = esk_wall_ms(call->options->platform)};
+    /* The copies outlast changes of the catalogue, and the release of the request's frame. */
+    if (topic_code == ESK_KAFKA_ERR_NONE) {
+        validation.config = memcpy(esk_arena_alloc(&call->arena, sizeof topic.config),
+                                   &topic.config, sizeof topic.config);
+        validation.record_bytes_max = esk_topic_record_bytes_max(call->broker, &topic.config);
+        topic.name = esk_arena_copy(&call->arena, topic.name);
+    } else {
+        topic.name = esk_arena_copy(&call->arena, data->name);
+    }
+    struct esk_slice name_or_id =
+        call->version >= ESKI_KAFKA_TOPIC_ID_VERSION
+            ? esk_slice(data->topic_id.bytes, sizeof(data->topic_id.bytes))
+            : data->name;
+    partition_result *results = begin_topic_response(call, index, topic.name, topic_code);
+    ESK_KAFKA_NEW(call, produce->record_counts[index], data->partition_data.count);
+    for (int32_t i = 0; i < data->partition_data.count; i++) {
+        validation.result = &results[i];
         validation.records = data->partition_data.items[i].records;
         produce->received_bytes += validation.records.size;
         produce->record_counts[index][i] = claimed_record_count(validation.records);
         const struct eski_batch_order order =
             eski_batch_order_of(name_or_id, validation.result->index, validation.records);
-        if (code == ESK_KAFKA_ERR_NONE) {
+        if (topic_code == ESK_KAFKA_ERR_NONE) {
             validation.result->error_code = add_part(&validation, &topic, order);
         }
+        /* The client retries after these errors, and its later batches must not overtake this one.
+         */
         if (validation.result->error_code == ESK_KAFKA_ERR_UNKNOWN_TOPIC_OR_PARTITION ||
-            code == ESK_KAFKA_ERR_UNKNOWN_TOPIC_ID) {
+            topic_code == ESK_KAFKA_ERR_UNKNOWN_TOPIC_ID) {
             (void)eski_batch_order_arrive(call, order);
         }
         produce->has_failure |= validation.result->error_code != ESK_KAFKA_ERR_NONE;
