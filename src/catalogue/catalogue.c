@@ -101,7 +101,9 @@ static enum esk_err apply_revision(struct esk_catalogue *catalogue, struct esk_s
     if (revised->change.size > 0) {
         struct esk_catalogue_change change;
         err = esk_catalogue_decode(revised->change, &change, error);
-        err = err == ESK_OK ? apply_change(catalogue, &change, cursor, error) : err;
+        if (err == ESK_OK) {
+            err = apply_change(catalogue, &change, cursor, error);
+        }
     }
     catalogue->revision++;
     if (err == ESK_OK) {

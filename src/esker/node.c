@@ -83,9 +83,14 @@ enum esk_err esk_node_options_check(const struct esk_options *options, struct es
                         advertised != NULL ? advertised : bind);
     }
     const char *name = values[ESK_OPTION_NODE_NAME].text;
-    enum esk_err err = rack != NULL ? esk_id_check(esk_slice_text(rack), "--rack", error) : ESK_OK;
-    return err == ESK_OK && name != NULL ? esk_id_check(esk_slice_text(name), "--node-name", error)
-                                         : err;
+    enum esk_err err = ESK_OK;
+    if (rack != NULL) {
+        err = esk_id_check(esk_slice_text(rack), "--rack", error);
+    }
+    if (err == ESK_OK && name != NULL) {
+        return esk_id_check(esk_slice_text(name), "--node-name", error);
+    }
+    return err;
 }
 
 void esk_node_options_apply(const struct esk_options *options, struct esk_broker_options *broker) {

@@ -249,7 +249,9 @@ static enum esk_err recover_journal(const struct esk_journal_options *options,
     enum esk_err err = read_files(recovery, attempt, error);
     if (err == ESK_OK && recovery->folder_exists) {
         err = eski_evidence_check(recovery, error);
-        err = attempt->salvages && err == ESK_ERR_CORRUPT ? ESK_OK : err;
+        if (attempt->salvages && err == ESK_ERR_CORRUPT) {
+            err = ESK_OK;
+        }
     }
     if (err == ESK_OK && recovery->folder_exists) {
         err = eski_names_sync(recovery->platform, recovery->folder, error);

@@ -328,7 +328,10 @@ static enum esk_err fill(struct esk_certificates *made, const struct esk_certifi
     if (result < 0) {
         return esk_fail(error, ESK_ERR_IO, "cannot start TLS: %s", gnutls_strerror(result));
     }
-    enum esk_err err = files->certificate != NULL ? add_own(made, files, key, error) : ESK_OK;
+    enum esk_err err = ESK_OK;
+    if (files->certificate != NULL) {
+        err = add_own(made, files, key, error);
+    }
     if (err == ESK_OK && files->client_authorities) {
         made->ask_clients = true;
         err = add_authorities(made, files, error);

@@ -172,7 +172,9 @@ static void on_grants_removed(struct esk_key_editing *editing, enum esk_err err)
     for (uint32_t i = 0; i < change->removal_count; i++) {
         removal = &change->removals[i];
         end_rows(change, removal->end, removal->err, &removal->editing.change);
-        err = lacks_majority(removal->err) ? removal->err : err;
+        if (lacks_majority(removal->err)) {
+            err = removal->err;
+        }
     }
     free(change->removals);
     continue_after(change, err);

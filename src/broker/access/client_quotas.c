@@ -82,12 +82,16 @@ static enum esk_err decide_quota(struct esk_change *change, const struct esk_cat
     bool differs = false;
     for (size_t i = 0; i < 2; i++) {
         uint64_t before = old != NULL ? old->rates[i] : 0;
-        quota.rates[i] = quota.rates[i] == ESK_QUOTA_UNCHANGED ? before : quota.rates[i];
+        if (quota.rates[i] == ESK_QUOTA_UNCHANGED) {
+            quota.rates[i] = before;
+        }
         differs |= quota.rates[i] != before;
     }
     for (size_t i = 0; i < ESK_UNENFORCED_COUNT; i++) {
         double before = old != NULL ? old->unenforced[i] : 0;
-        quota.unenforced[i] = operation->changes_unenforced[i] ? quota.unenforced[i] : before;
+        if (!operation->changes_unenforced[i]) {
+            quota.unenforced[i] = before;
+        }
         differs |= quota.unenforced[i] != before;
     }
     if (!differs) {

@@ -122,7 +122,9 @@ static enum esk_err decide_edit(struct esk_change *change, const struct esk_cata
         return decide_new_key(editing, &catalogue->keys, entry, error);
     }
     if (edit->kind == ESK_KEY_CREATE_USER) {
-        key = key != NULL ? key : esk_map_get(&catalogue->keys.by_name, edit->user);
+        if (key == NULL) {
+            key = esk_map_get(&catalogue->keys.by_name, edit->user);
+        }
         editing->existing_id = key->about.id;
         return esk_fail(error, ESK_ERR_CONFLICT,
                         "a user or key with this name exists; set its password instead");

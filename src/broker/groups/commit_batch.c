@@ -330,7 +330,9 @@ void eski_commit_batch_run(struct eski_coordinator_op *op) {
      * rejected. */
     enum esk_err items_err = plan_items(&plan);
     enum esk_err err = check_rule(&plan);
-    err = err != ESK_OK ? err : items_err;
+    if (err == ESK_OK) {
+        err = items_err;
+    }
     if (err == ESK_OK && plan.awaits_room) {
         eski_coordinator_op_suspend(op, &plan.shard->owned->coordinator->suspended_commits);
     } else if (err != ESK_OK || plan.changes.size == 0 || job->batch->is_dry_run) {

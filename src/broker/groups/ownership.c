@@ -84,9 +84,10 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
             (struct esk_catalogue_group_owned){owner_assignment->owner, owner_assignment->group};
         return ESK_OK;
     }
-    return row == owner_assignment->owner || owner_assignment->admin
-               ? ESK_OK
-               : eski_foreign_group_error(owner_assignment->group, error);
+    if (row != owner_assignment->owner && !owner_assignment->admin) {
+        return eski_foreign_group_error(owner_assignment->group, error);
+    }
+    return ESK_OK;
 }
 
 static void done(struct esk_change *change, enum esk_err err) {

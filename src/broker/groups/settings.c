@@ -204,9 +204,11 @@ void esk_broker_group_configure(struct esk_broker_shard *shard,
                                 struct esk_consumer_group_configuration *configuration) {
     struct settings_job *job = esk_alloc_zeroed(1, sizeof(*job));
     job->configuration = configuration;
-    job->refusal.code = esk_broker_has_level(shard->broker, ESK_LEVEL_RECORDS)
-                            ? check_dead_letters(shard, job, &job->refusal)
-                            : check_level(shard->broker, job, &job->refusal);
+    if (esk_broker_has_level(shard->broker, ESK_LEVEL_RECORDS)) {
+        job->refusal.code = check_dead_letters(shard, job, &job->refusal);
+    } else {
+        job->refusal.code = check_level(shard->broker, job, &job->refusal);
+    }
     job->change =
         (struct esk_change){.decide = decide_settings, .done = settings_changed, .may_batch = true};
     esk_change_submit(shard, &job->change);

@@ -76,9 +76,10 @@ static enum esk_err add_part(void *context, const char *name, bool is_folder) {
     struct esk_storage storage = merge->broker->storage;
     storage.folder = part.groups_folder = esk_text_format("%s/groups", part.folder);
     enum esk_err err = eski_layout_load(storage.platform, part.folder, &part.layout, merge->error);
-    err = err ? err
-              : esk_raft_group_files_list(&storage, &part.group_ids, &part.group_count, NULL, NULL,
-                                          merge->error);
+    if (err == ESK_OK) {
+        err = esk_raft_group_files_list(&storage, &part.group_ids, &part.group_count, NULL, NULL,
+                                        merge->error);
+    }
     if (is_collected(merge) && part.layout.node == merge->own->node) {
         free(part.folder);
         part.folder = esk_text_copy(merge->broker->data_folder);
@@ -144,9 +145,15 @@ static enum esk_err checkpoint_journal(struct merge *merge, const struct part *p
             err = recover_replica(merge, log, part->group_ids[i]);
         }
     }
-    err = err ? err : esk_log_shard_replay(log, UINT64_MAX, merge->error);
-    err = err ? err : esk_log_shard_verify(log, merge->error);
-    err = err ? err : esk_log_shard_checkpoint_all(log, &states, &count, merge->error);
+    if (err == ESK_OK) {
+        err = esk_log_shard_replay(log, UINT64_MAX, merge->error);
+    }
+    if (err == ESK_OK) {
+        err = esk_log_shard_verify(log, merge->error);
+    }
+    if (err == ESK_OK) {
+        err = esk_log_shard_checkpoint_all(log, &states, &count, merge->error);
+    }
     if (log != NULL) {
         esk_log_shard_destroy(log);
     }
@@ -260,11 +267,15 @@ static enum esk_err merge_listed(struct merge *merge, const struct part *parts, 
     for (uint32_t i = 0; i < broker->options.offset_partitions && err == ESK_OK; i++) {
         err = add_offset_partition(merge, ESK_FIRST_OFFSET_GROUP + (uint64_t)i);
     }
-    err = err ? err : report_absent_partitions(merge);
+    if (err == ESK_OK) {
+        err = report_absent_partitions(merge);
+    }
     esk_catalogue_fini(&merge->catalogue);
     eski_shards_destroy(broker);
-    return err ? err
-               : esk_folder_sync(broker->options.platform, broker->groups_folder, merge->error);
+    if (err != ESK_OK) {
+        return err;
+    }
+    return esk_folder_sync(broker->options.platform, broker->groups_folder, merge->error);
 }
 
 enum esk_err eski_merge_parts(struct esk_broker *broker, const struct eski_layout *own,
@@ -280,7 +291,9 @@ enum esk_err eski_merge_parts(struct esk_broker *broker, const struct eski_layou
         esk_folder_list(broker->options.platform, merge.folder, add_part, &merge, error);
     struct part *parts = (void *)merge.parts.data;
     size_t count = merge.parts.size / sizeof(*parts);
-    err = err ? err : merge_listed(&merge, parts, count);
+    if (err == ESK_OK) {
+        err = merge_listed(&merge, parts, count);
+    }
     for (size_t i = 0; i < count; i++) {
         free(parts[i].folder);
         free(parts[i].groups_folder);

@@ -345,7 +345,9 @@ static enum esk_err recover_catalogue(struct esk_broker *broker, const struct ca
                                       .applies_durably = !ESK_MUTATED(CATALOGUE_GOES_BACK),
                                       .replica = broker->catalogue_replica};
     enum esk_err err = recover_replica(broker, &spec, carried, error);
-    err = err == ESK_OK ? replay_all(broker, ESK_CATALOGUE_GROUP, error) : err;
+    if (err == ESK_OK) {
+        err = replay_all(broker, ESK_CATALOGUE_GROUP, error);
+    }
     eski_broker_update_level(broker);
     bool has_others = catalogue->nodes.count > 1 || err == ESK_ERR_VERSION;
     if (has_others && !esk_uuid_is_none(broker->uuid.bytes) && broker->options.network == NULL &&
@@ -706,16 +708,23 @@ static enum esk_err restore_cluster(struct esk_broker *broker, const struct eski
     struct esk_buffer states = {0};
     enum esk_err err =
         eski_layout_clean(broker->options.platform, broker->data_folder, own->layout, error);
-    err = err ? err : open_storage(broker, error);
+    if (err == ESK_OK) {
+        err = open_storage(broker, error);
+    }
     if (err == ESK_OK) {
         resolve_journals(&broker->options, 0);
         err = eski_merge_parts(broker, own, &states, error);
     }
     const struct carried carried = {.states = (void *)states.data,
                                     .count = states.size / sizeof(*carried.states)};
-    err = err ? err : open_layout(broker, own->layout + 1, false, &carried, error);
+    if (err == ESK_OK) {
+        err = open_layout(broker, own->layout + 1, false, &carried, error);
+    }
     esk_buffer_fini(&states);
-    return err ? err : eski_node_identity_store(broker, error);
+    if (err != ESK_OK) {
+        return err;
+    }
+    return eski_node_identity_store(broker, error);
 }
 
 enum esk_err eski_layout_recover(struct esk_broker *broker, struct esk_error *error) {
@@ -746,11 +755,16 @@ enum esk_err eski_layout_recover(struct esk_broker *broker, struct esk_error *er
     if (is_new) {
         return found_layout(broker, error);
     }
-    err = layout.journal_count != journals_wanted(&broker->options)
-              ? change_layout(broker, &layout, error)
-              : open_layout(broker, layout.layout, true, NULL, error);
+    if (layout.journal_count != journals_wanted(&broker->options)) {
+        err = change_layout(broker, &layout, error);
+    } else {
+        err = open_layout(broker, layout.layout, true, NULL, error);
+    }
     if (err == ESK_ERR_CORRUPT || err == ESK_ERR_NOT_FOUND) {
         eski_damage_explain(broker, error);
     }
-    return err == ESK_OK ? eski_node_state_renew(broker, error) : err;
+    if (err != ESK_OK) {
+        return err;
+    }
+    return eski_node_state_renew(broker, error);
 }

@@ -239,7 +239,11 @@ static void begin_query(struct round *round, struct esk_broker_shard *shard,
         return;
     }
     if (esk_offsets_view_has_group(shard, query->group_id)) {
-        query->err = is_for_trim(query) ? ESK_ERR_POLICY : esk_offsets_view_query(shard, query);
+        if (is_for_trim(query)) {
+            query->err = ESK_ERR_POLICY;
+        } else {
+            query->err = esk_offsets_view_query(shard, query);
+        }
         return;
     }
     const struct slow_query slow = {
@@ -393,7 +397,9 @@ static bool prepare_query(struct esk_rpc_round *rpcs, size_t index, struct esk_r
         !esk_broker_has_level(rpcs->home->broker, ESK_LEVEL_LAG_AGES);
     if (is_slow(query_of(rpc)->kind)) {
         /* A full disk may have room only when many partitions are trimmed. */
-        rpcs->width = query_of(rpc)->kind == ESK_OFFSET_TRIM ? rpcs->width : UNDER_WAY_MAX;
+        if (query_of(rpc)->kind != ESK_OFFSET_TRIM) {
+            rpcs->width = UNDER_WAY_MAX;
+        }
         rpc->wait_ms = ESK_RPC_STORAGE_WAIT_MS;
     }
     return rpc->group_id != NO_GROUP;
@@ -474,8 +480,10 @@ enum esk_err esk_offset_query_explain(const struct esk_broker_shard *shard,
     const struct esk_topic *topic = eski_serving_topic(shard, query->topic);
     switch (query->err) {
     case ESK_ERR_NOT_FOUND:
-        return topic == NULL ? eski_unknown_topic(query->topic, error)
-                             : eski_unknown_partition(query->topic, query->partition, error);
+        if (topic == NULL) {
+            return eski_unknown_topic(query->topic, error);
+        }
+        return eski_unknown_partition(query->topic, query->partition, error);
     case ESK_ERR_OUT_OF_RANGE:
         return esk_fail(error, query->err,
                         "offset %" PRId64 " lies outside partition %" PRIu32

@@ -77,7 +77,9 @@ static void serde_offsets(struct esk_serde *serde, struct esk_rpc *rpc) {
         ESK_SERDE(serde, item->here);
         ESK_SERDE(serde, item->offset);
     }
-    if (esk_serde_is_decoding(serde) ? esk_reader_left(&serde->in) > 0 : batch->splits_keys) {
+    bool has_flag =
+        esk_serde_is_decoding(serde) ? esk_reader_left(&serde->in) > 0 : batch->splits_keys;
+    if (has_flag) {
         ESK_SERDE(serde, batch->splits_keys);
     }
 }

@@ -257,6 +257,14 @@ static enum esk_err add_empty_as_null(struct esk_batch_builder *builder,
 
 /* --- The calls with which protocol servers add records and seal a produce --- */
 
+static bool stores_empty_as_null(const struct eski_produce_job *job,
+                                 const struct esk_produce_record *record) {
+    if (record->empty_value == ESK_EMPTY_BY_POLICY) {
+        return job->is_compacted && record->key.data != NULL;
+    }
+    return record->empty_value == ESK_EMPTY_AS_NULL;
+}
+
 enum esk_err esk_produce_put(struct esk_produce *produce, const struct esk_produce_record *record) {
     struct eski_produce_job *job = produce->job;
     uint64_t limit = job->record_bytes_max;
@@ -295,13 +303,12 @@ enum esk_err esk_produce_put(struct esk_produce *produce, const struct esk_produ
     job->bytes += bytes;
     part->bytes += bytes;
     if (record->value.size == 0 && record->value.data != NULL &&
-        (record->empty_value == ESK_EMPTY_BY_POLICY ? job->is_compacted && record->key.data != NULL
-                                                    : record->empty_value == ESK_EMPTY_AS_NULL)) {
+        stores_empty_as_null(job, record)) {
         err = add_empty_as_null(&part->builder, record);
+    } else if (record->header_count == 0) {
+        err = esk_batch_builder_add(&part->builder, record->key, record->value, NULL, 0);
     } else {
-        err = record->header_count == 0
-                  ? esk_batch_builder_add(&part->builder, record->key, record->value, NULL, 0)
-                  : add_with_headers(&part->builder, record);
+        err = add_with_headers(&part->builder, record);
     }
     return esk_batch_size_check(job->home,
                                 err == ESK_OK ? part->builder.block->size : ESK_BATCH_BYTES_MAX,

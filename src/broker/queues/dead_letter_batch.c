@@ -271,10 +271,15 @@ enum esk_err eski_dead_letters_build(struct esk_broker_shard *shard, struct esk_
     if (source != NULL) {
         esk_consume_walk_begin(&letters.walk, source);
     }
-    err = err ? err : add_letters(&letters, item);
+    if (err == ESK_OK) {
+        err = add_letters(&letters, item);
+    }
     esk_buffer_fini(&letters.headers);
     if (source != NULL) {
         esk_consume_walk_end(&letters.walk);
     }
-    return err ? err : esk_produce_seal(produce);
+    if (err != ESK_OK) {
+        return err;
+    }
+    return esk_produce_seal(produce);
 }

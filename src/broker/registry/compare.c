@@ -325,13 +325,18 @@ static enum esk_err forward(struct esk_schema_operation *operation, struct esk_s
     static const char before[] = "backward-incompatible: ";
     static const char reader[] = "new schema ";
     struct esk_error error;
-    enum esk_err err =
-        operation->has_confluent_rules
-            ? esk_schema_forward_confluent(operation->type, source_of(older), newer, &error)
-            : esk_schema_backward(operation->type, source_of(older), newer, &error);
+    enum esk_err err;
+    if (operation->has_confluent_rules) {
+        err = esk_schema_forward_confluent(operation->type, source_of(older), newer, &error);
+    } else {
+        err = esk_schema_backward(operation->type, source_of(older), newer, &error);
+    }
     const char *text = error.text;
+    if (err == ESK_OK) {
+        return ESK_OK;
+    }
     if (err != ESK_ERR_CONFLICT) {
-        return err == ESK_OK ? err : esk_fail(&operation->error, err, "%s", error.text);
+        return esk_fail(&operation->error, err, "%s", error.text);
     }
     text += strncmp(text, before, sizeof(before) - 1) == 0 ? sizeof(before) - 1 : 0;
     bool names_reader = strncmp(text, reader, sizeof(reader) - 1) == 0;

@@ -132,7 +132,10 @@ static const char *detail_of(const struct eski_health_job *job, enum esk_reason 
                              const struct node_list *list, struct esk_buffer *out) {
     const struct esk_health_query *query = job->query;
     if (reason == ESK_REASON_NODE_DOWN && list->count > 1) {
-        return job->needs_certain_nodes ? "them" : list->count == 2 ? "either node" : "any of them";
+        if (job->needs_certain_nodes) {
+            return "them";
+        }
+        return list->count == 2 ? "either node" : "any of them";
     }
     if (reason == ESK_REASON_REPLICAS_LOST && are_losses_stuck(job)) {
         return "if none is, restart all nodes with `--declare-copy restore:LABEL` and a label that "

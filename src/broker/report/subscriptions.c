@@ -113,9 +113,15 @@ static enum esk_err decide_subscription(struct esk_change *change,
                         ESK_SUBSCRIPTIONS_MAX);
     }
     values.name = asked->values.name;
-    values.metrics = asked->names_metrics ? asked->values.metrics : values.metrics;
-    values.interval_ms = asked->names_interval ? asked->values.interval_ms : values.interval_ms;
-    values.match = asked->names_match ? asked->values.match : values.match;
+    if (asked->names_metrics) {
+        values.metrics = asked->values.metrics;
+    }
+    if (asked->names_interval) {
+        values.interval_ms = asked->values.interval_ms;
+    }
+    if (asked->names_match) {
+        values.match = asked->values.match;
+    }
     enum esk_err err = check_subscription(values, error);
     if (err == ESK_OK && !asked->is_dry_run) {
         entry->kind = ESK_CATALOGUE_METRICS_SUBSCRIBED;

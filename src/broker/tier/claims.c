@@ -188,7 +188,9 @@ static enum esk_err make_claim(struct claiming *claiming) {
                                claiming->error);
         esk_tier_record_duty(tier, ESK_TIER_DUTY_WRITE_CLAIM, err);
     }
-    err = err == ESK_OK ? list_claims(claiming) : err;
+    if (err == ESK_OK) {
+        err = list_claims(claiming);
+    }
     if (err == ESK_OK && first_unknown(&claiming->listing.claims, &claiming->entry) != 0) {
         err = enter_claim(claiming);
     }

@@ -177,7 +177,11 @@ static enum esk_err walk_list(struct eski_tier_manager *tier_manager,
     operation->offset = ESK_MAX(operation->offset, copy.start_offset);
     for (size_t i = esk_manifest_items_find(items, operation->offset);
          i < items->count && err == ESK_OK && !operation->has_more; i++) {
-        err = (items->at[i].name.is_page ? visit_page : visit_object)(&walk, &items->at[i]);
+        if (items->at[i].name.is_page) {
+            err = visit_page(&walk, &items->at[i]);
+        } else {
+            err = visit_object(&walk, &items->at[i]);
+        }
     }
     if (err == ESK_OK && verifies_uploads(tier_manager, operation)) {
         err = eski_tier_verify_restorable(tier_manager, operation, &copy);
@@ -191,10 +195,11 @@ enum esk_err eski_tier_list(struct eski_tier_manager *tier_manager,
     struct esk_topic_view topic;
     enum esk_err err =
         eski_tier_manager_find_topic(tier_manager, operation->name, &topic, &operation->error);
-    if (err != ESK_OK || operation->partition >= topic.partition_count) {
-        return err ? err
-                   : eski_unknown_partition(operation->name, operation->partition,
-                                            &operation->error);
+    if (err != ESK_OK) {
+        return err;
+    }
+    if (operation->partition >= topic.partition_count) {
+        return eski_unknown_partition(operation->name, operation->partition, &operation->error);
     }
     const struct esk_remote_owner owner = {topic.uuid, operation->partition};
     uint64_t group_id = esk_partition_group(&topic.groups, operation->partition);

@@ -368,7 +368,9 @@ static enum esk_err decide_job(struct esk_change *change, const struct esk_catal
     job->settings.size = 0;
     job->made.count = 0;
     enum esk_err err = job->decide(job, topic, entry, error);
-    err = err == ESK_OK ? check_tiered_storage(job, &catalogue->tier_state, topic, error) : err;
+    if (err == ESK_OK) {
+        err = check_tiered_storage(job, &catalogue->tier_state, topic, error);
+    }
     if (err == ESK_OK) {
         err = esk_mirrored_topic_decide(catalogue, operation, entry, &job->creation, error);
     }

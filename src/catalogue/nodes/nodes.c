@@ -121,10 +121,11 @@ static enum esk_err apply_described(struct esk_nodes *nodes,
         return fail_inconsistent(error, "the id was used before, or there are too many nodes",
                                  entry->node);
     }
-    struct esk_node *node = &nodes->all[known != NULL ? known - nodes->all : nodes->count++];
+    struct esk_node *node = &nodes->all[known != NULL ? known - nodes->all : nodes->count];
     if (known != NULL) {
         free_texts(node);
     } else {
+        nodes->count++;
         nodes->next_id = entry->node + 1;
     }
     *node = (struct esk_node){

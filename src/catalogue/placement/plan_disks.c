@@ -134,9 +134,13 @@ static enum esk_plan_blocker find_target(const struct relief *relief,
         }
         double cost = has_bit(candidate->former_nodes, i) + share_used(node, candidate->size_bytes);
         if (count_in_rack(plan, staying, i) > count_in_rack(plan, staying, source)) {
-            blocker = blocker == ESK_BLOCKER_NONE ? blocker : ESK_BLOCKER_RACKS;
+            if (blocker != ESK_BLOCKER_NONE) {
+                blocker = ESK_BLOCKER_RACKS;
+            }
         } else if (has_bit(candidate->former_nodes, i) && !relief->may_return) {
-            blocker = blocker == ESK_BLOCKER_NONE ? blocker : ESK_BLOCKER_RECENTLY_LEFT;
+            if (blocker != ESK_BLOCKER_NONE) {
+                blocker = ESK_BLOCKER_RECENTLY_LEFT;
+            }
         } else if (blocker != ESK_BLOCKER_NONE || cost < best_cost) {
             blocker = ESK_BLOCKER_NONE;
             best_cost = cost;

@@ -22,8 +22,11 @@ int esk_group_list(struct esk_session *session) {
     const char *path =
         session->is_json ? "/groups?totals=1" : "/groups?totals=1&stuck_after_ms=300000";
     int code = esk_session_get(session, path, &root);
-    if (code != ESK_EXIT_DONE || session->is_json) {
-        return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
+    if (code != ESK_EXIT_DONE) {
+        return code;
+    }
+    if (session->is_json) {
+        return esk_session_print_answer(session);
     }
     struct esk_json_iterator each = esk_json_field_elements(&root, "groups");
     for (struct esk_json_value group; esk_json_next_element(&each, &group);) {

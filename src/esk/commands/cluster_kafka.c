@@ -214,11 +214,11 @@ int esk_cluster_try_kafka(struct esk_session *session, const struct esk_json_val
     }
     esk_buffer_fini(&json);
     int code = esk_session_flush(session);
-    return listing.failed_count == 0
-               ? code
-               : esk_print_error(
-                     ESK_EXIT_FAILED,
-                     "Kafka clients on this host cannot use %zu of %zu addresses; check "
-                     "--advertise-kafka or advertise= in --listener, and the network",
-                     listing.failed_count, listing.count);
+    if (listing.failed_count != 0) {
+        return esk_print_error(ESK_EXIT_FAILED,
+                               "Kafka clients on this host cannot use %zu of %zu addresses; check "
+                               "--advertise-kafka or advertise= in --listener, and the network",
+                               listing.failed_count, listing.count);
+    }
+    return code;
 }

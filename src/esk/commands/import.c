@@ -342,8 +342,12 @@ int esk_topic_import(struct esk_session *session) {
     producer->is_resumable = true;
     importer.schemas.carried.retry = importer.schemas.registry.retry = &producer->retry;
     int code = check_file(&importer);
-    code = code == ESK_EXIT_DONE ? eski_import_schemas_reconcile(&importer.schemas) : code;
-    code = code == ESK_EXIT_DONE ? send_file(&importer) : code;
+    if (code == ESK_EXIT_DONE) {
+        code = eski_import_schemas_reconcile(&importer.schemas);
+    }
+    if (code == ESK_EXIT_DONE) {
+        code = send_file(&importer);
+    }
     if (importer.copy) {
         (void)fclose(importer.copy);
     }

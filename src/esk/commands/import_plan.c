@@ -97,10 +97,12 @@ static int check_compatible(struct plan *plan, const struct eski_import_subject 
     bool is_read = has_type && can_read(schema->type, served, carried);
     bool reads = has_type && can_read(schema->type, carried, served);
     bool fits = strstr(name, "FULL") != NULL ? is_read && reads : is_read || reads;
-    return fits ? code
-                : refuse(subject, schema,
-                         "it is incompatible with the newest version there; change the subject's "
-                         "compatibility level");
+    if (!fits) {
+        return refuse(subject, schema,
+                      "it is incompatible with the newest version there; change the subject's "
+                      "compatibility level");
+    }
+    return code;
 }
 
 static int number_below_newest(struct plan *plan, struct eski_import_subject *subject,

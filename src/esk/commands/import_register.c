@@ -84,8 +84,9 @@ static int post(struct eski_import_schemas *schemas, struct eski_import_step *st
     char *path = esk_path("/subjects/", step->subject, step->may_import ? rest : "/versions");
     int code =
         esk_schema_list_call(&schemas->registry, "POST", path, esk_buffer_slice(&body), &root);
-    step->id =
-        root.type == ESK_JSON_OBJECT ? (uint32_t)esk_json_field_number(&root, "id") : step->id;
+    if (root.type == ESK_JSON_OBJECT) {
+        step->id = (uint32_t)esk_json_field_number(&root, "id");
+    }
     free(rest);
     free(path);
     esk_buffer_fini(&body);

@@ -242,12 +242,14 @@ static int warn_of_uncarried(struct eski_import_schemas *schemas) {
             left--;
         }
     }
-    return there == NULL ? code
-                         : esk_print_error(code,
-                                           "values name the schema id %u, which the export lacks; "
-                                           "on this broker it means version %u of %s, so check "
-                                           "that those records are read correctly",
-                                           there->id, there->version, there->subject);
+    if (there != NULL) {
+        return esk_print_error(code,
+                               "values name the schema id %u, which the export lacks; "
+                               "on this broker it means version %u of %s, so check "
+                               "that those records are read correctly",
+                               there->id, there->version, there->subject);
+    }
+    return code;
 }
 
 /* --- Replacing the ids --- */
@@ -266,9 +268,9 @@ static void plan_rewrites(struct eski_import_schemas *schemas) {
         if (new_name.size == name.size &&
             (schema->is_of_values || esk_map_get(&schemas->rewrites, name) == NULL)) {
             esk_map_put(&schemas->rewrites, name, schema->copy);
-            schemas->digest = esk_slice_equal(name, new_name)
-                                  ? schemas->digest
-                                  : esk_hash128(new_name.data, name.size, schemas->digest).low;
+            if (!esk_slice_equal(name, new_name)) {
+                schemas->digest = esk_hash128(new_name.data, name.size, schemas->digest).low;
+            }
         }
     }
 }
@@ -285,8 +287,9 @@ void eski_import_schemas_rewrite(const struct eski_import_schemas *schemas,
     }
     struct esk_slice *holder = &record->value;
     for (size_t i = 0; i < record->header_count; i++) {
-        holder =
-            record->headers[i].value.data == frame.name.data ? &record->headers[i].value : holder;
+        if (record->headers[i].value.data == frame.name.data) {
+            holder = &record->headers[i].value;
+        }
     }
     uint8_t room[ESK_SCHEMA_NAME_BYTES_MAX];
     uint8_t *bytes = memcpy(esk_arena_alloc(arena, holder->size), holder->data, holder->size);
@@ -298,9 +301,12 @@ void eski_import_schemas_rewrite(const struct eski_import_schemas *schemas,
 static int register_all(struct eski_import_schemas *schemas, struct findings *findings) {
     struct esk_error error;
     /* Subjects are named after the topic, and would remain if the broker then refused that name. */
-    int code = esk_topic_name_check(esk_slice_text(schemas->topic), &error) == ESK_OK
-                   ? eski_import_schemas_register(schemas)
-                   : esk_print_error(ESK_EXIT_FAILED, "%s", error.text);
+    int code;
+    if (esk_topic_name_check(esk_slice_text(schemas->topic), &error) == ESK_OK) {
+        code = eski_import_schemas_register(schemas);
+    } else {
+        code = esk_print_error(ESK_EXIT_FAILED, "%s", error.text);
+    }
     if (code != ESK_EXIT_DONE) {
         return esk_print_error(code, "no record was written");
     }
@@ -316,7 +322,10 @@ static int register_all(struct eski_import_schemas *schemas, struct findings *fi
         (void)esk_print_error(0, "the schema of the keys cannot keep its %s on this broker",
                               findings->unknown);
     }
-    return code == ESK_EXIT_DONE ? refuse_conflicts(schemas, findings) : code;
+    if (code != ESK_EXIT_DONE) {
+        return code;
+    }
+    return refuse_conflicts(schemas, findings);
 }
 
 /* Finds out whether --register-schemas would keep the ids of the topic's values. */
@@ -366,14 +375,19 @@ int eski_import_schemas_reconcile(struct eski_import_schemas *schemas) {
     mark_binary_numbers(schemas, IN_VALUES);
     mark_binary_numbers(schemas, IN_KEYS);
     int code = compare_with_registry(schemas, IN_KEYS, &findings);
-    code = code == ESK_EXIT_DONE && !registers
-               ? compare_with_registry(schemas, IN_VALUES, &findings)
-               : code;
-    code = code == ESK_EXIT_DONE ? refuse_conflicts(schemas, &findings) : code;
+    if (code == ESK_EXIT_DONE && !registers) {
+        code = compare_with_registry(schemas, IN_VALUES, &findings);
+    }
+    if (code == ESK_EXIT_DONE) {
+        code = refuse_conflicts(schemas, &findings);
+    }
     if (code == ESK_EXIT_DONE && registers) {
         code = register_all(schemas, &findings);
     } else if (code == ESK_EXIT_DONE && findings.unknown[0] != '\0') {
         code = warn_of_unknown(schemas, findings.unknown);
     }
-    return code == ESK_EXIT_DONE ? warn_of_uncarried(schemas) : code;
+    if (code != ESK_EXIT_DONE) {
+        return code;
+    }
+    return warn_of_uncarried(schemas);
 }

@@ -110,9 +110,13 @@ static void print_silences(struct esk_buffer *out, const struct esk_json_value *
 static void print_health(struct esk_session *session, const struct esk_json_value *health) {
     struct esk_buffer *out = &session->out;
     esk_buffer_append_text(out, "verdict       ");
-    esk_session_colour(session, has_text(health, "verdict", "healthy")    ? ESK_COLOUR_GOOD
-                                : has_text(health, "verdict", "degraded") ? ESK_COLOUR_WARNING
-                                                                          : ESK_COLOUR_BAD);
+    if (has_text(health, "verdict", "healthy")) {
+        esk_session_colour(session, ESK_COLOUR_GOOD);
+    } else if (has_text(health, "verdict", "degraded")) {
+        esk_session_colour(session, ESK_COLOUR_WARNING);
+    } else {
+        esk_session_colour(session, ESK_COLOUR_BAD);
+    }
     esk_sanitize_append(out, esk_json_field_text(health, "verdict"), ESK_SANITIZE_CELL);
     esk_session_colour(session, ESK_COLOUR_END);
     struct esk_json_value item;

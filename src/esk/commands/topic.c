@@ -162,8 +162,11 @@ int esk_topic_list(struct esk_session *session) {
     if (code == ESK_EXIT_DONE && field != NULL) {
         code = sort_topics(session, field, &root);
     }
-    if (code != ESK_EXIT_DONE || session->is_json) {
-        return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
+    if (code != ESK_EXIT_DONE) {
+        return code;
+    }
+    if (session->is_json) {
+        return esk_session_print_answer(session);
     }
     esk_listing_table(&session->out, &root, "topics", columns);
     code = esk_session_flush(session);
@@ -284,8 +287,11 @@ int esk_topic_add_partitions(struct esk_session *session) {
     esk_session_print_warning(session);
     free(path);
     free(body);
-    if (code != ESK_EXIT_DONE || session->is_json) {
-        return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
+    if (code != ESK_EXIT_DONE) {
+        return code;
+    }
+    if (session->is_json) {
+        return esk_session_print_answer(session);
     }
     esk_buffer_format(&session->out, "%s has %llu partition%s\n", first_argument(session),
                       (unsigned long long)total, total == 1 ? "" : "s");

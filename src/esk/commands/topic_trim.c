@@ -57,8 +57,13 @@ static int confirm_and_send(struct esk_session *session, const char *path, const
                             struct esk_slice body) {
     struct esk_json_value root;
     int code = esk_confirm(session, question);
-    code = code ? code : esk_session_call(session, "POST", path, body, &root);
-    return code ? code : print_ranges(session, &root);
+    if (code == ESK_EXIT_DONE) {
+        code = esk_session_call(session, "POST", path, body, &root);
+    }
+    if (code != ESK_EXIT_DONE) {
+        return code;
+    }
+    return print_ranges(session, &root);
 }
 
 static int delete_extent(struct esk_session *session, const char *path, const char *question,
@@ -99,7 +104,9 @@ static int settle_and_delete(struct esk_session *session, const char *path, cons
         esk_buffer_u8(body, '}');
         return confirm_and_send(session, path, question, esk_buffer_slice(body));
     }
-    code = code ? code : esk_session_read(session, &session->client.answer, &root);
+    if (code == ESK_EXIT_DONE) {
+        code = esk_session_read(session, &session->client.answer, &root);
+    }
     if (code != ESK_EXIT_DONE) {
         return code;
     }

@@ -190,8 +190,12 @@ enum esk_err esk_tool_record_read(const struct esk_json_value *object, bool is_b
     *record = ESK_TOOL_RECORD_EMPTY;
     enum esk_err err = read_encoding(object, "encoding", &reader);
     struct reader values = reader, keys = reader, headers = reader;
-    err = err ? err : read_encoding(object, "value_encoding", &values);
-    err = err ? err : read_encoding(object, "headers_encoding", &headers);
+    if (err == ESK_OK) {
+        err = read_encoding(object, "value_encoding", &values);
+    }
+    if (err == ESK_OK) {
+        err = read_encoding(object, "headers_encoding", &headers);
+    }
     if (err) {
         return err;
     }
@@ -204,8 +208,13 @@ enum esk_err esk_tool_record_read(const struct esk_json_value *object, bool is_b
         return esk_fail(error, ESK_ERR_INVALID, "a record must be an object with a value");
     }
     err = read_bytes(&values, "value", value, &record->value);
-    err = err ? err : read_key(&keys, object, &record->key);
-    return err ? err : read_rest(&headers, object, record);
+    if (err == ESK_OK) {
+        err = read_key(&keys, object, &record->key);
+    }
+    if (err != ESK_OK) {
+        return err;
+    }
+    return read_rest(&headers, object, record);
 }
 
 /* Decoded JSON is copied from the response, so that its numbers keep every digit. */

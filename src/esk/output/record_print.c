@@ -260,10 +260,11 @@ int esk_printer_read(struct esk_printer *printer, const struct esk_json_value *o
         warn_of_undecoded(printer, object, record);
         warn_of_loss(printer, object, record);
     }
-    return err == ESK_OK
-               ? ESK_EXIT_DONE
-               : esk_print_error(ESK_EXIT_FAILED, "the broker's answer has an invalid record: %s",
-                                 error.text);
+    if (err != ESK_OK) {
+        return esk_print_error(ESK_EXIT_FAILED, "the broker's answer has an invalid record: %s",
+                               error.text);
+    }
+    return ESK_EXIT_DONE;
 }
 
 static bool has_placeholder(const char *format, char letter) {
@@ -305,11 +306,12 @@ int esk_printer_init(struct esk_printer *printer, struct esk_session *session) {
     }
     const char *wrong = put_formatted(printer, &ESK_TOOL_RECORD_EMPTY);
     session->out.size = 0;
-    return wrong
-               ? esk_print_error(ESK_EXIT_USAGE,
-                                 "--format: '%.2s' is not a placeholder; use one of %s", wrong,
-                                 "%t %p %o %T %k %K %s %S %R %h %% and \\n \\r \\t \\0 \\\\ \\xNN")
-               : ESK_EXIT_DONE;
+    if (wrong != NULL) {
+        return esk_print_error(ESK_EXIT_USAGE,
+                               "--format: '%.2s' is not a placeholder; use one of %s", wrong,
+                               "%t %p %o %T %k %K %s %S %R %h %% and \\n \\r \\t \\0 \\\\ \\xNN");
+    }
+    return ESK_EXIT_DONE;
 }
 
 int esk_printer_set_decoding(struct esk_printer *printer) {
@@ -322,9 +324,10 @@ int esk_printer_set_decoding(struct esk_printer *printer) {
     } else if (esk_arguments_given(arguments, "unions")) {
         return esk_print_error(ESK_EXIT_USAGE, "--unions needs --decode");
     }
-    return printer->decodes && printer->form != ESK_PRINT_TEXT
-               ? esk_print_error(ESK_EXIT_USAGE, "--decode and --encoding cannot be used together")
-               : ESK_EXIT_DONE;
+    if (printer->decodes && printer->form != ESK_PRINT_TEXT) {
+        return esk_print_error(ESK_EXIT_USAGE, "--decode and --encoding cannot be used together");
+    }
+    return ESK_EXIT_DONE;
 }
 
 void esk_printer_fini(struct esk_printer *printer) {

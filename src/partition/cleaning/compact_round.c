@@ -289,7 +289,9 @@ static void next_group(struct eski_compaction *compaction) {
             return;
         }
         /* Retention dropped the first of the segments to merge, so skip only that one. */
-        compaction->group_count = wanted ? 1 : compaction->group_count;
+        if (wanted) {
+            compaction->group_count = 1;
+        }
     }
     compaction->again =
         compaction->has_skipped && compaction->bytes_freed > compaction->freed_at_skip;

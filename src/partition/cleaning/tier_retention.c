@@ -74,8 +74,12 @@ uint64_t eski_local_retention_offset(const struct esk_partition *partition) {
         return 0;
     }
     int64_t age_ms = settings->local_retention_ms, size = settings->local_retention_bytes;
-    age_ms = age_ms == AS_RETENTION ? settings->retention_ms : age_ms;
-    size = size == AS_RETENTION ? settings->retention_bytes : size;
+    if (age_ms == AS_RETENTION) {
+        age_ms = settings->retention_ms;
+    }
+    if (size == AS_RETENTION) {
+        size = settings->retention_bytes;
+    }
     uint64_t bytes = local_bytes_from(partition, 0), offset = 0;
     for (size_t i = 0; i + 1 < partition->segment_count; i++) {
         const struct eski_segment *segment = partition->segments[i];

@@ -183,10 +183,12 @@ static enum esk_err write_chunk(struct eski_snapshot_writer *writer, struct esk_
     }
     enum esk_err err = obtain_file(writer, error);
     if (err == ESK_OK) {
-        err = writer->stage != NULL && !continues_file(writer)
-                  ? esk_segment_write_range(writer->file, writer->segment_position, &bytes, 1,
-                                            writer->stage, error)
-                  : esk_segment_append(writer->file, writer->segment_position, &bytes, 1, error);
+        if (writer->stage != NULL && !continues_file(writer)) {
+            err = esk_segment_write_range(writer->file, writer->segment_position, &bytes, 1,
+                                          writer->stage, error);
+        } else {
+            err = esk_segment_append(writer->file, writer->segment_position, &bytes, 1, error);
+        }
         writer->segment_position += bytes.size;
         release_claim(writer, bytes.size);
     }
@@ -253,8 +255,10 @@ enum esk_err eski_snapshot_writer_sync(struct eski_snapshot_writer *writer,
         return esk_snapshot_store(&writer->target, writer->group_id, snapshot->metadata.index,
                                   snapshot->metadata.log_term, snapshot->state, error);
     }
-    return writer->has_new_names ? esk_segment_sync_names(&writer->target, writer->group_id, error)
-                                 : ESK_OK;
+    if (writer->has_new_names) {
+        return esk_segment_sync_names(&writer->target, writer->group_id, error);
+    }
+    return ESK_OK;
 }
 
 enum esk_err eski_snapshot_writer_discard(struct eski_snapshot_writer *writer,

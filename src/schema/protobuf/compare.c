@@ -161,8 +161,9 @@ static enum esk_err changed(const struct comparison *comparison,
 static bool is_reserved(const struct eski_proto_reserved *list, struct esk_slice name,
                         int64_t number) {
     for (const struct eski_proto_reserved *r = list; r != NULL; r = r->next) {
-        if (r->name.size > 0 ? esk_slice_equal(r->name, name)
-                             : number >= r->first && number <= r->last) {
+        bool matches = r->name.size > 0 ? esk_slice_equal(r->name, name)
+                                        : number >= r->first && number <= r->last;
+        if (matches) {
             return true;
         }
     }
@@ -349,7 +350,9 @@ static enum esk_err compare_fields(struct comparison *comparison, const struct p
             esk_u64_map_get(newer, field->number) == NULL
                 ? eski_proto_extension(comparison->sets[0], pair->newer->full_name, field->number)
                 : NULL;
-        err = extension != NULL ? compare_field(comparison, extension, field) : ESK_OK;
+        if (extension != NULL) {
+            err = compare_field(comparison, extension, field);
+        }
         if (err == ESK_OK && comparison->has_confluent_rules &&
             field->label == ESKI_PROTO_REQUIRED && esk_u64_map_get(newer, field->number) == NULL) {
             err =
@@ -439,7 +442,9 @@ static enum esk_err compare_files(const struct esk_schema_source *newer,
     enum esk_err err = eski_proto_init(&sets[0], newer, true, error != NULL ? error : &own[0]);
     enum esk_err older_err =
         eski_proto_init(&sets[1], older, true, error != NULL && err == ESK_OK ? error : &own[1]);
-    err = err ? err : older_err;
+    if (err == ESK_OK) {
+        err = older_err;
+    }
     comparison.sets[0] = &sets[0];
     comparison.sets[1] = &sets[1];
     comparison.error = error;

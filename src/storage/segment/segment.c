@@ -383,7 +383,9 @@ enum esk_err esk_segment_sync(struct esk_segment *segment, struct esk_error *err
                                                eski_segment_use(segment, 0, &file, error), error);
     if (err == ESK_OK) {
         err = sync_used(segment, file, error);
-        err = err == ESK_OK ? cut_older_use(segment, error) : err;
+        if (err == ESK_OK) {
+            err = cut_older_use(segment, error);
+        }
         eski_segment_unuse(segment);
     }
     return err;

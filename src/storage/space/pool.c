@@ -389,7 +389,10 @@ enum esk_err esk_pool_give(struct esk_pool *pool, const char *path, uint64_t gro
     enum esk_err err =
         esk_file_open(pool->platform, path, ESK_FILE_READ | ESK_FILE_WRITE, &file, error);
     if (err != ESK_OK) {
-        return err == ESK_ERR_NOT_FOUND ? ESK_OK : eski_removal_result(err, error);
+        if (err == ESK_ERR_NOT_FOUND) {
+            return ESK_OK;
+        }
+        return eski_removal_result(err, error);
     }
     uint64_t bytes = 0;
     struct eski_segment_header header = {0};
@@ -448,13 +451,17 @@ static struct eski_pool_entry *pop_held(struct esk_pool *pool, uint64_t group_id
     pthread_mutex_lock(&pool->lock);
     for (struct esk_link *link = pool->held.next; link != &pool->held; link = link->next) {
         struct eski_pool_entry *entry = ESK_CONTAINER(link, struct eski_pool_entry, link);
-        found = entry->group_id == group_id || entry->number < number_end ? entry : found;
+        if (entry->group_id == group_id || entry->number < number_end) {
+            found = entry;
+        }
     }
     if (found != NULL) {
         struct esk_link *head = bucket(pool, found->group_id, found->base_offset);
         for (struct esk_link *link = head->next; link != head; link = link->next) {
             struct esk_segment *segment = ESK_CONTAINER(link, struct esk_segment, link);
-            segment->entry = segment->entry == found ? NULL : segment->entry;
+            if (segment->entry == found) {
+                segment->entry = NULL;
+            }
         }
         esk_list_remove(&found->link);
         pool->bytes -= found->bytes;

@@ -320,7 +320,10 @@ static enum esk_err decide_move(struct esk_change *change, const struct esk_cata
         esk_catalogue_placement(catalogue, esk_partition_group(&groups, move->partition));
     move->was_moving = old.is_moving;
     struct esk_node_set nodes = {0};
-    enum esk_err err = move->nodes.count > 0 ? choose_targets(move, &old, &nodes, error) : ESK_OK;
+    enum esk_err err = ESK_OK;
+    if (move->nodes.count > 0) {
+        err = choose_targets(move, &old, &nodes, error);
+    }
     if (err != ESK_OK || catalogue->nodes.count <= 1 || (move->only_cancels && !old.is_moving)) {
         return err;
     }

@@ -88,7 +88,9 @@ static struct esk_finding at_commit(const struct esk_offset_view *commit, uint64
 }
 
 static void keep_older(struct esk_finding *kept, struct esk_finding finding) {
-    *kept = !kept->is_found || finding.age_ms > kept->age_ms ? finding : *kept;
+    if (!kept->is_found || finding.age_ms > kept->age_ms) {
+        *kept = finding;
+    }
 }
 
 /* --- Silences --- */
@@ -192,7 +194,9 @@ static struct reading reading_of(const struct esk_group_facts *facts,
     }
     all.is_reading &= count > 0;
     /* A client that has once committed may read for another group by now. */
-    all.refetch = refetch_count == count && facts->view->member_count > 0 ? all.refetch : NULL;
+    if (refetch_count != count || facts->view->member_count == 0) {
+        all.refetch = NULL;
+    }
     return all;
 }
 
@@ -579,7 +583,9 @@ static void find_losses(const struct esk_group_facts *facts, struct esk_finding 
         uint64_t count = removed_in(facts, i);
         if (count > 0 && !is_silenced(facts, ESK_FINDING_OVERTAKEN, commit->topic)) {
             total += count;
-            *lost = count > lost->count ? at_commit(commit, count, 0) : *lost;
+            if (count > lost->count) {
+                *lost = at_commit(commit, count, 0);
+            }
         }
         const struct reading reading = reading_at(facts, i, &next);
         if (lag->records > 0 && lag->retention_percent >= RETENTION_PERCENT_MAX &&
@@ -611,7 +617,9 @@ static void find_waiting_jobs(const struct esk_group_facts *facts, struct esk_fi
                               ? signs->delivered_age_ms
                               : ESK_MIN((uint64_t)facts->lag->commits[i].undelivered_age_ms,
                                         signs->delivered_age_ms);
-        age_ms = signs->is_full ? age_ms : ESK_MIN(age_ms, signs->asked_age_ms);
+        if (!signs->is_full) {
+            age_ms = ESK_MIN(age_ms, signs->asked_age_ms);
+        }
         if (is_judged(facts, i) && age_ms >= facts->stuck_after_ms) {
             note(facts, signs->is_full ? ESK_FINDING_QUEUE_FULL : ESK_FINDING_WITHOUT_WORKERS,
                  at_commit(&view->offsets[i], 0, age_ms), found);

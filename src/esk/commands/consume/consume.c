@@ -65,7 +65,9 @@ int eski_consume_print(struct eski_consume_state *consumer, struct eski_cursor *
     } else {
         esk_printer_put(&consumer->printer, record);
     }
-    code = code == ESK_EXIT_DONE ? eski_consume_deliver(consumer, cursor) : code;
+    if (code == ESK_EXIT_DONE) {
+        code = eski_consume_deliver(consumer, cursor);
+    }
     if (code == ESK_EXIT_DONE) {
         cursor->offset = offset + 1;
         consumer->left--;
@@ -92,7 +94,10 @@ static int print_records(struct eski_consume_state *consumer, struct eski_cursor
     struct esk_slice sources =
         decodes ? esk_json_source_open(esk_json_source_field(body, root, "records")) : body;
     while (consumer->left && esk_json_next_element(&each, &element)) {
-        struct esk_slice source = decodes ? esk_json_source_next(&sources) : esk_slice(NULL, 0);
+        struct esk_slice source = esk_slice(NULL, 0);
+        if (decodes) {
+            source = esk_json_source_next(&sources);
+        }
         struct esk_tool_record record;
         int code =
             esk_printer_read(&consumer->printer, &element, source, cursor->reads_base64, &record);

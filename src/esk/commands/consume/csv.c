@@ -212,14 +212,20 @@ int eski_csv_output_begin(struct eski_consume_state *consumer) {
     csv->names_unions = esk_arguments_number(arguments, "unions") != 0;
     csv->is_chosen = chosen != NULL;
     csv->suggests_decode = !consumer->printer.decodes;
-    int code = chosen != NULL ? take_chosen(csv, chosen) : ESK_EXIT_DONE;
+    int code = ESK_EXIT_DONE;
+    if (chosen != NULL) {
+        code = take_chosen(csv, chosen);
+    }
     consumer->printer.prints_value = !csv->is_chosen;
     for (size_t i = 0; i < csv->count; i++) {
         const char letter = csv->columns[i]->letter;
         consumer->printer.prints_key |= letter == 'k';
         consumer->printer.prints_value |= letter == 's' || letter == '\0';
     }
-    return code == ESK_EXIT_DONE && consumer->printer.decodes ? fetch_schemas(consumer) : code;
+    if (code == ESK_EXIT_DONE && consumer->printer.decodes) {
+        return fetch_schemas(consumer);
+    }
+    return code;
 }
 
 /* --- Printing --- */
@@ -328,11 +334,10 @@ static void put_row(struct eski_csv_output *csv, const struct esk_tool_record *r
             put_formatted_key(csv, record);
         } else if (letter == 'k' || letter == 's') {
             put_text(csv, letter == 'k' ? record->key : record->value);
+        } else if (letter == 'p' || letter == 'o') {
+            esk_buffer_format(out, "%" PRId64, letter == 'p' ? record->partition : record->offset);
         } else if (letter != '\0') {
-            esk_buffer_format(out, "%" PRId64,
-                              letter == 'p'   ? record->partition
-                              : letter == 'o' ? record->offset
-                                              : record->timestamp_ms);
+            esk_buffer_format(out, "%" PRId64, record->timestamp_ms);
         } else if (column == bare) {
             esk_buffer_append_text(out, (const char *)column->field.name.data);
         } else if (has_fields) {
@@ -342,7 +347,10 @@ static void put_row(struct eski_csv_output *csv, const struct esk_tool_record *r
          */
         bool needs_filler =
             i + 1 == csv->count && out->size == start + i && !takes_empty_text(csv, column);
-        esk_buffer_append_text(out, i + 1 < csv->count ? "," : needs_filler ? "\"\"\n" : "\n");
+        if (needs_filler) {
+            esk_buffer_append_text(out, "\"\"");
+        }
+        esk_buffer_append_text(out, i + 1 < csv->count ? "," : "\n");
     }
 }
 

@@ -79,7 +79,9 @@ static int read_offsets(struct eski_erase *erase, const struct esk_json_value *t
         struct eski_erased_partition *partition = &erase->partitions[count++];
         partition->start = esk_json_field_number(&row, "start_offset");
         partition->end = esk_json_field_number(&row, "high_watermark");
-        partition->cutoff = erase->is_resumed ? partition->cutoff : partition->end;
+        if (!erase->is_resumed) {
+            partition->cutoff = partition->end;
+        }
         partition->target = partition->cutoff;
         has_cutoffs &= partition->cutoff <= partition->end;
     }

@@ -156,7 +156,9 @@ int eski_erase_refuse_rows(const struct eski_erase *erase) {
         if (key->is_found) {
             return ESK_EXIT_DONE;
         }
-        first = first != NULL ? first : key;
+        if (first == NULL) {
+            first = key;
+        }
     }
     if (first == NULL) {
         return ESK_EXIT_DONE;

@@ -74,10 +74,11 @@ int eski_csv_check_options(const struct esk_arguments *arguments, bool encodes) 
         return esk_print_error(ESK_EXIT_USAGE,
                                "--decimal-mark needs --encode; without a schema, cells stay text");
     }
-    return delimiter == NULL || delimiter_of(delimiter) != '\0'
-               ? ESK_EXIT_DONE
-               : esk_print_error(ESK_EXIT_USAGE,
-                                 "--delimiter: expected one ASCII character other than a quote");
+    if (delimiter != NULL && delimiter_of(delimiter) == '\0') {
+        return esk_print_error(ESK_EXIT_USAGE,
+                               "--delimiter: expected one ASCII character other than a quote");
+    }
+    return ESK_EXIT_DONE;
 }
 
 /* --- Faults of a whole file --- */

@@ -296,8 +296,11 @@ static int run(struct command *command) {
         code = eski_csv_input_create(producer, take_record, &command->csv);
     }
     if (code == ESK_EXIT_DONE) {
-        code = producer->request.is_conditional ? eski_produce_append(producer)
-                                                : eski_produce_run(producer);
+        if (producer->request.is_conditional) {
+            code = eski_produce_append(producer);
+        } else {
+            code = eski_produce_run(producer);
+        }
     }
     if (code == ESK_EXIT_DONE) {
         eski_produce_fetch_warning(producer);
@@ -311,7 +314,9 @@ int esk_produce(struct esk_session *session) {
     const struct esk_arguments *arguments = session->arguments;
     const struct esk_tool_value *headers = esk_arguments_value(arguments, "header");
     int code = eski_csv_check_options(arguments, wants_encoding(arguments));
-    code = code == ESK_EXIT_DONE ? check_options(arguments) : code;
+    if (code == ESK_EXIT_DONE) {
+        code = check_options(arguments);
+    }
     if (code != ESK_EXIT_DONE) {
         return code;
     }

@@ -83,21 +83,29 @@ int eski_produce_run(struct eski_produce_state *producer) {
             if (producer->requests == 0 && producer->request.record_count && await_end(producer)) {
                 break;
             }
-            code = esk_interrupted() ? code : eski_produce_send(producer);
+            if (!esk_interrupted()) {
+                code = eski_produce_send(producer);
+            }
             blocks = true;
             break;
         case ESK_LINES_END:
-            code = producer->take_end && !esk_interrupted() ? producer->take_end(producer) : code;
+            if (producer->take_end && !esk_interrupted()) {
+                code = producer->take_end(producer);
+            }
             producer->is_at_end = true;
-            code = code == ESK_EXIT_DONE ? eski_produce_send(producer) : code;
+            if (code == ESK_EXIT_DONE) {
+                code = eski_produce_send(producer);
+            }
             if (!esk_interrupted()) {
                 return code;
             }
             break;
         case ESK_LINES_FAILED:
             code = eski_produce_send(producer);
-            return code != ESK_EXIT_DONE ? code
-                                         : esk_print_error(ESK_EXIT_FAILED, "%s", error.text);
+            if (code != ESK_EXIT_DONE) {
+                return code;
+            }
+            return esk_print_error(ESK_EXIT_FAILED, "%s", error.text);
         }
         if (code != ESK_EXIT_DONE) {
             return code;

@@ -189,10 +189,12 @@ static int send_binary(struct eski_produce_state *producer) {
     enum esk_es01_written stored;
     esk_retry_reset(retry);
     do {
-        result = producer->request.is_conditional
-                     ? esk_client_append(producer->binary, &append, written, NULL, &error)
-                     : esk_client_produce(producer->binary, producer->topic, records, count,
-                                          written, &error);
+        if (producer->request.is_conditional) {
+            result = esk_client_append(producer->binary, &append, written, NULL, &error);
+        } else {
+            result = esk_client_produce(producer->binary, producer->topic, records, count, written,
+                                        &error);
+        }
         stored = result == ESK_CLIENT_OK ? ESK_ES01_WRITTEN_NOTHING
                                          : esk_es01_error_written(esk_slice_text(error.text));
         retry->is_in_doubt |= result == ESK_CLIENT_LOST || result == ESK_CLIENT_TIMEOUT ||
@@ -299,14 +301,19 @@ int eski_produce_send(struct eski_produce_state *producer) {
     bool is_in_doubt = false;
     if (code == ESK_EXIT_DONE) {
         prepare_to_end(producer, true);
-        code = producer->binary ? send_binary(producer) : send_http(producer);
+        if (producer->binary) {
+            code = send_binary(producer);
+        } else {
+            code = send_http(producer);
+        }
         is_in_doubt = producer->retry.is_in_doubt;
     }
     if (code != ESK_EXIT_DONE && producer->request.is_conditional) {
-        return is_in_doubt
-                   ? esk_print_error(
-                         code, "the result of an attempt is unknown, so it may have been written")
-                   : code;
+        if (is_in_doubt) {
+            return esk_print_error(
+                code, "the result of an attempt is unknown, so it may have been written");
+        }
+        return code;
     }
     if (code != ESK_EXIT_DONE) {
         (void)esk_print_error(code, "%s %s not acknowledged%s, and those after %s were not sent",

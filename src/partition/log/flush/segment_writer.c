@@ -486,8 +486,10 @@ static bool try_start_sync(struct esk_partition *partition) {
     struct eski_segment_writer *writer = &shard->segment_writer;
     bool is_suitable =
         partition->machine == NULL && partition->tail.bytes < shard->options.tail_flush_bytes;
-    struct eski_tail_flush *flush =
-        is_suitable ? eski_tail_flush_create_concurrent(partition) : NULL;
+    struct eski_tail_flush *flush = NULL;
+    if (is_suitable) {
+        flush = eski_tail_flush_create_concurrent(partition);
+    }
     if (flush == NULL) {
         return false;
     }

@@ -21,10 +21,13 @@
 static enum esk_err execute_run(struct eski_tail_flush *flush, struct eski_segment_run *run) {
     enum esk_err err = atomic_load(&flush->partition->shard->flushes_end) ? ESK_ERR_AGAIN : ESK_OK;
     if (err == ESK_OK && run->file == NULL) {
-        err = run->create ? esk_segment_create(flush->storage, flush->group_id, run->base_offset,
-                                               &run->file, &flush->error)
-                          : esk_segment_open(flush->storage, flush->group_id, run->base_offset,
-                                             &run->file, &flush->error);
+        if (run->create) {
+            err = esk_segment_create(flush->storage, flush->group_id, run->base_offset, &run->file,
+                                     &flush->error);
+        } else {
+            err = esk_segment_open(flush->storage, flush->group_id, run->base_offset, &run->file,
+                                   &flush->error);
+        }
         run->opened = err == ESK_OK;
         flush->sync_names |= run->create;
     }
@@ -35,11 +38,13 @@ static enum esk_err execute_run(struct eski_tail_flush *flush, struct eski_segme
     }
     if (err == ESK_OK && run->slice_count > 0) {
         const struct esk_slice *slices = flush->slices + run->first_slice;
-        err = flush->stage != NULL
-                  ? esk_segment_append_uncached(run->file, run->position, slices, run->slice_count,
-                                                flush->stage, &flush->error)
-                  : esk_segment_append(run->file, run->position, slices, run->slice_count,
-                                       &flush->error);
+        if (flush->stage != NULL) {
+            err = esk_segment_append_uncached(run->file, run->position, slices, run->slice_count,
+                                              flush->stage, &flush->error);
+        } else {
+            err = esk_segment_append(run->file, run->position, slices, run->slice_count,
+                                     &flush->error);
+        }
     }
     bool sync = run->seal || flush->sync;
     if (err == ESK_OK && sync && !ESK_MUTATED(CHECKPOINT_TAKES_UNDURABLE)) {

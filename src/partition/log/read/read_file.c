@@ -253,7 +253,11 @@ static struct eski_segment_read *io_create(struct esk_read *read, struct eski_se
     io->read = read;
     io->block_bytes_max = 0;
     io->flags = ESK_READ_ONCE;
-    io->file = segment->file == NULL ? NULL : esk_segment_retain(segment->file);
+    if (segment->file == NULL) {
+        io->file = NULL;
+    } else {
+        io->file = esk_segment_retain(segment->file);
+    }
     /* The first batch needs no index, but the first read of a stored segment verifies its file. */
     bool needs_index = segment->stored || read->next_offset > segment->base_offset;
     io->load_index = !eski_segment_begin_read(segment, read->next_offset) && needs_index;

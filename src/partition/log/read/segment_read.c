@@ -298,8 +298,10 @@ static enum esk_err load_index(struct eski_segment_read *io) {
             (void)esk_summaries_remove(io->storage, io->group_id, NULL);
             return damaged(io, 0, "an index of another size than at the start of the broker");
         }
-        if (err == ESK_OK ? summary.revision == io->revision
-                          : err != ESK_ERR_CORRUPT || !has_later_revision(io)) {
+        if (err == ESK_OK && summary.revision == io->revision) {
+            return ESK_OK;
+        }
+        if (err != ESK_OK && (err != ESK_ERR_CORRUPT || !has_later_revision(io))) {
             return err;
         }
     }

@@ -73,8 +73,12 @@ void esk_request_count_error(struct esk_request *request, enum esk_err err, cons
     }
     struct esk_clients_error error = esk_clients_error_of(
         err, esk_operation_names[route != NULL ? route->operation : ESK_OPERATION_NONE], text);
-    error.topic = err == ESK_ERR_UNAUTHENTICATED ? error.topic : topic_of(request);
-    error.group = err == ESK_ERR_UNAUTHENTICATED ? error.group : request->group;
+    if (err != ESK_ERR_UNAUTHENTICATED) {
+        error.topic = topic_of(request);
+    }
+    if (err != ESK_ERR_UNAUTHENTICATED) {
+        error.group = request->group;
+    }
     error.records = request->record_count;
     error.is_of_write = writes_records(route);
     if (err == ESK_ERR_NOT_FOUND) {

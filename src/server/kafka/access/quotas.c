@@ -276,7 +276,9 @@ static bool alter_quota(struct esk_kafka_entries *entries) {
                                                   .change.done = quota_changed};
     eski_entry_result_require_admin(call, entry_result);
     const char *problem = read_entity(entry, &quota->entity);
-    problem = problem != NULL ? problem : read_rates(entry, operation);
+    if (problem == NULL) {
+        problem = read_rates(entry, operation);
+    }
     if (problem != NULL) {
         eski_entry_result_refuse(entry_result, ESK_KAFKA_ERR_INVALID_REQUEST, problem);
     }

@@ -272,7 +272,9 @@ static void deleted(struct esk_member_operation *operation, enum esk_err err) {
         ESK_CONTAINER(operation, struct group_deletion, operation);
     struct delete_call *own = deletion->own;
     /* An invalid name is reported as GROUP_ID_NOT_FOUND. */
-    err = err == ESK_ERR_INVALID ? ESK_ERR_NOT_FOUND : err;
+    if (err == ESK_ERR_INVALID) {
+        err = ESK_ERR_NOT_FOUND;
+    }
     /* Only the first failure is audited, so that one request cannot flood the log. */
     if (err == ESK_OK || !own->has_failure) {
         esk_kafka_audit(own->call, operation->group, err);

@@ -214,7 +214,11 @@ void esk_kafka_offset_fetch(struct esk_kafka_call *call) {
     struct fetch_call *own;
     ESK_KAFKA_NEW(call, own, 1);
     own->call = call;
-    own->asked = is_one ? ask_one(call) : request->groups.items;
+    if (is_one) {
+        own->asked = ask_one(call);
+    } else {
+        own->asked = request->groups.items;
+    }
     int32_t count = is_one ? 1 : request->groups.count;
     own->description.scope = (struct esk_view_scope){
         .offsets = true,

@@ -191,7 +191,9 @@ void eski_kafka_errors_count(struct eski_kafka_request *request,
         if (error->topic.size == 0 && error->topic_id != NULL) {
             (void)esk_kafka_find_topic_uuid(call, error->topic_id->bytes, &view);
         }
-        kind = kind != NULL ? kind : esk_kafka_error_of(ESK_KAFKA_ERR_UNKNOWN_SERVER_ERROR);
+        if (kind == NULL) {
+            kind = esk_kafka_error_of(ESK_KAFKA_ERR_UNKNOWN_SERVER_ERROR);
+        }
         const struct esk_clients_error counted = {
             .kind = kind->name,
             .operation = request->client->shard->kafka->by_key[request->key]->name,

@@ -57,7 +57,10 @@ static struct eski_outcome begin_resource(struct eski_topic_series *series, bool
         eski_broker_edits_begin(series, resource.name.size == 0);
     }
     struct eski_outcome outcome = eski_require_resource(series->call, resource);
-    return outcome.code == 0 && is_about_group(series) ? eski_group_edits_begin(series) : outcome;
+    if (outcome.code == 0 && is_about_group(series)) {
+        return eski_group_edits_begin(series);
+    }
+    return outcome;
 }
 
 static struct eski_outcome add_edit(struct eski_topic_series *series, struct esk_slice name,
@@ -83,11 +86,12 @@ static struct eski_outcome add_edit(struct eski_topic_series *series, struct esk
     }
     /* A logger has no configs, so a delete succeeds. */
     if (series->item->operation.name.data == NULL) {
-        return edit == ESKI_CONFIG_DELETE
-                   ? ESKI_ACCEPTED
-                   : eski_outcome_refused(call, invalid,
-                                          "there are no logger configs; change the log level with "
-                                          "esk debug log-level");
+        if (edit == ESKI_CONFIG_DELETE) {
+            return ESKI_ACCEPTED;
+        }
+        return eski_outcome_refused(call, invalid,
+                                    "there are no logger configs; change the log level with "
+                                    "esk debug log-level");
     }
     if (eski_config_find(name, &id) &&
         ((change->values.given | change->reset) & ESK_SETTING_BIT(id))) {

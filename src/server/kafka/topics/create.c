@@ -57,8 +57,9 @@ void eski_log_rounded_factor(struct esk_kafka_call *call, struct esk_slice topic
  * the array for the nodes. With only one node there is nothing to choose, so the partitions are not
  * pinned and can gain replicas when the cluster grows. */
 static uint32_t *begin_assignment(struct eski_topic_series *series, int32_t count, int32_t width) {
-    width =
-        width > 0 && width <= ESK_NODES_MAX ? width : 1; /* assign_nodes refuses other widths. */
+    if (width <= 0 || width > ESK_NODES_MAX) {
+        width = 1;
+    } /* assign_nodes refuses other widths. */
     uint32_t *nodes = esk_kafka_alloc(series->call, (size_t)count * (size_t)width, sizeof(*nodes));
     series->item->operation.assignment = (struct esk_replica_assignment){
         eski_node_count(series->call) > 1 ? nodes : NULL, (uint32_t)count, (uint32_t)width};
@@ -206,8 +207,10 @@ struct eski_outcome eski_prepare_creation(struct eski_topic_series *series,
         esk_setting_give(&series->item->change.values, ESK_SETTING_REPLICAS,
                          esk_replication_factor_rounded((uint32_t)requested_factor(topic)));
     }
-    return outcome.code == 0 ? require_allowance(series, series->item->operation.partition_count)
-                             : outcome;
+    if (outcome.code != 0) {
+        return outcome;
+    }
+    return require_allowance(series, series->item->operation.partition_count);
 }
 
 static void record_creation(struct eski_topic_series *series, struct eski_outcome outcome) {
@@ -296,15 +299,18 @@ static struct eski_outcome prepare_growth(struct eski_topic_series *series) {
             "the request has %d assignments for %d new partitions; give one for each",
             topic->assignments.count, more);
     }
-    uint32_t *nodes =
-        topic->assignments.count > 0
-            ? begin_assignment(series, more, topic->assignments.items[0].broker_ids.count)
-            : NULL;
+    uint32_t *nodes = NULL;
+    if (topic->assignments.count > 0) {
+        nodes = begin_assignment(series, more, topic->assignments.items[0].broker_ids.count);
+    }
     for (int32_t i = 0; i < topic->assignments.count && outcome.code == 0; i++) {
         outcome = assign_nodes(series, nodes, i, topic->assignments.items[i].broker_ids.items,
                                topic->assignments.items[i].broker_ids.count);
     }
-    return outcome.code == 0 ? require_allowance(series, more) : outcome;
+    if (outcome.code != 0) {
+        return outcome;
+    }
+    return require_allowance(series, more);
 }
 
 static void record_growth(struct eski_topic_series *series, struct eski_outcome outcome) {

@@ -141,11 +141,12 @@ struct eski_outcome eski_group_edits_add(struct eski_topic_series *series, struc
         &series->item->group_edits->configuration;
     enum esk_group_setting_id id = esk_group_setting_find(name);
     if (id == ESK_GROUP_SETTING_COUNT) {
-        return edit == ESKI_CONFIG_DELETE
-                   ? ESKI_ACCEPTED
-                   : eski_outcome_refused(series->call, ESK_KAFKA_ERR_INVALID_CONFIG,
-                                          "a group has no config '%.*s'", eski_shown_size(name),
-                                          (const char *)name.data);
+        if (edit == ESKI_CONFIG_DELETE) {
+            return ESKI_ACCEPTED;
+        }
+        return eski_outcome_refused(series->call, ESK_KAFKA_ERR_INVALID_CONFIG,
+                                    "a group has no config '%.*s'", eski_shown_size(name),
+                                    (const char *)name.data);
     }
     if (configuration->is_named[id]) {
         return eski_outcome_refused(series->call, ESK_KAFKA_ERR_INVALID_REQUEST,
@@ -158,8 +159,10 @@ struct eski_outcome eski_group_edits_add(struct eski_topic_series *series, struc
     }
     configuration->is_named[id] = true;
     configuration->values[id] = edit == ESKI_CONFIG_SET ? eski_trimmed(text) : esk_slice(NULL, 0);
-    return edit == ESKI_CONFIG_SET ? check_new_value(series->call, id, configuration->values[id])
-                                   : ESKI_ACCEPTED;
+    if (edit == ESKI_CONFIG_SET) {
+        return check_new_value(series->call, id, configuration->values[id]);
+    }
+    return ESKI_ACCEPTED;
 }
 
 void eski_group_edits_submit(struct eski_topic_series *series, bool resets_others) {

@@ -200,11 +200,13 @@ static void move_decided(struct esk_move *move, enum esk_err err) {
         esk_buffer_u64(&own->cancelled, running->group_id);
     }
     bool is_too_late = err == ESK_OK && move->only_cancels && !move->was_moving;
-    record_move(own, running->index,
-                is_too_late
-                    ? refuse_cancelling(own->call)
-                    : eski_outcome_of(own->call, err == ESK_ERR_CONFLICT ? ESK_ERR_INVALID : err,
-                                      &move->change.error, invalid_code));
+    if (is_too_late) {
+        record_move(own, running->index, refuse_cancelling(own->call));
+    } else {
+        enum esk_err reported = err == ESK_ERR_CONFLICT ? ESK_ERR_INVALID : err;
+        record_move(own, running->index,
+                    eski_outcome_of(own->call, reported, &move->change.error, invalid_code));
+    }
     esk_kafka_entries_resume(&own->entries, err);
 }
 

@@ -46,8 +46,9 @@ eski_mentions(struct esk_kafka_call *call, int32_t count,
  * log. */
 static void audit_item(struct eski_topic_series *series, enum esk_err err) {
     const struct esk_topic_operation *operation = &series->item->operation;
-    if (!operation->is_dry_run &&
-        (err == ESK_OK ? operation->name.data != NULL : !series->has_audited_refusal)) {
+    bool is_change = err == ESK_OK && operation->name.data != NULL;
+    bool is_first_failure = err != ESK_OK && !series->has_audited_refusal;
+    if (!operation->is_dry_run && (is_change || is_first_failure)) {
         esk_kafka_audit(series->call, operation->name, err);
         series->has_audited_refusal |= err != ESK_OK;
     }

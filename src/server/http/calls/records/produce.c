@@ -385,7 +385,10 @@ static enum esk_err read_body(struct esk_request *request, const struct esk_json
     if (err == ESK_OK && !esk_json_find(body, "records", &value)) {
         err = esk_body_missing("records", error);
     }
-    return err ? err : read_records(&location, body, &value);
+    if (err != ESK_OK) {
+        return err;
+    }
+    return read_records(&location, body, &value);
 }
 
 enum esk_err eski_produce_read(struct esk_request *request, const struct esk_json_value *body,

@@ -65,6 +65,35 @@ static enum esk_err read_encoding(const struct esk_query_parameter *given, const
                           plain);
 }
 
+/* Reads the parameters whose values are words from a fixed list. */
+static enum esk_err read_choices(const struct esk_query_parameter given[COUNT],
+                                 struct eski_record_view *view, struct esk_error *error) {
+    struct esk_browse *browse = &view->browse;
+    enum esk_err err = read_choice(&given[ORDER], "oldest", "newest", &browse->newest_first, error);
+    if (err == ESK_OK) {
+        err = read_encoding(&given[ENCODING], "utf8", view, error);
+    }
+    if (err == ESK_OK) {
+        err = read_encoding(&given[DECODE], "auto", view, error);
+    }
+    if (err == ESK_OK) {
+        err = eski_decoder_read_unions(&view->decoder, &given[UNIONS], error);
+    }
+    if (err == ESK_OK) {
+        err = esk_isolation_read(&given[ISOLATION], &browse->shows_uncommitted, error);
+    }
+    if (err == ESK_OK) {
+        err = read_choice(&given[CHECK], "none", "schema", &view->checks, error);
+    }
+    if (err == ESK_OK) {
+        err = read_choice(&given[IGNORE_CASE], "false", "true", &view->ignores_case, error);
+    }
+    if (err == ESK_OK) {
+        err = eski_partial_read(&given[PARTIAL], &browse->is_partial, error);
+    }
+    return err;
+}
+
 enum esk_err eski_record_view_read(struct esk_request *request, struct eski_record_view *view,
                                    struct esk_error *error) {
     struct esk_browse *browse = &view->browse;
@@ -97,15 +126,12 @@ enum esk_err eski_record_view_read(struct esk_request *request, struct eski_reco
         [NEXT] = {.name = "next", .is_text = true},
     };
     enum esk_err err = esk_request_topic(request, error);
-    err = err ? err : esk_query_read(request, given, COUNT, error);
-    err = err ? err : read_choice(&given[ORDER], "oldest", "newest", &browse->newest_first, error);
-    err = err ? err : read_encoding(&given[ENCODING], "utf8", view, error);
-    err = err ? err : read_encoding(&given[DECODE], "auto", view, error);
-    err = err ? err : eski_decoder_read_unions(&view->decoder, &given[UNIONS], error);
-    err = err ? err : esk_isolation_read(&given[ISOLATION], &browse->shows_uncommitted, error);
-    err = err ? err : read_choice(&given[CHECK], "none", "schema", &view->checks, error);
-    err = err ? err : read_choice(&given[IGNORE_CASE], "false", "true", &view->ignores_case, error);
-    err = err ? err : eski_partial_read(&given[PARTIAL], &browse->is_partial, error);
+    if (err == ESK_OK) {
+        err = esk_query_read(request, given, COUNT, error);
+    }
+    if (err == ESK_OK) {
+        err = read_choices(given, view, error);
+    }
     if (err == ESK_OK && given[OFFSET].is_given && given[TIMESTAMP].is_given) {
         err = esk_fail(error, ESK_ERR_INVALID, "give offset or timestamp_ms, not both");
     }
@@ -121,7 +147,10 @@ enum esk_err eski_record_view_read(struct esk_request *request, struct eski_reco
     browse->records_max = records_max < RECORDS_MAX ? (uint32_t)records_max : RECORDS_MAX;
     view->preview_bytes =
         given[PREVIEW].number == ESK_PREVIEW_WHOLE ? UINT64_MAX : (uint64_t)given[PREVIEW].number;
-    return err ? err : eski_record_view_search(request, view, error);
+    if (err != ESK_OK) {
+        return err;
+    }
+    return eski_record_view_search(request, view, error);
 }
 
 void eski_record_view_refuse(struct esk_request *request, const struct eski_record_view *view,

@@ -220,7 +220,9 @@ static enum esk_err add_condition(struct esk_request *request, struct eski_recor
     }
     condition->given.text = text;
     condition->folded.text = esk_slice(storage, text.size);
-    view->browse.key = kind == KEY ? text : view->browse.key;
+    if (kind == KEY) {
+        view->browse.key = text;
+    }
     return ESK_OK;
 }
 
@@ -232,9 +234,9 @@ enum esk_err eski_record_view_search(struct esk_request *request, struct eski_re
         struct esk_slice query = request->query, text;
         while (err == ESK_OK && esk_query_next_of(request, &query, names[kind], &text)) {
             /* Every record contains the empty text. */
-            err = kind != CONTAINS || text.size > 0
-                      ? add_condition(request, view, kind, text, error)
-                      : ESK_OK;
+            if (kind != CONTAINS || text.size > 0) {
+                err = add_condition(request, view, kind, text, error);
+            }
             needs_schemas |= kind == WHERE;
         }
     }

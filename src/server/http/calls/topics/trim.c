@@ -36,11 +36,21 @@ enum esk_err eski_topic_trim_read(struct esk_request *request, const struct esk_
     struct trim_call *call = esk_request_call(request, sizeof *call);
     struct esk_json_value all, extent, dry_run;
     enum esk_err err = esk_request_topic(request, error);
-    err = err ? err : esk_body_object(body, error);
-    err = err ? err : esk_body_check("", body, known, error);
-    err = err ? err : read_optional(body, "partition", INT32_MAX, &call->partition, error);
-    err = err ? err : read_optional(body, "offset", INT64_MAX, &call->offset, error);
-    err = err ? err : read_optional(body, "timestamp_ms", INT64_MAX, &call->timestamp_ms, error);
+    if (err == ESK_OK) {
+        err = esk_body_object(body, error);
+    }
+    if (err == ESK_OK) {
+        err = esk_body_check("", body, known, error);
+    }
+    if (err == ESK_OK) {
+        err = read_optional(body, "partition", INT32_MAX, &call->partition, error);
+    }
+    if (err == ESK_OK) {
+        err = read_optional(body, "offset", INT64_MAX, &call->offset, error);
+    }
+    if (err == ESK_OK) {
+        err = read_optional(body, "timestamp_ms", INT64_MAX, &call->timestamp_ms, error);
+    }
     if (err) {
         return err;
     }
