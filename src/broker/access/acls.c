@@ -211,6 +211,7 @@ static void remove_grants_of_key(struct esk_acl_change *change) {
         grants[i] = grant_of(&rows[i].acl);
     }
     change->end += count;
+    const bool restricts = true;
     struct eski_grant_removal *removal = &change->removals[change->removal_count++];
     *removal = (struct eski_grant_removal){
         .change = change,
@@ -218,7 +219,7 @@ static void remove_grants_of_key(struct esk_acl_change *change) {
         .edit = {.kind = ESK_KEY_REMOVE_GRANT, .grants = grants, .grant_count = count},
         .editing = {.edit = &removal->edit,
                     .spares_admins = !change->caller->admin,
-                    .reach = reach_of(change, true),
+                    .reach = reach_of(change, restricts),
                     .done = on_grants_removed},
     };
     esk_key_id_format(rows->key_id, removal->key_id);

@@ -73,8 +73,9 @@ enum esk_err eski_fetch_check_follower(struct esk_fetch_item *item,
         return eski_fetch_send_to_leader(item, ESK_ERR_NOT_LEADER);
     }
     enum esk_err err = esk_partition_check_epoch(partition, item->leader_epoch);
-    if (err != ESK_OK ||
-        esk_offset_check(item->offset, item->start_offset, item->high_watermark, false) == ESK_OK) {
+    const bool is_confirmed = false;
+    if (err != ESK_OK || esk_offset_check(item->offset, item->start_offset, item->high_watermark,
+                                          is_confirmed) == ESK_OK) {
         return err;
     }
     return eski_fetch_send_to_leader(item, item->offset < item->start_offset

@@ -718,7 +718,8 @@ static enum esk_err restore_cluster(struct esk_broker *broker, const struct eski
     const struct carried carried = {.states = (void *)states.data,
                                     .count = states.size / sizeof(*carried.states)};
     if (err == ESK_OK) {
-        err = open_layout(broker, own->layout + 1, false, &carried, error);
+        const bool founded = false;
+        err = open_layout(broker, own->layout + 1, founded, &carried, error);
     }
     esk_buffer_fini(&states);
     if (err != ESK_OK) {
@@ -758,7 +759,8 @@ enum esk_err eski_layout_recover(struct esk_broker *broker, struct esk_error *er
     if (layout.journal_count != journals_wanted(&broker->options)) {
         err = change_layout(broker, &layout, error);
     } else {
-        err = open_layout(broker, layout.layout, true, NULL, error);
+        const bool founded = true;
+        err = open_layout(broker, layout.layout, founded, NULL, error);
     }
     if (err == ESK_ERR_CORRUPT || err == ESK_ERR_NOT_FOUND) {
         eski_damage_explain(broker, error);

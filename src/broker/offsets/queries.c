@@ -169,7 +169,9 @@ static bool needs_read_barrier(const struct esk_broker_shard *shard,
         return false;
     }
     if (query->kind == ESK_OFFSET_END) {
-        return esk_offset_check((uint64_t)query->value, 0, query->stable_offset, false) != ESK_OK;
+        const bool is_confirmed = false;
+        return esk_offset_check((uint64_t)query->value, 0, query->stable_offset, is_confirmed) !=
+               ESK_OK;
     }
     return query->kind == ESK_OFFSET_EPOCH_END;
 }

@@ -166,7 +166,8 @@ void esk_broker_group_totals(struct esk_broker_shard *shard, struct esk_group_to
         .no_forwarding = totals->is_local,
         .done = on_listed,
     };
-    esk_group_listing_prepare(&job->listing, totals->caller, false);
+    const bool sees_all = false;
+    esk_group_listing_prepare(&job->listing, totals->caller, sees_all);
     esk_broker_group_list(shard, &job->listing);
 }
 

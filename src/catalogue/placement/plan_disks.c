@@ -117,6 +117,7 @@ static enum esk_plan_blocker find_target(const struct relief *relief,
     const struct esk_plan *plan = relief->plan;
     enum esk_plan_blocker blocker = ESK_BLOCKER_NO_TARGET;
     uint16_t staying = candidate->nodes & (uint16_t) ~(1u << source);
+    const bool for_balance = false;
     double best_cost = 0;
     if (candidate->is_pinned) {
         return ESK_BLOCKER_PINNED;
@@ -129,7 +130,7 @@ static enum esk_plan_blocker find_target(const struct relief *relief,
         if (has_bit(candidate->nodes, i) || !eski_plan_is_open(node) || node->total_bytes == 0 ||
             node->free_bytes < candidate->size_bytes + candidate->size_bytes / 5 ||
             (staying == 0 && !eski_plan_may_hold_alone(plan, node, candidate->nodes)) ||
-            !eski_plan_stays_below(plan, node, candidate->size_bytes, false)) {
+            !eski_plan_stays_below(plan, node, candidate->size_bytes, for_balance)) {
             continue;
         }
         double cost = has_bit(candidate->former_nodes, i) + share_used(node, candidate->size_bytes);

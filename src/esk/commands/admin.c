@@ -10,12 +10,12 @@
 
 int esk_group_list(struct esk_session *session) {
     static const struct esk_column columns[] = {
-        {"GROUP", "group", false},
-        {">MEMBERS", "members", false},
-        {">GENERATION", "generation", false},
-        {"TOPICS", "topics", false},
-        {">LAG", "lag", false},
-        {">AGE", "lag_ms", true},
+        {.head = "GROUP", .field = "group"},
+        {.head = ">MEMBERS", .field = "members"},
+        {.head = ">GENERATION", .field = "generation"},
+        {.head = "TOPICS", .field = "topics"},
+        {.head = ">LAG", .field = "lag"},
+        {.head = ">AGE", .field = "lag_ms", .is_time = true},
         {0},
     };
     struct esk_json_value root;

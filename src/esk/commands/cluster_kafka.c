@@ -204,7 +204,8 @@ int esk_cluster_try_kafka(struct esk_session *session, const struct esk_json_val
     if (session->is_json) {
         esk_buffer_append(&session->out, json.data, json.size);
     } else if (listing.count > 0) {
-        print_rows(&session->out, &json, true);
+        const bool shows_results = true;
+        print_rows(&session->out, &json, shows_results);
     } else {
         esk_buffer_append_text(
             &session->out,

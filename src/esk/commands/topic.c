@@ -150,9 +150,9 @@ static int sort_topics(struct esk_session *session, const char *field,
 
 int esk_topic_list(struct esk_session *session) {
     static const struct esk_column columns[] = {
-        {"TOPIC", "name", false},
-        {">PARTITIONS", "partitions", false},
-        {">BYTES", "size_bytes", false},
+        {.head = "TOPIC", .field = "name"},
+        {.head = ">PARTITIONS", .field = "partitions"},
+        {.head = ">BYTES", .field = "size_bytes"},
         {0},
     };
     struct esk_json_value root;

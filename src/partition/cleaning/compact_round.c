@@ -263,7 +263,8 @@ static bool find_group(const struct eski_compaction *compaction, size_t *first) 
     return true;
 }
 
-static void mark_group(struct eski_compaction *compaction, size_t first, bool compacting) {
+static void set_group_compacting(struct eski_compaction *compaction, size_t first,
+                                 bool compacting) {
     for (size_t i = first; i < first + compaction->group_count; i++) {
         compaction->partition->segments[i]->compacting = compacting;
     }
@@ -283,7 +284,7 @@ static void next_group(struct eski_compaction *compaction) {
                       is_due(compaction, &compaction->inputs[compaction->at], compaction->now_ms);
         if (wanted && find_group(compaction, &first)) {
             struct eski_segment *const *segments = compaction->partition->segments;
-            mark_group(compaction, first, true);
+            set_group_compacting(compaction, first, true);
             compaction->written_ms = segments[first + compaction->group_count - 1]->timestamp_ms;
             eski_compact_work(compaction, ESKI_COMPACT_REWRITE);
             return;
@@ -372,7 +373,7 @@ static void rewritten(struct eski_compaction *compaction) {
     size_t first;
     /* The segments' `compacting` flags kept retention from dropping them. */
     ESK_ASSERT(find_group(compaction, &first));
-    mark_group(compaction, first, false);
+    set_group_compacting(compaction, first, false);
     if (compaction->err == ESK_OK && compaction->result.rewritten && !eski_is_removed(partition)) {
         swap(compaction, first);
         eski_summaries_update(partition);
@@ -468,7 +469,8 @@ void eski_compact_done(struct eski_compaction *compaction) {
                         compaction->map.capacity * sizeof(struct esk_key_map_entry));
         if (compaction->err != ESK_OK || eski_is_removed(partition) ||
             eski_cleaning_is_stopping(shard)) {
-            finish_round(compaction, false);
+            const bool complete = false;
+            finish_round(compaction, complete);
             break;
         }
         if (compaction->map_end < compaction->inputs[compaction->input_count - 1].end_offset) {

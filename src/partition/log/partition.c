@@ -157,7 +157,8 @@ void eski_tail_drop_direct_writes(struct esk_partition *partition) {
         eski_batch_mark_written(partition, segment, batch, batch->block->size);
     }
     if (count > 0) {
-        eski_tail_drop_flushed(partition, true);
+        const bool may_cache = true;
+        eski_tail_drop_flushed(partition, may_cache);
         eski_active_index_follow_direct_writes(partition);
     }
 }

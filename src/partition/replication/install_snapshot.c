@@ -505,7 +505,8 @@ static void chunk_written(struct eski_install_snapshot *install) {
         return;
     }
     if (install->writer.is_dry_run && damage_overlaps_sealed_segments(install)) {
-        log_damage(install, true);
+        const bool is_refused = true;
+        log_damage(install, is_refused);
         refuse_snapshot(install, may_find_intact_copy(install) ? REFUSAL_NS : FAILURE_NS);
         return;
     }

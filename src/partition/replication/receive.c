@@ -140,7 +140,8 @@ static void receive_raft_message(struct esk_partition *partition,
     if (raft->from == esk_raft_group_leader_replica(partition->group)) {
         partition->replica->shared_index = message->shared_index;
     }
-    adopt_log_start(partition, message, false);
+    const bool lacks_commit = false;
+    adopt_log_start(partition, message, lacks_commit);
     while ((link = esk_list_first(&arrived)) != NULL) {
         esk_list_remove(link);
         eski_pending_destroy(ESK_CONTAINER(link, struct eski_pending_entry, link));

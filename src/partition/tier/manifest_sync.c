@@ -68,9 +68,10 @@ void eski_archiver_task_copy(struct eski_archiver *archiver, struct esk_partitio
     const struct esk_tier_options *options = &archiver->tier->options;
     const struct esk_manifest *manifest = eski_manifest_of(partition);
     const struct eski_uploaded_manifest *last = &archiver->copied;
-    struct eski_uploaded_manifest now = {partition->log_start, manifest->end_offset,
-                                         manifest->items.count,
-                                         esk_loop_now_ns(partition->shard->loop), false};
+    struct eski_uploaded_manifest now = {.start_offset = partition->log_start,
+                                         .end_offset = manifest->end_offset,
+                                         .item_count = manifest->items.count,
+                                         .time_ns = esk_loop_now_ns(partition->shard->loop)};
     uint64_t age_ms = (now.time_ns - last->time_ns) / ESK_NS_PER_MS;
     if (replicate_listed_offset(archiver, partition) ||
         now.time_ns < archiver->copy_changed_ns + esk_tier_rewrite_pause_ns(archiver->tier)) {
@@ -92,7 +93,8 @@ void eski_archiver_task_copy(struct eski_archiver *archiver, struct esk_partitio
         .serial = partition->applied_index,
         .state = now,
     };
-    esk_partition_encode_manifest(partition, true, &copying->bytes);
+    const bool with_aborted = true;
+    esk_partition_encode_manifest(partition, with_aborted, &copying->bytes);
     eski_archiver_start_job(archiver, &copying->job, NULL);
 }
 

@@ -439,9 +439,11 @@ static enum esk_err compare_files(const struct esk_schema_source *newer,
                                   struct comparison comparison, struct esk_error *error) {
     struct eski_proto_set sets[2];
     struct esk_error own[2];
-    enum esk_err err = eski_proto_init(&sets[0], newer, true, error != NULL ? error : &own[0]);
-    enum esk_err older_err =
-        eski_proto_init(&sets[1], older, true, error != NULL && err == ESK_OK ? error : &own[1]);
+    const bool is_lenient = true;
+    enum esk_err err =
+        eski_proto_init(&sets[0], newer, is_lenient, error != NULL ? error : &own[0]);
+    enum esk_err older_err = eski_proto_init(&sets[1], older, is_lenient,
+                                             error != NULL && err == ESK_OK ? error : &own[1]);
     if (err == ESK_OK) {
         err = older_err;
     }

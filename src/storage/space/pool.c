@@ -189,13 +189,15 @@ void esk_pool_destroy(struct esk_pool *pool) {
     free(pool);
 }
 
+enum pop_condition { ALWAYS, IF_ABOVE_LIMIT };
+
 /* Removes the oldest free entry from the pool and returns it. Returns NULL if there is none, or if
- * only_above_limit is set and the pool is within its limit. */
-static struct eski_pool_entry *pop(struct esk_pool *pool, bool only_above_limit) {
+ * the pool does not meet the condition. */
+static struct eski_pool_entry *pop(struct esk_pool *pool, enum pop_condition condition) {
     struct eski_pool_entry *entry = NULL;
     pthread_mutex_lock(&pool->lock);
     struct esk_link *link = esk_list_first(&pool->free);
-    if (link && (!only_above_limit || pool->bytes > pool->limit_bytes)) {
+    if (link && (condition == ALWAYS || pool->bytes > pool->limit_bytes)) {
         esk_list_remove(link);
         entry = ESK_CONTAINER(link, struct eski_pool_entry, link);
         pool->bytes -= entry->bytes;
@@ -223,7 +225,7 @@ static bool exists(struct esk_pool *pool, const char *path) {
 enum esk_err esk_pool_take(struct esk_pool *pool, const char *path, uint64_t group_id, bool *taken,
                            struct esk_error *error) {
     *taken = false;
-    struct eski_pool_entry *entry = pop(pool, false);
+    struct eski_pool_entry *entry = pop(pool, ALWAYS);
     if (!entry) {
         return ESK_OK;
     }
@@ -290,7 +292,7 @@ uint64_t esk_pool_free_bytes(struct esk_pool *pool) {
 uint64_t esk_pool_empty(struct esk_pool *pool) {
     uint64_t freed = 0;
     struct eski_pool_entry *entry;
-    while ((entry = pop(pool, false)) != NULL) {
+    while ((entry = pop(pool, ALWAYS)) != NULL) {
         uint64_t bytes = entry->bytes;
         if (drop(pool, entry, NULL) == ESK_OK) {
             freed += bytes;
@@ -415,7 +417,7 @@ enum esk_err esk_pool_give(struct esk_pool *pool, const char *path, uint64_t gro
         eski_reused_files_remove(&pool->reused, path);
     }
     struct eski_pool_entry *entry;
-    while (err == ESK_OK && (entry = pop(pool, true)) != NULL) {
+    while (err == ESK_OK && (entry = pop(pool, IF_ABOVE_LIMIT)) != NULL) {
         err = drop(pool, entry, error);
     }
     return err;

@@ -233,7 +233,9 @@ static void find_uncommitted(const struct esk_group_facts *facts, struct esk_fin
     for (size_t next = 0, commit = 0; next < facts->fetch_count;) {
         const struct esk_group_fetch *fetch = &facts->fetches[next];
         const struct reading reading = reading_of(facts, fetch, ESK_NO_COMMIT, &next);
-        struct esk_finding finding = {true, fetch->topic, fetch->partition,
+        struct esk_finding finding = {.is_found = true,
+                                      .topic = fetch->topic,
+                                      .partition = fetch->partition,
                                       .age_ms = reading.reading_ms};
         if (reading.reading_ms < facts->stuck_after_ms) {
             continue;
@@ -435,7 +437,7 @@ static void find_uncommitted_restarts(const struct esk_group_facts *facts,
         note(facts, ESK_FINDING_RESTARTS, start, diagnosis->findings);
     } else if (lasts && restarts->count >= UNCOMMITTED_RESTARTS_MIN) {
         diagnosis->findings[ESK_FINDING_ENDS_UNCOMMITTED] =
-            (struct esk_finding){true, .count = restarts->count};
+            (struct esk_finding){.is_found = true, .count = restarts->count};
     }
 }
 

@@ -44,7 +44,8 @@ int eski_consume_print(struct eski_consume_state *consumer, struct eski_cursor *
         return ESKI_CONSUME_OUTDATED;
     }
     if (offset < cursor->offset) {
-        eski_consume_advance(consumer, cursor, offset, false);
+        const bool has_records = false;
+        eski_consume_advance(consumer, cursor, offset, has_records);
     }
     if (offset >= cursor->until) {
         return ESK_EXIT_DONE;

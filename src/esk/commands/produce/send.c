@@ -74,18 +74,20 @@ void eski_produce_advise_resuming(const struct eski_produce_state *producer,
     }
 }
 
-/* Sets the progress message for an immediate exit by signal. `is_out` means that a request is in
- * flight. */
-static void prepare_to_end(const struct eski_produce_state *producer, bool is_out) {
+/* These two functions set the progress message for an immediate exit by signal. */
+static void set_interrupt_message_in_flight(const struct eski_produce_state *producer) {
     char done[LINES_TEXT_BYTES * 2];
-    char lines[LINES_TEXT_BYTES] = "";
+    char lines[LINES_TEXT_BYTES];
     describe_done(producer, done, sizeof(done));
-    if (is_out) {
-        describe_lines(&producer->first, &producer->last, lines);
-    }
-    esk_interrupt_set_message("esk: interrupted: %s; %s%s\n", done,
-                              is_out ? lines : "nothing after that",
-                              is_out ? " may have been written or not" : " was sent");
+    describe_lines(&producer->first, &producer->last, lines);
+    esk_interrupt_set_message("esk: interrupted: %s; %s may have been written or not\n", done,
+                              lines);
+}
+
+static void set_interrupt_message_idle(const struct eski_produce_state *producer) {
+    char done[LINES_TEXT_BYTES * 2];
+    describe_done(producer, done, sizeof(done));
+    esk_interrupt_set_message("esk: interrupted: %s; nothing after that was sent\n", done);
 }
 
 /* Makes a message of the broker name the refused record's place in the input: "records[276].value"
@@ -300,7 +302,7 @@ int eski_produce_send(struct eski_produce_state *producer) {
     int code = eski_produce_route(producer);
     bool is_in_doubt = false;
     if (code == ESK_EXIT_DONE) {
-        prepare_to_end(producer, true);
+        set_interrupt_message_in_flight(producer);
         if (producer->binary) {
             code = send_binary(producer);
         } else {
@@ -330,7 +332,7 @@ int eski_produce_send(struct eski_produce_state *producer) {
         (void)esk_print_error(0, "%s had to be sent again, and may have been written twice", lines);
     }
     producer->done = producer->last;
-    prepare_to_end(producer, false);
+    set_interrupt_message_idle(producer);
     esk_produce_request_clear(&producer->request);
     uint64_t position = producer->lines.position;
     esk_progress_show(&producer->progress, position, producer->records + producer->known, position);

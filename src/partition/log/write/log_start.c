@@ -90,7 +90,8 @@ void esk_partition_trim(struct esk_partition *partition, uint64_t offset,
         return;
     }
     /* A caller whose offset is beyond the log end has awaited a read barrier. */
-    enum esk_err err = esk_offset_check(offset, 0, partition->next_offset, true);
+    const bool is_confirmed = true;
+    enum esk_err err = esk_offset_check(offset, 0, partition->next_offset, is_confirmed);
     /* A replica may have raised its log start alone, so only an entry confirms a trim up to it. */
     bool is_done = offset == 0 || (offset <= partition->log_start && partition->replica == NULL);
     if (err != ESK_OK || is_done) {

@@ -98,7 +98,8 @@ static bool begin_request(struct esk_connection *connection) {
     struct eski_http_shard *shard = shard_of(connection);
     struct esk_slice input = esk_connection_input(connection);
     if (input.size == 0) {
-        wait_for_head(connection, false);
+        const bool has_begun = false;
+        wait_for_head(connection, has_begun);
         return false;
     }
     struct esk_error error;
@@ -109,7 +110,8 @@ static bool begin_request(struct esk_connection *connection) {
                        "the client speaks Kafka's protocol, but this listener expects HTTP");
     }
     if (err == ESK_ERR_AGAIN) {
-        wait_for_head(connection, true);
+        const bool has_begun = true;
+        wait_for_head(connection, has_begun);
         return false;
     }
     esk_connection_want_input(connection, false);

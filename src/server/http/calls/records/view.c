@@ -234,16 +234,17 @@ void eski_record_view_render(const struct esk_browse *browse, const struct esk_c
         esk_json_write_key(&writer, "key_index");
         esk_json_write_int64(&writer, eski_record_view_find_key(view, &walk->record));
     }
+    const bool of_key = true, of_value = false;
     if (view->decodes) {
-        eski_record_view_write_decoded(view, &writer, esk_schema_part_of(&walk->record, true));
-        eski_record_view_write_decoded(view, &writer, esk_schema_part_of(&walk->record, false));
+        eski_record_view_write_decoded(view, &writer, esk_schema_part_of(&walk->record, of_key));
+        eski_record_view_write_decoded(view, &writer, esk_schema_part_of(&walk->record, of_value));
     } else {
         write_part(&writer, view, &key_names, walk->record.key);
         write_part(&writer, view, &value_names, walk->record.value);
     }
     if (view->validator != NULL) {
-        eski_record_view_check(view, &writer, esk_schema_part_of(&walk->record, true));
-        eski_record_view_check(view, &writer, esk_schema_part_of(&walk->record, false));
+        eski_record_view_check(view, &writer, esk_schema_part_of(&walk->record, of_key));
+        eski_record_view_check(view, &writer, esk_schema_part_of(&walk->record, of_value));
     }
     write_headers(&writer, view, walk->record);
     esk_json_close_object(&writer);

@@ -128,9 +128,10 @@ static bool satisfies_where(struct eski_record_view *view, const struct esk_fiel
 
 static bool holds(struct eski_record_view *view, struct eski_condition *condition,
                   const struct esk_record *record) {
+    const bool in_key = true, in_value = false;
     switch (condition->kind) {
     case KEY:
-        return part_matches(view, condition, record, true);
+        return part_matches(view, condition, record, in_key);
     case INTEGER_KEY:
         return (record->key.size == 4 &&
                 (int32_t)esk_load_u32(record->key.data) == condition->integer) ||
@@ -139,8 +140,8 @@ static bool holds(struct eski_record_view *view, struct eski_condition *conditio
     case HEADER:
         return header_matches(view, condition, *record);
     case CONTAINS:
-        return part_matches(view, condition, record, false) ||
-               part_matches(view, condition, record, true) ||
+        return part_matches(view, condition, record, in_value) ||
+               part_matches(view, condition, record, in_key) ||
                header_matches(view, condition, *record);
     default:
         return satisfies_where(view, &condition->where, record);
