@@ -707,7 +707,7 @@ static void on_second(void *context) {
 }
 
 /* Stops and destroys the components that startup created. */
-static void end(struct startup *startup) {
+static void stop_components(struct startup *startup) {
     struct esk_error error = {0};
     esk_node_report_set_http(&startup->report, NULL);
     if (startup->server) { /* During --stop-delay, reads and logins must still work. */
@@ -783,7 +783,7 @@ int esk_startup_run(const struct esk_options *options, const struct esk_listener
             end_at_once();
         }
     }
-    end(&startup);
+    stop_components(&startup);
     if (esk_stop_wait()) {
         return ESK_EXIT_FAILURE;
     }

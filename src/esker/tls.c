@@ -34,8 +34,8 @@ static int64_t warning_ms(const struct esk_certificates *certificates) {
     return ESK_MIN(life / 5, WARNING_MS);
 }
 
-static void remind_of_authority(const struct esk_log *log, const struct esk_tls_item *item,
-                                int64_t now_ms) {
+static void warn_of_authority(const struct esk_log *log, const struct esk_tls_item *item,
+                              int64_t now_ms) {
     const struct esk_authority_expiry *expiry =
         esk_certificates_authority_expiry(item->certificates);
     if (expiry->until_ms == 0 || now_ms < expiry->until_ms - WARNING_MS ||
@@ -52,7 +52,8 @@ static void remind_of_authority(const struct esk_log *log, const struct esk_tls_
             esk_field_text("valid_until", until));
 }
 
-static void remind(const struct esk_log *log, const struct esk_tls_item *item, int64_t now_ms) {
+static void warn_of_validity(const struct esk_log *log, const struct esk_tls_item *item,
+                             int64_t now_ms) {
     const struct esk_certificates *certificates = item->certificates;
     const char *file = item->files.certificate;
     int64_t until_ms = esk_certificates_until_ms(certificates);
@@ -60,7 +61,7 @@ static void remind(const struct esk_log *log, const struct esk_tls_item *item, i
     char until[32];
     format_day(esk_certificates_from_ms(certificates), from);
     format_day(until_ms, until);
-    remind_of_authority(log, item, now_ms);
+    warn_of_authority(log, item, now_ms);
     if (now_ms >= until_ms) {
         ESK_LOG(log, ESK_LOG_WARN, "certificate-expired",
                 "the certificate has expired: clients will refuse it; replace its file and the key "
@@ -107,7 +108,7 @@ static void log_loaded(const struct esk_log *log, const struct esk_tls_item *ite
             esk_field_text("client_certificates", esk_certificates_verify_clients(certificates)
                                                       ? "required"
                                                       : "not asked"));
-    remind(log, item, (int64_t)time(NULL) * 1000);
+    warn_of_validity(log, item, (int64_t)time(NULL) * 1000);
 }
 
 static bool is_valid(const struct esk_certificates *certificates, int64_t now_ms) {
@@ -257,7 +258,7 @@ void esk_tls_tick(struct esk_tls *tls, struct esk_server *server) {
             reload(tls->log, server, item, !is_new);
         }
         if (tls->ticks % REMINDER_TICKS == 0) {
-            remind(tls->log, item, (int64_t)time(NULL) * 1000);
+            warn_of_validity(tls->log, item, (int64_t)time(NULL) * 1000);
         }
     }
 }

@@ -398,7 +398,7 @@ static void discard_spare(struct esk_journal *journal, uint64_t number) {
     post_helper(spare, discard_in_helper);
 }
 
-static void give_spare(struct esk_journal *journal) {
+static void discard_last_spare(struct esk_journal *journal) {
     if (journal->rotation.spare_count > 0) {
         discard_spare(journal, journal->rotation.spares[--journal->rotation.spare_count].number);
     }
@@ -513,7 +513,7 @@ void eski_files_make_room(struct esk_journal *journal) {
         if (journal->rotation.spare_count == 0 && journal->rotation.next != NULL) {
             withdraw_next(journal);
         }
-        give_spare(journal);
+        discard_last_spare(journal);
         return;
     }
     uint64_t left = current->prepared_bytes - current->position;

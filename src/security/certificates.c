@@ -259,9 +259,9 @@ static bool put_in_order(struct chain *chain, gnutls_x509_privkey_t key) {
     return true;
 }
 
-static enum esk_err add_own(struct esk_certificates *made,
-                            const struct esk_certificate_files *files, gnutls_x509_privkey_t key,
-                            struct esk_error *error) {
+static enum esk_err add_own_certificate(struct esk_certificates *made,
+                                        const struct esk_certificate_files *files,
+                                        gnutls_x509_privkey_t key, struct esk_error *error) {
     struct chain chain = {NULL, 0};
     struct esk_buffer password = {0};
     enum esk_err err = read_password(files->password, &password, error);
@@ -316,8 +316,9 @@ static enum esk_err add_authorities(struct esk_certificates *made,
     return err;
 }
 
-static enum esk_err fill(struct esk_certificates *made, const struct esk_certificate_files *files,
-                         gnutls_x509_privkey_t key, struct esk_error *error) {
+static enum esk_err load_credentials(struct esk_certificates *made,
+                                     const struct esk_certificate_files *files,
+                                     gnutls_x509_privkey_t key, struct esk_error *error) {
     int result = gnutls_certificate_allocate_credentials(&made->credentials);
     if (result == 0) {
         result = gnutls_priority_init2(&made->priorities, PRIORITIES, NULL, 0);
@@ -330,7 +331,7 @@ static enum esk_err fill(struct esk_certificates *made, const struct esk_certifi
     }
     enum esk_err err = ESK_OK;
     if (files->certificate != NULL) {
-        err = add_own(made, files, key, error);
+        err = add_own_certificate(made, files, key, error);
     }
     if (err == ESK_OK && files->client_authorities) {
         made->ask_clients = true;
@@ -356,7 +357,7 @@ enum esk_err esk_certificates_load(const struct esk_certificate_files *files,
         return esk_fail(error, ESK_ERR_IO,
                         "cannot start TLS: there is no memory; give the broker more memory");
     }
-    enum esk_err err = fill(made, files, key, error);
+    enum esk_err err = load_credentials(made, files, key, error);
     gnutls_x509_privkey_deinit(key);
     if (err != ESK_OK) {
         esk_certificates_release(made);

@@ -280,7 +280,7 @@ static struct esk_block *make_payload(struct plan *plan, int64_t time_ms) {
     return payload;
 }
 
-static void committed(struct esk_submit *submit, enum esk_err err) {
+static void on_committed(struct esk_submit *submit, enum esk_err err) {
     struct eski_commit_op *job = ESK_CONTAINER(submit, struct eski_commit_op, submit);
     job->group->commits_out--;
     struct eski_group_coordinator *coordinator = job->group->coordinator;
@@ -312,7 +312,7 @@ static void submit_plan(struct eski_commit_op *job, struct plan *plan) {
         .kind = ESK_ENTRY_OFFSETS,
         .strict = !ESK_MUTATED(COMMIT_BEFORE_DURABLE),
         .block = make_payload(plan, esk_partition_time_ms(log)),
-        .done = committed,
+        .done = on_committed,
     };
     esk_partition_submit(log, &job->submit);
     eski_coordinator_op_unblock(&job->op);

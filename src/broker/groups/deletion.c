@@ -47,7 +47,7 @@ static enum esk_err decide_release(struct esk_change *change, const struct esk_c
     return ESK_OK;
 }
 
-static void release(struct deletion *deletion) {
+static void release_owner(struct deletion *deletion) {
     struct esk_broker_shard *shard = deletion->group->coordinator->shard;
     if (!esk_owners_has_row(&shard->catalogue.owners, eski_consumer_group_name(deletion->group))) {
         deletion_end(deletion, ESK_OK);
@@ -64,7 +64,7 @@ static void deleted(struct esk_submit *submit, enum esk_err err) {
         deletion_end(deletion, err);
         return;
     }
-    release(deletion);
+    release_owner(deletion);
 }
 
 bool eski_can_purge_staged(const struct esk_broker_shard *shard, struct esk_slice group) {
@@ -107,7 +107,10 @@ void eski_consumer_group_delete_start(struct eski_consumer_group *group) {
     struct esk_link *link = esk_list_first(&group->queue);
     struct eski_member_job *job = ESK_CONTAINER(link, struct eski_member_job, link);
     esk_list_remove(link);
-    enum esk_err err = job->operation == NULL ? ESK_OK : check_deletion(group, job);
+    enum esk_err err = ESK_OK;
+    if (job->operation != NULL) {
+        err = check_deletion(group, job);
+    }
     if (err != ESK_OK) {
         eski_member_answer(job, err);
         eski_consumer_group_run_next(group);
@@ -124,7 +127,7 @@ void eski_consumer_group_delete_start(struct eski_consumer_group *group) {
     bool purges = job->operation != NULL && esk_broker_has_level(shard->broker, ESK_LEVEL_REPAIR);
     if (eski_consumer_group_get_state(group) == NULL &&
         !(purges && eski_can_purge_staged(shard, name))) {
-        release(deletion);
+        release_owner(deletion);
         return;
     }
     deletion->submit = (struct esk_submit){

@@ -62,8 +62,8 @@ enum esk_err eski_check_new_name(struct esk_slice group, struct esk_error *error
     return ESK_OK;
 }
 
-static enum esk_err decide(struct esk_change *change, const struct esk_catalogue *catalogue,
-                           struct esk_catalogue_change *entry, struct esk_error *error) {
+static enum esk_err decide_owner(struct esk_change *change, const struct esk_catalogue *catalogue,
+                                 struct esk_catalogue_change *entry, struct esk_error *error) {
     const struct eski_owner_assignment *owner_assignment =
         ESK_CONTAINER(change, struct eski_owner_assignment, change);
     if (!esk_change_claim(change, ESK_CLAIM_GROUP, owner_assignment->group) ||
@@ -104,6 +104,6 @@ void eski_owner_assignment_start(struct esk_broker_shard *home,
                                  struct eski_owner_assignment *owner_assignment) {
     owner_assignment->owners_max = eski_consumer_group_owners_max(home->broker);
     owner_assignment->change =
-        (struct esk_change){.decide = decide, .done = done, .may_batch = true};
+        (struct esk_change){.decide = decide_owner, .done = done, .may_batch = true};
     esk_change_submit(home, &owner_assignment->change);
 }

@@ -54,8 +54,8 @@ const char *esk_split_keys_remedy(enum esk_partitioner partitioner) {
                  "partitioner=murmur2_random.";
 }
 
-static void observe(struct esk_broker_shard *shard, const struct esk_topic *topic,
-                    atomic_uint *deadline) {
+static void record_sample(struct esk_broker_shard *shard, const struct esk_topic *topic,
+                          atomic_uint *deadline) {
     struct esk_key_samples *samples = &topic->cursor->key_samples;
     const unsigned now = minute_of(shard), until = now + REMEMBERED_MINUTES;
     const unsigned earlier_count = atomic_load(&samples->partition_count);
@@ -94,14 +94,15 @@ void esk_split_keys_sample(struct esk_broker_shard *shard, uint64_t group_id, ui
         (int32_t)esk_load_u32(batch.data + ESK_BATCH_AT_RECORD_COUNT), topic->config.partitioner,
         partition, topic->partition_count);
     if (routing != ESK_KEYS_NOT_SAMPLED) {
-        observe(shard, topic,
-                routing == ESK_KEYS_ELSEWHERE ? &samples->own_elsewhere : &samples->by_partitioner);
+        record_sample(shard, topic,
+                      routing == ESK_KEYS_ELSEWHERE ? &samples->own_elsewhere
+                                                    : &samples->by_partitioner);
     }
 }
 
 void esk_split_keys_note_kafka(struct esk_broker_shard *shard, uint64_t group_id) {
     const struct esk_topic *topic = esk_catalogue_topic_of(&shard->catalogue, group_id);
     if (topic != NULL) {
-        observe(shard, topic, &topic->cursor->key_samples.kafka_elsewhere);
+        record_sample(shard, topic, &topic->cursor->key_samples.kafka_elsewhere);
     }
 }

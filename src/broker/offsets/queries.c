@@ -100,7 +100,7 @@ static void report_search_error(struct slow_query *slow, enum esk_err err,
     }
 }
 
-static void searched(struct esk_search *search, enum esk_err err) {
+static void on_searched(struct esk_search *search, enum esk_err err) {
     struct slow_query *slow = ESK_CONTAINER(search, struct slow_query, search);
     slow->query->is_found = search->is_found;
     slow->query->offset = search->offset;
@@ -129,8 +129,8 @@ static void begin_search(struct slow_query *slow, struct esk_partition *partitio
     const struct esk_offset_query *query = slow->query;
     slow->is_at_leader = esk_broker_is_standalone(slow->shard) || esk_partition_leads(partition) ||
                          esk_partition_is_blocked_leader(partition);
-    slow->search =
-        (struct esk_search){.kind = searches[query->kind], .value = query->value, .done = searched};
+    slow->search = (struct esk_search){
+        .kind = searches[query->kind], .value = query->value, .done = on_searched};
     esk_partition_search(partition, &slow->search);
 }
 
@@ -192,7 +192,7 @@ static void on_read_barrier(struct esk_read_barrier *read_barrier, enum esk_err 
 }
 
 /* Answers the query from memory, or returns true and ends it later with end_slow_query. */
-static bool begins_slow_query(struct slow_query begun, struct esk_partition *partition) {
+static bool try_begin_slow_query(struct slow_query begun, struct esk_partition *partition) {
     record_bounds(begun.query, partition);
     if (begun.query->kind == ESK_OFFSET_BACKLOG) {
         free(begun.query->backlog);
@@ -250,7 +250,7 @@ static void begin_query(struct round *round, struct esk_broker_shard *shard,
     }
     const struct slow_query slow = {
         .round = round, .shard = shard, .query = query, .group_id = query->group_id};
-    if (begins_slow_query(slow, partition)) {
+    if (try_begin_slow_query(slow, partition)) {
         share->under_way++;
     } else if (query->kind == ESK_OFFSET_PRODUCERS) {
         esk_partition_producer_states(partition, PRODUCERS_MAX - share->producers,
@@ -353,15 +353,16 @@ static void clean_query(struct esk_rpc *rpc) {
 static void serve_query(struct esk_rpc *rpc, struct esk_partition *partition) {
     struct esk_offset_query *query = query_of(rpc);
     query->timestamp_ms = -1;
-    partition =
-        query->is_local ? esk_log_shard_find(rpc->server->owned->log, rpc->group_id) : partition;
+    if (query->is_local) {
+        partition = esk_log_shard_find(rpc->server->owned->log, rpc->group_id);
+    }
     if (partition == NULL) {
         esk_rpc_respond(rpc, ESK_ERR_NOT_FOUND);
         return;
     }
     const struct slow_query slow = {
         .rpc = rpc, .shard = rpc->server, .query = query, .group_id = rpc->group_id};
-    if (!begins_slow_query(slow, partition)) {
+    if (!try_begin_slow_query(slow, partition)) {
         esk_rpc_respond(rpc, ESK_OK);
     }
 }

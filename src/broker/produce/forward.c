@@ -207,7 +207,7 @@ const struct esk_rpc_kind esk_strict_produce_rpc = {
 
 /* --- In the requesting shard: sending the batches and receiving their results --- */
 
-static void batch_back(struct esk_rpc *rpc, enum esk_err err) {
+static void on_batch_response(struct esk_rpc *rpc, enum esk_err err) {
     struct forwarded_batch *batch = batch_of(rpc);
     struct eski_produce_part *part = batch->part;
     if (err == ESK_ERR_SEQUENCE_TOO_LOW ||
@@ -227,14 +227,16 @@ void eski_produce_forward(struct eski_produce_job *job) {
     for (uint32_t i = 0; i < job->part_count; i++) {
         struct eski_produce_part *part = &job->parts[i];
         struct forwarded_batch *batch = esk_alloc_zeroed(1, sizeof(*batch));
-        batch->rpc.kind = part->submit.is_conditional ? &esk_conditional_append_rpc
-                          : job->produce->is_strict   ? &esk_strict_produce_rpc
-                                                      : &esk_produce_rpc;
+        if (part->submit.is_conditional) {
+            batch->rpc.kind = &esk_conditional_append_rpc;
+        } else {
+            batch->rpc.kind = job->produce->is_strict ? &esk_strict_produce_rpc : &esk_produce_rpc;
+        }
         batch->expected_offset = part->submit.expected_offset;
         batch->rpc.group_id = esk_partition_group(&job->groups, part->partition);
         batch->rpc.is_unordered = job->produce->is_unordered;
         batch->rpc.wait_ms = ESK_RPC_STORAGE_WAIT_MS;
-        batch->rpc.done = batch_back;
+        batch->rpc.done = on_batch_response;
         batch->part = part;
         batch->partition = part->partition;
         batch->block = part->submit.block;

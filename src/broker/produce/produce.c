@@ -237,7 +237,7 @@ static void part_run(struct esk_mail *mail) {
     esk_partition_submit(partition, &part->submit);
 }
 
-static void send(struct eski_produce_job *job) {
+static void submit_parts(struct eski_produce_job *job) {
     job->is_sent = true;
     if (job->part_count > 0 && job->partition_count > 1) {
         const struct eski_produce_part *first = job->parts;
@@ -304,7 +304,7 @@ static bool send_or_end(struct esk_broker_shard *shard, struct esk_produce *prod
         esk_produce_end(produce);
         return false;
     }
-    send(produce->job);
+    submit_parts(produce->job);
     return true;
 }
 

@@ -69,8 +69,9 @@ static enum esk_err check_count(const struct esk_producers *producers, uint64_t 
                     ESK_PRODUCERS_PER_OWNER);
 }
 
-static enum esk_err decide(struct esk_change *change, const struct esk_catalogue *catalogue,
-                           struct esk_catalogue_change *entry, struct esk_error *error) {
+static enum esk_err decide_producer(struct esk_change *change,
+                                    const struct esk_catalogue *catalogue,
+                                    struct esk_catalogue_change *entry, struct esk_error *error) {
     struct eski_producer_use *use = ESK_CONTAINER(change, struct eski_producer_use, change);
     const struct esk_producers *producers = &catalogue->producers;
     const struct esk_producer *producer = esk_producer_find(producers, use->name);
@@ -123,7 +124,7 @@ static void changed(struct esk_change *change, enum esk_err err) {
 }
 
 void eski_producer_use_start(struct eski_producer_use *use) {
-    use->change.decide = decide;
+    use->change.decide = decide_producer;
     use->change.done = changed;
     use->change.may_batch = true;
     use->change.is_decided_locally = true;

@@ -82,10 +82,10 @@ static void count_removed(struct esk_consumer_group_state *group, const struct r
 
 /* Kafka Streams deletes its internal records as soon as their transaction has ended, which can be
  * before that transaction's commits are applied here. */
-static bool has_staged_commits(const struct removals_rpc *told,
+static bool has_staged_commits(const struct removals_rpc *call,
                                const struct esk_consumer_group_state *group) {
     const struct esk_offsets *offsets =
-        told->rpc.server->owned->offsets[told->rpc.group_id - ESK_FIRST_OFFSET_GROUP];
+        call->rpc.server->owned->offsets[call->rpc.group_id - ESK_FIRST_OFFSET_GROUP];
     return esk_staged_has_group(&offsets->staged, esk_consumer_group_name(group));
 }
 
@@ -101,11 +101,11 @@ static int compare_positions(const void *a, const void *b) {
 }
 
 /* Returns whether one of the readers waits for the record after the deleted ones. */
-static bool waits_at_end(const struct removals_rpc *told, const struct esk_group_signs *signs,
+static bool waits_at_end(const struct removals_rpc *call, const struct esk_group_signs *signs,
                          const struct removal *removal) {
     const struct esk_topic *topic =
-        esk_catalogue_topic(&told->rpc.server->catalogue, removal->topic);
-    const struct esk_buffer *positions = &told->fetches.positions;
+        esk_catalogue_topic(&call->rpc.server->catalogue, removal->topic);
+    const struct esk_buffer *positions = &call->fetches.positions;
     if (topic == NULL || removal->partition >= topic->partition_count || positions->size == 0) {
         return false;
     }
@@ -131,36 +131,36 @@ struct readers {
 };
 
 /* Returns whether this scan counts the deletion of the records from `offset` on. */
-static bool is_counted_now(struct removals_rpc *told, const struct esk_consumer_group_state *group,
+static bool is_counted_now(struct removals_rpc *call, const struct esk_consumer_group_state *group,
                            const struct removal *removal, uint64_t offset,
                            struct readers *readers) {
     if (offset + 1 < removal->end_offset) {
-        return !told->is_second_scan;
+        return !call->is_second_scan;
     }
     if (!readers->is_known) {
         readers->is_known = true;
-        readers->signs = esk_group_readers(told->rpc.server, group, &readers->arena);
-        esk_buffer_append(&told->fetches.readers, readers->signs.readers,
+        readers->signs = esk_group_readers(call->rpc.server, group, &readers->arena);
+        esk_buffer_append(&call->fetches.readers, readers->signs.readers,
                           readers->signs.reader_count * sizeof(uint64_t));
     }
     if (readers->signs.reader_count == 0) {
-        return !told->is_second_scan;
+        return !call->is_second_scan;
     }
-    return told->is_second_scan && !waits_at_end(told, &readers->signs, removal);
+    return call->is_second_scan && !waits_at_end(call, &readers->signs, removal);
 }
 
 /* A share group counts such records itself, and a mirror's commits trail those of its source. */
 static void check_group(void *context, void *value) {
-    struct removals_rpc *told = context;
+    struct removals_rpc *call = context;
     struct esk_consumer_group_state *group = value;
     bool is_logged = false;
     struct readers readers = {0};
-    told->step_count += 1 + group->commits.count;
+    call->step_count += 1 + group->commits.count;
     for (size_t i = 0; i < group->commits.count; i++) {
         const struct esk_committed *commit = &group->commits.items[i];
         const struct removal key = {.topic = commit->topic, .partition = commit->partition};
         const struct removal *removal =
-            bsearch(&key, told->removals, told->count, sizeof(key), compare_removals);
+            bsearch(&key, call->removals, call->count, sizeof(key), compare_removals);
         uint64_t offset = esk_committed_position(commit);
         if (removal == NULL || offset >= removal->end_offset ||
             esk_committed_origin(commit) == ESK_COMMIT_MIRRORED) {
@@ -169,20 +169,20 @@ static void check_group(void *context, void *value) {
         struct esk_partition_note *note =
             esk_partition_note_obtain(group, commit->topic, commit->partition);
         note->removed_end_offset = removal->end_offset;
-        if (group->is_queue || !is_counted_now(told, group, removal, offset, &readers)) {
+        if (group->is_queue || !is_counted_now(call, group, removal, offset, &readers)) {
             continue;
         }
         uint64_t count = esk_offset_distance_estimate(ESK_MAX(offset, removal->first_offset),
                                                       removal->end_offset);
         count_removed(group, removal, count);
-        if (!has_staged_commits(told, group)) {
-            uint32_t partition = (uint32_t)(told->rpc.group_id - ESK_FIRST_OFFSET_GROUP);
+        if (!has_staged_commits(call, group)) {
+            uint32_t partition = (uint32_t)(call->rpc.group_id - ESK_FIRST_OFFSET_GROUP);
             esk_partition_note_removal(note, count,
-                                       esk_coordinator_term_time_ms(told->rpc.server, partition));
+                                       esk_coordinator_term_time_ms(call->rpc.server, partition));
         }
         /* A group that stays behind the log start is logged only once. */
         if (offset >= removal->first_offset && !is_logged) {
-            log_overtaken(told->rpc.server, group, removal, count);
+            log_overtaken(call->rpc.server, group, removal, count);
             is_logged = true;
         }
     }
@@ -193,7 +193,7 @@ static void scan_groups(struct esk_mail *mail);
 
 /* Keeps the positions of the connections that wait at the end of a log. */
 static void on_fetches(struct esk_fetch_listing *fetches) {
-    struct removals_rpc *told = ESK_CONTAINER(fetches, struct removals_rpc, fetches);
+    struct removals_rpc *call = ESK_CONTAINER(fetches, struct removals_rpc, fetches);
     struct esk_fetch_position *positions = (void *)fetches->positions.data;
     size_t kept = 0;
     for (size_t i = 0; i < fetches->positions.size / sizeof(*positions); i++) {
@@ -206,32 +206,32 @@ static void on_fetches(struct esk_fetch_listing *fetches) {
     if (kept > 0) {
         qsort(positions, kept, sizeof(*positions), compare_positions);
     }
-    told->is_second_scan = true;
-    told->cursor = 0;
-    scan_groups(&told->next_step);
+    call->is_second_scan = true;
+    call->cursor = 0;
+    scan_groups(&call->next_step);
 }
 
 static void scan_groups(struct esk_mail *mail) {
-    struct removals_rpc *told = ESK_CONTAINER(mail, struct removals_rpc, next_step);
-    struct esk_broker_shard *shard = told->rpc.server;
-    uint64_t partition = told->rpc.group_id - ESK_FIRST_OFFSET_GROUP;
-    bool has_more = told->count > 0 && partition < shard->broker->options.offset_partitions &&
+    struct removals_rpc *call = ESK_CONTAINER(mail, struct removals_rpc, next_step);
+    struct esk_broker_shard *shard = call->rpc.server;
+    uint64_t partition = call->rpc.group_id - ESK_FIRST_OFFSET_GROUP;
+    bool has_more = call->count > 0 && partition < shard->broker->options.offset_partitions &&
                     esk_coordinator_term_is_active(shard, (uint32_t)partition);
-    told->step_count = 0;
+    call->step_count = 0;
     for (size_t buckets = 0;
-         has_more && told->step_count < ESK_STEP_ENTRIES && buckets < ESK_STEP_BUCKETS; buckets++) {
-        has_more = esk_map_scan(&shard->owned->offsets[partition]->groups, &told->cursor,
-                                check_group, told);
+         has_more && call->step_count < ESK_STEP_ENTRIES && buckets < ESK_STEP_BUCKETS; buckets++) {
+        has_more = esk_map_scan(&shard->owned->offsets[partition]->groups, &call->cursor,
+                                check_group, call);
     }
     if (has_more) {
         eski_post(shard, mail, scan_groups);
-    } else if (!told->is_second_scan && told->fetches.readers.size > 0) {
-        told->fetches.done = on_fetches;
-        esk_broker_list_fetches(shard, &told->fetches);
+    } else if (!call->is_second_scan && call->fetches.readers.size > 0) {
+        call->fetches.done = on_fetches;
+        esk_broker_list_fetches(shard, &call->fetches);
     } else {
-        esk_buffer_fini(&told->fetches.readers);
-        esk_buffer_fini(&told->fetches.positions);
-        esk_rpc_respond(&told->rpc, ESK_OK);
+        esk_buffer_fini(&call->fetches.readers);
+        esk_buffer_fini(&call->fetches.positions);
+        esk_rpc_respond(&call->rpc, ESK_OK);
     }
 }
 
@@ -241,13 +241,13 @@ static void serve_removals(struct esk_rpc *rpc, struct esk_partition *partition)
 }
 
 static void serde_removals(struct esk_serde *serde, struct esk_rpc *rpc) {
-    struct removals_rpc *told = ESK_CONTAINER(rpc, struct removals_rpc, rpc);
-    ESK_SERDE_ARRAY(serde, told->removals, told->count);
-    for (size_t i = 0; i < told->count; i++) {
-        ESK_SERDE(serde, told->removals[i].topic);
-        ESK_SERDE(serde, told->removals[i].partition);
-        ESK_SERDE(serde, told->removals[i].first_offset);
-        ESK_SERDE(serde, told->removals[i].end_offset);
+    struct removals_rpc *call = ESK_CONTAINER(rpc, struct removals_rpc, rpc);
+    ESK_SERDE_ARRAY(serde, call->removals, call->count);
+    for (size_t i = 0; i < call->count; i++) {
+        ESK_SERDE(serde, call->removals[i].topic);
+        ESK_SERDE(serde, call->removals[i].partition);
+        ESK_SERDE(serde, call->removals[i].first_offset);
+        ESK_SERDE(serde, call->removals[i].end_offset);
     }
 }
 
@@ -263,9 +263,9 @@ const struct esk_rpc_kind esk_removals_rpc = {
 
 static bool prepare_rpc(struct esk_rpc_round *round, size_t index, struct esk_rpc *rpc) {
     const struct eski_removals *own = ESK_CONTAINER(round, struct eski_removals, round);
-    struct removals_rpc *told = ESK_CONTAINER(rpc, struct removals_rpc, rpc);
-    told->removals = (void *)own->sent.data;
-    told->count = own->sent.size / sizeof(struct removal);
+    struct removals_rpc *call = ESK_CONTAINER(rpc, struct removals_rpc, rpc);
+    call->removals = (void *)own->sent.data;
+    call->count = own->sent.size / sizeof(struct removal);
     rpc->group_id = ESK_FIRST_OFFSET_GROUP + index;
     if (!esk_broker_has_level(own->shard->broker, ESK_LEVEL_LAG_AGES)) {
         rpc->node = esk_broker_node(own->shard); /* Older nodes do not know this RPC. */

@@ -320,8 +320,9 @@ static enum esk_err backward(const struct esk_schema_operation *operation,
 
 /* Checks forward compatibility by running the backward check with the older version as reader. That
  * check's message calls the reader "new schema", so the message is reworded. */
-static enum esk_err forward(struct esk_schema_operation *operation, struct esk_schema_source newer,
-                            const struct eski_schema_candidate *older) {
+static enum esk_err check_forward(struct esk_schema_operation *operation,
+                                  struct esk_schema_source newer,
+                                  const struct eski_schema_candidate *older) {
     static const char before[] = "backward-incompatible: ";
     static const char reader[] = "new schema ";
     struct esk_error error;
@@ -364,7 +365,7 @@ static enum esk_err check_compatibility(struct esk_schema_operation *operation,
         err = backward(operation, newer, source_of(older), &operation->error);
     }
     if (err == ESK_OK && level >= ESK_SCHEMA_LEVEL_FORWARD) {
-        err = forward(operation, newer, older);
+        err = check_forward(operation, newer, older);
     }
     /* The new text is valid, so the invalid one was stored by an older release. */
     if (err == ESK_ERR_INVALID) {

@@ -30,7 +30,7 @@ static bool is_same_case(const struct esk_clients_row *one, const struct esk_cli
            strcmp(a->group, b->group) == 0;
 }
 
-static const char *named(const char *name) {
+static const char *null_if_others(const char *name) {
     return strcmp(name, ESK_CLIENTS_OTHERS) != 0 ? name : NULL;
 }
 
@@ -46,14 +46,14 @@ static struct esk_problem_objects about_error(const struct esk_clients_row *row,
                                               const struct esk_clients_error_row *error,
                                               struct esk_buffer *id) {
     struct esk_problem_objects about = about_client(row, id);
-    about.topic = named(error->topic);
-    about.group = named(error->group);
+    about.topic = null_if_others(error->topic);
+    about.group = null_if_others(error->group);
     return about;
 }
 
 /* Counts the warning as silenced, and returns true, if a silence hides it. */
-static bool apply_silences(const struct job *job, enum esk_reason reason,
-                           struct esk_problem_objects about) {
+static bool count_if_silenced(const struct job *job, enum esk_reason reason,
+                              struct esk_problem_objects about) {
     bool is_silenced =
         esk_warning_is_silenced(&job->checks->home->catalogue.silences, reason, &about);
     job->checks->query->problems.by_reason[reason].silenced_count += is_silenced;
@@ -78,7 +78,7 @@ static void append_refusals(const struct job *job, const struct esk_clients_row 
             (esk_clients_error_recurs(error) && !esk_clients_has_recovered(row, error, all));
         id.size = 0;
         if (goes_on &&
-            !apply_silences(job, ESK_REASON_CLIENT_REFUSED, about_error(row, error, &id))) {
+            !count_if_silenced(job, ESK_REASON_CLIENT_REFUSED, about_error(row, error, &id))) {
             esk_buffer_append(out, &(struct refusal){row, error}, sizeof(struct refusal));
             has_worst |= !is_handshake;
         }
@@ -143,7 +143,7 @@ static void check_address(const struct job *job, uint32_t node) {
         const struct esk_problem_objects about = {.client_id = each->client_id,
                                                   .address = each->host};
         if (each->node == node && each->is_warning && each->futile_ms > longest_ms &&
-            !apply_silences(job, ESK_REASON_KAFKA_ADDRESS_UNREACHED, about)) {
+            !count_if_silenced(job, ESK_REASON_KAFKA_ADDRESS_UNREACHED, about)) {
             worst = each;
             longest_ms = each->futile_ms;
         }
@@ -172,7 +172,7 @@ static void warn_of_throttling(const struct job *job, const struct esk_clients_r
     esk_clients_explain_throttling(&cause, row);
     const struct esk_problem_values values = {.detail = esk_problem_text(&cause),
                                               .about = about_client(row, &id)};
-    if (!apply_silences(job, ESK_REASON_CLIENT_THROTTLED, values.about)) {
+    if (!count_if_silenced(job, ESK_REASON_CLIENT_THROTTLED, values.about)) {
         esk_problems_add_case(&job->checks->query->problems, ESK_REASON_CLIENT_THROTTLED,
                               esk_clients_throttled_percent(row), &values);
     }

@@ -68,7 +68,7 @@ static void record_produces(struct eski_history_recorder *recorder,
     recorder->bytes_produced = bytes;
 }
 
-static void measured(struct esk_node_stats *node_stats) {
+static void record_point(struct esk_node_stats *node_stats) {
     struct eski_history_recorder *recorder =
         ESK_CONTAINER(node_stats, struct eski_history_recorder, node_stats);
     const struct esk_stats_totals *now = &recorder->topic_stats.totals;
@@ -124,7 +124,7 @@ void eski_history_start(struct esk_broker_shard *shard0) {
     recorder->shard0 = shard0;
     recorder->timer.run = point_due;
     recorder->topic_stats.done = counted;
-    recorder->node_stats.done = measured;
+    recorder->node_stats.done = record_point;
     shard0->broker->recorder = recorder;
     point_due(&recorder->timer);
     eski_disk_watch_start(&recorder->disk_watch, shard0);

@@ -185,8 +185,8 @@ static void take_disk_remedy(struct esk_health_query *query, struct esk_slice re
     esk_buffer_append(&cases->worst->remedy, remedy.data, remedy.size);
 }
 
-static void collect(struct esk_rpc_round *round, size_t index, struct esk_rpc *rpc,
-                    enum esk_err err) {
+static void collect_warnings(struct esk_rpc_round *round, size_t index, struct esk_rpc *rpc,
+                             enum esk_err err) {
     struct job *job = ESK_CONTAINER(round, struct job, round);
     struct esk_problems *problems = &job->checks->query->problems;
     const struct node_rpc *call = call_of(rpc);
@@ -220,7 +220,7 @@ void eski_check_nodes(struct eski_checks *checks) {
     job->round = (struct esk_rpc_round){.kind = &esk_node_warnings_rpc,
                                         .count = ESK_NODES_MAX,
                                         .prepare = prepare,
-                                        .collect = collect,
+                                        .collect = collect_warnings,
                                         .done = on_nodes};
     esk_rpc_round_start(checks->home, &job->round);
 }

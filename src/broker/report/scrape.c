@@ -229,7 +229,7 @@ static void write_node_stats(struct job *job) {
 }
 
 /* Writes the broker-wide series, and completes the scrape. */
-static void write_rest(struct job *job) {
+static void write_broker_series_and_finish(struct job *job) {
     const struct esk_node_stats *node_stats = &job->node_stats;
     struct esk_broker *broker = job->home->broker;
     struct esk_buffer *out = &job->scrape->text;
@@ -261,7 +261,7 @@ static void continue_overview(struct esk_mail *mail) {
                                  &job->overview)) {
         eski_post(job->home, mail, continue_overview);
     } else {
-        write_rest(job);
+        write_broker_series_and_finish(job);
     }
 }
 

@@ -143,7 +143,7 @@ static enum esk_err list_claims(struct claiming *claiming) {
     return esk_tier_record_duty(tier, ESK_TIER_DUTY_LIST_CLAIMS, err);
 }
 
-static enum esk_err stand_back(const struct claiming *claiming) {
+static enum esk_err stop_writing_to_store(const struct claiming *claiming) {
     claiming->tier_manager->rival = claiming->rival;
     if (claiming->rival != 0) {
         ESK_REACHED(TIER_CONTESTED);
@@ -173,7 +173,10 @@ static enum esk_err enter_claim(struct claiming *claiming) {
     enum esk_err err =
         eski_tier_manager_change(claiming->tier_manager, decide_claims, claiming, claiming->error);
     claiming->takes = false;
-    return err == ESK_OK && claiming->rival != 0 ? stand_back(claiming) : err;
+    if (err == ESK_OK && claiming->rival != 0) {
+        return stop_writing_to_store(claiming);
+    }
+    return err;
 }
 
 static enum esk_err make_claim(struct claiming *claiming) {
@@ -239,7 +242,7 @@ static enum esk_err act_on_listing(struct claiming *claiming, enum eski_claim_mo
     if (claiming->takes) {
         err = eski_inquiry_override(tier_manager, view, &claiming->listing, claiming->error);
     } else if (is_missing || (claiming->rival != 0 && claiming->rival == tier_manager->rival)) {
-        err = stand_back(claiming);
+        err = stop_writing_to_store(claiming);
     } else if (may_be_copy) {
         err = inquire(claiming);
     } else if (how == ESKI_CLAIM_CHECK && claiming->rival == 0 && !claiming->listing.has_inquiry &&

@@ -193,8 +193,8 @@ static uint64_t sum_of_claims(const struct eski_claims_listing *listings, size_t
     return sum;
 }
 
-static enum esk_err ask(struct esk_tier *tier, const struct eski_claims_listing *listing,
-                        struct esk_error *error) {
+static enum esk_err write_inquiry(struct esk_tier *tier, const struct eski_claims_listing *listing,
+                                  struct esk_error *error) {
     if (listing->has_inquiry) {
         return ESK_OK;
     }
@@ -236,7 +236,7 @@ static enum esk_err await_answer(struct eski_tier_manager *tier_manager, struct 
         if (is_over) {
             err = take_over(tier_manager, own, asked[i].cluster, error);
         } else {
-            err = ask(tier, &asked[i], error);
+            err = write_inquiry(tier, &asked[i], error);
         }
     }
     if (esk_tier_record_duty(tier, ESK_TIER_DUTY_WRITE_CLAIM, err) != ESK_OK || is_over) {

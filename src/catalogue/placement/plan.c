@@ -236,8 +236,8 @@ static void choose_all_others(struct choice *choice) {
 /* Returns whether moving one replica or leader from `from` to `to` improves the balance. Offset
  * partitions are balanced only among themselves. They would otherwise move whenever topics are
  * created or deleted, and each move interrupts all their consumer groups and transactions. */
-static bool evens_out(const struct choice *choice, struct esk_plan_load from,
-                      struct esk_plan_load to) {
+static bool improves_balance(const struct choice *choice, struct esk_plan_load from,
+                             struct esk_plan_load to) {
     bool is_of_topic = choice->old->group_id >= choice->plan->catalogue->first_topic_group;
     uint32_t tolerated = choice->plan->tolerates_imbalance
                              ? ESK_MAX(TOLERATED_COUNT, from.of_all / TOLERATED_SHARE)
@@ -270,7 +270,7 @@ static bool disk_use_allows_balance(const struct choice *choice, const struct es
 
 static bool can_replace(const struct choice *choice, const struct esk_plan_node *from,
                         const struct esk_plan_node *to) {
-    return evens_out(choice, from->replicas, to->replicas) && eski_plan_is_open(to) &&
+    return improves_balance(choice, from->replicas, to->replicas) && eski_plan_is_open(to) &&
            can_take(choice, to) && !is_chosen(choice, to) && disk_use_allows_balance(choice, to) &&
            (eski_plan_share_rack(from, to) ||
             chosen_in_rack(choice, to) < chosen_in_rack(choice, from));
@@ -322,9 +322,12 @@ static void choose_leader(struct choice *choice) {
     }
     if (current != NULL) {
         bool is_fixed = old->is_pinned || old->group_id == ESK_CATALOGUE_GROUP;
-        bool gives_way = (*current)->member->state != ESK_NODE_ACTIVE ||
-                         (!is_fixed && evens_out(choice, (*current)->leaders, (*best)->leaders));
-        best = gives_way && eski_plan_is_open(*best) ? best : current;
+        bool gives_way =
+            (*current)->member->state != ESK_NODE_ACTIVE ||
+            (!is_fixed && improves_balance(choice, (*current)->leaders, (*best)->leaders));
+        if (!gives_way || !eski_plan_is_open(*best)) {
+            best = current;
+        }
     }
     struct esk_plan_node *leader = *best;
     *best = choice->nodes[0];

@@ -152,8 +152,12 @@ static enum esk_err read_rest(const struct reader *reader, const struct esk_json
                               struct esk_tool_record *record) {
     struct esk_error *error = reader->error;
     enum esk_err err = read_number(object, "partition", &record->partition, error);
-    err = err ? err : read_number(object, "offset", &record->offset, error);
-    err = err ? err : read_number(object, "timestamp_ms", &record->timestamp_ms, error);
+    if (err == ESK_OK) {
+        err = read_number(object, "offset", &record->offset, error);
+    }
+    if (err == ESK_OK) {
+        err = read_number(object, "timestamp_ms", &record->timestamp_ms, error);
+    }
     struct esk_json_value headers = field_or_null(object, "headers");
     bool is_list = headers.type == ESK_JSON_ARRAY &&
                    field_or_null(object, "header_count").type == ESK_JSON_INT64;

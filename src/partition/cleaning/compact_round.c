@@ -387,7 +387,8 @@ static void rewritten(struct eski_compaction *compaction) {
     }
     if ((compaction->err != ESK_OK && compaction->err != ESK_ERR_NO_SPACE) ||
         eski_is_removed(partition) || eski_cleaning_is_stopping(compaction->pass.shard)) {
-        finish_round(compaction, false);
+        const bool complete = false;
+        finish_round(compaction, complete);
     } else if (compaction->err == ESK_ERR_NO_SPACE) {
         continue_without_space(compaction);
     } else {

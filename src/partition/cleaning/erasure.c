@@ -78,7 +78,7 @@ static struct esk_partition *find_replica(const struct call *call, uint32_t numb
 /* --- Step 1: compacting the replicas --- */
 
 /* Returns the offset to compact up to. A segment without batches is never sealed. */
-static uint64_t end_of(const struct esk_partition *partition, uint64_t offset) {
+static uint64_t compaction_end(const struct esk_partition *partition, uint64_t offset) {
     const struct eski_segment *active = eski_active_segment(partition);
     return active->bytes == 0 ? ESK_MIN(offset, active->base_offset) : offset;
 }
@@ -166,9 +166,9 @@ static bool compact_replicas(const struct call *call) {
             partition->log_start < call->scope->start_offsets[i]) {
             add_partition_wait(call, ESK_ERASURE_REPLICA_BEHIND, i);
             are_compacted = false;
-        } else if (!is_compacted(partition, end_of(partition, offset))) {
+        } else if (!is_compacted(partition, compaction_end(partition, offset))) {
             const enum esk_erasure_reason reason =
-                request_compaction(partition, end_of(partition, offset));
+                request_compaction(partition, compaction_end(partition, offset));
             add_partition_wait(call, reason, i);
             are_compacted = false;
             /* A pass before the tombstones are sealed would rewrite the older segments in vain. */

@@ -145,9 +145,10 @@ static enum esk_err add_pair(struct comparison *comparison, const struct eski_pr
     return ESK_OK;
 }
 
-static enum esk_err changed(const struct comparison *comparison,
-                            const struct eski_proto_field *field, const struct eski_proto_type *to,
-                            const struct eski_proto_type *from) {
+static enum esk_err refuse_type_change(const struct comparison *comparison,
+                                       const struct eski_proto_field *field,
+                                       const struct eski_proto_type *to,
+                                       const struct eski_proto_type *from) {
     char names[2][128];
     struct esk_slice path = comparison->path;
     describe(from, names[0]);
@@ -214,16 +215,17 @@ static enum esk_err compare_types(struct comparison *comparison,
     bool is_closed = newer->enumeration != NULL && newer->enumeration->is_closed;
     if (!types_match(newer, older) ||
         (is_closed && group_of(older->kind) == VARINT && older->kind != ESKI_PROTO_ENUM)) {
-        return changed(comparison, field, newer, older);
+        return refuse_type_change(comparison, field, newer, older);
     }
     if (comparison->has_confluent_rules && newer->message != NULL && older->message != NULL &&
         !esk_slice_equal(newer->message->full_name, older->message->full_name)) {
         return refuse_change(comparison, "the type of field '%.*s' moves to another package",
                              field->name);
     }
-    return is_closed && older->enumeration != NULL
-               ? compare_enums(comparison, newer->enumeration, older->enumeration)
-               : add_pair(comparison, newer->message, older->message);
+    if (is_closed && older->enumeration != NULL) {
+        return compare_enums(comparison, newer->enumeration, older->enumeration);
+    }
+    return add_pair(comparison, newer->message, older->message);
 }
 
 static enum esk_err compare_field(struct comparison *comparison,

@@ -61,8 +61,9 @@ static bool is_tombstone(const struct esk_compaction_filter *filter,
            (record->value.data == NULL || offset < filter->empty_stays_from);
 }
 
-static bool stays(const struct esk_compaction_filter *filter, const struct verdict *verdict,
-                  const struct esk_record *record, struct esk_hash128 hash, uint64_t offset) {
+static bool keeps_record(const struct esk_compaction_filter *filter, const struct verdict *verdict,
+                         const struct esk_record *record, struct esk_hash128 hash,
+                         uint64_t offset) {
     if (offset < filter->start_offset) {
         return false;
     }
@@ -101,8 +102,8 @@ static enum esk_err mark_kept_records(struct esk_compaction_filter *filter,
         }
         last_delta = record.offset_delta;
         uint64_t offset = (uint64_t)header->base_offset + (uint64_t)record.offset_delta;
-        bool kept =
-            !is_aborted && stays(filter, verdict, &record, eski_hash_prefetch_next(&ahead), offset);
+        bool kept = !is_aborted &&
+                    keeps_record(filter, verdict, &record, eski_hash_prefetch_next(&ahead), offset);
         esk_buffer_u8(&filter->kept, kept);
         if (!kept) {
             continue;

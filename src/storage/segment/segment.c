@@ -328,7 +328,7 @@ static enum esk_err sync_used(struct esk_segment *segment, struct esk_file *file
 
 /* Truncates the old contents of a recycled file, which may belong to a deleted topic. Continuous
  * appends would overwrite them, but appends may stop after any sync. */
-static enum esk_err cut_older_use(struct esk_segment *segment, struct esk_error *error) {
+static enum esk_err trim_if_recycled(struct esk_segment *segment, struct esk_error *error) {
     if (!segment->recycled) {
         return ESK_OK;
     }
@@ -384,7 +384,7 @@ enum esk_err esk_segment_sync(struct esk_segment *segment, struct esk_error *err
     if (err == ESK_OK) {
         err = sync_used(segment, file, error);
         if (err == ESK_OK) {
-            err = cut_older_use(segment, error);
+            err = trim_if_recycled(segment, error);
         }
         eski_segment_unuse(segment);
     }
@@ -397,8 +397,8 @@ static bool has_end_mark_at(struct esk_file *file, uint64_t position) {
            memcmp(found, end_mark, sizeof(found)) == 0;
 }
 
-static enum esk_err cut(struct esk_segment *segment, struct esk_file *file, uint64_t bytes,
-                        struct esk_error *error) {
+static enum esk_err truncate_with_end_mark(struct esk_segment *segment, struct esk_file *file,
+                                           uint64_t bytes, struct esk_error *error) {
     uint64_t size = 0;
     uint64_t end = ESK_SEGMENT_HEADER_BYTES + bytes;
     enum esk_err err = esk_file_size(file, &size, error);
@@ -431,11 +431,13 @@ enum esk_err esk_segment_cut(struct esk_segment *segment, uint64_t bytes, struct
     enum esk_err err = eski_segment_use(segment, 0, &file, error);
     if (err == ESK_OK) {
         eski_segment_set_unsynced(segment, true);
-        err = cut(segment, file, bytes, error);
+        err = truncate_with_end_mark(segment, file, bytes, error);
         if (err == ESK_ERR_IO) {
             err = eski_unreadable_block_clear(segment->storage, file,
                                               ESK_SEGMENT_HEADER_BYTES + bytes, error);
-            err = err == ESK_OK ? cut(segment, file, bytes, error) : err;
+            if (err == ESK_OK) {
+                err = truncate_with_end_mark(segment, file, bytes, error);
+            }
         }
         eski_segment_unuse(segment);
     }

@@ -193,7 +193,7 @@ enum pop_condition { ALWAYS, IF_ABOVE_LIMIT };
 
 /* Removes the oldest free entry from the pool and returns it. Returns NULL if there is none, or if
  * the pool does not meet the condition. */
-static struct eski_pool_entry *pop(struct esk_pool *pool, enum pop_condition condition) {
+static struct eski_pool_entry *pop_free(struct esk_pool *pool, enum pop_condition condition) {
     struct eski_pool_entry *entry = NULL;
     pthread_mutex_lock(&pool->lock);
     struct esk_link *link = esk_list_first(&pool->free);
@@ -225,7 +225,7 @@ static bool exists(struct esk_pool *pool, const char *path) {
 enum esk_err esk_pool_take(struct esk_pool *pool, const char *path, uint64_t group_id, bool *taken,
                            struct esk_error *error) {
     *taken = false;
-    struct eski_pool_entry *entry = pop(pool, ALWAYS);
+    struct eski_pool_entry *entry = pop_free(pool, ALWAYS);
     if (!entry) {
         return ESK_OK;
     }
@@ -292,7 +292,7 @@ uint64_t esk_pool_free_bytes(struct esk_pool *pool) {
 uint64_t esk_pool_empty(struct esk_pool *pool) {
     uint64_t freed = 0;
     struct eski_pool_entry *entry;
-    while ((entry = pop(pool, ALWAYS)) != NULL) {
+    while ((entry = pop_free(pool, ALWAYS)) != NULL) {
         uint64_t bytes = entry->bytes;
         if (drop(pool, entry, NULL) == ESK_OK) {
             freed += bytes;
@@ -417,7 +417,7 @@ enum esk_err esk_pool_give(struct esk_pool *pool, const char *path, uint64_t gro
         eski_reused_files_remove(&pool->reused, path);
     }
     struct eski_pool_entry *entry;
-    while (err == ESK_OK && (entry = pop(pool, IF_ABOVE_LIMIT)) != NULL) {
+    while (err == ESK_OK && (entry = pop_free(pool, IF_ABOVE_LIMIT)) != NULL) {
         err = drop(pool, entry, error);
     }
     return err;
@@ -473,7 +473,7 @@ static struct eski_pool_entry *pop_held(struct esk_pool *pool, uint64_t group_id
 }
 
 /* The held files go first, because each can become free at any moment. */
-static void erase(struct esk_pool *pool, uint64_t group_id, uint64_t number_end) {
+static void erase_held_and_free(struct esk_pool *pool, uint64_t group_id, uint64_t number_end) {
     struct eski_pool_entry *entry;
     while ((entry = pop_held(pool, group_id, number_end)) != NULL) {
         char *path = entry_path(pool, entry->number);
@@ -487,7 +487,7 @@ static void erase(struct esk_pool *pool, uint64_t group_id, uint64_t number_end)
 }
 
 void esk_pool_erase_group(struct esk_pool *pool, uint64_t group_id) {
-    erase(pool, group_id, 0);
+    erase_held_and_free(pool, group_id, 0);
 }
 
 /* Returns the path of a file in the pool's folder with a number below number_end, or NULL. Another
@@ -514,7 +514,7 @@ char *eski_pool_erase_all(struct esk_pool *pool, uint64_t *number_end) {
     char *found = find_pooled_file(pool, *number_end);
     if (found != NULL) {
         free(found);
-        erase(pool, UINT64_MAX, *number_end);
+        erase_held_and_free(pool, UINT64_MAX, *number_end);
         found = find_pooled_file(pool, *number_end);
     }
     /* A file is remembered as reused before it leaves the folder, so this order misses none. */

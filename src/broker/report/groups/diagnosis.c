@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements diagnosis.h in two steps. The `find` functions note all that the facts show. Then
- * `choose` keeps the findings that explain the others. */
+ * `choose_findings` keeps the findings that explain the others. */
 #include "broker/report/groups/diagnosis.h"
 
 #include "base/min_max.h"
@@ -124,8 +124,8 @@ static bool is_silenced(const struct esk_group_facts *facts, enum esk_finding_ki
 }
 
 /* Keeps the oldest finding of its kind that is not silenced. */
-static void note(const struct esk_group_facts *facts, enum esk_finding_kind kind,
-                 struct esk_finding finding, struct esk_finding *found) {
+static void keep_unless_silenced(const struct esk_group_facts *facts, enum esk_finding_kind kind,
+                                 struct esk_finding finding, struct esk_finding *found) {
     if (!is_silenced(facts, kind, finding.topic)) {
         keep_older(&found[kind], finding);
     }
@@ -247,7 +247,7 @@ static void find_uncommitted(const struct esk_group_facts *facts, struct esk_fin
                        NULL) {
             finding.offset = reading.refetch->repeated_offset;
             finding.count = reading.refetch->repeat_count;
-            note(facts, ESK_FINDING_REFETCHES, finding, found);
+            keep_unless_silenced(facts, ESK_FINDING_REFETCHES, finding, found);
         }
     }
 }
@@ -434,7 +434,7 @@ static void find_uncommitted_restarts(const struct esk_group_facts *facts,
     bool lasts = span_ms * restarts->count / 2 >= facts->stuck_after_ms;
     const struct esk_finding start = repeated_start(facts, attempts_ms);
     if (start.is_found && (lasts || diagnosis->rebalance != NULL)) {
-        note(facts, ESK_FINDING_RESTARTS, start, diagnosis->findings);
+        keep_unless_silenced(facts, ESK_FINDING_RESTARTS, start, diagnosis->findings);
     } else if (lasts && restarts->count >= UNCOMMITTED_RESTARTS_MIN) {
         diagnosis->findings[ESK_FINDING_ENDS_UNCOMMITTED] =
             (struct esk_finding){.is_found = true, .count = restarts->count};
@@ -464,10 +464,10 @@ static void find_hot_partition(const struct esk_group_facts *facts, size_t index
     }
     double share = own->lag.produced_per_s / own->topic_produced_per_s;
     if (share >= ESK_MAX(0.5, ESK_MIN(0.8, 2.0 / own->partition_count))) {
-        note(facts, ESK_FINDING_HOT_PARTITION,
-             at_commit(&facts->view->offsets[index], (uint64_t)(100 * share + 0.5),
-                       (uint64_t)own->lag.age_ms),
-             found);
+        keep_unless_silenced(facts, ESK_FINDING_HOT_PARTITION,
+                             at_commit(&facts->view->offsets[index], (uint64_t)(100 * share + 0.5),
+                                       (uint64_t)own->lag.age_ms),
+                             found);
     }
 }
 
@@ -524,7 +524,8 @@ static void find_commits_beyond_end(const struct esk_group_facts *facts,
                                     struct esk_finding *found) {
     for (size_t i = 0; i < facts->view->offset_count && !facts->lag->is_unconfirmed; i++) {
         if (is_judged(facts, i) && facts->lag->commits[i].lag.records < 0) {
-            note(facts, ESK_FINDING_BEYOND_END, at_commit(&facts->view->offsets[i], 0, 0), found);
+            keep_unless_silenced(facts, ESK_FINDING_BEYOND_END,
+                                 at_commit(&facts->view->offsets[i], 0, 0), found);
         }
     }
 }
@@ -623,13 +624,14 @@ static void find_waiting_jobs(const struct esk_group_facts *facts, struct esk_fi
             age_ms = ESK_MIN(age_ms, signs->asked_age_ms);
         }
         if (is_judged(facts, i) && age_ms >= facts->stuck_after_ms) {
-            note(facts, signs->is_full ? ESK_FINDING_QUEUE_FULL : ESK_FINDING_WITHOUT_WORKERS,
-                 at_commit(&view->offsets[i], 0, age_ms), found);
+            keep_unless_silenced(
+                facts, signs->is_full ? ESK_FINDING_QUEUE_FULL : ESK_FINDING_WITHOUT_WORKERS,
+                at_commit(&view->offsets[i], 0, age_ms), found);
         }
     }
     if (archiving > 0 && view->signs.dead_letter_error.size > 0) {
-        note(facts, ESK_FINDING_DEAD_LETTERS_BLOCKED,
-             (struct esk_finding){.is_found = true, .count = archiving}, found);
+        keep_unless_silenced(facts, ESK_FINDING_DEAD_LETTERS_BLOCKED,
+                             (struct esk_finding){.is_found = true, .count = archiving}, found);
         found[ESK_FINDING_QUEUE_FULL].is_found = false;
     }
     /* Workers that are all busy with long jobs ask for none. */
@@ -669,7 +671,8 @@ static void choose_without_members(const struct esk_group_facts *facts,
     lost->is_found = near->is_found = false;
 }
 
-static void choose(const struct esk_group_facts *facts, struct esk_group_diagnosis *diagnosis) {
+static void choose_findings(const struct esk_group_facts *facts,
+                            struct esk_group_diagnosis *diagnosis) {
     struct esk_finding *found = diagnosis->findings;
     if (diagnosis->rebalance != NULL && !is_silenced(facts, ESK_FINDING_REBALANCES, NULL)) {
         found[ESK_FINDING_REBALANCES] = found[ESK_FINDING_STUCK];
@@ -711,7 +714,7 @@ static struct esk_group_diagnosis diagnose(const struct esk_group_facts *facts) 
         find_start_at_end(facts, diagnosis.findings);
         find_unsubscribed(facts->view, &diagnosis.findings[ESK_FINDING_UNSUBSCRIBED]);
         find_idle_members(facts->view, &diagnosis.findings[ESK_FINDING_IDLE_MEMBERS]);
-        choose(facts, &diagnosis);
+        choose_findings(facts, &diagnosis);
     }
     return diagnosis;
 }

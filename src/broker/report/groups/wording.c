@@ -127,9 +127,9 @@ static void describe_full_queue(struct words *words, const struct esk_partition_
     }
 }
 
-static void warn(struct eski_group_wording *wording, const struct esk_group_view *view,
-                 const struct esk_group_diagnosis *diagnosis, enum esk_finding_kind kind,
-                 struct words *words) {
+static void add_warning(struct eski_group_wording *wording, const struct esk_group_view *view,
+                        const struct esk_group_diagnosis *diagnosis, enum esk_finding_kind kind,
+                        struct words *words) {
     const struct esk_finding *finding = &diagnosis->findings[kind];
     enum esk_reason reason = esk_finding_reason(view, kind);
     words->values.count = diagnosis->stalled_count;
@@ -154,8 +154,8 @@ static void warn(struct eski_group_wording *wording, const struct esk_group_view
     esk_problems_add_case(wording->problems, reason, weight, values_of(words));
 }
 
-static void add_empty(struct eski_group_wording *wording, const char *name,
-                      const struct esk_group_diagnosis *diagnosis) {
+static void add_empty_group(struct eski_group_wording *wording, const char *name,
+                            const struct esk_group_diagnosis *diagnosis) {
     const struct esk_finding *finding = &diagnosis->findings[ESK_FINDING_WITHOUT_MEMBERS];
     size_t at = ESK_MIN(wording->empty_count, (uint64_t)ESKI_NAMED_GROUPS_MAX);
     for (; at > 0 && wording->empty[at - 1].finding.age_ms > finding->age_ms; at--) {
@@ -183,9 +183,9 @@ void eski_group_wording_add(struct eski_group_wording *wording, const struct esk
         struct words words;
         words_init(&words, view->name, finding);
         if (kind == ESK_FINDING_WITHOUT_MEMBERS) {
-            add_empty(wording, view->name, diagnosis);
+            add_empty_group(wording, view->name, diagnosis);
         } else if (kind < ESK_FINDING_FIRST_REMARK) {
-            warn(wording, view, diagnosis, kind, &words);
+            add_warning(wording, view, diagnosis, kind, &words);
         } else if (wording->remarks != NULL) {
             esk_sentences_append(&words.outcome, remarks[kind], &words.values);
             esk_buffer_append(wording->remarks, words.outcome.data, words.outcome.size);

@@ -46,7 +46,7 @@ static void advise_resuming(const struct eski_erase *erase, int code, const char
 
 /* --- Choosing the offsets to search --- */
 
-static int describe(struct eski_erase *erase, struct esk_json_value *root) {
+static int describe_topic(struct eski_erase *erase, struct esk_json_value *root) {
     char *path = esk_path("/topics/", erase->topic, "");
     int code = esk_retry_call(&erase->retry, "GET", path, esk_slice(NULL, 0), root);
     free(path);
@@ -55,7 +55,7 @@ static int describe(struct eski_erase *erase, struct esk_json_value *root) {
 
 static int read_settings(struct eski_erase *erase) {
     struct esk_json_value root;
-    int code = describe(erase, &root);
+    int code = describe_topic(erase, &root);
     if (code != ESK_EXIT_DONE) {
         return code;
     }
@@ -120,7 +120,7 @@ static int choose_offsets(struct eski_erase *erase) {
         esk_steady_ms() + esk_arguments_number(erase->session->arguments, "wait");
     struct esk_buffer blocked = {0};
     struct esk_json_value root;
-    int code = describe(erase, &root);
+    int code = describe_topic(erase, &root);
     if (code == ESK_EXIT_DONE) {
         code = read_offsets(erase, &root);
     }
@@ -131,7 +131,7 @@ static int choose_offsets(struct eski_erase *erase) {
         }
         code = esk_session_pause(erase->session, TRANSACTION_PAUSE_MS);
         if (code == ESK_EXIT_DONE) {
-            code = describe(erase, &root);
+            code = describe_topic(erase, &root);
         }
     }
     if (code == ESK_EXIT_DONE && blocked.size > 0) {

@@ -68,7 +68,7 @@ static void print_waits(struct esk_session *session, const struct esk_json_value
     }
 }
 
-static int repeat(struct eski_erase *erase, struct esk_slice body) {
+static int poll_until_erased(struct eski_erase *erase, struct esk_slice body) {
     struct esk_session *session = erase->session;
     const uint64_t begun_ms = esk_steady_ms();
     const uint64_t wait_ms = esk_arguments_number(session->arguments, "wait");
@@ -116,7 +116,7 @@ int eski_erase_wait(struct eski_erase *erase) {
     }
     esk_json_close_array(&writer);
     esk_json_close_object(&writer);
-    int code = repeat(erase, esk_buffer_slice(&body));
+    int code = poll_until_erased(erase, esk_buffer_slice(&body));
     esk_buffer_fini(&body);
     return code;
 }

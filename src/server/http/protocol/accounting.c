@@ -75,8 +75,6 @@ void esk_request_count_error(struct esk_request *request, enum esk_err err, cons
         err, esk_operation_names[route != NULL ? route->operation : ESK_OPERATION_NONE], text);
     if (err != ESK_ERR_UNAUTHENTICATED) {
         error.topic = topic_of(request);
-    }
-    if (err != ESK_ERR_UNAUTHENTICATED) {
         error.group = request->group;
     }
     error.records = request->record_count;

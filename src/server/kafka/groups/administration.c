@@ -229,7 +229,7 @@ struct group_deletion {
     int32_t index;
 };
 
-static void deleted(struct esk_member_operation *operation, enum esk_err err);
+static void on_deleted(struct esk_member_operation *operation, enum esk_err err);
 
 static void skip_deletion(struct esk_kafka_entries *entries) {
     struct delete_call *own = ESK_CONTAINER(entries, struct delete_call, entries);
@@ -252,7 +252,7 @@ static bool delete_group(struct esk_kafka_entries *entries) {
                       .owner = asked.owner,
                       .admin = asked.admin,
                       .no_forwarding = true,
-                      .done = deleted},
+                      .done = on_deleted},
         .own = own,
         .index = entries->index,
     };
@@ -267,7 +267,7 @@ static void answer_deleted(struct esk_kafka_entries *entries) {
     esk_kafka_answer(own->call, &response);
 }
 
-static void deleted(struct esk_member_operation *operation, enum esk_err err) {
+static void on_deleted(struct esk_member_operation *operation, enum esk_err err) {
     const struct group_deletion *deletion =
         ESK_CONTAINER(operation, struct group_deletion, operation);
     struct delete_call *own = deletion->own;

@@ -39,7 +39,7 @@ struct commit_call {
     } response;
 };
 
-static struct commit_call *create(struct esk_kafka_call *call, size_t partition_count) {
+static struct commit_call *create_commit_call(struct esk_kafka_call *call, size_t partition_count) {
     struct commit_call *own;
     ESK_KAFKA_NEW(call, own, 1);
     ESK_KAFKA_NEW(call, own->batch.items, partition_count);
@@ -170,7 +170,7 @@ void esk_kafka_offset_commit(struct esk_kafka_call *call) {
     for (int32_t t = 0; t < request->topics.count; t++) {
         count += (size_t)request->topics.items[t].partitions.count;
     }
-    struct commit_call *own = create(call, count);
+    struct commit_call *own = create_commit_call(call, count);
     struct esk_kafka_offset_commit_response_offset_commit_response_topic *topics;
     bool is_from_outside =
         request->generation_id_or_member_epoch < 0 && request->member_id.size == 0;
@@ -264,7 +264,7 @@ void esk_kafka_txn_offset_commit(struct esk_kafka_call *call) {
     for (int32_t t = 0; t < request->topics.count; t++) {
         count += (size_t)request->topics.items[t].partitions.count;
     }
-    struct commit_call *own = call->state = create(call, count);
+    struct commit_call *own = call->state = create_commit_call(call, count);
     struct esk_kafka_txn_offset_commit_response_txn_offset_commit_response_topic *topics;
     struct esk_error error;
     if (esk_rule_refuses(
@@ -337,7 +337,7 @@ void esk_kafka_offset_delete(struct esk_kafka_call *call) {
     for (int32_t t = 0; t < request->topics.count; t++) {
         count += (size_t)request->topics.items[t].partitions.count;
     }
-    struct commit_call *own = create(call, count);
+    struct commit_call *own = create_commit_call(call, count);
     struct esk_kafka_offset_delete_response_offset_delete_response_topic *topics;
     own->response.removal.topics.items = ESK_KAFKA_NEW(call, topics, request->topics.count);
     own->response.removal.topics.count = request->topics.count;

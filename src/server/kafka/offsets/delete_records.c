@@ -29,8 +29,8 @@ static void log_unfinished(struct esk_kafka_call *call, const struct esk_offset_
     free(extent);
 }
 
-static partition_answer new_start(struct esk_kafka_call *call, int64_t asked_offset,
-                                  const struct esk_offset_query *result) {
+static partition_answer answer_partition(struct esk_kafka_call *call, int64_t asked_offset,
+                                         const struct esk_offset_query *result) {
     partition_answer answer = {
         .partition_index = (int32_t)result->partition,
         .low_watermark = result->err == ESK_OK ? (int64_t)result->offset : -1,
@@ -71,8 +71,8 @@ static void answer_delete_records(struct esk_kafka_call *call, struct esk_offset
         partition_answer *partitions;
         ESK_KAFKA_NEW(call, partitions, count);
         for (int32_t p = 0; p < count; p++) {
-            partitions[p] =
-                new_start(call, request->topics.items[t].partitions.items[p].offset, results++);
+            partitions[p] = answer_partition(
+                call, request->topics.items[t].partitions.items[p].offset, results++);
         }
         topics[t] = (topic_answer){.name = request->topics.items[t].name,
                                    .partitions = {partitions, count}};

@@ -58,8 +58,8 @@ void eski_log_rounded_factor(struct esk_kafka_call *call, struct esk_slice topic
  * pinned and can gain replicas when the cluster grows. */
 static uint32_t *begin_assignment(struct eski_topic_series *series, int32_t count, int32_t width) {
     if (width <= 0 || width > ESK_NODES_MAX) {
-        width = 1;
-    } /* assign_nodes refuses other widths. */
+        width = 1; /* assign_nodes refuses such a width. */
+    }
     uint32_t *nodes = esk_kafka_alloc(series->call, (size_t)count * (size_t)width, sizeof(*nodes));
     series->item->operation.assignment = (struct esk_replica_assignment){
         eski_node_count(series->call) > 1 ? nodes : NULL, (uint32_t)count, (uint32_t)width};

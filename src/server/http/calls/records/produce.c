@@ -478,7 +478,7 @@ static void warn_of_split_keys(struct esk_request *request, const struct esk_pro
     }
 }
 
-static void produced(struct esk_produce *produce, enum esk_err err) {
+static void on_produced(struct esk_produce *produce, enum esk_err err) {
     struct esk_request *request = ESK_CONTAINER(produce, struct produce_call, produce)->request;
     if (err == ESK_ERR_OFFSET_MISMATCH) {
         respond_mismatch(request, produce);
@@ -522,7 +522,7 @@ void eski_produce_run(struct esk_request *request) {
         return;
     }
     produce->is_unordered = true;
-    produce->done = produced;
+    produce->done = on_produced;
     produce->is_abandoned = is_abandoned;
     esk_broker_produce(request->broker, produce);
 }

@@ -44,7 +44,7 @@ enum esk_err eski_record_view_read_keys(struct esk_request *request, struct eski
     return ESK_OK;
 }
 
-static int64_t find(const struct eski_record_view *view, struct esk_slice bytes) {
+static int64_t index_of_key(const struct eski_record_view *view, struct esk_slice bytes) {
     const struct eski_listed_key wanted = {.bytes = bytes};
     const struct eski_listed_key *found =
         bsearch(&wanted, view->keys, view->key_count, sizeof wanted, compare_keys);
@@ -62,18 +62,18 @@ int64_t eski_record_view_find_key(struct eski_record_view *view, const struct es
         qsort(view->keys, view->key_count, sizeof *view->keys, compare_keys);
         view->are_keys_sorted = true;
     }
-    int64_t index = find(view, record->key);
+    int64_t index = index_of_key(view, record->key);
     json->size = 0;
     if (index >= 0 ||
         esk_schema_set_decode(&view->decoder.schemas, esk_schema_part_of(record, is_key), json, &id,
                               NULL) != ESK_OK) {
         return index;
     }
-    index = find(view, esk_buffer_slice(json));
+    index = index_of_key(view, esk_buffer_slice(json));
     if (index < 0 && json->size > 2 && json->data[0] == '"') {
         view->plain_text.size = 0;
         esk_search_text_unescape(esk_slice(json->data + 1, json->size - 2), &view->plain_text);
-        index = find(view, esk_buffer_slice(&view->plain_text));
+        index = index_of_key(view, esk_buffer_slice(&view->plain_text));
     }
     return index;
 }

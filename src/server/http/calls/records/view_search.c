@@ -126,8 +126,8 @@ static bool satisfies_where(struct eski_record_view *view, const struct esk_fiel
     return esk_field_filter_accepts(where, outcomes);
 }
 
-static bool holds(struct eski_record_view *view, struct eski_condition *condition,
-                  const struct esk_record *record) {
+static bool condition_holds(struct eski_record_view *view, struct eski_condition *condition,
+                            const struct esk_record *record) {
     const bool in_key = true, in_value = false;
     switch (condition->kind) {
     case KEY:
@@ -158,11 +158,11 @@ static bool accepts(const struct esk_browse *browse, const struct esk_record *re
         *work_bytes += i > 0 ? esk_record_size(record) : 0;
         struct eski_condition *condition = &view->conditions[i];
         if (condition->kind <= INTEGER_KEY) {
-            has_key = has_key || holds(view, condition, record);
+            has_key = has_key || condition_holds(view, condition, record);
             is_accepted =
                 has_key || (i + 1 < view->condition_count && condition[1].kind <= INTEGER_KEY);
         } else {
-            is_accepted = holds(view, condition, record);
+            is_accepted = condition_holds(view, condition, record);
         }
     }
     /* This includes the work of rendering the previous record. */
