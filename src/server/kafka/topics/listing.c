@@ -158,8 +158,12 @@ struct eski_replicas eski_replicas_of(const struct eski_topic_listing *listing,
     uint32_t leader = esk_kafka_check_isolation(call, row->group_id) && replica_set.leader == 0
                           ? esk_broker_last_leader(call->broker, row->group_id)
                           : replica_set.leader;
-    leader = leader != 0 ? leader : esk_broker_stalled_leader(call->broker, row->group_id);
-    leader = leader != 0 ? leader : esk_broker_outgoing_leader(call->broker, row->group_id);
+    if (leader == 0) {
+        leader = esk_broker_stalled_leader(call->broker, row->group_id);
+    }
+    if (leader == 0) {
+        leader = esk_broker_outgoing_leader(call->broker, row->group_id);
+    }
     bool is_led = esk_kafka_node(listing->nodes, leader) != NULL;
     struct esk_node_set offline = {0};
     for (uint32_t i = 0; i < replica_set.replicas.count; i++) {
