@@ -147,7 +147,7 @@ CASES = {
 
 
 def compare(run: Any, name: str, case: Case, builds: list[Build]) -> None:
-    """A case with a worse or doubtful figure gets more rounds, and is then judged by all of them."""
+    """A case with a worse or doubtful figure gets more rounds, and is judged by all of them."""
     rounds: Rounds = {build.name: [] for build in builds}
     other = builds[1].name
     order = mixed.alternating(builds, run.rounds + sum(CONFIRMING_ROUNDS))

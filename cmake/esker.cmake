@@ -189,6 +189,10 @@ function(esk_program name deps system)
     add_dependencies(${name} esk_generated)
     target_link_libraries(${name} PRIVATE esk_commit esk_${name})
     set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+    if(ESK_SANITIZE MATCHES address AND CMAKE_C_COMPILER_ID STREQUAL GNU)
+        # The tests start thousands of processes, which then need not relocate the sanitizers' data.
+        target_link_options(${name} PRIVATE -no-pie -static-libasan -static-libubsan)
+    endif()
     if(NOT name STREQUAL kafka_tools) # Only packaging/kafka_image.py ships that one.
         install(TARGETS ${name} RUNTIME DESTINATION bin)
     endif()

@@ -2,6 +2,8 @@
 """Runs the parts that CI runs, or the named parts. A full check runs all parts, and resumes where
 it stopped until all have passed. It begins each part that is named after --full again."""
 import argparse
+import concurrent.futures
+import itertools
 import os
 import pathlib
 import re
@@ -95,10 +97,22 @@ def collect_cases(preset: str, progress: Progress) -> None:
         progress.add_cases(log.read_text())
 
 
+def build_command(preset: str) -> list[str]:
+    return ["sh", "tools/compile.sh", preset, *TARGETS.get(preset, [])]
+
+
+def build_in_idle_time(presets: list[str]) -> None:
+    """A failure is left to the part that needs the build, which then repeats and reports it."""
+    for preset in presets:
+        if subprocess.run(["nice", "-n19", *build_command(preset)], cwd=ROOT, capture_output=True,
+                          check=False).returncode != 0:
+            return
+
+
 def build_and_run(part: str, progress: Progress) -> bool:
     preset = preset_of(part)
     (ROOT / "build" / preset / "cases.log").unlink(missing_ok=True)
-    if not passes("sh", "tools/compile.sh", preset, *TARGETS.get(preset, [])):
+    if not passes(*build_command(preset)):
         return False
     if not (commands := commands_of(part, progress)):
         return run_tests(part, progress)
@@ -119,6 +133,19 @@ def run_part(part: str, progress: Progress) -> None:
         result.seconds += time.monotonic() - began
         collect_cases(preset_of(part), progress)
         progress.save()
+
+
+def run_parts(parts: list[str], progress: Progress) -> None:
+    """The sanitizers' builds use the time in which the tests of the release build wait."""
+    first = list(itertools.takewhile(lambda part: preset_of(part) == "release", parts))
+    later = parts[len(first):]
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        for index, part in enumerate(first):
+            if index == 1:  # The first part has built the Rust library, which all builds share.
+                pool.submit(build_in_idle_time, sorted({"asan", "fuzz"} & set(later)))
+            run_part(part, progress)
+    for part in later:
+        run_part(part, progress)
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -154,15 +181,15 @@ def main() -> int:
         return 1
     progress = open_progress(arguments)
     parts = FULL if arguments.full else arguments.parts or USUAL
-    for part in dict.fromkeys([*arguments.parts, *parts]):
-        if progress[part].state != "passed":
-            run_part(part, progress)
+    began = time.monotonic()
+    run_parts([part for part in dict.fromkeys([*arguments.parts, *parts])
+               if progress[part].state != "passed"], progress)
     skipped = skipped_cases(progress.cases)
     report(skipped)
     for failure in progress.failures:
         print(f"There was a failure in the part {failure}")
     print("", *map(progress.line, parts), sep="\n")
-    print(f"{'in all':<23} {sum(progress[part].seconds for part in parts):6.0f} s")
+    print(f"{'this run':<23} {time.monotonic() - began:6.0f} s")
     failures = [f"the part {part}" for part in parts if progress[part].state != "passed"]
     if arguments.full and not failures:
         failures = [f"{case} ran in no part, and tools/allowed_skips.toml does not list it"

@@ -6,6 +6,7 @@
 Fields have their names of the definitions. One that is left out has its default, one that the
 version lacks is not sent. Uuids, bytes and records are bytes. It shares no code with the broker.
 """
+import ctypes
 import functools
 import gzip
 import io
@@ -223,15 +224,11 @@ class KafkaClient:
 BATCH_HEAD = ">qiibIhiqqqhii"
 BATCH_FIELDS = ("base_offset", "length", "leader_epoch", "magic", "crc", "attributes", "last_delta",
                 "timestamp", "max_timestamp", "producer_id", "epoch", "sequence", "count")
-CRC_TABLE = [functools.reduce(lambda crc, _: crc >> 1 ^ 0x82F63B78 * (crc & 1), range(8), byte)
-             for byte in range(256)]
+ISAL = ctypes.CDLL("libisal.so.2")
 
 
 def crc32c(data):
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc = CRC_TABLE[(crc ^ byte) & 0xFF] ^ crc >> 8
-    return crc ^ 0xFFFFFFFF
+    return ~ISAL.crc32_iscsi(bytes(data), len(data), -1) & 0xFFFFFFFF
 
 
 def varint(number):
