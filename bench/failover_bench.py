@@ -52,22 +52,21 @@ def watch(run: Any, clients: list[Applications]) -> float:
     return ended
 
 
-def replace_pod(run: Any, site: PodSite, node: Any, case: str,
-                clients: list[Applications]) -> float:
+def remove_pod(run: Any, site: PodSite, node: Any, case: str,
+               clients: list[Applications]) -> float:
     if case == "vanish":
         site.vanish(node)
-        watch(run, clients)
     else:
         site.stop(node)
-    site.replace(node)
-    site.settle()
+        site.replace(node)
+        site.settle()
     return watch(run, clients)
 
 
 def inflict(run: Any, site: Site, node: Any, case: str, clients: list[Applications]) -> float:
     """Returns the end of the measurement, which includes the return of the node's leaderships."""
     if isinstance(site, PodSite):
-        return replace_pod(run, site, node, case, clients)
+        return remove_pod(run, site, node, case, clients)
     number = CASES[case][2]
     node.process.send_signal(number)
     if number != signal.SIGTERM:
@@ -88,6 +87,8 @@ def measure(run: Any, site: Site, case: str, commands: dict[str, list[Any]]) -> 
     longest = dict.fromkeys(names, 0.0)
     with contextlib.closing(site), contextlib.ExitStack() as stack:
         site.start(size, [name + suffix for name in names for suffix in ("", "-out")])
+        if isinstance(site, PodSite) and case != "vanish":
+            site.fill_volumes()
         clients = [stack.enter_context(contextlib.closing(Applications(
             name, [*site.client_wrapper, *commands[name]],
             site.addresses(NATIVE.get(name, "kafka")),
@@ -96,7 +97,8 @@ def measure(run: Any, site: Site, case: str, commands: dict[str, list[Any]]) -> 
             client.await_start()
         site.settle()
         watch(run, clients)
-        for turn, node in enumerate(site.nodes[:1] if run.quick else site.nodes):
+        turns = 1 if run.quick or case == "vanish" else size
+        for turn, node in enumerate(site.nodes[:turns]):
             if case == "kill":
                 # franz-go refreshes its leaders up to 5 s after the last change, and then not for
                 # another 5 s.

@@ -41,6 +41,7 @@ class PodSite(Site):
     def __init__(self, run: Any, name: str, cache_s: int) -> None:
         super().__init__(run, name)
         self.cache_s = cache_s
+        self.python = clients.driver("confluent-kafka")[:-1]  # The pods reach no registry.
         self.stack = contextlib.ExitStack()
         self.volumes: dict[str, pathlib.Path] = {}
 
@@ -72,13 +73,12 @@ class PodSite(Site):
     def addresses(self, protocol: str) -> list[str]:
         return [f"{SERVICE}:{PORTS[protocol]}"]
 
-    def start(self, size: int, topics: list[str]) -> None:
-        python = clients.driver("confluent-kafka")[:-1]  # It may need a registry.
-        super().start(size, topics)
+    def fill_volumes(self) -> None:
         self.create_topics(["stored"], STORED_PARTITIONS)
         megabytes = 20 if self.run.quick else self.run.arguments.stored_megabytes
-        subprocess.run([*self.client_wrapper, *python, pathlib.Path(__file__).parent / "fill.py",
-                        *self.addresses("kafka"), "stored", str(megabytes)], check=True)
+        subprocess.run([*self.client_wrapper, *self.python,
+                        pathlib.Path(__file__).parent / "fill.py", *self.addresses("kafka"),
+                        "stored", str(megabytes)], check=True)
         self.await_permission(NAMES[0])
 
     def close(self) -> None:
