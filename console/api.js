@@ -22,9 +22,9 @@ export function nodeLabel(id) {
 }
 
 /** Decides only which buttons appear. Only an admin can read ACLs, so everyone gets the buttons
- * while ACLs exist, and the broker decides. */
+ * while ACLs exist, and the broker decides. Without a topic, any topic counts. */
 export function mayWrite(topic) {
-  const covers = prefix => prefix === '*' || prefix === topic ||
+  const covers = prefix => !topic || prefix === '*' || prefix === topic ||
     topic.startsWith(prefix) && /[._-]/.test(prefix.at(-1) + topic[prefix.length]);
   return isAdmin() || !session.identity.key || session.identity.acls_apply ||
     session.identity.key.acls.some(acl => acl.action === 'write' && covers(acl.topic_prefix));

@@ -42,11 +42,13 @@ export function integerOf(part) {
   return String(part.size === 4 ? view.getInt32(0) : view.getBigInt64(0));
 }
 
-/** The bytes of small numbers are valid UTF-8, but not text. */
-export const isBinary = part => !part.isText || /[\0-\x06]/.test(part.data);
+/** The bytes of small numbers are valid UTF-8, but not text. A longer text, such as an error
+ * message, may well quote a control character. */
+export const isBinary = part => !part.isText || part.size <= 16 && /[\0-\x06]/.test(part.data);
 
 /** Whether a key or a header's value is best shown as an integer. */
-export const isInteger = part => isBinary(part) && !part.violation && integerOf(part) !== null;
+export const isInteger = part => !part.violation && integerOf(part) !== null &&
+  (isBinary(part) || part.data[0] < ' ');
 
 // Characters that are invisible, that turn their neighbours around, or that look like a sign.
 const SIGNED = /[\0-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\u2400-\u241f\ufeff]|‹(?=U\+)/g;

@@ -25,13 +25,16 @@ function unwrapped(letter) {
   };
 }
 
-/** Returns {writer, topic, partition, record}, or null. Spring appends its headers at each failure,
- * so the first ones count. */
+/** Returns {writer, topic, partition, record}, or null. A record that was sent back keeps the
+ * headers of its earlier failures, so the last ones count. */
 export function originOf(letter) {
-  for (const [prefix, writer] of WRITERS) {
-    const [topic, partition] = ['topic', 'partition'].map(suffix =>
-      partOf(letter.headers.find(({ name }) => name === prefix + suffix) ?? {}, 'value'));
-    if (!topic.isText || !/^[\w.-]+$/.test(topic.data ?? '')) continue;
+  const headers = [...letter.headers].reverse();
+  for (const header of headers) {
+    const [prefix, writer] = WRITERS.find(([each]) => header.name === `${each}topic`) ?? [];
+    const topic = partOf(header, 'value');
+    if (!writer || !topic.isText || !/^[\w.-]+$/.test(topic.data ?? '')) continue;
+    const partition =
+      partOf(headers.find(({ name }) => name === `${prefix}partition`) ?? {}, 'value');
     const number = isInteger(partition) ? integerOf(partition) : partition.data;
     return { writer, topic: topic.data, partition: /^\d+$/.test(number) ? number : '',
       record: prefix === ESKER ? unwrapped(letter) : letter };

@@ -18,6 +18,7 @@ import { keysPage } from './keys.js';
 import { returnFromProvider } from './oidc.js';
 import { overviewPage } from './overview.js';
 import { retryMs } from './panel.js';
+import { CONDITIONS } from './question.js';
 import { quotasPage } from './quotas.js';
 import { recordsPage } from './records.js';
 import { replicasPage } from './replicas.js';
@@ -65,7 +66,7 @@ function readAddress() {
   const [, place, search] = /^#?([^?]*)(.*)/.exec(location.hash);
   const given = new URLSearchParams(search);
   const query = Object.fromEntries(given);
-  for (const name of ['contains', 'key', 'header', 'where']) {
+  for (const name of CONDITIONS) {
     if (given.getAll(name).length > 1) query[name] = given.getAll(name);
   }
   const [pattern, make] = ROUTES.find(([each]) => each.test(place)) ?? [/^/, unknownPage];

@@ -14,8 +14,10 @@ const KINDS = {
   where: ['in a field', 'A comparison: total>=200'],
 };
 
+export const CONDITIONS = Object.keys(KINDS);
+
 /** Returns a query's conditions as [parameter, text]. A repeated parameter is an array. */
-export const conditionsOf = query => Object.keys(KINDS)
+export const conditionsOf = query => CONDITIONS
   .flatMap(kind => [query[kind] ?? []].flat().filter(Boolean).map(text => [kind, text]));
 
 /** Returns the parameters of a query that select records wherever they are. */

@@ -10,7 +10,7 @@ import { counted, size } from './format.js';
 import { dialog } from './forms.js';
 import { indent, isJson, withLetters } from './json.js';
 import { panel } from './panel.js';
-import { produceDialog, unlessMirrored } from './produce.js';
+import { produceDialog } from './produce.js';
 import { moment, zone } from './time.js';
 import { transactionNames } from './transactions.js';
 import {
@@ -61,7 +61,7 @@ function partView(title, record, whole, ...actions) {
 function headerView(header) {
   const value = partOf(header, 'value');
   const name = glimpse(partOf(header, 'name'), { most: SHOWN_BYTES });
-  if (!isBinary(value) && value.data?.includes('\n')) { // such as a stack trace
+  if (!isBinary(value) && !isInteger(value) && value.data?.includes('\n')) { // a stack trace
     return [h('dt.multiline', name),
       h('dd.multiline', { tabindex: 0 }, listing(value.data.replaceAll('\r\n', '\n')))];
   }
@@ -148,8 +148,7 @@ export function recordDrawer(page, { closed, produced }) {
       facts({ [`Time (${zone})`]: moment(record.timestamp_ms), Size: size(record.size_bytes) }),
       h('div.row',
         copyButton('Copy link', () => new URL(`#${topic}/${partition}/${offset}`, location).href),
-        mayWrite(page.name) &&
-          unlessMirrored(page, writeButton('Produce again…', repeat, 'small')))),
+        mayWrite() && writeButton('Produce again…', repeat, 'small'))),
     partView('Key', record, whole),
     headersView(record),
     partView('Value', record, whole, quickButton('Download', 'Downloaded',

@@ -64,6 +64,49 @@ def test_other_letters_name_their_origin_and_any_topic_can_be_chosen(broker, cli
     assert (job["key"], job["value"], job["headers"]) == ("k", "job", {"trace": "7f"})
 
 
+def test_a_letter_returns_to_where_it_failed_last(broker, client, visit):
+    client.create_topic("dlq")
+    letter = spring_letter(1, "8=FIX.4.4\x019=12\x0135=D\x01", 0)
+    for partition, topic in (1, "refunds"), (2, "payments"):
+        letter["headers"] += connect_letter("", partition, topic)["headers"]
+    letter["headers"].append(("trace", "Unexpected character \0\n" + TRACE))
+    write_letter(broker, "dlq", letter)
+    tab = visit(broker, "/topics/dlq/0/0")
+    tab.see("Produce again")
+    assert tab.run("all('dd.multiline').length") == 2
+    tab.click("Produce again…")
+    tab.see("Produce to")
+    assert [field(tab, name) for name in ("topic", "partition", "value_form")] == [
+        "payments", "2", "text"]
+
+
+def test_a_reader_of_the_letters_needs_to_write_only_to_their_origin(make_broker, visit):
+    broker = make_broker("--auth", "required")
+    admin = broker.admin()
+    for topic in "dlq", "payments":
+        admin.create_topic(topic)
+    admin.produce("dlq", {"value": "v", "headers": dict(connect_letter("v", 0)["headers"])})
+    grants = [{"action": "read", "topic_prefix": "dlq"},
+              {"action": "write", "topic_prefix": "payments"}]
+    key = admin.post("/admin/keys", {"name": "support", "acls": grants}).json["secret"]
+    tab = visit(broker, "/topics/dlq/0/0", key=key)
+    tab.see("Copy link")
+    assert "Produce again…" in tab.text
+    tab.click("Produce again…")
+    tab.click("Send")
+    tab.see("Written to payments")
+    assert admin.values("payments") == ["v"]
+
+
+def test_several_integer_keys_are_found_even_if_their_bytes_are_utf8(broker, client, visit):
+    client.create_topic("t")
+    for key in 1, 2, 0x10414243:
+        write_letter(broker, "t", {"key": key.to_bytes(4, "big"), "value": "v"})
+    tab = visit(broker, f"/topics/t?integer_key=1&integer_key={0x10414243}")
+    tab.wait("rows('Records').length")
+    assert [row[3] for row in tab.run("rows('Records')")] == [f"{0x10414243} int32", "1 int32"]
+
+
 def test_split_keys_are_shown_to_the_writer_and_their_banner_closes(broker, client, visit):
     client.create_topic("people", 2)
     for partition in 0, 1:

@@ -19,7 +19,9 @@ def test_copies_are_marked_and_a_failure_shows_in_the_overview(make_broker, make
     tab.see("mirrored, read-only")
     assert not tab.run("Boolean(named('Produce'))")
     tab.go("/topics/orders/0/0")
-    tab.wait("named('Copy link') && !named('Produce again…')")
+    tab.click("Produce again…")
+    tab.submit(topic="local")
+    tab.see("Written to local")
 
     source.client().delete("/topics/orders")
     source.client().create_topic("orders")

@@ -9,6 +9,7 @@ import random
 
 from harness import dead_letters, logins, queues
 from harness.bucket import COLD, QUICK, freeze
+from harness.framework_letters import spring_letter
 from harness.kafka import batch
 from harness.registries import NPM, installed
 from harness.transactions import Producer
@@ -421,6 +422,8 @@ PAGES = [
     ("records", "/topics/orders", [], "Show more"),
     ("follow", "/topics/orders?follow=1&contains=lamp", [], "Live"),
     ("produce", "/topics/payments", ["Produce", "Add header"], "Remove"),
+    ("letter", "/topics/orders-dlt/0/0", [], "Orders.java"),
+    ("produce-again", "/topics/orders-dlt/0/0?order=oldest", ["Produce again…"], "as its origin"),
     ("partitions", "/topics/orders/partitions", [], "Partition 5"),
     ("consumers", "/topics/orders/consumers", [], "billing"),
     ("replicas", "/topics/orders/replicas", [], "Partition 5"),
@@ -458,6 +461,8 @@ def test_every_page_is_accessible_light_dark_and_on_a_phone(make_broker, visit):
     stock(admin)
     kafka = logins.logged_in(broker.kafka(), admin.key, admin.get("/whoami").json["key"]["name"])
     Producer(kafka, "stock-writer").send("stock.changes", "reserved")
+    admin.create_topic("orders-dlt")
+    kafka.produce("orders-dlt", batch(spring_letter(4711, '{"total":-5}', 2)))
     tab = visit(broker, "/", key=admin.key)
     tab.run((folder / "node_modules/axe-core/axe.min.js").read_text() + ";0")
     problems = []
@@ -484,7 +489,7 @@ def test_every_page_is_accessible_light_dark_and_on_a_phone(make_broker, visit):
     tab.click("As a table")
     tab.wait("rows('Records').length > 1")
     points = broker.admin().get("/history").json["points"]
-    assert sum(point["records_in"] for point in points) == 923
+    assert sum(point["records_in"] for point in points) == 924
     assert points[1]["span_ms"] >= 9990 and points[1]["flushes"] and points[1]["flush_p99_us"]
 
 

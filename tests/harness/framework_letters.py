@@ -16,9 +16,9 @@ def spring_letter(key, value, partition):
         ("kafka_dlt-original-timestamp", (1798883944251).to_bytes(8, "big"))]}
 
 
-def connect_letter(value, partition):
+def connect_letter(value, partition, topic="payments"):
     return {"key": "k", "value": value, "headers": [
-        ("__connect.errors.topic", "payments"), ("__connect.errors.partition", str(partition))]}
+        ("__connect.errors.topic", topic), ("__connect.errors.partition", str(partition))]}
 
 
 def write_letter(broker, topic, letter, partition=0):
