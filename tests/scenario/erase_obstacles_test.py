@@ -101,7 +101,7 @@ def test_a_full_disk_refuses_the_tombstones(make_disk, make_broker):
     client.create_topic("weight")
     disk.leave(0)
     write_until(client, "weight", 507)
-    said = blocked(broker, "ann", "--retries", "0")
+    said = blocked(broker, "ann", "--retries", "1000000")
     assert "disk is full" in said
     disk.give_back()
     write_until(client, "weight", 200)

@@ -154,7 +154,8 @@ def test_a_saved_file_of_keys_is_read_correctly_or_refused(broker, client, tmp_p
             ('"ann"\n', "a quote"), ("'ann\n", "a quote"), ("\u201cann\u201d\n", "a quote"),
             ("ann\xa0\n", "invisible"), ("\u200bann\n", "invisible"), ("ann\x1a", "invisible"),
             ("bob\nann,Ann Lee\n", "line 2 has several cells"), ("ann\t7\n", "several cells"),
-            ('["ann","bob"]', "several cells")]:
+            ('["ann","bob"]', "several cells"), ("bob\nann\0\n", "a NUL"),
+            ("\x1b[31mann\x1b[0m\n", "escape code")]:
         path.write_bytes(text.encode())
         assert cause in blocked(broker, "--keys-file", str(path))
     path.write_bytes("ann\r\n".encode("utf-16"))
@@ -186,6 +187,52 @@ def test_a_writer_without_the_right_to_compact_changes_nothing(make_broker):
     erase(broker, "ann", "--dry-run", "--key", key)
     assert contents(admin) == [("ann", SECRET), ("bob", "kept")]
     erase(broker, "ann", "--key", admin.key)
+    assert not holders(broker)
+
+
+def acl(permission, user, operation, kind="topic", name="people"):
+    return {"permission": permission, "principal": f"User:{user}", "operation": operation,
+            "resource_type": kind, "resource_name": name}
+
+
+def key_with(admin, user, *acls):
+    grants = [{"action": "read", "topic_prefix": "other"}]
+    secret = admin.post("/admin/keys", {"name": user, "acls": grants}).json["secret"]
+    assert admin.post("/admin/acls", {"acls": acls}).status == 200
+    return ["--key", secret]
+
+
+RIGHTS = [["read"], ["write"], ["alter", "cluster", "kafka-cluster"]]
+
+
+def test_acls_give_the_three_rights_and_each_is_checked_first(make_broker):
+    broker = make_broker("--auth", "required")
+    fill(admin := broker.admin())
+    for missing in RIGHTS:
+        user = f"no-{missing[0]}"
+        key = key_with(admin, user, *(acl("allow", user, *each)
+                                      for each in RIGHTS if each != missing))
+        said = blocked(broker, "ann", *key)
+        assert "403" in said and "changed nothing" in said
+    assert contents(admin) == [("ann", SECRET), ("bob", "kept")]
+    key = key_with(admin, "all", acl("deny", "all", "describe_configs"),
+                   *(acl("allow", "all", *each) for each in RIGHTS))
+    assert "assumes that the topic is compacted" in erase(broker, "ann", "--dry-run", *key).stderr
+    erase(broker, "ann", *key)
+    assert not holders(broker)
+
+
+def test_a_key_whose_schema_is_hidden_does_not_count_as_absent(make_broker):
+    broker = make_broker("--auth", "required")
+    (admin := broker.admin()).create_topic("people", cleanup_policy="compact")
+    schema = admin.post("/subjects/people-key/versions", {"schema": '"string"'}).json["id"]
+    stored = schema.to_bytes(5, "big") + b"\6ann"
+    admin.produce("people", {"key": stored.decode(), "value": SECRET})
+    key = key_with(admin, "app", acl("deny", "app", "read", "subject", "people-key"),
+                   *(acl("allow", "app", *each) for each in RIGHTS))
+    assert "schema is unknown or hidden" in blocked(broker, "ann", *key)
+    erase(broker, "ann", "--key-format", "text", "--dry-run", *key)
+    erase(broker, stored.hex(), "--key-format", "hex", *key)
     assert not holders(broker)
 
 

@@ -257,6 +257,16 @@ def test_retries_end_and_doubt_is_told(broker, client, troubled, data_root):
     result = broker.esk(*command, troubled(507, 507), check=False)
     assert result.returncode == 1 and "line 1 was not acknowledged" in result.stderr
     assert "may have been written twice" in broker.esk(*command, troubled("lost")).stderr
+    said = broker.esk(*command, troubled("lost", 507), check=False).stderr
+    assert "line 1 was not acknowledged but may have been written" in said
+
+
+def test_an_erasure_waits_for_a_full_disk_as_long_as_wait_says(broker, client, troubled):
+    client.create_topic("t", cleanup_policy="compact")
+    command = ["topic", "erase", "t", "k", "--server"]
+    broker.esk(*command, troubled(507, 507), "--retries", "1")
+    result = broker.esk(*command, troubled(*[507] * 6), "--wait", "1s", check=False)
+    assert result.returncode == 1 and "507" in result.stderr
 
 
 def test_produce_waits_for_a_quota(make_broker):

@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """esk with dead letters as Spring and Kafka Connect write them: binary keys and headers."""
 import json
-import shutil
+import re
+import signal
+import subprocess
 
 import pytest
 
+from harness.broker import esk_binary
 from harness.framework_letters import connect_letter, spring_letter, write_letter
 from harness.guides import check_guide
 from harness.kafka import batch
@@ -72,22 +75,70 @@ def test_keys_are_shown_found_and_copied_as_integers(broker, client, letters):
     write_letter(broker, "orders", {"key": b"\xff\xff\xff\xfe", "value": "small"})
     assert broker.esk("search", "orders", "--key-format", "int32", "--record-key=-2",
                       "-k", ":").stdout == "-2:small\n"
+    said = broker.esk("search", "orders", "--record-key", "4712", check=False).stderr
+    assert "add --key-format int64" in said
     found = client.get("/topics/orders/records?integer_key=-2&integer_key=4712").json["records"]
     assert {record["value"] for record in found} == {"small", VALUES[1]}
     assert client.get("/topics/orders/records?integer_key=1x").status == 400
 
 
-@pytest.mark.skipif(not shutil.which("jq"), reason="needs jq")
-def test_the_guide_s_pipes_keep_keys_headers_and_partitions(broker, client, letters, tmp_path):
-    client.create_topic("sink-dlq")
-    client.create_topic("payments", 3)
+def test_the_guide_s_pipes_keep_keys_headers_and_partitions(broker, client, tmp_path):
+    origins = {"orders-dlt": "orders", "sink-dlq": "payments"}
+    for source, topic in origins.items():
+        client.create_topic(source)
+        client.create_topic(topic, 3)
     for n, value in enumerate(VALUES, 1):
+        write_letter(broker, "orders-dlt", spring_letter(4710 + n, value, n))
         write_letter(broker, "sink-dlq", connect_letter(value, n))
+    write_letter(broker, "sink-dlq", connect_letter("of another topic", 0, "refunds"))
     check_guide(broker, "dead-letters.md", tmp_path)
-    assert stored(broker, "orders") == stored(broker, "orders-dlt")
-    assert [client.values("payments", n) for n in (1, 2)] == [[value] for value in VALUES]
-    assert stored(broker, "payments", "partition", "offset") == stored(
-        broker, "sink-dlq", "partition", "offset")
+    for source, topic in origins.items():
+        assert [json.loads(line)["partition"] for line in broker.esk(
+            "consume", topic, "--json", "-e", "base64").stdout.splitlines()] == [1, 2]
+        assert stored(broker, topic, "partition", "offset") == stored(
+            broker, source, "partition", "offset")[:2]
+
+
+def test_a_record_without_a_partition_in_its_header_is_not_sent(broker, client):
+    client.create_topic("t", 3)
+    headers = [{"p": ["1", "2"]}, {}, *({"p": value} for value in (None, "", "-1", "none"))]
+    lines = "\n".join(json.dumps({"value": "v", "headers": each}) for each in headers)
+    command = ["produce", "t", "--partition-header", "p"]
+    assert "needs --records" in broker.esk(*command, stdin=lines, check=False).stderr
+    result = broker.esk(*command, "--records", stdin=lines, check=False)
+    assert result.returncode == 1 and result.stderr.count("has no header p with") == 5
+    assert [client.values("t", n) for n in range(3)] == [[], [], ["v"]]
+
+
+def test_an_unprintable_header_name_stops_only_its_partition(broker, client):
+    client.create_topic("t", 2)
+    write_letter(broker, "t", {"value": "a", "headers": [(b"\xff", "x")]})
+    write_letter(broker, "t", {"value": "b"}, 1)
+    for words in [], ["--binary", "--binary-server", broker.door("binary")]:
+        result = broker.esk("consume", "t", "--json", *words, check=False)
+        assert result.returncode == 1 and '"value":"b"' in result.stdout
+
+
+def test_an_unreadable_input_says_how_to_resume(broker, client, tmp_path):
+    client.create_topic("t")
+    (first := tmp_path / "first").write_text("a\nb\n")
+    said = broker.esk("produce", "t", first, "-", stdin="c\rd\r", check=False).stderr
+    assert f"--from-line 3, and without any files before {first}" in said
+    broker.esk("produce", "t", first, "-", "--from-line", "3", stdin="c\nd\n")
+    assert client.values("t") == [*"abcd"]
+
+
+def test_an_interrupted_csv_file_says_how_to_resume(broker, client, tmp_path):
+    client.create_topic("t")
+    (path := tmp_path / "rows.csv").write_text("id\n" + "".join(f"r{n}\n" for n in range(20_000)))
+    command = ["produce", "t", "--csv", path]
+    with subprocess.Popen([esk_binary(), "--server", broker.url, *command, "--batch", "1"],
+                          stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as run:
+        client.consume("t", wait_ms=30_000)
+        run.send_signal(signal.SIGINT)
+        [line] = re.findall(r"--from-line (\d+)", run.stderr.read())
+    broker.esk(*command, "--from-line", line)
+    assert broker.esk("consume", "t").stdout.split() == [f'{{"id":"r{n}"}}' for n in range(20_000)]
 
 
 @pytest.mark.parametrize(("words", "line"), [

@@ -10,6 +10,7 @@
 #define DOUBLINGS_MAX 6 /* The backoff doubles at most this many times, which caps it at 3.2 s. */
 /* The longest pause before a retry, even if the broker's Retry-After is longer. */
 #define PAUSE_MS_MAX 60000
+#define FULL_DISK_PAUSE_MS 500
 #define REPORT_INTERVAL_MS 30000
 
 struct esk_retry esk_retry_of(struct esk_session *session) {
@@ -49,6 +50,7 @@ int esk_retry_exchange(struct esk_retry *retry, const char *method, const char *
     struct esk_http_client *client = &retry->session->client;
     const struct esk_http_answer *answer = &client->answer;
     const bool was_repeatable = client->is_repeatable;
+    const uint64_t begun_ms = esk_steady_ms();
     esk_retry_reset(retry);
     for (;;) {
         struct esk_error error;
@@ -76,9 +78,17 @@ int esk_retry_exchange(struct esk_retry *retry, const char *method, const char *
         }
         retry->session->is_unreachable = answer->status == 503;
         esk_wrap(&refusal.error, "the broker answered %d", answer->status);
+        uint64_t pause_ms = answer->retry_after_s * 1000;
+        if (answer->status == 507 && retry->full_disk_wait_ms > 0) {
+            if (esk_steady_ms() - begun_ms >= retry->full_disk_wait_ms) {
+                return ESK_EXIT_DONE;
+            }
+            retry->count = 0;
+            pause_ms = FULL_DISK_PAUSE_MS;
+        }
         /* A retry would certainly write some records twice. */
         if ((refusal.is_written_in_part && !retry->is_idempotent) ||
-            !esk_retry_pause(retry, refusal.error.text, answer->retry_after_s * 1000)) {
+            !esk_retry_pause(retry, refusal.error.text, pause_ms)) {
             return ESK_EXIT_DONE;
         }
     }

@@ -15,6 +15,8 @@ struct esk_retry {
     uint64_t count;     /* The retries of the current request. */
     bool is_in_doubt; /* The broker may have executed an earlier attempt of the current request. */
     uint64_t reported_ms;
+    /* Unless this is 0, a 507 is retried for this long instead of count_max times. */
+    uint64_t full_disk_wait_ms;
 };
 
 /* Returns the retry policy for the command's --retries. */

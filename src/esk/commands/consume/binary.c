@@ -4,11 +4,9 @@
 #include "esk/cli/binary.h"
 #include "base/min_max.h"
 #include "esk/commands/consume/consume_private.h"
-#include "model/names.h"
 
 #include <esker/records.h>
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 #define THROTTLED_PAUSE_MS 250
@@ -26,15 +24,9 @@ static int compare_headers(const void *one, const void *other) {
     return order ? order : (a.data > b.data) - (a.data < b.data);
 }
 
-/* Makes headers with the same name adjacent, as the JSON output requires. Returns false if a name
- * is not UTF-8. */
-static bool group_headers(struct esk_tool_record *record) {
+/* Makes headers with the same name adjacent, as the JSON output requires. */
+static void group_headers(struct esk_tool_record *record) {
     qsort(record->headers, record->header_count, sizeof(*record->headers), compare_headers);
-    bool is_text = true;
-    for (size_t i = 0; is_text && i < record->header_count; i++) {
-        is_text = esk_utf8_valid(record->headers[i].name);
-    }
-    return is_text;
 }
 
 static bool shows_headers(const struct eski_consume_state *consumer) {
@@ -74,11 +66,8 @@ static int print_batch(struct eski_consume_state *consumer, struct eski_cursor *
         if (shows_headers(consumer)) {
             take_headers(message, &consumer->printer.arena, &record);
         }
-        if (consumer->session->is_json && !group_headers(&record)) {
-            return esk_print_error(ESK_EXIT_FAILED,
-                                   "partition %" PRId64 ", offset %" PRId64
-                                   ": a header's name is not UTF-8; --format %%h prints it",
-                                   record.partition, record.offset);
+        if (consumer->session->is_json) {
+            group_headers(&record);
         }
         int code = eski_consume_print(consumer, cursor, &record);
         if (code != ESK_EXIT_DONE || cursor->is_stopped) {

@@ -143,6 +143,18 @@ static void hint_at_decoding(const struct eski_consume_state *consumer) {
     free(path);
 }
 
+static void hint_at_integer_keys(const struct esk_arguments *arguments) {
+    const struct esk_tool_value *keys = esk_arguments_value(arguments, "record-key");
+    if (keys->count == 0 || esk_arguments_given(arguments, "key-format")) {
+        return;
+    }
+    const char *key = keys->texts[0];
+    if (*key != '\0' && key[strspn(key, "-0123456789")] == '\0') {
+        (void)esk_print_error(0, "--record-key was compared as text; for Java's Long or Integer, "
+                                 "add --key-format int64 or int32");
+    }
+}
+
 int esk_search(struct esk_session *session) {
     struct search search = {0};
     struct eski_consume_state *consumer = &search.consumer;
@@ -178,6 +190,7 @@ int esk_search(struct esk_session *session) {
                                search.scanned, consumer->topic);
     }
     if (code == ESK_EXIT_DONE && consumer->printed == 0) {
+        hint_at_integer_keys(session->arguments);
         return esk_print_error(EXIT_NO_MATCH, "no record matches in %" PRIu64 " offsets of %s",
                                search.scanned, consumer->topic);
     }

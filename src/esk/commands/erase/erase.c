@@ -64,6 +64,12 @@ static int read_settings(struct eski_erase *erase) {
     const struct esk_slice policy = esk_json_field_text(&config, "cleanup_policy");
     /* If an ACL hides the policy, the broker's check decides. */
     erase->is_compacted = !esk_slice_equal(policy, esk_slice_text("delete"));
+    if (policy.size == 0 && esk_arguments_given(erase->session->arguments, "dry-run")) {
+        (void)esk_print_error(0,
+                              "an ACL denies you DescribeConfigs on %s, so this dry run assumes "
+                              "that the topic is compacted",
+                              erase->topic);
+    }
     if (!esk_json_int64(&retention, &erase->retention_ms)) {
         erase->retention_ms = -1;
     }
@@ -159,6 +165,9 @@ static int prepare(struct eski_erase *erase) {
         code = eski_erase_check(erase);
     }
     if (code == ESK_EXIT_DONE && !is_preview(erase)) {
+        code = eski_erase_check_write_access(erase);
+    }
+    if (code == ESK_EXIT_DONE && !is_preview(erase)) {
         code = confirm(erase);
     }
     if (code == ESK_EXIT_DONE) {
@@ -214,6 +223,7 @@ int esk_topic_erase(struct esk_session *session) {
         .partitions = esk_alloc_zeroed(ESK_TOPIC_PARTITIONS_MAX, sizeof *erase.partitions),
     };
     erase.retry.is_idempotent = true;
+    erase.retry.full_disk_wait_ms = esk_arguments_number(session->arguments, "wait");
     esk_hint_at_key_option(session->arguments,
                            "name a key to erase; put such keys after the topic");
     int code = eski_erase_read_keys(&erase);

@@ -66,6 +66,8 @@ int eski_erase_refuse_rows(const struct eski_erase *erase);
 int eski_erase_search(struct eski_erase *erase);
 /* tombstones.c: writes the tombstones that are needed, and raises the targets to cover them. */
 int eski_erase_write_tombstones(struct eski_erase *erase);
+/* Fails if the caller may not write to the topic. It writes nothing. */
+int eski_erase_check_write_access(struct eski_erase *erase);
 /* wait.c: checks that the broker and the caller's rights allow an erasure, and sets topic_id. */
 int eski_erase_check(struct eski_erase *erase);
 /* Has the nodes erase up to the targets, and waits for them. */

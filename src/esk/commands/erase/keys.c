@@ -72,6 +72,10 @@ static const char *find_doubt(struct esk_slice line) {
     if (memchr(line.data, '\r', line.size) != NULL) {
         return "contains a CR, but lines must end in LF or CR LF";
     }
+    if (memchr(line.data, '\0', line.size) != NULL ||
+        memchr(line.data, '\x1b', line.size) != NULL) {
+        return "contains a NUL or a terminal's escape code";
+    }
     if (last == ',' || last == ';') {
         return "ends with a separator of cells";
     }

@@ -26,6 +26,7 @@ struct search {
     uint64_t preview_bytes;
     struct esk_progress progress;
     uint64_t scanned, scanned_bytes, found;
+    bool has_undecoded_keys;
 };
 
 static void add_integer_keys(struct search *search, struct esk_json_writer *writer,
@@ -130,6 +131,7 @@ static int search_page(struct search *search, uint32_t number, uint64_t *offset)
         return ESK_EXIT_FAILED;
     }
     search->scanned_bytes += esk_json_field_number(&root, "scanned_bytes");
+    search->has_undecoded_keys |= esk_listing_find(&root, "undecoded_keys").type == ESK_JSON_BOOL;
     struct esk_json_iterator each = esk_json_field_elements(&root, "records");
     while (code == ESK_EXIT_DONE && esk_json_next_element(&each, &record)) {
         const uint64_t key_bytes = esk_json_field_number(&record, "key_bytes");
@@ -165,6 +167,7 @@ static int search_partition(struct search *search, uint32_t number) {
 }
 
 int eski_erase_search(struct eski_erase *erase) {
+    const bool has_format = esk_arguments_given(erase->session->arguments, "key-format");
     struct search search = {.erase = erase, .preview_bytes = PREVIEW_BYTES};
     struct esk_json_writer writer = esk_json_writer(&search.body);
     esk_json_open_object(&writer);
@@ -173,7 +176,7 @@ int eski_erase_search(struct eski_erase *erase) {
     for (size_t i = 0; i < erase->key_count; i++) {
         esk_json_write_base64(&writer, erase->keys[i].bytes);
     }
-    if (!esk_arguments_given(erase->session->arguments, "key-format")) {
+    if (!has_format) {
         add_integer_keys(&search, &writer, ESK_KEY_INT32);
         add_integer_keys(&search, &writer, ESK_KEY_INT64);
     }
@@ -193,5 +196,13 @@ int eski_erase_search(struct eski_erase *erase) {
     esk_buffer_fini(&search.integer_keys);
     erase->places = (struct eski_key_place **)(void *)search.places.data;
     erase->place_count = search.places.size / sizeof(void *);
+    if (code == ESK_EXIT_DONE && search.has_undecoded_keys && !has_format) {
+        return esk_print_error(
+            ESK_EXIT_FAILED,
+            "%s has keys that cannot be compared with text, because they are binary, or because "
+            "their schema is unknown or hidden from you; get Read on the schema's subject, give "
+            "the keys' bytes with --key-format, or skip those records with --key-format text",
+            erase->topic);
+    }
     return code;
 }

@@ -37,6 +37,19 @@ static int send_request(struct eski_erase *erase, struct esk_produce_request *re
     return ESK_EXIT_DONE;
 }
 
+int eski_erase_check_write_access(struct eski_erase *erase) {
+    struct esk_session *session = erase->session;
+    struct esk_json_value root;
+    char *path = esk_path("/topics/", erase->topic, "/produce");
+    int code = esk_retry_exchange(&erase->retry, "POST", path, esk_slice_text("{\"records\":[]}"));
+    free(path);
+    /* Other refusals may not matter, because a mirror's copy needs no tombstones. */
+    if (code == ESK_EXIT_DONE && session->client.answer.status == 403) {
+        return esk_session_read(session, &session->client.answer, &root);
+    }
+    return code;
+}
+
 /* If this fails, the id expires by itself. */
 static void delete_producer(struct esk_session *session, const char *producer) {
     struct esk_error error;

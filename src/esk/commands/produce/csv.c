@@ -277,8 +277,7 @@ static int take_bytes(struct eski_csv_input *input, struct esk_slice bytes, bool
         code = take_event(input, event, &row, &error);
     }
     if (code == ESK_EXIT_DONE && esk_interrupted()) {
-        eski_produce_print_progress(input->producer, "interrupted");
-        return ESK_EXIT_FAILED;
+        return eski_produce_stop(input->producer, "interrupted");
     }
     return code;
 }

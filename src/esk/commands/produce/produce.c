@@ -7,6 +7,7 @@
 #include "esk/cli/text.h"
 #include "esk/commands/commands.h"
 #include "esk/commands/produce/csv_private.h"
+#include "model/limits.h"
 #include "model/names.h"
 
 #include <inttypes.h>
@@ -26,8 +27,9 @@ struct command {
     const char *key_field;
     bool takes_records;
     bool keeps_partitions;
-    bool is_undecided; /* The first non-blank line will decide takes_records. */
-    int64_t partition; /* -1 without --partition */
+    const char *partition_header; /* NULL without --partition-header */
+    bool is_undecided;            /* The first non-blank line will decide takes_records. */
+    int64_t partition;            /* -1 without --partition */
     uint64_t from_line;
     uint64_t empty; /* The blank lines that were skipped. */
     struct eski_input_line first_empty;
@@ -143,6 +145,32 @@ static enum esk_err check_for_encoding(struct eski_produce_state *producer,
                : esk_fail(error, ESK_ERR_INVALID, "the key is not UTF-8, which --encode requires");
 }
 
+/* Applies --partition-header. Each failure appends its headers to a dead letter, so the last one
+ * counts. */
+static enum esk_err read_partition_header(struct command *command, struct esk_tool_record *record,
+                                          struct esk_error *error) {
+    const char *name = command->partition_header;
+    struct esk_slice value = {0}, parsed;
+    if (name == NULL) {
+        return ESK_OK;
+    }
+    for (size_t i = 0; i < record->header_count; i++) {
+        if (esk_slice_equal(record->headers[i].name, esk_slice_text(name))) {
+            value = record->headers[i].value;
+        }
+    }
+    if (esk_key_format_parse(ESK_KEY_INT32, value, &command->producer.arena, &parsed)) {
+        value = parsed;
+    }
+    if (value.size != sizeof(uint32_t) || esk_load_u32(value.data) >= ESK_TOPIC_PARTITIONS_MAX) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "the record has no header %s with the number of a partition", name);
+    }
+    record->partition = esk_load_u32(value.data);
+    record->offset = -1;
+    return ESK_OK;
+}
+
 /* Adds the record of a line or of a row of CSV, or reports why it has none. */
 static int take_record(struct eski_produce_state *producer, struct esk_slice line,
                        const char *fault) {
@@ -151,6 +179,7 @@ static int take_record(struct eski_produce_state *producer, struct esk_slice lin
     struct esk_error error;
     bool has_text = command->csv == NULL || line.size > 0;
     if (has_text && read_line(command, line, &record, &error) == ESK_OK &&
+        read_partition_header(command, &record, &error) == ESK_OK &&
         check_for_encoding(producer, &record, &error) == ESK_OK) {
         if (command->partition >= 0) {
             record.partition = command->partition;
@@ -207,6 +236,8 @@ static int warn_of_rest(const struct command *command) {
     }
     if (refused > 1 && command->csv != NULL) {
         (void)esk_print_error(0, "%" PRIu64 " rows were not sent", refused);
+    } else if (refused > 1 && command->partition_header != NULL) {
+        (void)esk_print_error(0, "%" PRIu64 " lines were not sent", refused);
     } else if (refused > 1) {
         (void)esk_print_error(0, "%" PRIu64 " lines without a %s were not sent", refused,
                               command->takes_records              ? "record"
@@ -221,6 +252,29 @@ static bool wants_encoding(const struct esk_arguments *arguments) {
            esk_arguments_given(arguments, "schema-id") ||
            esk_arguments_given(arguments, "schema-message") ||
            esk_arguments_given(arguments, "key-schema-message");
+}
+
+static int check_partition_options(const struct esk_arguments *arguments) {
+    if (esk_arguments_given(arguments, "expected-offset") &&
+        (!esk_arguments_given(arguments, "partition") || esk_arguments_given(arguments, "batch"))) {
+        return esk_print_error(
+            ESK_EXIT_USAGE, "--expected-offset needs --partition, and cannot be used with --batch");
+    }
+    if (esk_arguments_given(arguments, "keep-partitions") &&
+        (esk_arguments_given(arguments, "partition") ||
+         !(esk_arguments_given(arguments, "records") || esk_arguments_given(arguments, "json")))) {
+        return esk_print_error(
+            ESK_EXIT_USAGE,
+            "--keep-partitions needs --records, and cannot be used with --partition");
+    }
+    if (esk_arguments_given(arguments, "partition-header") &&
+        (!esk_arguments_given(arguments, "records") ||
+         esk_arguments_given(arguments, "partition") ||
+         esk_arguments_given(arguments, "keep-partitions"))) {
+        return esk_print_error(ESK_EXIT_USAGE, "--partition-header needs --records, and cannot be "
+                                               "used with --partition or --keep-partitions");
+    }
+    return ESK_EXIT_DONE;
 }
 
 static int check_options(const struct esk_arguments *arguments) {
@@ -243,17 +297,8 @@ static int check_options(const struct esk_arguments *arguments) {
     if (headers->count && esk_arguments_number(arguments, "binary")) {
         return esk_print_error(ESK_EXIT_USAGE, "--header: the binary protocol has no headers");
     }
-    if (esk_arguments_given(arguments, "expected-offset") &&
-        (!esk_arguments_given(arguments, "partition") || esk_arguments_given(arguments, "batch"))) {
-        return esk_print_error(
-            ESK_EXIT_USAGE, "--expected-offset needs --partition, and cannot be used with --batch");
-    }
-    if (esk_arguments_given(arguments, "keep-partitions") &&
-        (esk_arguments_given(arguments, "partition") ||
-         !(esk_arguments_given(arguments, "records") || esk_arguments_given(arguments, "json")))) {
-        return esk_print_error(
-            ESK_EXIT_USAGE,
-            "--keep-partitions needs --records, and cannot be used with --partition");
+    if (check_partition_options(arguments) != ESK_EXIT_DONE) {
+        return ESK_EXIT_USAGE;
     }
     if (separator && !*separator) {
         return esk_print_error(ESK_EXIT_USAGE, "--key-separator must not be empty");
@@ -342,6 +387,7 @@ int esk_produce(struct esk_session *session) {
         .key_field = esk_arguments_text(arguments, "key-field"),
         .takes_records = esk_arguments_given(arguments, "records"),
         .keeps_partitions = esk_arguments_given(arguments, "keep-partitions"),
+        .partition_header = esk_arguments_text(arguments, "partition-header"),
         .partition = partition->count ? (int64_t)partition->number : -1,
         .from_line = esk_arguments_number(arguments, "from-line"),
     };

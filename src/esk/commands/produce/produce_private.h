@@ -103,9 +103,9 @@ void eski_produce_forget(struct eski_produce_state *producer);
 /* Sends the pending records, if any. On failure, prints an error that names the affected input
  * lines. */
 int eski_produce_send(struct eski_produce_state *producer);
-/* Says which --from-line continues at `next`, if the command has that option. */
-void eski_produce_advise_resuming(const struct eski_produce_state *producer,
-                                  struct eski_input_line next);
+/* Works like eski_produce_print_progress, adds the --from-line that resumes if the command has that
+ * option, and returns ESK_EXIT_FAILED. */
+int eski_produce_stop(const struct eski_produce_state *producer, const char *event);
 /* ES01 has no warnings, so this asks over HTTP whether the keys that it carried were split. */
 void eski_produce_fetch_warning(struct eski_produce_state *producer);
 /* Prints how many records were written and up to which input line, after a word such as

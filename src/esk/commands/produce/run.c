@@ -68,6 +68,19 @@ int eski_produce_take_line(struct eski_produce_state *producer, struct esk_slice
     return producer->take_line(producer, line);
 }
 
+/* Sends the lines before input that cannot be read, and says how to resume after them. */
+static int stop_at_bad_input(struct eski_produce_state *producer, const struct esk_error *error) {
+    int code = eski_produce_send(producer);
+    if (code != ESK_EXIT_DONE) {
+        return code;
+    }
+    (void)esk_print_error(ESK_EXIT_FAILED, "%s", error->text);
+    if (producer->done.name == NULL) {
+        return ESK_EXIT_FAILED;
+    }
+    return eski_produce_stop(producer, "stopped");
+}
+
 int eski_produce_run(struct eski_produce_state *producer) {
     struct esk_error error;
     bool blocks = false;
@@ -101,22 +114,13 @@ int eski_produce_run(struct eski_produce_state *producer) {
             }
             break;
         case ESK_LINES_FAILED:
-            code = eski_produce_send(producer);
-            if (code != ESK_EXIT_DONE) {
-                return code;
-            }
-            return esk_print_error(ESK_EXIT_FAILED, "%s", error.text);
+            return stop_at_bad_input(producer, &error);
         }
         if (code != ESK_EXIT_DONE) {
             return code;
         }
     }
-    eski_produce_print_progress(producer, "interrupted");
-    if (producer->done.name != NULL) {
-        eski_produce_advise_resuming(
-            producer, (struct eski_input_line){producer->done.name, producer->done.line + 1});
-    }
-    return ESK_EXIT_FAILED;
+    return eski_produce_stop(producer, "interrupted");
 }
 
 static void write_summary(const struct eski_produce_state *producer) {

@@ -64,14 +64,21 @@ void eski_produce_print_progress(const struct eski_produce_state *producer, cons
     (void)esk_print_error(0, "%s: %s; nothing after that was sent", event, done);
 }
 
-void eski_produce_advise_resuming(const struct eski_produce_state *producer,
-                                  struct eski_input_line next) {
+static void advise_resuming(const struct eski_produce_state *producer,
+                            struct eski_input_line next) {
     const bool has_several = producer->lines.path_count > 1;
-    if (producer->offers_from_line) {
-        (void)esk_print_error(0, "to resume, send the input again%s%s with --from-line %" PRIu64,
-                              has_several ? " from the file " : "", has_several ? next.name : "",
-                              next.line);
+    if (producer->offers_from_line && producer->done.name != NULL) {
+        (void)esk_print_error(0, "to resume, send the input again with --from-line %" PRIu64 "%s%s",
+                              next.line, has_several ? ", and without any files before " : "",
+                              has_several ? next.name : "");
     }
+}
+
+int eski_produce_stop(const struct eski_produce_state *producer, const char *event) {
+    eski_produce_print_progress(producer, event);
+    advise_resuming(producer,
+                    (struct eski_input_line){producer->done.name, producer->done.line + 1});
+    return ESK_EXIT_FAILED;
 }
 
 /* These two functions set the progress message for an immediate exit by signal. */
@@ -322,9 +329,7 @@ int eski_produce_send(struct eski_produce_state *producer) {
                               lines, count == 1 ? "was" : "were",
                               is_in_doubt ? " but may have been written" : "",
                               count == 1 ? "it" : "them");
-        if (producer->done.name != NULL) {
-            eski_produce_advise_resuming(producer, producer->first);
-        }
+        advise_resuming(producer, producer->first);
         return code;
     }
     if (producer->retry.is_in_doubt && !producer->producer_id[0] &&

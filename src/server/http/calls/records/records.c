@@ -112,6 +112,10 @@ static void page_found(struct esk_browse *browse, enum esk_err err) {
         esk_json_write_key(&writer, "unconfirmed");
         esk_json_write_bool(&writer, true);
     }
+    if (call->view.has_undecoded_keys) {
+        esk_json_write_key(&writer, "undecoded_keys");
+        esk_json_write_bool(&writer, true);
+    }
     if (browse->unavailable.size > 0) {
         eski_write_partitions(&writer, "unavailable_partitions", &browse->unavailable);
     }

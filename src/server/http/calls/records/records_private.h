@@ -24,6 +24,7 @@ struct eski_record_view {
     struct eski_listed_key *keys; /* The body's keys, in the request's arena; or NULL. */
     size_t key_count;
     bool are_keys_sorted;
+    bool has_undecoded_keys; /* With `keys`: a key with a schema id could not be compared. */
     bool ignores_case;
     struct esk_buffer plain_text; /* A part of a record without escapes, or in small letters. */
     struct eski_decoder decoder;

@@ -51,6 +51,13 @@ static int64_t index_of_key(const struct eski_record_view *view, struct esk_slic
     return found != NULL ? (int64_t)found->index : -1;
 }
 
+/* A small integer begins like a key with the schema id 0, which no registry assigns. */
+static bool names_a_schema(struct esk_schema_part key) {
+    struct esk_schema_frame frame;
+    return esk_schema_frame_read(key, &frame, NULL) == ESK_OK &&
+           (frame.guid != NULL || frame.id != 0);
+}
+
 int64_t eski_record_view_find_key(struct eski_record_view *view, const struct esk_record *record) {
     struct esk_buffer *json = &view->decoder.json;
     const bool is_key = true;
@@ -63,11 +70,14 @@ int64_t eski_record_view_find_key(struct eski_record_view *view, const struct es
         view->are_keys_sorted = true;
     }
     int64_t index = index_of_key(view, record->key);
-    json->size = 0;
-    if (index >= 0 ||
-        esk_schema_set_decode(&view->decoder.schemas, esk_schema_part_of(record, is_key), json, &id,
-                              NULL) != ESK_OK) {
+    if (index >= 0) {
         return index;
+    }
+    const struct esk_schema_part key = esk_schema_part_of(record, is_key);
+    json->size = 0;
+    if (esk_schema_set_decode(&view->decoder.schemas, key, json, &id, NULL) != ESK_OK) {
+        view->has_undecoded_keys |= record->value.data != NULL && names_a_schema(key);
+        return -1;
     }
     index = index_of_key(view, esk_buffer_slice(json));
     if (index < 0 && json->size > 2 && json->data[0] == '"') {
