@@ -79,6 +79,29 @@ def test_overdue_offsets_cause_one_disconnect_after_each_lost_connection(make_br
     assert {producer.end(True) for producer in (punctual, cured, *spared)} == {Errors.NONE}
 
 
+def test_a_producer_that_alternates_between_groups_is_disconnected_once_for_each(broker):
+    """One producer ends a transaction after each group, and the other does not."""
+    separate, combined = producers = [reconnected(broker, name) for name in ("one", "two")]
+    for group in "gh":
+        announce_offsets(*producers, group=group)
+        for producer in producers:
+            assert producer.kafka.raw.read_to_end() == b""
+            producer.kafka = connect(broker)
+        assert separate.end(True) == Errors.NONE
+    announce_offsets(separate, combined)
+    witness = reconnected(broker, "witness")
+    announce_offsets(witness)
+    assert witness.kafka.raw.read_to_end() == b""
+    assert separate.end(True) == combined.end(True) == Errors.NONE
+
+
+def test_overdue_offsets_cause_a_disconnect_before_the_transaction_times_out(broker):
+    """A hang must end even if the broker has missed its cause."""
+    producer = Producer(connect(broker), "unseen", protocol=1, timeout_ms=6000)
+    announce_offsets(producer)
+    assert producer.kafka.raw.read_to_end() == b""
+
+
 def commit_offset(producer, kafka):
     answer = kafka.call("TxnOffsetCommit", 3, TransactionalId=producer.name, GroupId="g",
                         ProducerId=producer.id, ProducerEpoch=producer.epoch,

@@ -47,8 +47,10 @@ enum esk_err eski_overdue_offsets_check(struct esk_transaction_request *request)
     bool have_arrived =
         driver->verified_group_id != 0 &&
         driver->verified_epoch == esk_broker_replica_set(shard, driver->verified_group_id).epoch;
-    request->are_offsets_overdue =
-        !have_arrived && esk_loop_now_ns(shard->loop) >=
-                             driver->offsets_added_ns + ESK_OFFSETS_DUE_MS * ESK_NS_PER_MS;
+    uint64_t now_ns = esk_loop_now_ns(shard->loop);
+    uint64_t waited_ns = now_ns - driver->offsets_added_ns;
+    request->are_offsets_overdue = !have_arrived && waited_ns >= ESK_OFFSETS_DUE_MS * ESK_NS_PER_MS;
+    request->is_timeout_near =
+        driver->timed_serial == state.serial && now_ns + waited_ns >= driver->deadline_ns;
     return ESK_OK;
 }

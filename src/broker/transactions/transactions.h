@@ -36,6 +36,8 @@ struct esk_transaction_request {
     bool only_checks_offsets;
     /* Output: the offsets have not reached the group's present coordinator in time. */
     bool are_offsets_overdue;
+    /* Output: half the time from AddOffsetsToTxn to the transaction's timeout has passed. */
+    bool is_timeout_near;
     /* Output: the id and epoch that the producer continues with. */
     struct esk_producer_id_and_epoch producer;
     /* Output: the transaction's serial number, for the verification guards of the command's

@@ -2,15 +2,18 @@
 /* A connection has at most one watch, which asks the transaction coordinator at intervals and lives
  * as long as the client. A failed query ends the watch until the next AddOffsetsToTxn.
  *
- * A producer's *state* is a number that changes with each event that can make its cache stale: a
- * new leader of an offset partition, or the end of the connection that carried its offsets to this
- * node. Its connection to the transaction coordinator remembers one *safe* state, in which it
- * cannot hang:
+ * Two kinds of *event* can make a producer's cache stale: a new leader of an offset partition, and
+ * the end of the connection that carried its offsets to this node. Its connection to the
+ * transaction coordinator lists the *safe* groups, for which it cannot hang until the next event:
  *
- * - A new producer has an empty cache, so its first state is safe for all groups.
- * - A disconnect makes the producer look up one group's coordinator, so the state is then safe for
- *   that group. The connection that ends the transaction inherits it.
- * - Any other connection has no safe state, because the producer may have bootstrapped again.
+ * - A new producer has an empty cache, so all groups are safe.
+ * - A disconnect makes the producer look up one group's coordinator, which makes that group safe.
+ *   The producer's next connection inherits the list.
+ * - Once the safe groups fill the cache, it has no stale entry left, so all groups are safe.
+ * - Any other connection has no safe groups, because the producer may have bootstrapped again.
+ *
+ * An inherited list is wrong if the producer has bootstrapped again since the disconnect. This node
+ * may not see that, so it disconnects even for a safe group before the transaction would time out.
  *
  * Ids that share a slot can cause each other a needless disconnect, but no hang. */
 #include "server/kafka/protocol/offsets_watch.h"
@@ -24,7 +27,6 @@
 
 /* librdkafka ignores a disconnect within a second of its last lookup, so this is a bit longer. */
 #define QUERY_INTERVAL_MS (ESK_OFFSETS_DUE_MS + 100)
-#define ALL_GROUPS 0
 
 struct eski_offsets_watch {
     struct esk_transaction_request query;
@@ -35,8 +37,8 @@ struct eski_offsets_watch {
     uint8_t id[];
 };
 
-static uint32_t hash_of(struct esk_slice name) {
-    return (uint32_t)esk_hash64(name.data, name.size);
+static uint64_t hash_of(struct esk_slice name) {
+    return esk_hash64(name.data, name.size);
 }
 
 static struct eski_producer_slot *slot_of(const struct eski_kafka_client *client,
@@ -44,18 +46,54 @@ static struct eski_producer_slot *slot_of(const struct eski_kafka_client *client
     return &client->shard->kafka->producers[hash_of(id) % ESKI_PRODUCER_SLOTS];
 }
 
-/* The upper half of a state identifies the transactional id. */
-static uint64_t present_state(const struct eski_kafka_client *client, struct esk_slice id,
-                              uint32_t group_hash) {
-    uint64_t events = esk_broker_coordinator_epochs(client->shard->broker) +
-                      atomic_load(&slot_of(client, id)->closures);
-    return (uint64_t)hash_of(id) << 32 | (uint32_t)(events + group_hash);
+static struct eski_safe_groups no_safe_groups(const struct eski_kafka_client *client,
+                                              struct esk_slice id) {
+    uint64_t event_count = esk_broker_coordinator_epochs(client->shard->broker) +
+                           atomic_load(&slot_of(client, id)->closures);
+    return (struct eski_safe_groups){.id_hash = hash_of(id), .event_count = (uint32_t)event_count};
 }
 
-static bool may_hang(const struct eski_offsets_watch *watch) {
-    const struct eski_kafka_client *client = watch->client;
-    return client->safe_state != present_state(client, watch->query.id, ALL_GROUPS) &&
-           client->safe_state != present_state(client, watch->query.id, watch->group_hash);
+static bool is_safe(const struct eski_safe_groups *groups, uint32_t group_hash) {
+    for (uint32_t i = 0; i < groups->count; i++) {
+        if (groups->hashes[i] == group_hash) {
+            return true;
+        }
+    }
+    return groups->count == ESKI_CACHED_COORDINATORS;
+}
+
+static void inherit_safe_groups(struct eski_kafka_client *client, struct esk_slice id) {
+    if (client->safe_groups.id_hash == hash_of(id)) {
+        return;
+    }
+    struct eski_producer_slot *slot = slot_of(client, id);
+    client->safe_groups = no_safe_groups(client, id);
+    pthread_mutex_lock(&client->shard->kafka->producers_lock);
+    if (slot->safe_groups.id_hash == client->safe_groups.id_hash) {
+        client->safe_groups = slot->safe_groups;
+        slot->safe_groups.count = 0;
+    }
+    pthread_mutex_unlock(&client->shard->kafka->producers_lock);
+}
+
+static void disconnect_unless_safe(const struct eski_offsets_watch *watch) {
+    struct eski_kafka_client *client = watch->client;
+    struct eski_safe_groups groups = no_safe_groups(client, watch->query.id);
+    if (client->safe_groups.id_hash == groups.id_hash &&
+        client->safe_groups.event_count == groups.event_count) {
+        groups = client->safe_groups;
+    }
+    if (!is_safe(&groups, watch->group_hash)) {
+        groups.hashes[groups.count++] = watch->group_hash;
+    } else if (!watch->query.is_timeout_near) {
+        return;
+    }
+    pthread_mutex_lock(&client->shard->kafka->producers_lock);
+    slot_of(client, watch->query.id)->safe_groups = groups;
+    pthread_mutex_unlock(&client->shard->kafka->producers_lock);
+    eski_kafka_client_disconnect(
+        client,
+        "a transaction's offsets are overdue; librdkafka sends them only after a disconnect");
 }
 
 static void schedule_query(struct eski_offsets_watch *watch) {
@@ -68,14 +106,11 @@ static void on_queried(struct esk_rpc *rpc, enum esk_err err) {
     watch->is_querying = false;
     if (watch->client == NULL) {
         free(watch);
-    } else if (err == ESK_OK && watch->query.are_offsets_overdue && may_hang(watch)) {
-        atomic_store(&slot_of(watch->client, watch->query.id)->safe_state,
-                     present_state(watch->client, watch->query.id, watch->group_hash));
-        eski_kafka_client_disconnect(
-            watch->client,
-            "a transaction's offsets are overdue; librdkafka sends them only after a disconnect");
     } else if (err == ESK_OK) {
         schedule_query(watch);
+        if (watch->query.are_offsets_overdue) {
+            disconnect_unless_safe(watch);
+        }
     }
 }
 
@@ -117,7 +152,8 @@ static struct eski_kafka_client *affected_client(struct esk_kafka_call *call, st
 void esk_kafka_note_new_producer(struct esk_kafka_call *call, struct esk_slice id) {
     struct eski_kafka_client *client = affected_client(call, id);
     if (client != NULL) {
-        client->safe_state = present_state(client, id, ALL_GROUPS);
+        client->safe_groups = no_safe_groups(client, id);
+        client->safe_groups.count = ESKI_CACHED_COORDINATORS;
     }
 }
 
@@ -130,8 +166,8 @@ void esk_kafka_note_offsets_sent(struct esk_kafka_call *call, struct esk_slice i
 
 void esk_kafka_note_transaction_end(struct esk_kafka_call *call, struct esk_slice id) {
     struct eski_kafka_client *client = affected_client(call, id);
-    if (client != NULL && atomic_load(&slot_of(client, id)->safe_state) >> 32 == hash_of(id)) {
-        client->safe_state = atomic_exchange(&slot_of(client, id)->safe_state, 0);
+    if (client != NULL) {
+        inherit_safe_groups(client, id);
     }
 }
 
@@ -141,6 +177,7 @@ void esk_kafka_watch_offsets(struct esk_kafka_call *call, struct esk_slice id,
     if (client == NULL) {
         return;
     }
+    inherit_safe_groups(client, id);
     end_watch(client);
     struct eski_offsets_watch *watch = esk_alloc_zeroed(1, sizeof *watch + id.size);
     memcpy(watch->id, id.data, id.size);
@@ -148,7 +185,7 @@ void esk_kafka_watch_offsets(struct esk_kafka_call *call, struct esk_slice id,
     watch->query.id = esk_slice(watch->id, id.size);
     watch->query.command.action = ESK_TRANSACTION_VERIFY;
     watch->query.no_forwarding = watch->query.only_checks_offsets = true;
-    watch->group_hash = hash_of(group);
+    watch->group_hash = (uint32_t)hash_of(group);
     watch->client = client;
     watch->timer.run = send_query;
     client->offsets_watch = watch;

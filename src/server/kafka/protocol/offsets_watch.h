@@ -5,7 +5,7 @@
  * the group coordinator that it has cached. If it has dropped that broker, it waits until one of
  * its connections closes. The offsets of a healthy producer can be late too, because they wait
  * behind its records. The broker therefore disconnects only after an event that can make the cache
- * stale.
+ * stale, or when the transaction would otherwise time out.
  *
  * These functions do nothing for clients without the remedy. The caller must have authorized the
  * transactional id `id`, which is copied. */

@@ -204,6 +204,7 @@ struct esk_kafka *esk_kafka_create(const struct esk_kafka_options *options) {
     for (const struct esk_kafka_api *api = options->apis; api->name != NULL; api++) {
         index_api(kafka, api);
     }
+    pthread_mutex_init(&kafka->producers_lock, NULL);
     kafka->share_sessions = eski_share_sessions_create();
     kafka->addresses = esk_addresses_create(options->connections_per_address_max,
                                             ESK_LIMIT_KAFKA_CONNECTIONS_PER_ADDRESS);
@@ -220,6 +221,7 @@ void esk_kafka_destroy(struct esk_kafka *kafka) {
         esk_metrics_destroy(kafka->shards[i].metrics);
         free(kafka->shards[i].counters);
     }
+    pthread_mutex_destroy(&kafka->producers_lock);
     eski_share_sessions_destroy(kafka->share_sessions);
     esk_addresses_destroy(kafka->addresses);
     free(kafka->shards);

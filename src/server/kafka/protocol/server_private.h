@@ -14,10 +14,23 @@
 #include "server/trace/trace.h"
 #include "wire/kafka/codec.h"
 
+#include <pthread.h>
+
 #define ESKI_KAFKA_KEYS 128 /* Greater than the number (ApiKey) of every Kafka API. */
 #define ESKI_KAFKA_API_VERSIONS_KEY 18
 #define ESKI_KAFKA_BARE_KEY 36 /* SASL tokens without a header count as SaslAuthenticate. */
 #define ESKI_KAFKA_SIZE_BYTES 4
+
+/* The most entries in librdkafka's cache of coordinators (rd_kafka_coord_cache_add). */
+#define ESKI_CACHED_COORDINATORS 11
+
+/* The groups for which a transactional producer cannot hang; see offsets_watch.c. */
+struct eski_safe_groups {
+    uint64_t id_hash;     /* Of the transactional id. */
+    uint32_t event_count; /* The list is void once the producer's count differs from this. */
+    uint32_t count;       /* A full list stands for all groups. */
+    uint32_t hashes[ESKI_CACHED_COORDINATORS];
+};
 
 struct eski_kafka_request {
     struct esk_kafka_call call;
@@ -68,8 +81,8 @@ struct eski_kafka_client {
     /* The share sessions opened on this connection; guarded by the session table's lock. */
     struct esk_link share_sessions;
     struct eski_offsets_watch *offsets_watch; /* See offsets_watch.c; may be NULL. */
-    uint64_t safe_state;                      /* See offsets_watch.c; 0 if none is known. */
-    struct eski_producer_slot *offsets_slot;  /* Of the last TxnOffsetCommit here; may be NULL. */
+    struct eski_safe_groups safe_groups;
+    struct eski_producer_slot *offsets_slot; /* Of the last TxnOffsetCommit here; may be NULL. */
     struct esk_key_watch key_watch, token_watch;
     bool is_counted; /* The connection counts towards its address's connection limit. */
     bool is_ending;  /* No more input is read; the connection closes after the last response. */
@@ -112,8 +125,8 @@ struct eski_kafka_shard {
 /* What offsets_watch.c knows about the transactional ids with one hash, across connections. */
 #define ESKI_PRODUCER_SLOTS 4096
 struct eski_producer_slot {
-    atomic_uint_fast64_t closures;   /* Of connections that have carried TxnOffsetCommit. */
-    atomic_uint_fast64_t safe_state; /* Awaits the next connection of a disconnected producer. */
+    atomic_uint_fast64_t closures;       /* Of connections that have carried TxnOffsetCommit. */
+    struct eski_safe_groups safe_groups; /* For a disconnected producer's next connection. */
 };
 
 struct esk_kafka {
@@ -127,6 +140,7 @@ struct esk_kafka {
     atomic_uint_fast64_t client_count; /* Connections accepted since startup. */
     atomic_uint_fast64_t logged_ns;    /* When a forced disconnect was last logged. */
     struct eski_kafka_shard *shards;
+    pthread_mutex_t producers_lock; /* Guards the slots' safe_groups. */
     struct eski_producer_slot producers[ESKI_PRODUCER_SLOTS];
 };
 
