@@ -18,8 +18,10 @@ from harness import namespaces, registries
 from harness.broker import ROOT
 from harness.certificates import Authority
 from harness.cluster import Cluster
+from harness.copies import kill_all, snapshot
 from harness.founding import lose_volume, members, start_together
 from harness.kafka import KafkaClient
+from harness.recovery import GAP
 from harness.waiting import until
 
 CHART = ROOT / "packaging/helm/esker"
@@ -40,10 +42,10 @@ def render(monkeypatch):
     monkeypatch.syspath_prepend(registries.installed("yaml", [*registries.PIP, "PyYAML==6.0.3"]))
     yaml = importlib.import_module("yaml")
 
-    def rendered(*settings, chart=CHART):
+    def rendered(*settings, chart=CHART, namespace="shop"):
         options = ["--kube-version=1.35.0", *(f"--set={setting}" for setting in settings)]
         tool("helm", "lint", "--strict", chart, *options)
-        text = tool("helm", "template", "esker", chart, "--namespace", "shop", *options)
+        text = tool("helm", "template", "esker", chart, "--namespace", namespace, *options)
         return {(item["kind"], item["metadata"]["name"]): item
                 for item in yaml.safe_load_all(text) if item}
 
@@ -406,11 +408,52 @@ def test_the_chart_limits_host_names_without_authentication_or_when_asked(render
     assert "$(POD_NAME).example" in hosts("auth=off,external.enabled=true,external.domain=example")
 
 
-@pytest.mark.parametrize("value", ["", "restore:2027-01-02"])
-def test_the_chart_declares_a_copy(render, value):
-    pod = render(f"declareCopy={value}")["StatefulSet", "esker"]["spec"]["template"]["spec"]
-    options = dict(argument.split("=", 1) for argument in pod["containers"][0]["args"])
-    assert options.get("--declare-copy") == (value or None)
+@pytest.mark.parametrize("purpose, namespace, gaps", [
+    ("restore", "shop", 1), ("rehearsal", "trial", 1), ("move", "market", 0)])
+def test_the_chart_declares_a_copy_once(render, make_network, data_root, purpose, namespace, gaps):
+    tool("helm", "version")
+    machines, cluster, containers = make_network()
+    (data_root / "secret").mkdir()
+    shutil.copy(cluster.key_file, data_root / "secret/key")
+
+    def install(namespace, volumes, *settings):
+        """Replaces all pods at once, and returns the new ones."""
+        kill_all(cluster, containers)
+        (main,) = pod_of(render("auth=off,rollingUpdate.leadDelaySeconds=0", *settings,
+                                "extraArgs={--journal-file-bytes=4MiB}",
+                                namespace=namespace))["containers"]
+        hosts = {f"esker-{number}.esker-nodes.{namespace}.svc.cluster.local": machine
+                 for number, machine in enumerate(machines)}
+        for number, volume in enumerate(volumes):
+            name, sources = f"esker-{number}", {"data": volume, "cluster-key": data_root / "secret"}
+            containers.append(Container(
+                data_root / name, machines[number],
+                [text.replace("$(POD_NAME)", name) for text in main["args"]],
+                {row["name"]: row.get("value") for row in main["env"]} | {"POD_NAME": name},
+                {row["mountPath"]: sources[row["name"]] for row in main["volumeMounts"]}, hosts))
+        start_together(cluster, containers[-3:])
+        return containers[-3:]
+
+    pods = install("shop", [data_root / f"volume-{number}" for number in range(3)])
+    pods[0].client().create_topic("orders")
+    pods[0].client().produce("orders", "saved")
+    if purpose == "move":
+        assert [pod.stop() for pod in pods] == [0, 0, 0]
+    volumes, setting = [snapshot(pod) for pod in pods], f"declareCopy={purpose}:2027-01-02"
+    pods = install(namespace, volumes, setting)
+    offset = pods[0].client().produce("orders", "new")[0]["offset"]
+    assert offset // GAP == gaps
+
+    # The value is forgotten in the release, while a volume is replaced and all pods restart.
+    lose_volume(cluster, pods[0])
+    cluster.enter(pods[0].start())
+    cluster.until(lambda: members(cluster, "name").keys() == cluster.nodes.keys())
+    nodes = members(cluster.settle(), "name")
+    pods = install(namespace, volumes, setting)
+    assert all(pod.events("copy-declared-before") for pod in pods)
+    assert members(cluster, "name") == nodes
+    assert pods[0].client().produce("orders", "later")[0]["offset"] == offset + 1
+    assert pods[0].client().values("orders") == ["saved", "new", "later"]
 
 
 def test_the_chart_uses_existing_secrets_and_refuses_too_few_nodes(render):
