@@ -19,7 +19,7 @@ def nodes(cluster, make_broker, data_root):
     cluster.settle()
     addresses = [word for option in ("--cluster-bind", "--bind", "--bind-binary", "--bind-kafka")
                  for word in (option, cluster.reserve_address())]
-    copy = make_broker(*original.options, *addresses, start=False)
+    copy = make_broker(*original.options, *addresses, "--join", leader.cluster_address, start=False)
     copy.data_dir = data_root / "copy"
     return leader, original, copy
 

@@ -246,6 +246,61 @@ def test_nodes_get_new_addresses_in_turn_with_aliases_in_join(make_cluster):
         assert read(cluster.settle(), "single") == [["first"]] * 3
 
 
+@pytest.mark.parametrize("join", [None, *(pytest.param(join, marks=pytest.mark.slow)
+                                          for join in ("old", "new", "alias"))])
+def test_a_node_whose_join_names_no_other_node_gets_a_new_address(make_cluster, join):
+    cluster = make_cluster(2, *SMALL, "--shards", "1")
+    first, new = cluster.settle()[1], cluster.reserve_address()
+    own = {"old": first.cluster_address, "new": new, "alias": new.replace("127.0.0.1", "localhost")}
+    first.kill9()
+    first.start("--cluster-bind", new, *(["--join", own[join]] if join else []))
+    until(lambda: cluster[2].events("node-alive", node=1, address=new))
+    cluster.settle()[2].client().create_topic("later")
+
+
+def await_finding(broker, words):
+    until(lambda: any(words in line["detail"] for line in broker.events("copy-undeclared")),
+          broker.log_text)
+    assert not broker.events("ready")
+
+
+def test_a_copy_without_join_does_not_take_the_place_of_its_original(make_broker, make_cluster):
+    cluster = make_cluster(2, *SMALL, "--shards", "1")
+    first, address = cluster.settle()[1], cluster.reserve_address()
+    wait_until_remembered(cluster, first, cluster[2])
+    copy = make_broker(*cluster.options, "--cluster-key", str(cluster.key_file), "--cluster-bind",
+                       address, data_dir=snapshot(first), start=False)
+    counter = damage.counters(first)[0]
+    await_finding(copy.start(ready=False), "its original was found running")
+    first.client().create_topic("later")
+    until(lambda: damage.counters(first)[0] > counter)
+    wait_until_remembered(cluster, first, cluster[2])
+    first.kill9()
+    copy.kill9()
+    await_finding(copy.start(ready=False), "node 2 has seen it run with newer data")
+    first.start()
+    cluster.settle()
+    assert not cluster[2].events("node-alive", address=address)
+    copy.kill9()
+
+
+@pytest.mark.slow
+def test_a_copy_of_a_stopped_cluster_stays_apart_although_its_first_node_has_no_join(make_cluster):
+    original = make_cluster(2, *SMALL, "--shards", "1").settle()
+    for broker in original:
+        assert broker.stop() == 0
+    cluster, brokers = elsewhere(make_cluster, original, [snapshot(node) for node in original])
+    at = brokers[0].options.index("--join")
+    join, brokers[0].options[at:at + 2] = brokers[0].options[at:at + 2], []
+    brokers[1].start(ready=False).wait_for_event("copy-undeclared")
+    original[2].start()
+    await_finding(brokers[0].start(ready=False), "another node with a new address waits")
+    original[1].start()
+    assert "--join must list all new addresses" in brokers[0].log_text()
+    declare(cluster, brokers, [*join, *advised(brokers[0].log_text(), "rehearsal")])
+    assert cluster_id(brokers[0]) != cluster_id(original.settle()[1])
+
+
 def test_a_rehearsal_touches_neither_its_original_nor_the_source_of_a_mirror(
         make_broker, make_cluster, data_root):
     store = data_root / "store"

@@ -2,10 +2,17 @@
 /* Keeps a copy away from its original's nodes; see addresses_private.h. */
 #include "broker/cluster/copies/addresses_private.h"
 
+#include "base/time_units.h"
 #include "broker/cluster/copies/copy_port.h"
 #include "broker/cluster/integrity/integrity_private.h"
+#include "transport/join_request.h"
 
 #include <stdlib.h>
+
+/* A waiting node repeats its requests within the first time, or within the second if some of its
+ * addresses are silent. */
+#define LISTEN_MS 500
+#define SILENCE_MS 15000
 
 /* Returns the node's address after a declared move, or NULL. */
 static const char *moved_address(const struct eski_declarations *declarations, uint32_t node) {
@@ -39,19 +46,109 @@ static bool lists_known_peer(const struct esk_broker *broker, const struct eski_
     return false;
 }
 
-/* Finds a member behind an alias. A member with a new address may itself be a copy. */
-static bool reaches_member(struct eski_copy_port *port) {
+static bool is_member(const struct eski_copy_port *port, const struct eski_copy_response *peer) {
+    return peer->role == ESKI_COPY_MEMBER &&
+           memcmp(&peer->cluster, &port->own.cluster, sizeof(peer->cluster)) == 0;
+}
+
+enum join_target { JOIN_NO_OTHER_NODE, JOIN_UNKNOWN_NODES, JOIN_MEMBER };
+
+/* Finds out who is behind the addresses of --join. A member with a new address may be a copy too.
+ */
+static enum join_target follow_join(struct eski_copy_port *port, const char *former_address) {
+    const struct eski_copy_request request = {.verb = ESKI_COPY_DESCRIBE};
+    enum join_target target = JOIN_NO_OTHER_NODE;
     for (size_t i = 0; i < port->address_count; i++) {
-        const struct eski_copy_request request = {.verb = ESKI_COPY_DESCRIBE};
         struct eski_copy_response peer;
         struct esk_error ignored;
-        if (eski_copy_port_ask(port, port->addresses[i], request, &peer, &ignored) == ESK_OK &&
-            peer.role == ESKI_COPY_MEMBER && !peer.has_new_address &&
-            memcmp(&peer.cluster, &port->own.cluster, sizeof(peer.cluster)) == 0) {
-            return true;
+        if (strcmp(port->addresses[i], former_address) == 0) {
+            continue;
+        }
+        enum esk_err err = eski_copy_port_ask(port, port->addresses[i], request, &peer, &ignored);
+        if (err == ESK_OK && is_member(port, &peer) && !peer.has_new_address) {
+            return JOIN_MEMBER;
+        }
+        if (err != ESK_OK || peer.token != port->own.token) {
+            target = JOIN_UNKNOWN_NODES;
+        }
+    }
+    return target;
+}
+
+/* --- A node whose --join names no other node, such as a cluster's first node --- */
+
+/* A member of an earlier release sends no counters. */
+static bool has_seen_later_counter(const struct esk_broker *broker, struct esk_slice peer_state) {
+    const struct eski_integrity *integrity = broker->integrity;
+    struct eski_node_state state;
+    if (!integrity->has_file || integrity->is_new_file ||
+        !eski_node_state_decode(peer_state, &state)) {
+        return false;
+    }
+    for (size_t i = 0; i < ESK_NODES_MAX - 1; i++) {
+        if (state.peers[i].node == broker->node) {
+            return !eski_node_state_accounts_for(&integrity->state, state.peers[i].counter);
         }
     }
     return false;
+}
+
+/* Asks the stored addresses whether this node was only renamed. Returns ESK_ERR_CONFLICT if its
+ * directory is certainly a copy, and ESK_ERR_AGAIN if that is still open. */
+static enum esk_err check_renamed(const struct esk_broker *broker, struct eski_copy_port *port,
+                                  struct esk_error *error) {
+    const struct esk_nodes *nodes = &broker->shards[0].catalogue.nodes;
+    const struct eski_copy_request request = {.verb = ESKI_COPY_COUNTERS};
+    bool has_answer = false;
+    esk_join_port_wait(port->join_port, LISTEN_MS);
+    for (const struct esk_node *node = nodes->all; node < nodes->all + nodes->count; node++) {
+        const char *address = known_address(broker, node);
+        struct eski_copy_response peer;
+        if (eski_copy_port_ask(port, address, request, &peer, error) != ESK_OK ||
+            !is_member(port, &peer)) {
+            continue;
+        }
+        uint32_t responder = peer.node != 0 ? peer.node : node->id; /* 0 in an earlier release. */
+        if (responder == broker->node) {
+            return esk_fail(error, ESK_ERR_CONFLICT, "its original was found running at %s",
+                            address);
+        }
+        if (has_seen_later_counter(broker, peer.payload)) {
+            return esk_fail(error, ESK_ERR_CONFLICT,
+                            "node %u has seen it run with newer data than this", responder);
+        }
+        has_answer = true;
+    }
+    if (port->asked_ns != 0 &&
+        esk_monotonic_ns(broker->options.platform) - port->asked_ns < SILENCE_MS * ESK_NS_PER_MS) {
+        return esk_fail(error, ESK_ERR_AGAIN, "another node with a new address waits for it");
+    }
+    if (!has_answer) {
+        return esk_fail(error, ESK_ERR_AGAIN, "no other node answers at its stored address");
+    }
+    return ESK_OK;
+}
+
+/* --- At the start --- */
+
+static void await_confirmation(const struct esk_broker *broker, struct eski_copy_port *port) {
+    const char *former_address =
+        known_address(broker, esk_nodes_find(&broker->shards[0].catalogue.nodes, broker->node));
+    struct esk_error finding, reason;
+    enum esk_err err =
+        esk_fail(&finding, ESK_ERR_AGAIN, "no member answers at an address of --join");
+    for (;;) {
+        enum join_target target = follow_join(port, former_address);
+        if (target == JOIN_NO_OTHER_NODE && err == ESK_ERR_AGAIN) {
+            err = check_renamed(broker, port, &finding);
+        }
+        if (target == JOIN_MEMBER || err == ESK_OK) {
+            return;
+        }
+        esk_fail(&reason, err, "node %u was at %s, and is now at %s; %s", broker->node,
+                 former_address, broker->options.cluster_address, finding.text);
+        eski_copy_port_wait(port, &reason);
+    }
 }
 
 enum esk_err eski_addresses_confirm(struct esk_broker *broker, struct esk_error *error) {
@@ -59,18 +156,15 @@ enum esk_err eski_addresses_confirm(struct esk_broker *broker, struct esk_error 
     const struct esk_nodes *nodes = &broker->shards[0].catalogue.nodes;
     enum esk_err err = eski_declarations_load(options->platform, broker->data_folder,
                                               &broker->integrity->declarations, error);
-    if (err != ESK_OK || options->join == NULL || nodes->count < 2 || !has_new_address(broker)) {
+    if (err != ESK_OK || nodes->count < 2 || !has_new_address(broker)) {
         return err;
     }
     struct eski_copy_port port = {.options = options,
                                   .declaration = "",
                                   .own = {.cluster = broker->uuid, .node = broker->node}};
-    struct esk_error reason;
-    esk_fail(&reason, ESK_ERR_UNAVAILABLE, "node %u was at %s, and is now at %s", broker->node,
-             known_address(broker, esk_nodes_find(nodes, broker->node)), options->cluster_address);
     eski_copy_port_open(&port);
-    while (!lists_known_peer(broker, &port) && !reaches_member(&port)) {
-        eski_copy_port_wait(&port, &reason);
+    if (!lists_known_peer(broker, &port)) {
+        await_confirmation(broker, &port);
     }
     eski_copy_port_close(&port);
     return ESK_OK;
@@ -137,6 +231,11 @@ bool eski_copy_request_receive(struct esk_broker_shard *shard,
             .node = broker->node,
             .failure = "",
             .payload = esk_slice_text(broker->options.cluster_address)};
+        uint8_t state[ESKI_NODE_STATE_BYTES];
+        if (request.verb == ESKI_COPY_COUNTERS) {
+            eski_node_state_encode(&broker->integrity->state, state);
+            response.payload = esk_slice(state, sizeof(state));
+        }
         eski_copy_response_serde(&(struct esk_serde){.out = &bytes}, &response);
         esk_transport_reply(shard->transport, delivery->channel, ESK_DELIVERY_JOIN,
                             &(struct esk_message_body){.head = esk_buffer_slice(&bytes)});

@@ -19,7 +19,7 @@ bool eski_copy_request_serde(struct esk_serde *serde, struct eski_copy_request *
     ESK_SERDE(serde, request->inventory_crc);
     ESK_SERDE(serde, request->position);
     ESK_SERDE(serde, request->size);
-    return esk_serde_require(serde, request->verb <= ESKI_COPY_RELEASE &&
+    return esk_serde_require(serde, request->verb <= ESKI_COPY_COUNTERS &&
                                         request->size <= ESKI_COPY_READ_BYTES_MAX);
 }
 

@@ -16,13 +16,14 @@ enum eski_copy_verb {
     ESKI_COPY_DESCRIBE = 0,  /* Asks for the address that the responder advertises. */
     ESKI_COPY_INVENTORY = 1, /* Asks for the encoded inventory (inventory.h). */
     ESKI_COPY_READ = 2, /* Asks for bytes of the inventory's files, without the trailing zeros. */
-    ESKI_COPY_RELEASE = 3, /* Tells a donor that the collector has stored all that it needs. */
+    ESKI_COPY_RELEASE = 3,  /* Tells a donor that the collector has stored all that it needs. */
+    ESKI_COPY_COUNTERS = 4, /* Asks a member for its encoded state (node_state.h). */
 };
 
 struct eski_copy_request {
     enum eski_copy_verb verb;
     const char *declaration; /* The sender's --declare-copy; may be empty. */
-    uint32_t inventory_crc;  /* Except in a DESCRIBE: the inventory that the sender expects. */
+    uint32_t inventory_crc;  /* For a donor: the inventory that the sender expects. */
     uint64_t position, size; /* A READ's range in the concatenation of the inventory's files. */
 };
 

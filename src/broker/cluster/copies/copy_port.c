@@ -9,9 +9,8 @@
 #include <stdlib.h>
 
 #define DESCRIBE_MS 5000
-#define TRANSFER_MS                                                                                \
-    120000 /* A volume may fetch each block from its snapshot on the first read.                   \
-            */
+/* A volume may fetch each block from its snapshot on the first read. */
+#define TRANSFER_MS 120000
 #define RETRY_MS 100
 #define REMINDER_MS 10000
 
@@ -24,13 +23,18 @@ static void refuse_join(struct esk_buffer *out) {
     eski_join_response_serde(&(struct esk_serde){.out = out}, &response);
 }
 
+static bool is_for_donor(enum eski_copy_verb verb) {
+    return verb != ESKI_COPY_DESCRIBE && verb != ESKI_COPY_COUNTERS;
+}
+
 static void answer_copy_request(struct eski_copy_port *port,
                                 const struct eski_copy_request *request, struct esk_buffer *out) {
     struct eski_copy_response response = port->own;
     struct esk_buffer payload = {0};
     struct esk_error error;
     response.has_declaration = strcmp(request->declaration, port->declaration) == 0;
-    if (request->verb == ESKI_COPY_DESCRIBE) {
+    port->asked_ns = esk_monotonic_ns(port->options->platform);
+    if (!is_for_donor(request->verb)) {
         esk_buffer_append_text(&payload, port->options->cluster_address);
     } else if (response.has_declaration && port->serve != NULL &&
                port->serve(port, request, &payload, &error) != ESK_OK) {
@@ -108,7 +112,8 @@ static enum esk_err decode_reply(struct esk_slice reply, struct esk_arena *arena
 enum esk_err eski_copy_port_ask(struct eski_copy_port *port, const char *address,
                                 struct eski_copy_request request,
                                 struct eski_copy_response *response, struct esk_error *error) {
-    uint32_t timeout_ms = request.verb == ESKI_COPY_DESCRIBE ? DESCRIBE_MS : TRANSFER_MS;
+    uint32_t timeout_ms = is_for_donor(request.verb) ? TRANSFER_MS : DESCRIBE_MS;
+    uint64_t asked_ns = port->asked_ns;
     struct esk_buffer bytes = {0};
     struct esk_arena arena;
     esk_arena_init(&arena, 0);
@@ -123,6 +128,8 @@ enum esk_err eski_copy_port_ask(struct eski_copy_port *port, const char *address
     }
     if (err != ESK_OK) {
         esk_wrap(error, "--join %s", address);
+    } else if (response->token == port->own.token) { /* The address is an alias of this node. */
+        port->asked_ns = asked_ns;
     }
     response->failure = "";
     esk_arena_fini(&arena);
@@ -142,7 +149,8 @@ static void log_waiting(const struct eski_copy_port *port, const char *detail) {
             "its data directory may be a copy. Start all nodes with --declare-copy move:LABEL if "
             "the stopped cluster has moved, --declare-copy restore:LABEL if snapshots replace a "
             "lost cluster, or --declare-copy rehearsal:LABEL beside a cluster that is in use. The "
-            "label must be new. If only this node has moved, add another node's address to --join",
+            "label must be new, and --join must list all new addresses. "
+            "If only this node has moved, add another node's address to --join",
             esk_field_text("detail", detail));
 }
 

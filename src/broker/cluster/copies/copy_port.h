@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The temporary port through which a node talks to the addresses in --join while its data directory
- * may be a copy. The port carries no Raft messages, and contacts no stored address. The starting
+/* The temporary port through which a node talks to other nodes while its data directory
+ * may be a copy. The port carries no Raft messages. The starting
  * thread calls all these functions, and they block. */
 #ifndef ESK_BROKER_CLUSTER_COPY_PORT_H
 #define ESK_BROKER_CLUSTER_COPY_PORT_H
@@ -13,12 +13,13 @@ struct eski_copy_port {
     const struct esk_broker_options *options;
     const char *declaration;       /* Empty if this node has none to carry out. */
     struct eski_copy_response own; /* Describes this node to the others. */
-    /* Serves a request other than DESCRIBE from a node with the same declaration. May be NULL. */
+    /* Serves a request to a donor from a node with the same declaration. May be NULL. */
     enum esk_err (*serve)(struct eski_copy_port *port, const struct eski_copy_request *request,
                           struct esk_buffer *payload, struct esk_error *error);
 
     char **addresses; /* Those of --join, except this node's own. */
     size_t address_count;
+    uint64_t asked_ns; /* When another waiting node last sent a request; 0 if none has. */
 
     struct esk_join_port *join_port; /* NULL in a standalone broker. */
     struct esk_buffer reply;
