@@ -6,19 +6,24 @@
 #include "broker/lifecycle/copies/declare.h"
 #include "broker/tier/place.h"
 
+#include <limits.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* A snapshot of a volume has the same inode numbers, but is another device or in another boot. */
+/* A snapshot of a volume has the same inode numbers, but is another device or in another boot. On
+ * its original's host, it has another path. */
 static struct esk_tier_place locate(struct esk_platform *platform, const char *folder,
                                     const char *address) {
     struct stat status = {0};
-    char host[256] = "";
+    char host[256] = "", path[PATH_MAX] = "";
+    (void)!realpath(folder, path);
     (void)stat(folder, &status);
     (void)gethostname(host, sizeof(host) - 1);
     uint64_t node = address != NULL ? esk_hash64(address, strlen(address)) : 0;
     const uint64_t in_boot[] = {node, status.st_ino, status.st_dev, esk_boot_id(platform)};
-    const uint64_t on_host[] = {node, status.st_ino, esk_hash64(host, strlen(host))};
+    const uint64_t on_host[] = {node, status.st_ino, esk_hash64(host, strlen(host)),
+                                esk_hash64(path, strlen(path))};
     return (struct esk_tier_place){.in_boot = esk_hash64(in_boot, sizeof(in_boot)) | 1,
                                    .on_host = esk_hash64(on_host, sizeof(on_host)) | 1};
 }

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
+#include "journal/clean_stop.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -49,6 +50,19 @@ bool eski_evidence_decode(struct esk_slice bytes, struct eski_evidence *evidence
 
 static char *evidence_path(const char *folder) {
     return esk_text_format("%s/" ESKI_EVIDENCE_NAME, folder);
+}
+
+bool esk_journal_has_stopped_cleanly(struct esk_platform *platform, const char *folder) {
+    char *path = evidence_path(folder);
+    struct eski_evidence evidence;
+    uint8_t *bytes = NULL;
+    size_t size = 0;
+    bool is_clean =
+        esk_file_load(platform, path, ESKI_BLOCK_BYTES, &bytes, &size, NULL) == ESK_OK &&
+        eski_evidence_decode(esk_slice(bytes, size), &evidence) && evidence.generation == 0;
+    free(bytes);
+    free(path);
+    return is_clean;
 }
 
 /* --- Checking a recovered journal against the evidence --- */

@@ -1,13 +1,24 @@
 # SPDX-License-Identifier: Apache-2.0
 """Who keeps the object store when a data directory is copied without a declaration."""
+import json
+import os
+import shutil
+import signal
+
 import pytest
 
+from harness.broker import pause
 from harness.bucket import COLD, QUICK, freeze, status, value
 from harness.copies import SMALL, snapshot
 from harness.recovery import recover
+from harness.releases import released_broker
 from harness.waiting import until
 
 KINDS = ["snapshot", "backup", "new cluster"]
+ENDLESS_INQUIRY = ("--tier-interval", "1h")
+# A deletion renews the claim, which would make a fresh copy stale.
+NO_DELETIONS = ("--tier-delete-delay", "1d")
+RELEASE_0_8 = "68aaea97"
 
 
 @pytest.fixture
@@ -16,9 +27,15 @@ def options(data_root):
 
 
 @pytest.fixture
-def original(make_broker, options):
-    broker = make_broker(*options)
-    broker.client().create_topic("t", **COLD)
+def release():
+    """The commit that the original runs, or None for the broker under test."""
+
+
+@pytest.fixture
+def original(make_broker, options, release):
+    broker = make_broker(*options, *NO_DELETIONS, start=False)
+    broker.program = release and released_broker(release)
+    broker.start().client().create_topic("t", **COLD)
     freeze(broker.client(), 0, 12)
     return broker
 
@@ -26,6 +43,8 @@ def original(make_broker, options):
 @pytest.fixture
 def make_copy(make_broker, options, original):
     def make(kind, name="copy"):
+        if kind == "machine":
+            return clone_machine(make_broker, options, original)
         if kind == "backup":
             original.esk("backup", backup := f"{original.data_dir}.backup")
             folder = recover(make_broker, "--restore", backup)
@@ -41,13 +60,33 @@ def await_state(broker, state):
     until(lambda: status(client)["state"] == state, broker.log_text)
 
 
+def reboot(broker):
+    place = broker.data_dir / "tier.place"
+    place.write_bytes(b"rebooted" + place.read_bytes()[8:])
+    return broker
+
+
+def clone_machine(make_broker, options, original):
+    """Returns a broker on a snapshot that finds itself in its recorded place, after a reboot."""
+    clone = make_broker(*options)
+    await_state(clone, "claimed")
+    assert clone.stop() == 0
+    place = (clone.data_dir / "tier.place").read_bytes()
+    for path in clone.data_dir.iterdir():
+        (shutil.rmtree if path.is_dir() else os.unlink)(path)
+    for path in snapshot(original, clone.data_dir.name).iterdir():
+        path.rename(clone.data_dir / path.name)
+    (clone.data_dir / "tier.place").write_bytes(place)
+    return reboot(clone)
+
+
 def expect_unharmed(broker, first=12):
     freeze(broker.client(), first, first + 8)
     assert broker.client().values("t") == [value(n) for n in range(first + 8)]
     broker.esk("tier", "verify")
 
 
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("kind", [*KINDS, "machine"])
 def test_a_fresh_copy_yields_to_its_running_original(original, make_copy, kind):
     copy = make_copy(kind).start()
     await_state(copy, "contested")
@@ -60,7 +99,9 @@ def test_a_fresh_copy_yields_to_its_running_original(original, make_copy, kind):
 
 
 @pytest.mark.parametrize("kind, has_rebooted, keeps_copy", [
-    ("snapshot", True, False),
+    ("backup", True, False),
+    pytest.param("snapshot", True, False, marks=pytest.mark.slow),
+    pytest.param("machine", True, False, marks=pytest.mark.slow),
     pytest.param("backup", False, True, marks=pytest.mark.slow),
     pytest.param("new cluster", False, False, marks=pytest.mark.slow),
     pytest.param("new cluster", True, True, marks=pytest.mark.slow)])
@@ -70,8 +111,7 @@ def test_a_copy_takes_over_after_a_loss_and_both_stop_if_the_original_returns(
     original.kill9()
     await_state(copy.start(), "claimed")
     if has_rebooted:
-        place = original.data_dir / "tier.place"
-        place.write_bytes(b"rebooted" + place.read_bytes()[8:])
+        reboot(original)
     await_state(original.start(), "contested")
     await_state(copy, "contested")
     assert "run esk tier claim" in copy.log_text()
@@ -80,7 +120,12 @@ def test_a_copy_takes_over_after_a_loss_and_both_stop_if_the_original_returns(
     assert other.stop() == 0
     kept.esk("tier", "claim")
     await_state(other.start(), "contested")
-    expect_unharmed(kept)
+    freeze(kept.client(), 12, 20)
+    assert kept.client().values("t") == [value(n) for n in range(20)]
+    # A restored backup has sealed and uploaded a segment, which the original lists as abandoned.
+    report = json.loads(kept.esk("tier", "verify", "--json", check=False).stdout)
+    assert report["objects"] > 0 and not report["faults"]
+    assert "abandoned_objects" not in report or (kind, kept) == ("backup", original)
 
 
 @pytest.mark.slow
@@ -104,11 +149,61 @@ def test_a_rehearsal_stays_one_until_it_is_declared_a_restore(original, make_cop
     expect_unharmed(copy.restart("--declare-copy", "restore:a"))
 
 
-def test_the_peers_of_a_rebooted_node_answer_its_inquiry(make_cluster, options, data_root):
-    node = make_cluster(2, *options)[2]
+def test_a_clean_reboot_needs_no_wait_and_stale_clones_still_yield(original, make_copy):
+    before = make_copy("machine")
+    await_state(original.restart(), "claimed")
+    assert original.stop() == 0
+    await_state(reboot(original).start(), "claimed")
+    after = make_copy("machine")
+    await_state(original.restart(), "claimed")
+    for clone in before, after:
+        await_state(clone.start(), "contested")
+        until(lambda c=clone: (c.data_dir / "tier.place").read_bytes() == bytes(16))
+    expect_unharmed(original.restart())
+    assert not {"tier-contested", "tier-inquiring"} & {line["event"] for line in original.log}
+
+
+def test_a_clean_stop_does_not_end_the_inquiry_after_a_crash(original):
+    original.kill9()
+    await_state(reboot(original).start(*ENDLESS_INQUIRY), "inquiring")
+    await_state(original.restart(*ENDLESS_INQUIRY), "inquiring")
+
+
+def test_the_peers_of_a_rebooted_node_answer_before_their_next_listing(make_cluster, options):
+    cluster = make_cluster(1, *options, *ENDLESS_INQUIRY)
+    node = cluster.add(*QUICK)
     await_state(node, "claimed")
     assert node.stop() == 0
-    (node.data_dir / "tier.place").write_bytes(b"rebooted" * 2)
-    node.start().wait_for_event("tier-inquiring")
+    reboot(node).start(*ENDLESS_INQUIRY).wait_for_event("tier-inquiring")
     await_state(node, "claimed")
-    assert not list(data_root.glob("store/*/claims/takeover-*"))
+
+
+def test_an_empty_node_that_joins_a_copy_inquires_too(make_cluster, options):
+    original = make_cluster(1, *options, *NO_DELETIONS)[1]
+    original.client().create_topic("t", **COLD)
+    freeze(original.client(), 0, 12)
+    volume, copy = snapshot(original), make_cluster(0, *options, *ENDLESS_INQUIRY)
+    pause(original.process)
+    try:
+        await_state(copy.add(data_dir=volume), "inquiring")
+        await_state(copy.add(), "inquiring")
+    finally:
+        original.process.send_signal(signal.SIGCONT)
+    for node in copy:
+        await_state(node, "contested")
+    expect_unharmed(original)
+    assert not original.events("tier-contested")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("release", [RELEASE_0_8])
+def test_a_copy_yields_to_an_original_of_an_earlier_release(original, make_copy, kind):
+    copy = make_copy(kind).start()
+    await_state(copy, "contested")
+    copy.esk("topic", "delete", "t")
+    expect_unharmed(original)
+
+    original.program = None  # The upgrade itself needs no wait.
+    expect_unharmed(original.restart(), 20)
+    assert not original.events("tier-inquiring")

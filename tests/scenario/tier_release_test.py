@@ -129,7 +129,7 @@ def test_a_full_broker_keeps_the_last_copies_if_its_bucket_is_gone(bucket, uploa
 @pytest.mark.slow
 def test_a_full_broker_releases_if_an_outage_interrupts_its_inquiry(bucket, uploaded):
     def fail_after_inquiry(call):
-        has_asked = any(name.endswith("/inquiry") for name in list(bucket.objects))
+        has_asked = any("/claims/ffffffffff" in name for name in list(bucket.objects))
         return DENIED if has_asked and "prefix" in call.query else bucket.honestly(call)
 
     bucket.behave = fail_after_inquiry

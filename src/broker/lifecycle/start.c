@@ -19,6 +19,7 @@
 #include "broker/consume/slice_cache.h"
 #include "broker/core/broker_private.h"
 #include "broker/groups/coordinator_private.h"
+#include "broker/lifecycle/copies/last_stop.h"
 #include "broker/lifecycle/reconcile_private.h"
 #include "broker/lifecycle/start_private.h"
 #include "broker/produce/producers_private.h"
@@ -265,6 +266,7 @@ enum esk_err esk_broker_start(const struct esk_broker_options *options, struct e
     broker->compute = esk_compute_pool_create(broker->guard, (uint32_t)jobs_max);
     enum esk_err err = eski_layout_lock(broker->guard, broker->data_folder, &broker->lock, error);
     if (err == ESK_OK) {
+        eski_last_stop_record(&broker->options);
         err = eski_layout_recover(broker, error);
         broker->storage.keeps_io_errors = false;
     }

@@ -44,6 +44,7 @@ static void fill_view(struct esk_broker_shard *shard0, void *context) {
         .cluster = shard0->catalogue.uuid,
         .revision = shard0->catalogue.revision,
         .has_unlisted = has_unlisted(eski_listed_of(shard0), &shard0->catalogue),
+        .has_peers = shard0->catalogue.nodes.count > 1,
         .leads = esk_broker_leader(shard0, ESK_CATALOGUE_GROUP) == esk_broker_node(shard0),
         .tier_state = {.phase = tier_state->phase,
                        .topics = (void *)topics.data,

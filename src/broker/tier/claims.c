@@ -35,7 +35,7 @@ struct claiming {
     struct esk_error *error;
 };
 
-static bool has_claim(const struct esk_buffer *claims, uint64_t claim) {
+bool eski_claims_have(const struct esk_buffer *claims, uint64_t claim) {
     for (size_t at = 0; at < claims->size; at += CLAIM_BYTES) {
         if (esk_load_u64(claims->data + at) == claim) {
             return true;
@@ -46,7 +46,7 @@ static bool has_claim(const struct esk_buffer *claims, uint64_t claim) {
 
 static uint64_t first_unknown(const struct esk_buffer *listed, const struct esk_buffer *known) {
     for (size_t at = 0; at < listed->size && !ESK_MUTATED(TIER_CLAIMS_IGNORED); at += CLAIM_BYTES) {
-        if (!has_claim(known, esk_load_u64(listed->data + at))) {
+        if (!eski_claims_have(known, esk_load_u64(listed->data + at))) {
             return esk_load_u64(listed->data + at);
         }
     }
@@ -88,7 +88,8 @@ static enum esk_err decide_claims(void *context, const struct esk_catalogue *cat
                       ESK_MIN(known->size, RECENT_CLAIMS * CLAIM_BYTES));
     for (size_t at = 0; at < claiming->listing.claims.size; at += CLAIM_BYTES) {
         uint64_t claim = esk_load_u64(claiming->listing.claims.data + at);
-        if ((claiming->takes || has_claim(known, claim)) && !has_claim(&claiming->entry, claim)) {
+        if ((claiming->takes || eski_claims_have(known, claim)) &&
+            !eski_claims_have(&claiming->entry, claim)) {
             esk_buffer_u64(&claiming->entry, claim);
         }
     }
@@ -184,7 +185,8 @@ static enum esk_err make_claim(struct claiming *claiming) {
     uint64_t began_ns = esk_monotonic_ns(tier->platform);
     struct esk_buffer earlier = {0};
     esk_buffer_append(&earlier, claiming->listing.claims.data, claiming->listing.claims.size);
-    bool is_answer = claiming->listing.has_inquiry;
+    esk_buffer_append(&earlier, claiming->listing.inquiries.data, claiming->listing.inquiries.size);
+    uint64_t answered_sum = eski_claims_sum(&claiming->listing.inquiries);
     enum esk_err err = enter_claim(claiming);
     if (err == ESK_OK) {
         err = eski_claim_write(tier, claiming->catalogue_view.cluster, claiming->claim,
@@ -202,7 +204,8 @@ static enum esk_err make_claim(struct claiming *claiming) {
                                        claiming->error);
     }
     if (err == ESK_OK) {
-        eski_inquiry_on_claimed(claiming->tier_manager, claiming->listing.cluster, is_answer);
+        eski_inquiry_on_claimed(claiming->tier_manager);
+        claiming->tier_manager->inquiry.answered_sum = answered_sum;
         atomic_store(&tier->claim, claiming->claim);
         atomic_store(&tier->claimed_ns, began_ns);
         atomic_store(&tier->wants_claim, false);
@@ -215,7 +218,12 @@ static enum esk_err make_claim(struct claiming *claiming) {
 
 static enum esk_err inquire(struct claiming *claiming) {
     enum esk_err err = ESK_OK;
-    if (claiming->rival != 0) { /* Only a current catalogue shows whether the claim is foreign. */
+    if (claiming->tier_manager->inquiry.deadline_ns == 0) {
+        uint64_t claim = claiming->claim;
+        claiming->claim = eski_inquiry_draw_number(claiming->tier_manager);
+        err = enter_claim(claiming);
+        claiming->claim = claim;
+    } else if (claiming->rival != 0) { /* Only a current catalogue shows whether it is foreign. */
         err = enter_claim(claiming);
     }
     if (err == ESK_OK) {
@@ -225,7 +233,7 @@ static enum esk_err inquire(struct claiming *claiming) {
     if (err == ESK_ERR_AGAIN) {
         esk_fail(claiming->error, err,
                  "this data directory may be a copy, so the broker asks whether its original still "
-                 "uses the store; that takes about twice --tier-interval");
+                 "uses the store; that takes up to about twice --tier-interval");
         set_claim_state(claiming->tier_manager->tier, ESK_TIER_INQUIRING, claiming->error->text);
     }
     return err;
@@ -236,6 +244,9 @@ static enum esk_err act_on_listing(struct claiming *claiming, enum eski_claim_mo
     const struct eski_catalogue_view *view = &claiming->catalogue_view;
     bool may_be_copy = eski_inquiry_is_needed(tier_manager, view);
     bool is_missing = claiming->listing.claims.size == 0 && view->has_claimed;
+    bool is_asked =
+        claiming->listing.inquiries.size > 0 &&
+        eski_claims_sum(&claiming->listing.inquiries) != tier_manager->inquiry.answered_sum;
     enum esk_err err = ESK_OK;
     claiming->rival = first_unknown(&claiming->listing.claims, &view->tier_state.claims);
     esk_random_bytes(tier_manager->tier->platform, &claiming->claim, sizeof(claiming->claim));
@@ -245,7 +256,7 @@ static enum esk_err act_on_listing(struct claiming *claiming, enum eski_claim_mo
         err = stop_writing_to_store(claiming);
     } else if (may_be_copy) {
         err = inquire(claiming);
-    } else if (how == ESKI_CLAIM_CHECK && claiming->rival == 0 && !claiming->listing.has_inquiry &&
+    } else if (how == ESKI_CLAIM_CHECK && claiming->rival == 0 && !is_asked &&
                esk_tier_is_writable(tier_manager->tier)) {
         return ESK_OK;
     }

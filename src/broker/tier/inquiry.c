@@ -11,12 +11,15 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define INQUIRY "inquiry"
+/* A claim's number with all these bits is an inquiry. */
+#define INQUIRY_BITS UINT64_C(0xffffffffff000000)
 #define TAKEOVER "takeover"
 #define NUMBER_DIGITS 16
 #define RELATIVES_MAX 32
-/* A running cluster lists its claims once per interval. An inquiry waits for two, and this long. */
-#define MARGIN_MS 2000
+#define TAKEOVERS_KEPT 32 /* Each reboot of a whole cluster leaves a mark. */
+/* A cluster lists its claims once per interval, and within this many ticks while it is paused. */
+#define RESUME_TICKS 5
+#define MARGIN_NS (2000 * ESK_NS_PER_MS) /* Is added to both waits, for the store's latency. */
 
 /* --- The objects in claims/ --- */
 
@@ -32,15 +35,18 @@ static bool read_number(const char **text, const char *prefix, uint64_t *number)
     return true;
 }
 
+static bool is_inquiry(uint64_t claim) {
+    return (claim & INQUIRY_BITS) == INQUIRY_BITS;
+}
+
 static void add_name(struct eski_claims_listing *listing, const char *name) {
-    uint64_t claim, high, low, place;
-    if (strcmp(name, INQUIRY) == 0) {
-        listing->has_inquiry = true;
-    } else if (read_number(&name, "", &claim) && name[0] == '\0') {
-        esk_buffer_u64(&listing->claims, claim);
+    uint64_t claim, high, low, inquiry;
+    if (read_number(&name, "", &claim) && name[0] == '\0') {
+        esk_buffer_u64(is_inquiry(claim) ? &listing->inquiries : &listing->claims, claim);
     } else if (read_number(&name, TAKEOVER "-", &high) && read_number(&name, "-", &low) &&
-               read_number(&name, "-", &place) && name[0] == '\0') {
-        const struct eski_takeover takeover = {esk_uuid(high, low), place};
+               read_number(&name, "-", &claim) && read_number(&name, "-", &inquiry) &&
+               name[0] == '\0') {
+        const struct eski_takeover takeover = {esk_uuid(high, low), claim, inquiry};
         esk_buffer_append(&listing->takeovers, &takeover, sizeof(takeover));
     }
 }
@@ -51,8 +57,7 @@ enum esk_err eski_claims_list(struct esk_tier *tier, struct eski_claims_listing 
         esk_remote_cluster_path(listing->cluster, ESK_STORE_CLAIMS);
     struct esk_buffer names = {0};
     enum esk_err err = esk_tier_list(tier, folder.text, &names, error);
-    listing->claims.size = listing->takeovers.size = 0;
-    listing->has_inquiry = false;
+    listing->claims.size = listing->inquiries.size = listing->takeovers.size = 0;
     for (size_t at = 0; at < names.size; at += sizeof(folder)) {
         add_name(listing, (const char *)names.data + at + strlen(folder.text));
     }
@@ -62,7 +67,16 @@ enum esk_err eski_claims_list(struct esk_tier *tier, struct eski_claims_listing 
 
 void eski_claims_listing_fini(struct eski_claims_listing *listing) {
     esk_buffer_fini(&listing->claims);
+    esk_buffer_fini(&listing->inquiries);
     esk_buffer_fini(&listing->takeovers);
+}
+
+uint64_t eski_claims_sum(const struct esk_buffer *claims) {
+    uint64_t sum = 0;
+    for (size_t at = 0; at < claims->size; at += sizeof(uint64_t)) {
+        sum += esk_load_u64(claims->data + at);
+    }
+    return sum;
 }
 
 /* Returns the listing's takeover mark with this number, or NULL after the last. */
@@ -72,16 +86,22 @@ static const struct eski_takeover *takeover_at(const struct eski_claims_listing 
     return number < listing->takeovers.size / sizeof(*all) ? &all[number] : NULL;
 }
 
-static struct esk_remote_path inquiry_path(struct esk_uuid cluster) {
-    return esk_remote_cluster_path(cluster, ESK_STORE_CLAIMS INQUIRY);
+/* Returns whether the object is gone. A store that refuses deletions must not block an inquiry. */
+static bool try_delete(struct esk_tier *tier, struct esk_remote_path path) {
+    struct esk_error error;
+    enum esk_err err = esk_tier_delete(tier, path.text, &error);
+    if (err != ESK_OK) {
+        esk_tier_report_failure(tier, &error);
+    }
+    return err == ESK_OK;
 }
 
 static struct esk_remote_path takeover_path(struct esk_uuid cluster,
                                             const struct eski_takeover *takeover) {
     struct esk_remote_path path = esk_remote_cluster_path(cluster, ESK_STORE_CLAIMS TAKEOVER);
-    esk_remote_path_append(&path, "-%016" PRIx64 "-%016" PRIx64 "-%016" PRIx64,
+    esk_remote_path_append(&path, "-%016" PRIx64 "-%016" PRIx64 "-%016" PRIx64 "-%016" PRIx64,
                            esk_uuid_high(takeover->cluster), esk_uuid_low(takeover->cluster),
-                           takeover->former_place);
+                           takeover->last_claim, takeover->inquiry);
     return path;
 }
 
@@ -175,93 +195,175 @@ bool eski_inquiry_is_needed(struct eski_tier_manager *tier_manager,
             eski_tier_place_load(tier->platform, broker->data_folder, &inquiry->recorded);
         inquiry->is_original = inquiry->recorded.in_boot == inquiry->place.in_boot;
     }
-    /* A node without the file has just joined, or comes from a release that answers no inquiry. */
+    /* A directory without the file was stopped cleanly by an earlier release, or without --tier. */
     return is_newly_restored(view) ||
            (view->has_claimed && inquiry->has_file && !inquiry->is_original);
 }
 
-/* --- Asking, and acting on the outcome --- */
-
-/* Returns a number that changes when one of these clusters writes a claim; 0 without claims. */
-static uint64_t sum_of_claims(const struct eski_claims_listing *listings, size_t count) {
-    uint64_t sum = 0;
-    for (size_t i = 0; i < count; i++) {
-        for (size_t at = 0; at < listings[i].claims.size; at += sizeof(uint64_t)) {
-            sum += esk_load_u64(listings[i].claims.data + at);
-        }
-    }
-    return sum;
+/* Every start writes a claim. If a single broker was stopped cleanly and still knows all claims, no
+ * other process has run on its data since, so nobody could answer. A directory in another place
+ * waits nevertheless, because its original may be about to start. */
+static bool is_clean_reboot(const struct eski_inquiry *inquiry,
+                            const struct eski_catalogue_view *view) {
+    return !view->has_peers && inquiry->recorded.in_boot != 0 &&
+           inquiry->recorded.on_host == inquiry->place.on_host;
 }
 
-static enum esk_err write_inquiry(struct esk_tier *tier, const struct eski_claims_listing *listing,
-                                  struct esk_error *error) {
-    if (listing->has_inquiry) {
-        return ESK_OK;
+/* --- Taking over from a cluster that does not answer --- */
+
+/* `known` has the newest claim first. A listed claim that it lacks is newer still. */
+static uint64_t newest_claim(const struct esk_buffer *listed, const struct esk_buffer *known) {
+    for (size_t at = 0; at < listed->size; at += sizeof(uint64_t)) {
+        if (!eski_claims_have(known, esk_load_u64(listed->data + at))) {
+            return esk_load_u64(listed->data + at);
+        }
     }
-    return esk_tier_put(tier, inquiry_path(listing->cluster).text,
-                        esk_slice_text("A broker asks whether this cluster still runs.\n"), error);
+    for (size_t at = 0; at < known->size; at += sizeof(uint64_t)) {
+        if (eski_claims_have(listed, esk_load_u64(known->data + at))) {
+            return esk_load_u64(known->data + at);
+        }
+    }
+    return 0;
+}
+
+static void delete_surplus_marks(struct esk_tier *tier, const struct eski_catalogue_view *view,
+                                 const struct eski_claims_listing *own) {
+    const struct eski_takeover *takeover;
+    for (size_t i = TAKEOVERS_KEPT; (takeover = takeover_at(own, i)) != NULL; i++) {
+        if (!eski_claims_have(&view->tier_state.claims, takeover->inquiry) &&
+            !try_delete(tier, takeover_path(own->cluster, takeover))) {
+            return;
+        }
+    }
 }
 
 /* The mark precedes the claim, so that the original never sees the claim alone. */
-static enum esk_err take_over(struct eski_tier_manager *tier_manager, struct esk_uuid own,
-                              struct esk_uuid silent, struct esk_error *error) {
-    const struct eski_inquiry *inquiry = &tier_manager->inquiry;
-    uint64_t former_place = inquiry->recorded.on_host;
+static enum esk_err take_over(struct eski_tier_manager *tier_manager,
+                              const struct eski_catalogue_view *view,
+                              const struct eski_claims_listing *silent, struct esk_error *error) {
+    struct esk_tier *tier = tier_manager->tier;
     const struct eski_takeover takeover = {
-        own, former_place != inquiry->place.on_host ? former_place : 0};
+        .cluster = view->cluster,
+        .last_claim = newest_claim(&silent->claims, &view->tier_state.claims),
+        .inquiry = tier_manager->inquiry.number};
     enum esk_err err =
-        esk_tier_put(tier_manager->tier, takeover_path(silent, &takeover).text,
+        esk_tier_put(tier, takeover_path(silent->cluster, &takeover).text,
                      esk_slice_text("Nobody answered, so a broker has taken over.\n"), error);
-    if (err == ESK_OK && !esk_tier_same_uuid(own, silent)) {
-        err = stop_cluster(tier_manager->tier, silent, error);
+    if (err == ESK_OK && esk_tier_same_uuid(view->cluster, silent->cluster)) {
+        delete_surplus_marks(tier, view, silent);
+    } else if (err == ESK_OK) {
+        err = stop_cluster(tier, silent->cluster, error);
     }
-    return err;
+    return esk_tier_record_duty(tier, ESK_TIER_DUTY_WRITE_CLAIM, err);
+}
+
+/* --- Asking, and acting on the outcome --- */
+
+uint64_t eski_inquiry_draw_number(struct eski_tier_manager *tier_manager) {
+    uint64_t *number = &tier_manager->inquiry.number;
+    esk_random_bytes(tier_manager->tier->platform, number, sizeof(*number));
+    *number |= INQUIRY_BITS;
+    return *number;
+}
+
+static enum esk_err write_inquiry(struct eski_tier_manager *tier_manager,
+                                  const struct eski_claims_listing *asked, size_t count,
+                                  struct esk_error *error) {
+    struct eski_inquiry *inquiry = &tier_manager->inquiry;
+    struct esk_tier *tier = tier_manager->tier;
+    enum esk_err err = ESK_OK;
+    for (size_t i = 0; i < count && err == ESK_OK; i++) {
+        err =
+            esk_tier_put(tier, esk_remote_claim_path(asked[i].cluster, inquiry->number).text,
+                         esk_slice_text("A broker asks whether this cluster still runs.\n"), error);
+    }
+    inquiry->is_withdrawn = false;
+    inquiry->deadline_ns = esk_monotonic_ns(tier->platform) +
+                           tier->options.interval_ms * ESK_NS_PER_MS * 3 / 2 + MARGIN_NS;
+    return esk_tier_record_duty(tier, ESK_TIER_DUTY_WRITE_CLAIM, err);
+}
+
+/* Deletes the inquiries of other nodes and runs too, because each keeps an earlier release paused.
+ * Returns whether it has deleted any. */
+static bool withdraw_all(struct esk_tier *tier, const struct eski_claims_listing *asked,
+                         size_t count) {
+    bool has_deleted = false;
+    for (size_t i = 0; i < count; i++) {
+        for (size_t at = 0; at < asked[i].inquiries.size; at += sizeof(uint64_t)) {
+            uint64_t number = esk_load_u64(asked[i].inquiries.data + at);
+            has_deleted |= try_delete(tier, esk_remote_claim_path(asked[i].cluster, number));
+        }
+    }
+    return has_deleted;
+}
+
+static void withdraw_own(struct eski_tier_manager *tier_manager,
+                         const struct eski_claims_listing *asked) {
+    uint64_t number = tier_manager->inquiry.number;
+    if (eski_claims_have(&asked->inquiries, number)) {
+        (void)try_delete(tier_manager->tier, esk_remote_claim_path(asked->cluster, number));
+    }
 }
 
 /* Sets *is_answered if one of the clusters has written a claim since the inquiry began. */
-static enum esk_err await_answer(struct eski_tier_manager *tier_manager, struct esk_uuid own,
+static enum esk_err await_answer(struct eski_tier_manager *tier_manager,
+                                 const struct eski_catalogue_view *view,
                                  const struct eski_claims_listing *asked, size_t count,
                                  bool *is_answered, struct esk_error *error) {
     struct eski_inquiry *inquiry = &tier_manager->inquiry;
     struct esk_tier *tier = tier_manager->tier;
-    uint64_t sum = sum_of_claims(asked, count);
-    bool has_begun = inquiry->deadline_ns != 0;
-    bool is_over = has_begun && esk_monotonic_ns(tier->platform) >= inquiry->deadline_ns;
     enum esk_err err = ESK_OK;
-    *is_answered = has_begun && sum != inquiry->sum_of_claims;
+    uint64_t sum = 0;
+    for (size_t i = 0; i < count; i++) {
+        sum += eski_claims_sum(&asked[i].claims);
+    }
+    *is_answered = inquiry->deadline_ns != 0 && sum != inquiry->sum_of_claims;
     if (*is_answered || sum == 0) { /* Without claims, these clusters use another store. */
         return ESK_OK;
     }
-    for (size_t i = 0; i < count && err == ESK_OK; i++) {
-        if (is_over) {
-            err = take_over(tier_manager, own, asked[i].cluster, error);
-        } else {
-            err = write_inquiry(tier, &asked[i], error);
-        }
-    }
-    if (esk_tier_record_duty(tier, ESK_TIER_DUTY_WRITE_CLAIM, err) != ESK_OK || is_over) {
-        return err;
-    }
-    if (!has_begun) {
+    if (inquiry->deadline_ns == 0) {
         inquiry->sum_of_claims = sum;
-        inquiry->deadline_ns = esk_monotonic_ns(tier->platform) +
-                               (2 * tier->options.interval_ms + MARGIN_MS) * ESK_NS_PER_MS;
+        err = write_inquiry(tier_manager, asked, count, error);
+        return err == ESK_OK ? ESK_ERR_AGAIN : err;
     }
-    return ESK_ERR_AGAIN;
+    bool is_due = esk_monotonic_ns(tier->platform) >= inquiry->deadline_ns;
+    if (!is_due && !inquiry->is_withdrawn) {
+        return ESK_ERR_AGAIN;
+    }
+    if (withdraw_all(tier, asked, count) || !inquiry->is_withdrawn) {
+        inquiry->is_withdrawn = true;
+        inquiry->deadline_ns =
+            esk_monotonic_ns(tier->platform) + RESUME_TICKS * esk_tier_tick_ns(tier) + MARGIN_NS;
+        return ESK_ERR_AGAIN;
+    }
+    if (!is_due) {
+        return ESK_ERR_AGAIN;
+    }
+    for (size_t i = 0; i < count && err == ESK_OK; i++) {
+        err = take_over(tier_manager, view, &asked[i], error);
+    }
+    return err;
 }
 
 enum esk_err eski_inquiry_advance(struct eski_tier_manager *tier_manager,
                                   const struct eski_catalogue_view *view,
                                   const struct eski_claims_listing *own, struct esk_error *error) {
     bool is_answered = false;
-    if (!is_newly_restored(view)) { /* An answer that is not foreign comes from a peer. */
-        return await_answer(tier_manager, view->cluster, own, 1, &is_answered, error);
+    if (!is_newly_restored(view)) {
+        if (is_clean_reboot(&tier_manager->inquiry, view)) {
+            return take_over(tier_manager, view, own, error);
+        }
+        /* An answer that is not foreign comes from a peer. */
+        return await_answer(tier_manager, view, own, 1, &is_answered, error);
     }
     struct relatives relatives;
     enum esk_err err = list_relatives(tier_manager->tier, view, own, &relatives, error);
     if (err == ESK_OK) {
-        err = await_answer(tier_manager, view->cluster, relatives.listings, relatives.count,
-                           &is_answered, error);
+        err = await_answer(tier_manager, view, relatives.listings, relatives.count, &is_answered,
+                           error);
+    }
+    for (size_t i = 0; is_answered && i < relatives.count; i++) {
+        withdraw_own(tier_manager, &relatives.listings[i]);
     }
     relatives_fini(&relatives);
     if (!is_answered) {
@@ -291,26 +393,61 @@ enum esk_err eski_inquiry_override(struct eski_tier_manager *tier_manager,
     return err;
 }
 
-void eski_inquiry_on_claimed(struct eski_tier_manager *tier_manager, struct esk_uuid cluster,
-                             bool is_answer) {
-    struct esk_error error;
+void eski_inquiry_on_claimed(struct eski_tier_manager *tier_manager) {
     record_place(tier_manager, tier_manager->inquiry.place);
-    if (is_answer &&
-        esk_tier_delete(tier_manager->tier, inquiry_path(cluster).text, &error) != ESK_OK) {
-        esk_tier_report_failure(tier_manager->tier, &error);
+}
+
+/* --- The side of the cluster that is asked --- */
+
+static void read_newest_claim(struct esk_broker_shard *shard0, void *claim) {
+    const struct esk_buffer *claims = &shard0->catalogue.tier_state.claims;
+    if (claims->size > 0) {
+        *(uint64_t *)claim = esk_load_u64(claims->data);
     }
+}
+
+bool eski_inquiry_poll_peers(struct eski_tier_manager *tier_manager) {
+    uint64_t newest = 0;
+    if (tier_manager->inquiry.is_original) {
+        eski_tier_manager_run_in_loop(tier_manager, read_newest_claim, &newest);
+    }
+    if (!is_inquiry(newest) || newest == tier_manager->inquiry.answered_peer) {
+        return false;
+    }
+    tier_manager->inquiry.answered_peer = newest;
+    return true;
+}
+
+/* After a reboot, a directory in its old place may be the original or a clone of the whole machine.
+ * It is a stale copy unless it was up to date at a takeover that its own cluster did not make. */
+static bool may_be_original(struct eski_tier_manager *tier_manager,
+                            const struct eski_claims_listing *own) {
+    const struct eski_inquiry *inquiry = &tier_manager->inquiry;
+    if (inquiry->is_original) {
+        return true;
+    }
+    if (own->takeovers.size == 0 || inquiry->recorded.on_host != inquiry->place.on_host) {
+        return false;
+    }
+    struct eski_catalogue_view view = eski_tier_manager_view(tier_manager);
+    const struct eski_takeover *takeover;
+    bool was_displaced = false;
+    for (size_t i = 0; (takeover = takeover_at(own, i)) != NULL; i++) {
+        was_displaced |= eski_claims_have(&view.tier_state.claims, takeover->last_claim) &&
+                         !eski_claims_have(&view.tier_state.claims, takeover->inquiry);
+    }
+    eski_catalogue_view_fini(&view);
+    return was_displaced;
 }
 
 void eski_inquiry_on_contested(struct eski_tier_manager *tier_manager,
                                const struct eski_claims_listing *own) {
-    const struct eski_inquiry *inquiry = &tier_manager->inquiry;
+    bool stops_others = may_be_original(tier_manager, own);
     const struct eski_takeover *takeover;
     struct esk_error error;
-    for (size_t i = 0; (takeover = takeover_at(own, i)) != NULL; i++) {
-        bool was_copied_from_here = takeover->former_place == inquiry->place.on_host &&
-                                    inquiry->recorded.on_host == inquiry->place.on_host;
-        if ((inquiry->is_original || was_copied_from_here) &&
-            stop_cluster(tier_manager->tier, takeover->cluster, &error) != ESK_OK) {
+    withdraw_own(tier_manager, own);
+    for (size_t i = 0; stops_others && (takeover = takeover_at(own, i)) != NULL; i++) {
+        if (stop_cluster(tier_manager->tier, takeover->cluster, &error) != ESK_OK) {
             esk_tier_report_failure(tier_manager->tier, &error);
             return; /* The next round tries again. */
         }

@@ -5,6 +5,11 @@
  * which makes the copy stale. Without an answer, the directory claims the store, and leaves a
  * takeover mark. If the original returns after all, the mark lets it stop that cluster too.
  *
+ * An inquiry has the name of a claim, with a reserved number. Releases up to 0.8 therefore take it
+ * for a foreign claim, pause, and write a new claim once it is withdrawn, which is an answer too.
+ * Like a claim, it enters the catalogue first, where the node's own peers see it and answer at
+ * once.
+ *
  * All functions block, and run in the tier manager's `worker`. */
 #ifndef ESK_BROKER_TIER_INQUIRY_PRIVATE_H
 #define ESK_BROKER_TIER_INQUIRY_PRIVATE_H
@@ -13,25 +18,33 @@
 
 struct eski_takeover {
     struct esk_uuid cluster; /* The cluster that has claimed the objects without an answer. */
-    uint64_t former_place;   /* Its directory's earlier on_host if that has changed; else 0. */
+    uint64_t last_claim;     /* The silent cluster's newest claim at that time. */
+    uint64_t inquiry;        /* The number of the unanswered inquiry. */
 };
 
 /* The objects in a cluster's claims/. */
 struct eski_claims_listing {
     struct esk_uuid cluster;
     struct esk_buffer claims;    /* Encoded as in the catalogue. */
+    struct esk_buffer inquiries; /* Encoded like the claims. */
     struct esk_buffer takeovers; /* Each is a struct eski_takeover. */
-    bool has_inquiry;
 };
 
 /* Fills in the listing of listing->cluster, and replaces its earlier contents. */
 enum esk_err eski_claims_list(struct esk_tier *tier, struct eski_claims_listing *listing,
                               struct esk_error *error);
 void eski_claims_listing_fini(struct eski_claims_listing *listing);
+bool eski_claims_have(const struct esk_buffer *claims, uint64_t claim);
+uint64_t eski_claims_sum(const struct esk_buffer *claims);
+
+/* Returns true once for each inquiry that a peer has entered in the catalogue. */
+bool eski_inquiry_poll_peers(struct eski_tier_manager *tier_manager);
 
 /* Returns whether this node must make an inquiry before it may claim. Call it first. */
 bool eski_inquiry_is_needed(struct eski_tier_manager *tier_manager,
                             const struct eski_catalogue_view *view);
+/* Draws the number of the next inquiry, which the caller enters in the catalogue. */
+uint64_t eski_inquiry_draw_number(struct eski_tier_manager *tier_manager);
 /* Begins or continues the inquiry. `own` is this cluster's listing, which has no foreign claim.
  * Returns ESK_ERR_AGAIN until the node may claim. */
 enum esk_err eski_inquiry_advance(struct eski_tier_manager *tier_manager,
@@ -41,10 +54,9 @@ enum esk_err eski_inquiry_advance(struct eski_tier_manager *tier_manager,
 enum esk_err eski_inquiry_override(struct eski_tier_manager *tier_manager,
                                    const struct eski_catalogue_view *view,
                                    const struct eski_claims_listing *own, struct esk_error *error);
-/* Called after each new claim of this node. `is_answer` is true if an inquiry preceded it. */
-void eski_inquiry_on_claimed(struct eski_tier_manager *tier_manager, struct esk_uuid cluster,
-                             bool is_answer);
-/* Called after a foreign claim was found. If this directory is the original, stops the clusters
+/* Called after each new claim of this node. */
+void eski_inquiry_on_claimed(struct eski_tier_manager *tier_manager);
+/* Called after a foreign claim was found. If this directory may be the original, stops the clusters
  * that have taken over. It does so only once, so that `esk tier claim` there settles the matter. */
 void eski_inquiry_on_contested(struct eski_tier_manager *tier_manager,
                                const struct eski_claims_listing *own);

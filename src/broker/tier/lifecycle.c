@@ -2,7 +2,7 @@
 /* Starts, ticks and stops tiered storage. On each tick, a shard polls its tiered partitions, and
  * shard 0 starts a round of the tier manager. In a round, every node maintains its claim, and the
  * catalogue's leader also uploads the metadata copies and removes the objects of deleted topics. */
-#include "broker/tier/tier_manager_private.h"
+#include "broker/tier/inquiry_private.h"
 
 #include "base/time_units.h"
 #include "broker/cluster/health/conditions.h"
@@ -54,10 +54,14 @@ static enum esk_err keep_claim(struct eski_tier_manager *tier_manager, struct es
     bool renews = !esk_tier_is_writable(tier) || atomic_load(&tier->wants_claim) ||
                   atomic_load(&tier->has_failed[ESK_TIER_DUTY_WRITE_CLAIM]) ||
                   age_ns / ESK_NS_PER_MS >= INTERVALS_PER_CLAIM * tier->options.interval_ms;
-    return is_time(tier, tier_manager->checked_ns, renews) && !awaits_first_claim(tier_manager)
-               ? eski_tier_manager_claim(tier_manager, renews ? ESKI_CLAIM_RENEW : ESKI_CLAIM_CHECK,
-                                         error)
-               : ESK_OK;
+    if (eski_inquiry_poll_peers(tier_manager)) {
+        return eski_tier_manager_claim(tier_manager, ESKI_CLAIM_RENEW, error);
+    }
+    if (!is_time(tier, tier_manager->checked_ns, renews) || awaits_first_claim(tier_manager)) {
+        return ESK_OK;
+    }
+    return eski_tier_manager_claim(tier_manager, renews ? ESKI_CLAIM_RENEW : ESKI_CLAIM_CHECK,
+                                   error);
 }
 
 /* Downloads the stored catalogue while tiered partitions wait for it. The catalogue's leader needs

@@ -36,3 +36,14 @@ enum esk_err esk_tier_place_store(struct esk_platform *platform, const char *fol
     free(path);
     return err;
 }
+
+void esk_tier_place_record_crash(struct esk_platform *platform, const char *folder,
+                                 struct esk_tier_place place) {
+    struct esk_tier_place recorded;
+    (void)eski_tier_place_load(platform, folder, &recorded);
+    if (recorded.in_boot != place.in_boot) {
+        recorded.in_boot = 0;
+        /* A full disk must not prevent the start. */
+        (void)!esk_tier_place_store(platform, folder, recorded, &(struct esk_error){0});
+    }
+}

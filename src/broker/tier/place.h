@@ -15,5 +15,8 @@ bool eski_tier_place_load(struct esk_platform *platform, const char *folder,
 /* Writes the file atomically and durably. Zeros say that the directory is not the original. */
 enum esk_err esk_tier_place_store(struct esk_platform *platform, const char *folder,
                                   struct esk_tier_place place, struct esk_error *error);
+/* Zeroes the file's in_boot, unless it is that of `place`. Creates the file if it is missing. */
+void esk_tier_place_record_crash(struct esk_platform *platform, const char *folder,
+                                 struct esk_tier_place place);
 
 #endif

@@ -224,10 +224,22 @@ static uint64_t count_partitions(const struct esk_catalogue *source) {
     return count;
 }
 
+/* A node that has just joined may still wait for a peer's answer to its inquiry. */
+static enum esk_err await_claim(struct eski_tier_manager *tier_manager, struct esk_error *error) {
+    const struct esk_tier *tier = tier_manager->tier;
+    for (;;) {
+        enum esk_err err = eski_tier_manager_claim(tier_manager, ESKI_CLAIM_CHECK, error);
+        if (err != ESK_ERR_AGAIN || esk_tier_is_closing(tier)) {
+            return err;
+        }
+        esk_pause(tier->platform, esk_tier_tick_ns(tier));
+    }
+}
+
 static enum esk_err take_steps(struct eski_restore *restore) {
     struct eski_tier_manager *tier_manager = restore->tier_manager;
     enum esk_err err = eski_tier_manager_change(tier_manager, check_empty, NULL, restore->error);
-    err = err ? err : eski_tier_manager_claim(tier_manager, ESKI_CLAIM_CHECK, restore->error);
+    err = err ? err : await_claim(tier_manager, restore->error);
     err = err ? err : eski_restore_read_source(restore);
     err = err ? err
               : eski_tier_manager_change(tier_manager, decide_beginning, restore, restore->error);

@@ -22,9 +22,15 @@ struct eski_listed_copy {
 struct eski_inquiry {
     struct esk_tier_place place, recorded; /* Where it is, and what its file `tier.place` says. */
     bool has_file;
-    bool is_original;       /* It made its last claim in this place, and has not yielded since. */
-    uint64_t deadline_ns;   /* When the running inquiry ends; 0 if none runs. */
+    bool is_original; /* It made its last claim in this place, and has not yielded since. */
+    /* This node's own inquiry: */
+    uint64_t number;
+    uint64_t deadline_ns; /* When its current wait ends; 0 if no inquiry runs. */
+    bool is_withdrawn;
     uint64_t sum_of_claims; /* Of the asked clusters, when the inquiry began. */
+    /* The inquiries that this node has answered last: */
+    uint64_t answered_peer;
+    uint64_t answered_sum; /* Of those in the store, which may refuse to delete them. */
 };
 
 struct eski_tier_manager {
@@ -66,6 +72,7 @@ struct eski_catalogue_view {
     uint64_t revision;
     bool has_unlisted; /* A topic with a row has partitions that may not upload yet. */
     bool leads;        /* This node leads the catalogue. */
+    bool has_peers;
     /* This cluster has at some time written a claim, its ownership mark, to the object store. */
     bool has_claimed;
     struct esk_tier_state tier_state; /* An owned copy. */
