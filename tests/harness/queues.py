@@ -54,6 +54,7 @@ class Sharer:
         answer = self.kafka.call(api, 2, **self.names, Topics=[topic],
                                  **{"ShareSessionEpoch": self.epoch} | fields)
         assert answer["ErrorCode"] == Errors.NONE, answer
+        self.answer = answer
         return answer["Responses"][0]["Partitions"][0] if answer["Responses"] else {}
 
     def fetch(self, count=100, *batches, **fields):

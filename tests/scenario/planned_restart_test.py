@@ -10,6 +10,7 @@ from harness.broker import pause
 from harness.kafka import batch
 from harness.kafka_errors import Errors
 from harness.maintenance import await_ready
+from harness.queues import ACCEPT, Sharer, configure
 from harness.racks import outcome
 from harness.waiting import attempts, until
 
@@ -95,6 +96,33 @@ def test_a_stopping_node_tells_its_clients_the_new_leaders(make_cluster):
         assert cluster[3].running
         assert cluster[node].stop() == 0 and not cluster[node].events("stop-delayed")
     assert cluster[3].wait_exit(30) == 0  # No node is left for its clients.
+
+
+def test_a_stopping_node_sends_its_share_consumers_to_the_new_leader(make_cluster):
+    cluster = make_cluster(3, "--stop-delay", "1m")
+    cluster[1].client().create_topic("jobs")
+    old = cluster.settle().leader("jobs")
+    configure(old, auto_offset_reset="earliest")
+    old.client().produce("jobs", "a", "b")
+    worker = Sharer(old, "m")
+    assert worker.fetch(1) == [(0, 0, 1)]
+    old.process.terminate()
+    old.wait_for_event("stop-delayed")
+
+    def successor():
+        [topic] = worker.kafka.call("Metadata", 12, Topics=[{"Name": "jobs"}])["Topics"]
+        row = topic["Partitions"][0]
+        return row["LeaderId"] not in (-1, old.node) and {
+            name: row[name] for name in ("LeaderId", "LeaderEpoch")}
+
+    hint = until(successor)
+    assert worker.fetch(1, (0, 0, ACCEPT), MaxWaitMs=600000) == []
+    assert [worker.last[name] for name in ("ErrorCode", "AcknowledgeErrorCode", "CurrentLeader")
+            ] == [Errors.NOT_LEADER_OR_FOLLOWER, Errors.NONE, hint]
+    assert hint["LeaderId"] in {row["NodeId"] for row in worker.answer["NodeEndpoints"]}
+    assert Sharer(cluster[hint["LeaderId"]], "m").fetch() == [(1, 1, 1)]
+    for broker in cluster:
+        broker.kill9()
 
 
 def test_a_single_broker_and_a_whole_cluster_stop_without_the_delay(make_cluster, make_broker):

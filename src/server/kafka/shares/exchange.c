@@ -131,9 +131,9 @@ static void open_row(struct esk_kafka_call *call, struct eski_share_row *row) {
     } else {
         row->topic = esk_arena_copy(&call->arena, topic.name);
         row->topic_id = esk_partition_group(&topic.groups, 0);
-        const uint64_t group_id =
+        row->group_id =
             esk_partition_group(&topic.groups, (uint32_t)row->topic_partition.partition);
-        row->is_stalled = esk_broker_stalled_leader(call->broker, group_id) != 0;
+        row->is_stalled = esk_broker_stalled_leader(call->broker, row->group_id) != 0;
     }
     if (row->has_acknowledgements && row->acknowledge_code == ESK_KAFKA_ERR_NONE) {
         row->acknowledge_code = row->code;

@@ -20,6 +20,7 @@ struct eski_share_row {
     int16_t code;    /* The Kafka error that prevents reading this partition, or NONE. */
     struct esk_slice topic;
     uint64_t topic_id;
+    uint64_t group_id; /* The partition's Raft group. */
     bool has_acknowledgements;
     int16_t acknowledge_code;
     struct esk_queue_range *ranges;

@@ -4,7 +4,10 @@
  * to its acquired records unless it is smaller as stored (broker/queues/delivery.c). */
 #include "server/kafka/shares/exchange_private.h"
 
+#include "broker/cluster/planned_restart.h"
 #include "server/kafka/protocol/accounting.h"
+#include "server/kafka/protocol/nodes.h"
+#include "server/kafka/protocol/server.h"
 
 typedef struct esk_kafka_share_fetch_response_partition_data response_partition;
 
@@ -61,6 +64,10 @@ static response_partition fill_partition(struct share_fetch *fetch,
         data.acknowledge_error_code == ESK_KAFKA_ERR_NOT_LEADER_OR_FOLLOWER) {
         data.current_leader.leader_id = data.current_leader.leader_epoch = -1;
     }
+    if (row->code == ESK_KAFKA_ERR_NOT_LEADER_OR_FOLLOWER) {
+        esk_kafka_name_leader(fetch->exchange.call, row->group_id, ESK_ERR_NOT_LEADER,
+                              &data.current_leader.leader_id, &data.current_leader.leader_epoch);
+    }
     return data;
 }
 
@@ -87,6 +94,9 @@ static void answer_share_fetch(struct share_fetch *fetch) {
             topic = &topics[response.responses.count++];
             topic->topic_id = row->topic_partition.topic;
             topic->partitions.items = data;
+        }
+        if (data->current_leader.leader_id > 0 && response.node_endpoints.count == 0) {
+            ESK_KAFKA_FILL_NODES(call, response.node_endpoints, node_id);
         }
         esk_kafka_count_consumed(call, esk_slice(NULL, 0), &topic->topic_id, data->records.size);
         topic->partitions.count++;
@@ -148,6 +158,22 @@ static void answer_without_records(struct eski_share_exchange *exchange) {
     answer_share_fetch(ESK_CONTAINER(exchange, struct share_fetch, exchange));
 }
 
+/* Every node serves every partition, so a consumer has no other reason to leave a stopping node
+ * before that node's address goes silent. Its acknowledgements are still applied. */
+static void refuse_partitions_led_elsewhere(struct eski_share_exchange *exchange) {
+    struct esk_kafka_call *call = exchange->call;
+    for (struct eski_share_row *row = exchange->rows; row < exchange->rows + exchange->count;
+         row++) {
+        if (row->code != ESK_KAFKA_ERR_NONE || !row->is_in_session) {
+            continue;
+        }
+        uint32_t leader = esk_broker_leader(call->broker, row->group_id);
+        if (leader != 0 && leader != esk_broker_node(call->broker)) {
+            row->code = eski_share_exchange_fail(exchange, ESK_ERR_NOT_LEADER, NULL);
+        }
+    }
+}
+
 static void acknowledge_and_take(struct share_fetch *fetch) {
     struct eski_share_exchange *exchange = &fetch->exchange;
     struct esk_kafka_call *call = exchange->call;
@@ -158,6 +184,9 @@ static void acknowledge_and_take(struct share_fetch *fetch) {
         request->max_bytes <= 0 || !esk_kafka_reserve_fetch(call, &fetch->throttle_ms)) {
         eski_share_exchange_acknowledge(exchange);
         return;
+    }
+    if (esk_broker_is_leaving(call->options->broker)) {
+        refuse_partitions_led_elsewhere(exchange);
     }
     *take = (struct esk_queue_take){
         .request = eski_kafka_group_request(call, request->group_id, on_taken),
