@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Kafka's record batches and message sets in every codec. Checksums and compression come from the
-system's C libraries, because harness.kafka is too slow for megabytes."""
+system's C libraries, because Python is too slow for megabytes."""
 
 import collections
 import contextlib
