@@ -74,6 +74,17 @@ static void delete_claims(const struct claiming *claiming, const struct esk_buff
 
 /* --- Recording claims in the catalogue --- */
 
+static void keep_listed(struct claiming *claiming, const struct esk_buffer *listed,
+                        const struct esk_buffer *known) {
+    for (size_t at = 0; at < listed->size; at += CLAIM_BYTES) {
+        uint64_t claim = esk_load_u64(listed->data + at);
+        if ((claiming->takes || eski_claims_have(known, claim)) &&
+            !eski_claims_have(&claiming->entry, claim)) {
+            esk_buffer_u64(&claiming->entry, claim);
+        }
+    }
+}
+
 /* Builds the catalogue's new list of claims. A takeover adds the foreign claims too, so that other
  * nodes do not report them as rivals before they are deleted. */
 static enum esk_err decide_claims(void *context, const struct esk_catalogue *catalogue,
@@ -86,13 +97,9 @@ static enum esk_err decide_claims(void *context, const struct esk_catalogue *cat
     esk_buffer_u64(&claiming->entry, claiming->claim);
     esk_buffer_append(&claiming->entry, known->data,
                       ESK_MIN(known->size, RECENT_CLAIMS * CLAIM_BYTES));
-    for (size_t at = 0; at < claiming->listing.claims.size; at += CLAIM_BYTES) {
-        uint64_t claim = esk_load_u64(claiming->listing.claims.data + at);
-        if ((claiming->takes || eski_claims_have(known, claim)) &&
-            !eski_claims_have(&claiming->entry, claim)) {
-            esk_buffer_u64(&claiming->entry, claim);
-        }
-    }
+    keep_listed(claiming, &claiming->listing.claims, known);
+    /* Releases up to 0.8 would take an inquiry that the catalogue lacks for a foreign claim. */
+    keep_listed(claiming, &claiming->listing.inquiries, known);
     *entry = (struct esk_catalogue_change){.kind = ESK_CATALOGUE_TIER_CLAIMS,
                                            .tier_claims = {esk_buffer_slice(&claiming->entry)}};
     return ESK_OK;
