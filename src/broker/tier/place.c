@@ -37,6 +37,19 @@ enum esk_err esk_tier_place_store(struct esk_platform *platform, const char *fol
     return err;
 }
 
+/* An empty file matches no place, and needs no space. */
+static void truncate_place_file(struct esk_platform *platform, const char *folder) {
+    char *path = esk_text_format("%s/" ESK_TIER_PLACE_FILE, folder);
+    struct esk_file *file;
+    struct esk_error error;
+    if (esk_file_open(platform, path, ESK_FILE_WRITE | ESK_FILE_CREATE, &file, &error) == ESK_OK) {
+        (void)!esk_file_truncate(file, 0, &error);
+        (void)!esk_file_sync(file, &error);
+        esk_file_close(file);
+    }
+    free(path);
+}
+
 void esk_tier_place_record_crash(struct esk_platform *platform, const char *folder,
                                  struct esk_tier_place place) {
     struct esk_tier_place recorded;
@@ -44,6 +57,8 @@ void esk_tier_place_record_crash(struct esk_platform *platform, const char *fold
     if (recorded.in_boot != place.in_boot) {
         recorded.in_boot = 0;
         /* A full disk must not prevent the start. */
-        (void)!esk_tier_place_store(platform, folder, recorded, &(struct esk_error){0});
+        if (esk_tier_place_store(platform, folder, recorded, &(struct esk_error){0}) != ESK_OK) {
+            truncate_place_file(platform, folder);
+        }
     }
 }
