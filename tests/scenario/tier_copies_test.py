@@ -163,8 +163,25 @@ def test_a_clean_reboot_needs_no_wait_and_stale_clones_still_yield(original, mak
     assert not {"tier-contested", "tier-inquiring"} & {line["event"] for line in original.log}
 
 
-def test_a_clean_stop_does_not_end_the_inquiry_after_a_crash(original):
+def test_the_deletion_of_an_old_claim_is_no_answer(original, make_copy, data_root):
+    [claims] = (data_root / "store").rglob("claims")
+    assert original.stop() == 0
+    old = next(claims.iterdir())
+    await_state(original.start(), "claimed")
+    assert original.stop() == 0
+    old.touch()
+    copy = make_copy("snapshot").start()
+    copy.wait_for_event("tier-inquiring")
+    old.unlink(missing_ok=True)
+    await_state(copy, "claimed")
+    assert list(claims.glob("takeover-*"))  # Only an unanswered inquiry leaves this mark.
+
+
+@pytest.mark.parametrize("can_replace_files", [True, False])
+def test_a_clean_stop_does_not_end_the_inquiry_after_a_crash(original, can_replace_files):
     original.kill9()
+    if not can_replace_files:
+        (original.data_dir / "tier.place.new").mkdir()
     await_state(reboot(original).start(*ENDLESS_INQUIRY), "inquiring")
     await_state(original.restart(*ENDLESS_INQUIRY), "inquiring")
 

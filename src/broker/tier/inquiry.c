@@ -305,6 +305,20 @@ static void withdraw_own(struct eski_tier_manager *tier_manager,
     }
 }
 
+/* The deletion of an old claim is no answer, because it does not show who has deleted it. */
+static bool has_new_claim(const struct eski_inquiry *inquiry,
+                          const struct eski_claims_listing *asked, size_t count) {
+    for (size_t i = 0; i < count; i++) {
+        for (size_t at = 0; at < asked[i].claims.size; at += sizeof(uint64_t)) {
+            uint64_t claim = esk_load_u64(asked[i].claims.data + at);
+            if (!eski_claims_have(&inquiry->earlier_claims, claim)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 /* Sets *is_answered if one of the clusters has written a claim since the inquiry began. */
 static enum esk_err await_answer(struct eski_tier_manager *tier_manager,
                                  const struct eski_catalogue_view *view,
@@ -313,16 +327,18 @@ static enum esk_err await_answer(struct eski_tier_manager *tier_manager,
     struct eski_inquiry *inquiry = &tier_manager->inquiry;
     struct esk_tier *tier = tier_manager->tier;
     enum esk_err err = ESK_OK;
-    uint64_t sum = 0;
-    for (size_t i = 0; i < count; i++) {
-        sum += eski_claims_sum(&asked[i].claims);
+    if (inquiry->deadline_ns == 0) {
+        inquiry->earlier_claims.size = 0;
+        for (size_t i = 0; i < count; i++) {
+            esk_buffer_append(&inquiry->earlier_claims, asked[i].claims.data, asked[i].claims.size);
+        }
     }
-    *is_answered = inquiry->deadline_ns != 0 && sum != inquiry->sum_of_claims;
-    if (*is_answered || sum == 0) { /* Without claims, these clusters use another store. */
+    *is_answered = has_new_claim(inquiry, asked, count);
+    /* Without claims, these clusters use another store. */
+    if (*is_answered || inquiry->earlier_claims.size == 0) {
         return ESK_OK;
     }
     if (inquiry->deadline_ns == 0) {
-        inquiry->sum_of_claims = sum;
         err = write_inquiry(tier_manager, asked, count, error);
         return err == ESK_OK ? ESK_ERR_AGAIN : err;
     }

@@ -310,5 +310,6 @@ void esk_broker_tier_destroy(struct esk_broker *broker) {
     free(tier_manager->listed_copies);
     free(atomic_load(&tier_manager->verified));
     free(tier_manager->tier_shards);
+    esk_buffer_fini(&tier_manager->inquiry.earlier_claims);
     free(tier_manager);
 }

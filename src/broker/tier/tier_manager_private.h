@@ -27,7 +27,7 @@ struct eski_inquiry {
     uint64_t number;
     uint64_t deadline_ns; /* When its current wait ends; 0 if no inquiry runs. */
     bool is_withdrawn;
-    uint64_t sum_of_claims; /* Of the asked clusters, when the inquiry began. */
+    struct esk_buffer earlier_claims; /* Of the asked clusters, when the inquiry began. */
     /* The inquiries that this node has answered last: */
     uint64_t answered_peer;
     uint64_t answered_sum; /* Of those in the store, which may refuse to delete them. */
