@@ -56,7 +56,8 @@ COSTS = ("cpu_us", "memory_mb")
 def service_p99_ms(run: Any, target: Target) -> float:
     """A load at full speed has no useful latency of its own, which would only show how long the
     producers' buffers are. So it runs a second time, beside this service."""
-    return mixed.run_load(run, target, SERVICE, keep=True, secs=run.seconds, warmup=1)["p99_ms"]
+    found = mixed.run_load(run, target, SERVICE, keep=True, secs=run.seconds, warmup=1)
+    return float(found["p99_ms"])
 
 
 def mixed_load(name: str, run: Any, build: Build) -> Figures:
