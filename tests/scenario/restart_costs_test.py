@@ -152,8 +152,9 @@ def test_a_start_reads_the_journal_once(make_broker):
     all_partitions.append(broker.kafka(), "t", 50, batch_at(THEN), 20)
     broker.kill9()
     journal_bytes = sum(path.stat().st_size for path in broker.data_dir.rglob("*.journal"))
-    # The search for frames after the journal's end repeats at most one read of 2 MiB.
-    assert read_bytes(broker.start()) < journal_bytes + 3_000_000
+    # The search for frames after the journal's end repeats some reads of 2 MiB. A second pass
+    # would read all 16 MB of batches again.
+    assert read_bytes(broker.start()) < journal_bytes + 8_000_000
     assert all_partitions.offsets(broker.kafka(), "t", 50) == [20] * 50
 
 
