@@ -76,9 +76,9 @@ def mixed_load(name: str, run: Any, build: Build) -> Figures:
 def producer_test(run: Any, build: Build) -> Figures:
     with (perf_tools.brokers(run, build, perf_tools.Place()) as target,
           perf_tools.new_topic(run, target, 1) as topic):
-        command = perf_tools.java_producer(topic)
-        found = perf_tools.produce(run, topic, command, 1)[0]
-        with perf_tools.new_topic(run, target, 1) as other, perf_tools.producing(other, command):
+        found = perf_tools.produce(run, topic, perf_tools.java_producer(topic), 1)[0]
+        with (perf_tools.new_topic(run, target, 1) as other,
+              perf_tools.producing(other, perf_tools.java_producer(other))):
             return found | {"p99_ms": service_p99_ms(run, target)}
 
 
