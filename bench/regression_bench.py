@@ -56,7 +56,8 @@ COSTS = ("cpu_us", "memory_mb")
 def service_p99_ms(run: Any, target: Target) -> float:
     """A load at full speed has no useful latency of its own, which would only show how long the
     producers' buffers are. So it runs a second time, beside this service."""
-    found = mixed.run_load(run, target, SERVICE, keep=True, secs=run.seconds, warmup=1)
+    found = mixed.run_load(run, target, SERVICE, topic="service", keep=True, secs=run.seconds,
+                           warmup=1)
     return float(found["p99_ms"])
 
 
@@ -68,7 +69,7 @@ def mixed_load(name: str, run: Any, build: Build) -> Figures:
                                warmup=0 if run.quick else WARMUP_SECONDS)
         if not load.rate:
             service = pool.submit(service_p99_ms, run, target)
-            mixed.run_load(run, target, load, secs=run.seconds, warmup=1)
+            mixed.run_load(run, target, load, topic="bulk", secs=run.seconds, warmup=1)
             found["p99_ms"] = service.result()
         return found
 
