@@ -270,8 +270,7 @@ def test_cluster_nodes(make_cluster, make_broker):
     cluster[15].client().create_topic("t")
     late = make_broker("--cluster-key", str(cluster.key_file), "--join", cluster[1].cluster_address,
                        "--cluster-bind", cluster.reserve_address(), start=False).start(ready=False)
-    until(lambda: "at most 15 nodes" in late.log_text())
-    late.kill9()
+    assert late.wait_exit() == 1 and "at most 15 nodes" in late.log_text()
     assert_reported(next(node for node in cluster.running
                          if refusals(node.client(), "cluster_nodes")), "cluster_nodes")
     cluster[15].client().produce("t", "served")
