@@ -17,6 +17,7 @@ from harness.losses import (
     reasons,
     wait_until_remembered,
 )
+from harness.waiting import attempts, until
 
 
 def test_a_node_with_a_truncated_journal_does_not_elect_a_stale_leader(cluster):
@@ -39,6 +40,20 @@ def test_a_node_with_a_truncated_journal_does_not_elect_a_stale_leader(cluster):
     assert cluster.replicas("log")[b.node]["role"] == "lost", "a restart does not forget it"
     a.start()
     expect_rebuilt(cluster, b, EARLY + LATE)
+
+
+def test_the_counter_rises_after_the_last_write_of_a_burst(cluster):
+    """Otherwise a copy from just before that write would pass for the current data directory."""
+    leader, *_ = prepare(cluster)
+    client = leader.client()
+    for _ in range(8):
+        first = damage.counters(leader)[0]
+        for _ in attempts("the counter rises during the burst"):
+            client.produce("log", "early")
+            if (copied := damage.counters(leader)[0]) > first:
+                break
+        client.produce("log", "last")
+        until(lambda copied=copied: damage.counters(leader)[0] > copied, "the counter rises again")
 
 
 def test_a_node_that_starts_from_an_older_copy_is_rebuilt(cluster, data_root):

@@ -5,14 +5,9 @@
 #include "partition/log/raft/raft.h"
 
 #include "base/mutation.h"
-#include "base/time_units.h"
 #include "model/record_batch.h"
 
 #include <stdlib.h>
-
-/* The least time between a shard's updates of esk_log_shard_options.active_ns, which all shards
- * share. */
-#define ACTIVE_STEP_NS (50 * ESK_NS_PER_MS)
 
 struct eski_pending_entry *eski_pending_create(struct esk_partition *partition, uint8_t kind,
                                                struct esk_block *block) {
@@ -53,15 +48,14 @@ void eski_pending_destroy(struct eski_pending_entry *pending) {
     free(pending);
 }
 
-/* Records write activity for this shard and for the cleaners of other shards. The shared value is
- * updated only occasionally, to avoid contention between cores. */
+/* Records write activity for this shard and for the node. The shared value changes in every turn of
+ * the loop that persists entries, because the node's counter must rise after the last of them. */
 static void record_active(struct esk_log_shard *shard) {
     uint64_t now = esk_loop_now_ns(shard->loop);
-    atomic_uint_fast64_t *any = shard->options.active_ns;
-    shard->segment_writer.active_ns = now;
-    if (any != NULL && atomic_load_explicit(any, memory_order_relaxed) + ACTIVE_STEP_NS < now) {
-        atomic_store_explicit(any, now, memory_order_relaxed);
+    if (shard->options.active_ns != NULL && shard->segment_writer.active_ns != now) {
+        atomic_store_explicit(shard->options.active_ns, now, memory_order_relaxed);
     }
+    shard->segment_writer.active_ns = now;
 }
 
 static void on_persisted(struct esk_journal_append *append) {
