@@ -5,6 +5,8 @@ import re
 from contextlib import suppress
 from pathlib import Path
 
+from harness.waiting import until
+
 SECRET = "private-address"
 
 
@@ -28,6 +30,11 @@ def blocked(broker, *words, **more):
     result = erase(broker, "--wait", "1s", *words, check=False, **more)
     assert result.returncode == 1 and "in no file" not in result.stdout, result
     return result.stderr
+
+
+def blocked_by(broker, obstacle, *words):
+    """On a busy machine, a run may give up at an earlier step, such as sealing the segment."""
+    return until(lambda: obstacle in (said := blocked(broker, "ann", *words)) and said, obstacle)
 
 
 def advice_in(text):

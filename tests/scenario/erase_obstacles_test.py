@@ -3,14 +3,9 @@
 import pytest
 
 from harness.damage import flip
-from harness.erasure import SECRET, advice_in, blocked, contents, erase, fill, holders
+from harness.erasure import SECRET, advice_in, blocked, blocked_by, contents, erase, fill, holders
 from harness.small_disks import write_until
 from harness.waiting import until
-
-
-def blocked_by(broker, obstacle):
-    """On a busy machine, a run may give up at an earlier step, such as sealing the segment."""
-    return until(lambda: obstacle in (said := blocked(broker, "ann")) and said, obstacle)
 
 
 def resume(broker, said):

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from harness.broker import esk_binary
-from harness.erasure import SECRET, advice_in, blocked, contents, erase, fill, holders
+from harness.erasure import SECRET, advice_in, blocked, blocked_by, contents, erase, fill, holders
 from harness.guides import check_guide
 from harness.kafka import batch
 from harness.kafka_errors import Errors
@@ -250,8 +250,8 @@ def test_an_open_transaction_is_named_and_not_aborted(broker, client):
 
 def test_a_resumed_run_keeps_what_followed_the_tombstone(broker, client):
     fill(client, min_compaction_lag_ms=3_600_000)
-    said = blocked(broker, "ann")
-    assert "min_compaction_lag_ms" in said and holders(broker)
+    said = blocked_by(broker, "min_compaction_lag_ms")
+    assert holders(broker)
     client.produce("people", {"key": "ann", "value": "returned"})
     broker.esk("topic", "config", "people", "min_compaction_lag_ms=0")
     assert "began stay, for 1 key: 'ann'" in erase(broker, "ann", *advice_in(said)).stderr
@@ -266,7 +266,8 @@ def test_files_in_lost_are_named_and_kept(broker, client):
     fill(client)
     (lost := Path(broker.data_dir, "lost")).mkdir()
     (lost / "journal-0-1").write_text(SECRET)
-    said = blocked(broker, "ann")
+    # Each shard reports lost/, even while the topic's shard is still at an earlier step.
+    said = until(lambda: (text := blocked(broker, "ann")).count("blocked on") == 1 and text)
     assert "lost/journal-0-1" in said and holders(broker) == {"lost"}
     (lost / "journal-0-1").unlink()
     erase(broker, "ann", *advice_in(said))
@@ -317,7 +318,7 @@ def test_three_nodes_erase_through_kills_of_a_node_and_of_esk(cluster):
         resume = advice_in(run.stderr.readline())
         victim.kill9()
         run.kill()
-    assert "(node 3): the node does not respond" in blocked(first, "ann", *resume)
+    blocked_by(first, "(node 3): the node does not respond", *resume)
     client.produce("people", {"key": "ann", "value": "returned", "partition": 0})
     victim.start(ready=False)
     erase(cluster[2], "ann", *resume)

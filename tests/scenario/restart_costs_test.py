@@ -4,11 +4,12 @@
 further/slow_volume_test.py counts the reads of a start with empty caches.
 """
 import functools
+import glob
 import pathlib
 
 import pytest
 
-from harness import all_partitions
+from harness import all_partitions, damage
 from harness.kafka import batch, records_of
 from harness.kafka_admin import metric
 from harness.waiting import until
@@ -17,6 +18,8 @@ OPTIONS = "--scrub-rate", "0"
 COUNT = 250  # These batches have 4 MB.
 THEN = 1_700_000_000_000
 LOOKUP_BYTES = 400_000  # The index, the batches that it lacks, and two reads of 64 KiB.
+JOURNAL_READ_BYTES = 2 << 20  # A start reads a journal file in pieces of this size.
+SMALL_FILES_BYTES = 500_000  # A start also reads headers, snapshots and /proc.
 
 
 @functools.cache
@@ -151,10 +154,14 @@ def test_a_start_reads_the_journal_once(make_broker):
     broker.client().create_topic("t", 50)
     all_partitions.append(broker.kafka(), "t", 50, batch_at(THEN), 20)
     broker.kill9()
-    journal_bytes = sum(path.stat().st_size for path in broker.data_dir.rglob("*.journal"))
-    # The search for frames after the journal's end repeats some reads of 2 MiB. A second pass
-    # would read all 16 MB of batches again.
-    assert read_bytes(broker.start()) < journal_bytes + 8_000_000
+    files = sorted(broker.data_dir.rglob("*.journal"))
+    journal_bytes = sum(path.stat().st_size for path in files)
+    # Two things are read twice: each later file's first frame, which shows that the journal
+    # continues there, and the rest of the piece in which the journal ends. A second pass would
+    # read all 16 MB of batches again.
+    repeated_bytes = JOURNAL_READ_BYTES + sum(
+        size for path in files[1:] for _, size, _ in damage.frames(path)[:1])
+    assert read_bytes(broker.start()) < journal_bytes + repeated_bytes + SMALL_FILES_BYTES
     assert all_partitions.offsets(broker.kafka(), "t", 50) == [20] * 50
 
 
@@ -169,6 +176,9 @@ def test_a_start_writes_to_no_segment_that_ends_at_its_checkpoint(broker):
 
 
 def drop_entries_from_memory(cluster):
+    """An entry that a node has not applied when it stops is in memory again after its start."""
+    until(lambda: all(row["applied_index"] == row["last_index"] for broker in cluster.running
+                      for row in cluster.get(broker, "/raft")["partitions"]))
     for node in 1, 2:
         cluster[node].restart()
     cluster.settle()
@@ -193,7 +203,8 @@ def test_a_follower_stores_the_index_of_what_it_has_copied(make_cluster, held_co
 @pytest.mark.parametrize("is_deleted", [False, True])
 def test_copies_do_not_wait_for_each_others_syncs(make_cluster, data_root, is_deleted):
     def segments():
-        return list(cluster[3].data_dir.glob("groups/*/*.segment"))
+        """Path.glob would fail on a folder that is removed meanwhile."""
+        return glob.glob("groups/*/*.segment", root_dir=cluster[3].data_dir)
 
     cluster, stall = make_cluster(3, *OPTIONS, "--journals", "1"), data_root / "stall"
     cluster[1].client().create_topic("t", 24)

@@ -10,6 +10,7 @@ import pytest
 from harness.broker import pause
 from harness.bucket import COLD, QUICK, freeze, status, value
 from harness.copies import SMALL, snapshot
+from harness.damage import copy_folder
 from harness.recovery import recover
 from harness.releases import released_broker
 from harness.waiting import until
@@ -18,6 +19,7 @@ KINDS = ["snapshot", "backup", "new cluster"]
 ENDLESS_INQUIRY = ("--tier-interval", "1h")
 # A deletion renews the claim, which would make a fresh copy stale.
 NO_DELETIONS = ("--tier-delete-delay", "1d")
+NO_RENEWALS = ("--tier-interval", "1h")  # A claim is also renewed after 120 intervals.
 RELEASE_0_8 = "68aaea97"
 
 
@@ -107,6 +109,7 @@ def test_a_fresh_copy_yields_to_its_running_original(original, make_copy, kind):
     pytest.param("new cluster", True, True, marks=pytest.mark.slow)])
 def test_a_copy_takes_over_after_a_loss_and_both_stop_if_the_original_returns(
         original, make_copy, kind, has_rebooted, keeps_copy):
+    await_state(original.restart(*NO_RENEWALS), "claimed")
     copy = make_copy(kind)
     original.kill9()
     await_state(copy.start(), "claimed")
@@ -114,7 +117,7 @@ def test_a_copy_takes_over_after_a_loss_and_both_stop_if_the_original_returns(
         reboot(original)
     await_state(original.start(), "contested")
     await_state(copy, "contested")
-    assert "run esk tier claim" in copy.log_text()
+    assert "run esk tier claim" in copy.wait_for_event("tier-contested")["text"]
 
     kept, other = (copy, original) if keeps_copy else (original, copy)
     assert other.stop() == 0
@@ -195,13 +198,14 @@ def test_the_peers_of_a_rebooted_node_answer_before_their_next_listing(make_clus
     await_state(node, "claimed")
 
 
-def test_an_empty_node_that_joins_a_copy_inquires_too(make_cluster, options):
+def test_an_empty_node_that_joins_a_copy_inquires_too(make_cluster, options, data_root):
     original = make_cluster(1, *options, *NO_DELETIONS)[1]
     original.client().create_topic("t", **COLD)
     freeze(original.client(), 0, 12)
-    volume, copy = snapshot(original), make_cluster(0, *options, *ENDLESS_INQUIRY)
-    pause(original.process)
+    volume, copy = data_root / "volume", make_cluster(0, *options, *ENDLESS_INQUIRY)
+    pause(original.process)  # It must not renew its claim after it was copied.
     try:
+        copy_folder(original.data_dir, volume)
         await_state(copy.add(data_dir=volume), "inquiring")
         await_state(copy.add(), "inquiring")
     finally:
