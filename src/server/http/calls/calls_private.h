@@ -8,6 +8,7 @@
 #include "server/http/protocol/fields.h"
 #include "server/http/protocol/request.h"
 #include "server/http/protocol/respond.h"
+#include "wire/json/members.h"
 
 /* Headers that let a page load styles and scripts from, and connect to, this broker only. */
 #define ESKI_PAGE_POLICY                                                                           \
@@ -15,17 +16,6 @@
     "img-src data:; connect-src 'self'; base-uri 'none'; form-action 'none'; "                     \
     "frame-ancestors 'none'\r\nX-Content-Type-Options: nosniff"
 
-/* eski_write_number and eski_write_text each write one member of a JSON object. */
-static inline void eski_write_number(struct esk_json_writer *writer, const char *name,
-                                     uint64_t number) {
-    esk_json_write_key(writer, name);
-    esk_json_write_uint64(writer, number);
-}
-static inline void eski_write_text(struct esk_json_writer *writer, const char *name,
-                                   const char *text) {
-    esk_json_write_key(writer, name);
-    esk_json_write_text(writer, text);
-}
 /* cluster.c: writes the node ids as an array member. */
 void eski_write_nodes(struct esk_json_writer *writer, const char *name,
                       const struct esk_node_set *set);

@@ -164,8 +164,8 @@ static void write_decision(struct check_call *call, struct esk_json_writer *writ
     } else {
         esk_json_write_bool(writer, !esk_rule_refuses(rule));
     }
-    eski_write_text(writer, "rule", rules[rule].name);
-    eski_write_text(writer, "reason", reason);
+    esk_json_add_text(writer, "rule", rules[rule].name);
+    esk_json_add_text(writer, "reason", reason);
     struct esk_reader reader = esk_reader(esk_buffer_slice(&call->acl));
     struct esk_acl acl;
     esk_json_write_key(writer, "acl");

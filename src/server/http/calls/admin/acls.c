@@ -209,7 +209,7 @@ void eski_acl_write(struct esk_json_writer *writer, const struct esk_acl *acl, u
     const struct esk_slice texts[] = {acl->name, acl->principal, acl->host};
     esk_json_open_object(writer);
     for (enum esk_acl_field field = 0; field <= ESK_ACL_FIELD_PERMISSION; field++) {
-        eski_write_text(writer, members[field], esk_acl_value_name(field, values[field]));
+        esk_json_add_text(writer, members[field], esk_acl_value_name(field, values[field]));
     }
     for (size_t i = MEMBER_NAME; i < MEMBER_COUNT; i++) {
         esk_json_write_key(writer, members[i]);

@@ -3,7 +3,6 @@
 #include "broker/topics/cleaning.h"
 #include "broker/topics/scrub.h"
 #include "server/http/calls/calls_private.h"
-#include "wire/json/members.h"
 
 struct cleaning_call {
     struct esk_request *request;
@@ -12,7 +11,7 @@ struct cleaning_call {
 
 /* --- Running retention on demand --- */
 
-static void retained(struct esk_cleaning *cleaning) {
+static void respond_to_retention(struct esk_cleaning *cleaning) {
     struct esk_request *request = ESK_CONTAINER(cleaning, struct cleaning_call, cleaning)->request;
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
@@ -27,13 +26,13 @@ static void retained(struct esk_cleaning *cleaning) {
 
 void eski_run_retention_run(struct esk_request *request) {
     struct cleaning_call *call = esk_request_call(request, sizeof *call);
-    call->cleaning.done = retained;
+    call->cleaning.done = respond_to_retention;
     esk_broker_run_retention(request->broker, &call->cleaning);
 }
 
 /* --- Running compaction on demand --- */
 
-static void compacted(struct esk_cleaning *cleaning) {
+static void respond_to_compaction(struct esk_cleaning *cleaning) {
     struct esk_request *request = ESK_CONTAINER(cleaning, struct cleaning_call, cleaning)->request;
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
@@ -46,7 +45,7 @@ static void compacted(struct esk_cleaning *cleaning) {
 
 void eski_run_compaction_run(struct esk_request *request) {
     struct cleaning_call *call = esk_request_call(request, sizeof *call);
-    call->cleaning.done = compacted;
+    call->cleaning.done = respond_to_compaction;
     esk_broker_run_compaction(request->broker, &call->cleaning);
 }
 
@@ -57,7 +56,7 @@ struct scrub_call {
     struct esk_scrub scrub;
 };
 
-static void scrubbed(struct esk_scrub *scrub, enum esk_err err) {
+static void respond_to_scrub(struct esk_scrub *scrub, enum esk_err err) {
     struct esk_request *request = ESK_CONTAINER(scrub, struct scrub_call, scrub)->request;
     if (err != ESK_OK) {
         esk_respond_error_text(request, err,
@@ -78,6 +77,6 @@ static void scrubbed(struct esk_scrub *scrub, enum esk_err err) {
 
 void eski_scrub_run(struct esk_request *request) {
     struct scrub_call *call = esk_request_call(request, sizeof *call);
-    call->scrub.done = scrubbed;
+    call->scrub.done = respond_to_scrub;
     esk_broker_run_scrub(request->broker, &call->scrub);
 }

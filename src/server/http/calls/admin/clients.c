@@ -5,7 +5,6 @@
 #include "broker/report/problems.h"
 #include "model/client_remedies.h"
 #include "server/http/calls/calls_private.h"
-#include "wire/json/members.h"
 
 #define LIMIT_DEFAULT 100
 
@@ -28,28 +27,28 @@ static void write_error(struct clients_call *call, struct esk_json_writer *write
                         const struct esk_clients_row *row,
                         const struct esk_clients_error_row *error) {
     esk_json_open_object(writer);
-    eski_write_text(writer, "kind", error->kind);
+    esk_json_add_text(writer, "kind", error->kind);
     esk_json_add_text_or_null(writer, "topic", error->topic);
     esk_json_add_text_or_null(writer, "group", error->group);
-    eski_write_text(writer, "operation", error->operation);
+    esk_json_add_text(writer, "operation", error->operation);
     esk_json_add_text_or_null(writer, "client_id", error->client_id);
     esk_json_write_key(writer, "transient");
     esk_json_write_bool(writer, error->is_transient);
-    eski_write_number(writer, "count", error->count);
-    eski_write_number(writer, "records", error->records);
-    eski_write_number(writer, "last_ms", error->last_ms);
+    esk_json_add_uint64(writer, "count", error->count);
+    esk_json_add_uint64(writer, "records", error->records);
+    esk_json_add_uint64(writer, "last_ms", error->last_ms);
     esk_clients_explain_error(&call->words, row, error);
     write_words(call, writer, "explanation");
     esk_clients_advise_on_error(&call->words, row, error);
-    eski_write_text(writer, "remedy", esk_problem_text(&call->words));
+    esk_json_add_text(writer, "remedy", esk_problem_text(&call->words));
     call->words.size = 0;
     esk_json_close_object(writer);
 }
 
 static void write_amount(struct esk_json_writer *writer, const struct esk_clients_row *row,
                          const char *const names[2], struct esk_clients_amount amount) {
-    eski_write_number(writer, names[0], amount.total);
-    eski_write_number(writer, names[1], esk_clients_rate(row, amount));
+    esk_json_add_uint64(writer, names[0], amount.total);
+    esk_json_add_uint64(writer, names[1], esk_clients_rate(row, amount));
 }
 
 static void write_topics(struct esk_json_writer *writer, const struct esk_clients_row *row) {
@@ -61,7 +60,7 @@ static void write_topics(struct esk_json_writer *writer, const struct esk_client
     esk_json_open_array(writer);
     for (size_t i = 0; i < row->topic_count; i++) {
         esk_json_open_object(writer);
-        eski_write_text(writer, "topic", row->topics[i].name);
+        esk_json_add_text(writer, "topic", row->topics[i].name);
         for (unsigned f = 0; f < ESK_CLIENTS_FLOW_COUNT; f++) {
             write_amount(writer, row, names[f], row->topics[i].flows[f]);
         }
@@ -100,14 +99,14 @@ static void write_row(struct clients_call *call, struct esk_json_writer *writer,
     esk_clients_append_id(&call->words, row);
     write_words(call, writer, "client_id");
     esk_json_add_text_or_null(writer, "user", row->user);
-    eski_write_text(writer, "address", row->address);
-    eski_write_text(writer, "protocol", row->protocol);
+    esk_json_add_text(writer, "address", row->address);
+    esk_json_add_text(writer, "protocol", row->protocol);
     esk_json_add_text_or_null(writer, "software", row->software);
-    eski_write_number(writer, "idle_ms", row->idle_ms);
+    esk_json_add_uint64(writer, "idle_ms", row->idle_ms);
     for (unsigned t = 0; t < ESK_TRAFFIC_COUNT; t++) {
         write_amount(writer, row, names[t], row->traffic[t]);
     }
-    eski_write_number(writer, "throttled_ms", row->throttled_ms.total);
+    esk_json_add_uint64(writer, "throttled_ms", row->throttled_ms.total);
     if (row->throttle_reason[0] != '\0') {
         esk_clients_explain_throttling(&call->words, row);
     }
@@ -121,7 +120,7 @@ static void write_row(struct clients_call *call, struct esk_json_writer *writer,
         }
     }
     esk_json_close_array(writer);
-    eski_write_number(writer, "refusals", refusals);
+    esk_json_add_uint64(writer, "refusals", refusals);
     write_remarks(call, writer, row);
     if (has_details) {
         write_topics(writer, row);

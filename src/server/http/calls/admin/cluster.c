@@ -9,7 +9,6 @@
 #include "broker/report/raft.h"
 #include "catalogue/nodes/node_listeners.h"
 #include "server/http/calls/calls_private.h"
-#include "wire/json/members.h"
 
 void eski_write_nodes(struct esk_json_writer *writer, const char *name,
                       const struct esk_node_set *set) {
@@ -55,14 +54,14 @@ static void write_disk_use(struct esk_json_writer *writer, struct esk_disk_use d
                                                     "for other files on its disk"},
     };
     if (disk.total_bytes > 0) {
-        eski_write_number(writer, "disk_total_bytes", disk.total_bytes);
-        eski_write_number(
+        esk_json_add_uint64(writer, "disk_total_bytes", disk.total_bytes);
+        esk_json_add_uint64(
             writer, "disk_used_percent",
             (uint64_t)(100 * (double)disk.used_bytes / (double)disk.total_bytes + 0.5));
     }
     if (blocker != ESK_BLOCKER_NONE) {
-        eski_write_text(writer, "disk_blocker", blockers[blocker][0]);
-        eski_write_text(writer, "disk_advice", blockers[blocker][1]);
+        esk_json_add_text(writer, "disk_blocker", blockers[blocker][0]);
+        esk_json_add_text(writer, "disk_advice", blockers[blocker][1]);
     }
 }
 
@@ -72,9 +71,9 @@ static void write_node(struct esk_json_writer *writer, const struct esk_node_ove
     static const char *const healths[] = {"dead", "unknown", "stalled", "alive"};
     const struct esk_node *member = node->member;
     esk_json_open_object(writer);
-    eski_write_number(writer, "node", member->id);
-    eski_write_text(writer, "state", states[member->state]);
-    eski_write_text(writer, "health", healths[node->liveness]);
+    esk_json_add_uint64(writer, "node", member->id);
+    esk_json_add_text(writer, "state", states[member->state]);
+    esk_json_add_text(writer, "health", healths[node->liveness]);
     esk_json_add_text_or_null(writer, "name", member->name);
     esk_json_add_text_or_null(writer, "rack", node->rack);
     esk_json_add_text_or_null(writer, "address", member->address);
@@ -85,13 +84,13 @@ static void write_node(struct esk_json_writer *writer, const struct esk_node_ove
         write_listeners(writer, node->listeners);
     }
     if (member->security != NULL) {
-        eski_write_text(writer, "security", member->security);
+        esk_json_add_text(writer, "security", member->security);
     }
     esk_json_add_text_or_null(writer, "version", is_self ? ESK_VERSION : member->version);
     esk_json_add_text_or_null(writer, "commit", is_self ? esk_git_commit : member->commit);
-    eski_write_number(writer, "feature_level", member->level);
-    eski_write_number(writer, "replicas", node->replicas);
-    eski_write_number(writer, "leaders", node->leaders);
+    esk_json_add_uint64(writer, "feature_level", member->level);
+    esk_json_add_uint64(writer, "replicas", node->replicas);
+    esk_json_add_uint64(writer, "leaders", node->leaders);
     write_disk_use(writer, node->disk, blocker);
     esk_json_close_object(writer);
 }
@@ -100,28 +99,28 @@ void eski_write_placement(struct esk_json_writer *writer,
                           const struct esk_raft_group_overview *group) {
     bool is_catalogue = group->group_id == ESK_CATALOGUE_GROUP;
     const char *internal = is_catalogue ? "$catalogue" : ESK_OFFSETS_TOPIC;
-    eski_write_text(writer, "topic", group->topic != NULL ? group->topic : internal);
-    eski_write_number(writer, "partition", is_catalogue ? 0 : group->partition);
+    esk_json_add_text(writer, "topic", group->topic != NULL ? group->topic : internal);
+    esk_json_add_uint64(writer, "partition", is_catalogue ? 0 : group->partition);
     esk_json_write_key(writer, "leader");
     if (group->replica_set.leader != 0) {
         esk_json_write_uint64(writer, group->replica_set.leader);
     } else {
         esk_json_write_null(writer);
     }
-    eski_write_text(writer, "condition", esk_partition_condition_name(group->condition));
+    esk_json_add_text(writer, "condition", esk_partition_condition_name(group->condition));
     eski_write_nodes(writer, "replicas", &group->replica_set.replicas);
     eski_write_nodes(writer, "in_sync", &group->replica_set.in_sync);
     eski_write_nodes(writer, "adding", &group->replica_set.adding);
     eski_write_nodes(writer, "leaving", &group->replica_set.leaving);
     esk_json_write_key(writer, "pinned");
     esk_json_write_bool(writer, group->replica_set.is_pinned);
-    eski_write_number(writer, "size_bytes", group->size_bytes);
-    eski_write_number(writer, "remaining_bytes", group->behind_bytes);
+    esk_json_add_uint64(writer, "size_bytes", group->size_bytes);
+    esk_json_add_uint64(writer, "remaining_bytes", group->behind_bytes);
     if (group->remaining_s > 0) {
-        eski_write_number(writer, "remaining_seconds", group->remaining_s);
+        esk_json_add_uint64(writer, "remaining_seconds", group->remaining_s);
     }
     if (group->reason != NULL) {
-        eski_write_text(writer, "reason", group->reason);
+        esk_json_add_text(writer, "reason", group->reason);
     }
 }
 
@@ -153,8 +152,8 @@ static void write_disks(struct esk_json_writer *writer, const struct esk_node_di
     for (const struct esk_node_disk *disk = disks->nodes; disk < disks->nodes + disks->count;
          disk++) {
         esk_json_open_object(writer);
-        eski_write_number(writer, "node", disk->node);
-        eski_write_number(writer, "records_bytes", disk->records_bytes);
+        esk_json_add_uint64(writer, "node", disk->node);
+        esk_json_add_uint64(writer, "records_bytes", disk->records_bytes);
         esk_json_write_key(writer, "free_bytes");
         if (disk->has_free_bytes) {
             esk_json_write_uint64(writer, disk->free_bytes);
@@ -174,30 +173,30 @@ static void respond_overview(struct esk_request *request, const struct esk_node_
     esk_broker_disk_blockers(request->broker, blockers);
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
-    eski_write_text(&writer, "cluster_id", overview.id);
-    eski_write_number(&writer, "node", overview.node);
-    eski_write_number(&writer, "feature_level", overview.level);
-    eski_write_number(&writer, "rebuild_after_ms", overview.rebuild_after_ms);
-    eski_write_number(&writer, "balance_disk_percent", overview.balance_disk_percent);
+    esk_json_add_text(&writer, "cluster_id", overview.id);
+    esk_json_add_uint64(&writer, "node", overview.node);
+    esk_json_add_uint64(&writer, "feature_level", overview.level);
+    esk_json_add_uint64(&writer, "rebuild_after_ms", overview.rebuild_after_ms);
+    esk_json_add_uint64(&writer, "balance_disk_percent", overview.balance_disk_percent);
     esk_json_write_key(&writer, "nodes");
     esk_json_open_array(&writer);
     for (uint32_t i = 0; i < overview.node_count; i++) {
         write_node(&writer, &overview.nodes[i], overview.nodes[i].id == overview.node, blockers[i]);
     }
     esk_json_close_array(&writer);
-    eski_write_number(&writer, "internal_partitions", overview.internal);
+    esk_json_add_uint64(&writer, "internal_partitions", overview.internal);
     esk_json_write_key(&writer, "partitions");
     esk_json_open_object(&writer);
-    eski_write_number(&writer, "total", overview.groups);
-    eski_write_number(&writer, "leaderless", overview.leaderless);
-    eski_write_number(&writer, "without_majority", overview.faults[ESK_PARTITION_NO_MAJORITY]);
-    eski_write_number(&writer, "without_room", overview.faults[ESK_PARTITION_NO_ROOM]);
-    eski_write_number(&writer, "under_replicated", overview.under_replicated);
-    eski_write_number(&writer, "displaced_leaders", overview.displaced);
-    eski_write_number(&writer, "moving", overview.moving);
+    esk_json_add_uint64(&writer, "total", overview.groups);
+    esk_json_add_uint64(&writer, "leaderless", overview.leaderless);
+    esk_json_add_uint64(&writer, "without_majority", overview.faults[ESK_PARTITION_NO_MAJORITY]);
+    esk_json_add_uint64(&writer, "without_room", overview.faults[ESK_PARTITION_NO_ROOM]);
+    esk_json_add_uint64(&writer, "under_replicated", overview.under_replicated);
+    esk_json_add_uint64(&writer, "displaced_leaders", overview.displaced);
+    esk_json_add_uint64(&writer, "moving", overview.moving);
     uint32_t held_back;
-    eski_write_number(&writer, "to_move", esk_broker_moves_due(request->broker, &held_back));
-    eski_write_number(&writer, "held_back", held_back);
+    esk_json_add_uint64(&writer, "to_move", esk_broker_moves_due(request->broker, &held_back));
+    esk_json_add_uint64(&writer, "held_back", held_back);
     esk_json_close_object(&writer);
     write_groups(&request->caller, &writer, "unavailable", overview.outages, overview.unavailable);
     write_groups(&request->caller, &writer, "moves", overview.moves, overview.moving);

@@ -14,7 +14,7 @@ struct health_call {
 static void write_unless_empty(struct esk_json_writer *writer, const char *key,
                                struct esk_buffer *text) {
     if (text->size > 0) {
-        eski_write_text(writer, key, esk_problem_text(text));
+        esk_json_add_text(writer, key, esk_problem_text(text));
     }
 }
 
@@ -42,14 +42,14 @@ static void write_objects(struct esk_json_writer *writer, struct esk_problem *pr
 static void write_problem(struct esk_json_writer *writer, enum esk_reason reason,
                           struct esk_problem *problem) {
     esk_json_open_object(writer);
-    eski_write_text(writer, "reason", esk_reason_table[reason].name);
-    eski_write_text(writer, "severity",
-                    problem->status == ESK_HEALTH_HEALTHY
-                        ? "warning"
-                        : esk_health_status_name(problem->status));
-    eski_write_text(writer, "cause", esk_problem_text(&problem->cause));
-    eski_write_text(writer, "effect", esk_problem_text(&problem->effect));
-    eski_write_text(writer, "remedy", esk_problem_text(&problem->remedy));
+    esk_json_add_text(writer, "reason", esk_reason_table[reason].name);
+    esk_json_add_text(writer, "severity",
+                      problem->status == ESK_HEALTH_HEALTHY
+                          ? "warning"
+                          : esk_health_status_name(problem->status));
+    esk_json_add_text(writer, "cause", esk_problem_text(&problem->cause));
+    esk_json_add_text(writer, "effect", esk_problem_text(&problem->effect));
+    esk_json_add_text(writer, "remedy", esk_problem_text(&problem->remedy));
     write_objects(writer, problem);
     esk_json_close_object(writer);
 }
@@ -77,7 +77,7 @@ void eski_write_problems(struct esk_json_writer *writer, struct esk_problems *pr
         esk_json_close_array(writer);
     }
     if (problems->unlisted_count > 0) {
-        eski_write_number(writer, "unlisted_warnings", problems->unlisted_count);
+        esk_json_add_uint64(writer, "unlisted_warnings", problems->unlisted_count);
     }
 }
 
@@ -88,22 +88,23 @@ static void write_silences(struct esk_json_writer *writer, const struct esk_heal
     }
     if (query->silences.size > 0) {
         eski_write_texts(writer, "silences", &query->silences);
-        eski_write_number(writer, "silenced_warnings", count);
+        esk_json_add_uint64(writer, "silenced_warnings", count);
     }
 }
 
 /* Writes the health as members of an open object, and frees the query's outputs. */
 static void write_members(struct esk_json_writer *writer, struct esk_health_query *query) {
-    eski_write_text(writer, "verdict", esk_health_status_name(query->health.status));
+    esk_json_add_text(writer, "verdict", esk_health_status_name(query->health.status));
     esk_json_write_key(writer, "reasons");
     esk_json_open_array(writer);
     for (uint32_t i = 0; i < ESK_REASON_COUNT; i++) {
         if (query->texts[i].size > 0) {
             esk_json_open_object(writer);
-            eski_write_text(writer, "reason", esk_reason_table[i].name);
-            eski_write_text(writer, "verdict", esk_health_status_name(esk_reason_table[i].status));
-            eski_write_number(writer, "count", query->health.reasons[i].count);
-            eski_write_text(writer, "text", esk_problem_text(&query->texts[i]));
+            esk_json_add_text(writer, "reason", esk_reason_table[i].name);
+            esk_json_add_text(writer, "verdict",
+                              esk_health_status_name(esk_reason_table[i].status));
+            esk_json_add_uint64(writer, "count", query->health.reasons[i].count);
+            esk_json_add_text(writer, "text", esk_problem_text(&query->texts[i]));
             esk_json_close_object(writer);
         }
     }
@@ -146,9 +147,9 @@ static void respond_with_verdict(struct esk_health_query *query) {
     struct esk_json_writer writer = esk_respond_begin(call->request);
     esk_json_open_object(&writer);
     if (fails) { /* Every error response has an "error" member. */
-        eski_write_text(&writer, "error",
-                        health->status == ESK_HEALTH_DEGRADED ? "the cluster is degraded"
-                                                              : "the cluster is unavailable");
+        esk_json_add_text(&writer, "error",
+                          health->status == ESK_HEALTH_DEGRADED ? "the cluster is degraded"
+                                                                : "the cluster is unavailable");
         esk_error_write_code(&writer, call->request, ESK_ERR_UNAVAILABLE);
     }
     write_members(&writer, query);

@@ -21,12 +21,12 @@ struct connections_call {
 /* Writes a rate in whole units per second. Rounding up keeps a slow client distinct from an idle
  * one. */
 static void write_rate(struct esk_json_writer *writer, const char *name, uint64_t per_1000_s) {
-    eski_write_number(writer, name, (per_1000_s + 999) / 1000);
+    esk_json_add_uint64(writer, name, (per_1000_s + 999) / 1000);
 }
 
 static void write_row(struct esk_json_writer *writer, const struct esk_connection_row *row) {
     esk_json_open_object(writer);
-    eski_write_number(writer, "node", row->node);
+    esk_json_add_uint64(writer, "node", row->node);
     for (unsigned t = 0; t < ESK_CONNECTION_TEXT_COUNT; t++) {
         esk_json_write_key(writer, text_names[t]);
         if (row->texts[t][0] != '\0') {
@@ -35,14 +35,14 @@ static void write_row(struct esk_json_writer *writer, const struct esk_connectio
             esk_json_write_null(writer);
         }
     }
-    eski_write_number(writer, "port", row->port);
+    esk_json_add_uint64(writer, "port", row->port);
     esk_json_write_key(writer, "tls");
     esk_json_write_bool(writer, row->is_tls);
-    eski_write_number(writer, "open_ms", row->open_ms);
-    eski_write_number(writer, "idle_ms", row->idle_ms);
-    eski_write_number(writer, "requests", row->totals[ESK_TRAFFIC_REQUESTS]);
-    eski_write_number(writer, "bytes_received", row->totals[ESK_TRAFFIC_BYTES_RECEIVED]);
-    eski_write_number(writer, "bytes_sent", row->totals[ESK_TRAFFIC_BYTES_SENT]);
+    esk_json_add_uint64(writer, "open_ms", row->open_ms);
+    esk_json_add_uint64(writer, "idle_ms", row->idle_ms);
+    esk_json_add_uint64(writer, "requests", row->totals[ESK_TRAFFIC_REQUESTS]);
+    esk_json_add_uint64(writer, "bytes_received", row->totals[ESK_TRAFFIC_BYTES_RECEIVED]);
+    esk_json_add_uint64(writer, "bytes_sent", row->totals[ESK_TRAFFIC_BYTES_SENT]);
     write_rate(writer, "requests_per_sec", row->per_1000_s[ESK_TRAFFIC_REQUESTS]);
     write_rate(writer, "bytes_received_per_sec", row->per_1000_s[ESK_TRAFFIC_BYTES_RECEIVED]);
     write_rate(writer, "bytes_sent_per_sec", row->per_1000_s[ESK_TRAFFIC_BYTES_SENT]);
@@ -54,7 +54,7 @@ static bool fill_list(struct esk_request *request, struct esk_buffer *out) {
     struct esk_json_writer writer = esk_json_writer(out);
     if (request->position == 0) {
         esk_json_open_object(&writer);
-        eski_write_number(&writer, "total", call->listing.total);
+        esk_json_add_uint64(&writer, "total", call->listing.total);
         eski_write_nodes(&writer, "nodes_missed", &call->listing.missed);
         esk_json_write_key(&writer, "connections");
         esk_json_open_array(&writer);

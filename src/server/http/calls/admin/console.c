@@ -46,11 +46,11 @@ static void respond_provider(struct esk_request *request) {
     esk_buffer_append_text(&request->text, "export const provider = ");
     if (oidc != NULL && oidc->console_client != NULL) {
         esk_json_open_object(&writer);
-        eski_write_text(&writer, "issuer", oidc->policy.issuer);
-        eski_write_text(&writer, "client", oidc->console_client);
-        eski_write_text(&writer, "scope", oidc->console_scope);
-        eski_write_text(&writer, "audiences", oidc->policy.audiences);
-        eski_write_text(&writer, "audience_claim", oidc->policy.audience_claim);
+        esk_json_add_text(&writer, "issuer", oidc->policy.issuer);
+        esk_json_add_text(&writer, "client", oidc->console_client);
+        esk_json_add_text(&writer, "scope", oidc->console_scope);
+        esk_json_add_text(&writer, "audiences", oidc->policy.audiences);
+        esk_json_add_text(&writer, "audience_claim", oidc->policy.audience_claim);
         esk_json_close_object(&writer);
     } else {
         esk_json_write_null(&writer);

@@ -62,8 +62,8 @@ static void respond_with_levels(struct esk_request *request,
     for (uint32_t i = 0; i < query->asked.count; i++) {
         if (!esk_node_set_has(&query->missed, query->asked.nodes[i])) {
             esk_json_open_object(&writer);
-            eski_write_number(&writer, "node", query->asked.nodes[i]);
-            eski_write_text(&writer, "level", esk_log_level_names[query->levels[i]]);
+            esk_json_add_uint64(&writer, "node", query->asked.nodes[i]);
+            esk_json_add_text(&writer, "level", esk_log_level_names[query->levels[i]]);
             esk_json_close_object(&writer);
         }
     }

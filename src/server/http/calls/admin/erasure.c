@@ -84,11 +84,11 @@ static void add_wait(struct esk_erasure *erasure, uint32_t node,
     struct esk_json_writer writer = esk_json_writer(&call->waits);
     writer.comma = call->waits.size > 0;
     esk_json_open_object(&writer);
-    eski_write_number(&writer, "node", node);
-    eski_write_text(&writer, "reason", wait->reason);
+    esk_json_add_uint64(&writer, "node", node);
+    esk_json_add_text(&writer, "reason", wait->reason);
     esk_json_write_key(&writer, "blocked");
     esk_json_write_bool(&writer, wait->is_blocked);
-    eski_write_text(&writer, "text", wait->text);
+    esk_json_add_text(&writer, "text", wait->text);
     esk_json_close_object(&writer);
 }
 
@@ -96,7 +96,7 @@ static void respond(struct esk_erasure *erasure) {
     struct erasure_call *call = ESK_CONTAINER(erasure, struct erasure_call, erasure);
     struct esk_json_writer writer = esk_respond_begin(call->request);
     esk_json_open_object(&writer);
-    eski_write_number(&writer, "topic_id", erasure->scope.groups.first);
+    esk_json_add_uint64(&writer, "topic_id", erasure->scope.groups.first);
     esk_json_write_key(&writer, "done");
     esk_json_write_bool(&writer, erasure->scope.offsets != NULL && call->waits.size == 0);
     esk_json_write_key(&writer, "waits");

@@ -24,10 +24,10 @@ static void write_owner(void *context, struct esk_slice group, uint64_t owner) {
     esk_json_open_object(writer);
     esk_json_write_key(writer, "group");
     esk_json_write_string(writer, group);
-    eski_write_text(writer, "owner",
-                    owner == ESK_OWNER_ACLS      ? "acls"
-                    : owner == ESK_OWNER_AWAITED ? "unclaimed"
-                                                 : key_id);
+    esk_json_add_text(writer, "owner",
+                      owner == ESK_OWNER_ACLS      ? "acls"
+                      : owner == ESK_OWNER_AWAITED ? "unclaimed"
+                                                   : key_id);
     esk_json_close_object(writer);
 }
 

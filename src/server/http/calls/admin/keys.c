@@ -158,17 +158,11 @@ enum esk_err eski_key_create_read(struct esk_request *request, const struct esk_
 static void write_id(struct esk_json_writer *writer, const char *name, uint64_t id) {
     char text[ESK_KEY_ID_BYTES];
     esk_key_id_format(id, text);
-    esk_json_write_key(writer, name);
-    esk_json_write_text(writer, text);
+    esk_json_add_text(writer, name, text);
 }
 
 void eski_write_quota(struct esk_json_writer *writer, const char *name, uint64_t quota) {
-    esk_json_write_key(writer, name);
-    if (quota) {
-        esk_json_write_uint64(writer, quota);
-    } else {
-        esk_json_write_null(writer);
-    }
+    esk_json_add_uint64_or_null(writer, name, quota > 0, quota);
 }
 
 /* Writes a key's JSON object but leaves it open, so that the secret can be added. */
@@ -196,7 +190,7 @@ static void write_key(struct esk_json_writer *writer, const struct esk_key_descr
     esk_json_write_key(writer, "created_ms");
     esk_json_write_int64(writer, key->created_ms);
     if (key->expires_ms != 0) {
-        eski_write_number(writer, "expires_ms", (uint64_t)key->expires_ms);
+        esk_json_add_uint64(writer, "expires_ms", (uint64_t)key->expires_ms);
     }
 }
 
@@ -237,7 +231,7 @@ void eski_warn_of_login_name(struct esk_request *request, struct esk_slice name)
 
 void eski_write_warning(struct esk_json_writer *writer, const struct esk_request *request) {
     if (request->response.warning != NULL) {
-        eski_write_text(writer, "warning", request->response.warning);
+        esk_json_add_text(writer, "warning", request->response.warning);
     }
 }
 
@@ -341,7 +335,7 @@ static bool fill_keys(struct esk_request *request, struct esk_buffer *out) {
         int64_t used_ms = esk_key_last_used_ms(list->keys[request->position++]);
         write_key(&writer, key);
         if (used_ms != 0) {
-            eski_write_number(&writer, "last_used_ms", (uint64_t)used_ms);
+            esk_json_add_uint64(&writer, "last_used_ms", (uint64_t)used_ms);
         }
         esk_json_close_object(&writer);
     }
@@ -431,8 +425,8 @@ static void write_node_names(struct esk_json_writer *writer, const struct esk_br
     esk_json_open_array(writer);
     for (uint32_t i = 0; i < count; i++) {
         esk_json_open_object(writer);
-        eski_write_number(writer, "node", nodes[i].id);
-        eski_write_text(writer, "name", esk_broker_node_name(shard, nodes[i].id));
+        esk_json_add_uint64(writer, "node", nodes[i].id);
+        esk_json_add_text(writer, "name", esk_broker_node_name(shard, nodes[i].id));
         esk_json_close_object(writer);
     }
     esk_json_close_array(writer);
@@ -441,8 +435,8 @@ static void write_node_names(struct esk_json_writer *writer, const struct esk_br
 void eski_whoami_run(struct esk_request *request) {
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
-    eski_write_text(&writer, "auth",
-                    esk_broker_auth_required(request->broker) ? "required" : "off");
+    esk_json_add_text(&writer, "auth",
+                      esk_broker_auth_required(request->broker) ? "required" : "off");
     esk_json_write_key(&writer, "admin");
     esk_json_write_bool(&writer, request->caller.admin);
     if (!request->caller.admin &&

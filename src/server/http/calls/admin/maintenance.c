@@ -43,7 +43,7 @@ static void write_sample(struct esk_request *request, struct esk_json_writer *wr
                                                 [ESK_STOP_LOSES_MIN_IN_SYNC] =
                                                     "min.insync.replicas",
                                                 [ESK_STOP_LOSES_MAJORITY] = "majority"};
-            eski_write_text(writer, "would_lose", names[losses[i]]);
+            esk_json_add_text(writer, "would_lose", names[losses[i]]);
         }
         esk_json_close_object(writer);
     }
@@ -72,7 +72,7 @@ void eski_ready_partitions_run(struct esk_request *request) {
     bool is_ready = esk_broker_has_caught_up(esk_request_options(request)->broker, &awaited) &&
                     !esk_broker_is_leaving(esk_request_options(request)->broker);
     struct esk_json_writer writer = begin_answer(request, "ready", is_ready);
-    eski_write_number(&writer, "blocking_count", awaited.count);
+    esk_json_add_uint64(&writer, "blocking_count", awaited.count);
     write_sample(request, &writer, "blocking", &awaited, NULL);
     esk_json_close_object(&writer);
     esk_respond(request, 200);
@@ -106,10 +106,10 @@ static void respond_with_partitions(struct esk_stop_check *check) {
     const struct esk_stop_risks *blocking = &check->blocking, *unavoidable = &check->unavoidable;
     struct esk_json_writer writer =
         begin_answer(request, "may_stop", blocking->groups.count + unavoidable->groups.count == 0);
-    eski_write_number(&writer, "node", check->node);
-    eski_write_number(&writer, "blocking_count", blocking->groups.count);
+    esk_json_add_uint64(&writer, "node", check->node);
+    esk_json_add_uint64(&writer, "blocking_count", blocking->groups.count);
     write_sample(request, &writer, "blocking", &blocking->groups, blocking->losses);
-    eski_write_number(&writer, "unavoidable_count", unavoidable->groups.count);
+    esk_json_add_uint64(&writer, "unavoidable_count", unavoidable->groups.count);
     write_sample(request, &writer, "unavoidable", &unavoidable->groups, unavoidable->losses);
     esk_json_close_object(&writer);
     esk_respond(request, 200);

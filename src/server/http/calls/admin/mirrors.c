@@ -2,7 +2,6 @@
 /* Runs the requests to /admin/mirrors, and writes their responses. */
 #include "broker/mirror/control/patterns.h"
 #include "server/http/calls/admin/mirrors_private.h"
-#include "wire/json/members.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -31,10 +30,10 @@ static void write_texts(struct esk_json_writer *writer, const struct esk_buffer 
 
 static void write_state(struct esk_json_writer *writer,
                         const struct esk_catalogue_mirror_defined *settings, bool has_failed) {
-    eski_write_text(writer, "state",
-                    has_failed                                ? "failed"
-                    : settings->phase == ESK_MIRROR_FOLLOWING ? "following"
-                                                              : "promoted");
+    esk_json_add_text(writer, "state",
+                      has_failed                                ? "failed"
+                      : settings->phase == ESK_MIRROR_FOLLOWING ? "following"
+                                                                : "promoted");
 }
 
 static void write_settings(struct esk_json_writer *writer,
@@ -60,9 +59,9 @@ static void write_partition(struct esk_json_writer *writer,
                                          [ESK_MIRROR_PARTITION_FAILED] = "failed",
                                          [ESK_MIRROR_PARTITION_PROMOTED] = "promoted"};
     esk_json_open_object(writer);
-    eski_write_text(writer, "topic", row->topic);
-    eski_write_number(writer, "partition", row->partition);
-    eski_write_text(writer, "state", states[row->state]);
+    esk_json_add_text(writer, "topic", row->topic);
+    esk_json_add_uint64(writer, "partition", row->partition);
+    esk_json_add_text(writer, "state", states[row->state]);
     esk_json_add_uint64_or_null(writer, "copied_offset", row->is_known, row->copied_offset);
     esk_json_add_uint64_or_null(writer, "source_end_offset", row->source_end_offset >= 0,
                                 (uint64_t)row->source_end_offset);
@@ -89,11 +88,11 @@ static void write_warnings(struct esk_json_writer *writer,
     for (size_t kind = 0; kind < ESK_WARNING_KINDS; kind++) {
         if (warnings->groups[kind].count > 0) {
             esk_json_open_object(writer);
-            eski_write_text(writer, "kind", esk_mirror_warning_kinds[kind].name);
-            eski_write_text(writer, "severity", esk_mirror_warning_kinds[kind].severity);
-            eski_write_text(writer, "heading", esk_mirror_warning_kinds[kind].heading);
-            eski_write_number(writer, "count", warnings->groups[kind].count);
-            eski_write_number(writer, "listed", warnings->groups[kind].listed_count);
+            esk_json_add_text(writer, "kind", esk_mirror_warning_kinds[kind].name);
+            esk_json_add_text(writer, "severity", esk_mirror_warning_kinds[kind].severity);
+            esk_json_add_text(writer, "heading", esk_mirror_warning_kinds[kind].heading);
+            esk_json_add_uint64(writer, "count", warnings->groups[kind].count);
+            esk_json_add_uint64(writer, "listed", warnings->groups[kind].listed_count);
             esk_json_close_object(writer);
         }
     }
@@ -103,7 +102,7 @@ static void write_warnings(struct esk_json_writer *writer,
 static void write_deletion(struct esk_json_writer *writer,
                            const struct esk_mirror_operation *operation) {
     if (operation->removed_acl_count + operation->kept_acls.size > 0) {
-        eski_write_number(writer, "removed_acls", operation->removed_acl_count);
+        esk_json_add_uint64(writer, "removed_acls", operation->removed_acl_count);
         esk_json_write_key(writer, "kept_acls");
         esk_json_open_array(writer);
         write_texts(writer, &operation->kept_acls);
@@ -144,14 +143,14 @@ static void write_comparison(struct esk_json_writer *writer,
                              const struct esk_mirror_operation *operation) {
     const struct esk_mirror_position *faults = (const void *)operation->faults.data;
     const struct esk_mirror_cursor *next = &operation->cursor;
-    eski_write_number(writer, "records", operation->records);
+    esk_json_add_uint64(writer, "records", operation->records);
     esk_json_write_key(writer, "faults");
     esk_json_open_array(writer);
     for (size_t i = 0; i < operation->faults.size / sizeof(*faults); i++) {
         esk_json_open_object(writer);
-        eski_write_text(writer, "topic", faults[i].topic);
-        eski_write_number(writer, "partition", faults[i].partition);
-        eski_write_number(writer, "offset", faults[i].offset);
+        esk_json_add_text(writer, "topic", faults[i].topic);
+        esk_json_add_uint64(writer, "partition", faults[i].partition);
+        esk_json_add_uint64(writer, "offset", faults[i].offset);
         esk_json_close_object(writer);
     }
     esk_json_close_array(writer);

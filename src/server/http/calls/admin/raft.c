@@ -2,7 +2,6 @@
 /* GET /raft lists the Raft groups with their role, term, indexes and replicas. */
 #include "broker/report/raft.h"
 #include "server/http/calls/calls_private.h"
-#include "wire/json/members.h"
 
 #define GROUP_BYTES_MAX 1200 /* The JSON size of one group with the most replicas. */
 

@@ -34,8 +34,8 @@ void eski_rescue_challenge_run(struct esk_request *request) {
         esk_rescue_challenge(rescue, now_s(request), challenge);
         struct esk_json_writer writer = esk_respond_begin(request);
         esk_json_open_object(&writer);
-        eski_write_text(&writer, "challenge", challenge);
-        eski_write_number(&writer, "expires_in_ms", (ESK_RESCUE_LIFETIME_S - 1) * UINT64_C(1000));
+        esk_json_add_text(&writer, "challenge", challenge);
+        esk_json_add_uint64(&writer, "expires_in_ms", (ESK_RESCUE_LIFETIME_S - 1) * UINT64_C(1000));
         esk_json_close_object(&writer);
         esk_respond(request, 200);
     }
@@ -68,8 +68,8 @@ static void on_created(struct esk_key_creation *creation, enum esk_err err) {
             esk_field_text("key", call->key_id));
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
-    eski_write_text(&writer, "key_id", call->key_id);
-    eski_write_text(&writer, "secret", creation->secret);
+    esk_json_add_text(&writer, "key_id", call->key_id);
+    esk_json_add_text(&writer, "secret", creation->secret);
     esk_json_close_object(&writer);
     esk_secret_wipe(creation->secret, sizeof creation->secret);
     request->response.no_store = true;

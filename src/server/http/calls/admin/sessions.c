@@ -20,7 +20,7 @@ void eski_session_create_run(struct esk_request *request) {
     esk_json_open_object(&writer);
     esk_json_write_key(&writer, "token");
     esk_json_write_string(&writer, esk_slice(token.text, sizeof token.text));
-    eski_write_number(&writer, "expires_at_ms", (uint64_t)token.expires_ms);
+    esk_json_add_uint64(&writer, "expires_at_ms", (uint64_t)token.expires_ms);
     esk_json_close_object(&writer);
     request->response.no_store = true;
     esk_respond(request, 200);

@@ -21,28 +21,28 @@ struct status_call {
 
 static void write_resources(struct esk_json_writer *writer, const struct status_call *call) {
     const struct esk_node_stats *node_stats = &call->node_stats;
-    eski_write_number(writer, "shards", esk_request_options(call->request)->shard_count);
-    eski_write_number(writer, "topics", call->topic_count);
-    eski_write_number(writer, "partitions", call->totals.partitions);
+    esk_json_add_uint64(writer, "shards", esk_request_options(call->request)->shard_count);
+    esk_json_add_uint64(writer, "topics", call->topic_count);
+    esk_json_add_uint64(writer, "partitions", call->totals.partitions);
     if (esk_broker_is_isolated(call->request->broker)) {
         esk_json_write_key(writer, "unconfirmed");
         esk_json_write_bool(writer, true);
     }
     esk_json_write_key(writer, "memory");
     esk_json_open_object(writer);
-    eski_write_number(writer, "budget_bytes", node_stats->memory_budget_bytes);
-    eski_write_number(writer, "used_bytes", node_stats->memory_used_bytes);
-    eski_write_number(writer, "resident_bytes", node_stats->process.resident_bytes);
+    esk_json_add_uint64(writer, "budget_bytes", node_stats->memory_budget_bytes);
+    esk_json_add_uint64(writer, "used_bytes", node_stats->memory_used_bytes);
+    esk_json_add_uint64(writer, "resident_bytes", node_stats->process.resident_bytes);
     esk_json_close_object(writer);
     esk_json_write_key(writer, "disk");
     esk_json_open_object(writer);
-    eski_write_number(writer, "total_bytes", node_stats->disk.total_bytes);
-    eski_write_number(writer, "free_bytes", node_stats->disk.free_bytes);
-    eski_write_number(writer, "records_bytes", call->totals.size_bytes);
-    eski_write_number(writer, "journal_bytes", node_stats->disk.journal_bytes);
-    eski_write_number(writer, "pool_bytes", node_stats->disk.pool_bytes);
-    eski_write_number(writer, "reserve_bytes", node_stats->disk.reserve_bytes);
-    eski_write_number(writer, "refuses_below_bytes", node_stats->disk.refuses_below_bytes);
+    esk_json_add_uint64(writer, "total_bytes", node_stats->disk.total_bytes);
+    esk_json_add_uint64(writer, "free_bytes", node_stats->disk.free_bytes);
+    esk_json_add_uint64(writer, "records_bytes", call->totals.size_bytes);
+    esk_json_add_uint64(writer, "journal_bytes", node_stats->disk.journal_bytes);
+    esk_json_add_uint64(writer, "pool_bytes", node_stats->disk.pool_bytes);
+    esk_json_add_uint64(writer, "reserve_bytes", node_stats->disk.reserve_bytes);
+    esk_json_add_uint64(writer, "refuses_below_bytes", node_stats->disk.refuses_below_bytes);
     esk_json_close_object(writer);
 }
 
@@ -51,10 +51,10 @@ static void respond_with_status(struct esk_health_query *query) {
     const struct esk_node_stats *node_stats = &call->node_stats;
     struct esk_json_writer writer = esk_respond_begin(call->request);
     esk_json_open_object(&writer);
-    eski_write_text(&writer, "version", ESK_VERSION);
-    eski_write_text(&writer, "commit", esk_git_commit);
-    eski_write_number(&writer, "time_ms", (uint64_t)node_stats->time_ms);
-    eski_write_number(&writer, "uptime_ms", node_stats->uptime_ms);
+    esk_json_add_text(&writer, "version", ESK_VERSION);
+    esk_json_add_text(&writer, "commit", esk_git_commit);
+    esk_json_add_uint64(&writer, "time_ms", (uint64_t)node_stats->time_ms);
+    esk_json_add_uint64(&writer, "uptime_ms", node_stats->uptime_ms);
     esk_json_write_key(&writer, "accepts_produces");
     esk_json_write_bool(&writer, node_stats->accepts_produces);
     eski_write_health(&writer, query);
@@ -117,21 +117,21 @@ struct history_call {
 
 static void write_point(struct esk_json_writer *writer, const struct esk_history_point *point) {
     esk_json_open_object(writer);
-    eski_write_number(writer, "time_ms", (uint64_t)point->time_ms);
-    eski_write_number(writer, "disk_free_bytes", point->disk_free_bytes);
-    eski_write_number(writer, "records_bytes", point->records_bytes);
-    eski_write_number(writer, "memory_used_bytes", point->memory_used_bytes);
-    eski_write_number(writer, "resident_bytes", point->resident_bytes);
-    eski_write_number(writer, "span_ms", point->span_ms);
-    eski_write_number(writer, "records_in", point->records_in);
-    eski_write_number(writer, "bytes_in", point->bytes_in);
-    eski_write_number(writer, "records_produced", point->records_produced);
-    eski_write_number(writer, "bytes_produced", point->bytes_produced);
-    eski_write_number(writer, "records_out", point->records_out);
-    eski_write_number(writer, "bytes_out", point->bytes_out);
-    eski_write_number(writer, "flushes", point->flushes);
-    eski_write_number(writer, "flush_mean_us", point->flush_mean_us);
-    eski_write_number(writer, "flush_p99_us", point->flush_p99_us);
+    esk_json_add_uint64(writer, "time_ms", (uint64_t)point->time_ms);
+    esk_json_add_uint64(writer, "disk_free_bytes", point->disk_free_bytes);
+    esk_json_add_uint64(writer, "records_bytes", point->records_bytes);
+    esk_json_add_uint64(writer, "memory_used_bytes", point->memory_used_bytes);
+    esk_json_add_uint64(writer, "resident_bytes", point->resident_bytes);
+    esk_json_add_uint64(writer, "span_ms", point->span_ms);
+    esk_json_add_uint64(writer, "records_in", point->records_in);
+    esk_json_add_uint64(writer, "bytes_in", point->bytes_in);
+    esk_json_add_uint64(writer, "records_produced", point->records_produced);
+    esk_json_add_uint64(writer, "bytes_produced", point->bytes_produced);
+    esk_json_add_uint64(writer, "records_out", point->records_out);
+    esk_json_add_uint64(writer, "bytes_out", point->bytes_out);
+    esk_json_add_uint64(writer, "flushes", point->flushes);
+    esk_json_add_uint64(writer, "flush_mean_us", point->flush_mean_us);
+    esk_json_add_uint64(writer, "flush_p99_us", point->flush_p99_us);
     esk_json_close_object(writer);
 }
 
@@ -139,7 +139,7 @@ static void copied(struct esk_history *history) {
     struct esk_request *request = ESK_CONTAINER(history, struct history_call, history)->request;
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
-    eski_write_number(&writer, "interval_ms", ESK_HISTORY_INTERVAL_MS);
+    esk_json_add_uint64(&writer, "interval_ms", ESK_HISTORY_INTERVAL_MS);
     esk_json_write_key(&writer, "points");
     esk_json_open_array(&writer);
     for (size_t i = 0; i < history->count; i++) {

@@ -5,7 +5,6 @@
 
 #include "broker/tier/tier.h"
 #include "wire/http/target.h"
-#include "wire/json/members.h"
 
 /* The most objects listed in one response, which then has about 2 MB. */
 #define OBJECTS_MAX 10000
@@ -25,26 +24,26 @@ static void write_cluster(struct esk_json_writer *writer,
                           const struct esk_tier_operation *operation) {
     char text[ESK_UUID_TEXT_BYTES];
     esk_uuid_text(operation->cluster.bytes, text);
-    eski_write_text(writer, "cluster", text);
+    esk_json_add_text(writer, "cluster", text);
     esk_json_add_int64_or_null(writer, "copied_ms", operation->copied_ms != 0,
                                operation->copied_ms);
 }
 
 static void write_partition(struct esk_json_writer *writer, const struct esk_tier_partition *row) {
     esk_json_open_object(writer);
-    eski_write_text(writer, "topic", row->topic);
-    eski_write_number(writer, "partition", row->partition);
+    esk_json_add_text(writer, "topic", row->topic);
+    esk_json_add_uint64(writer, "partition", row->partition);
     esk_json_write_key(writer, "tiered");
     esk_json_write_bool(writer, row->is_tiered);
     if (row->has_stats) {
-        eski_write_number(writer, "start_offset", row->stats.start_offset);
-        eski_write_number(writer, "local_start_offset", row->stats.local_offset);
-        eski_write_number(writer, "cold_end_offset", row->stats.remote_offset);
-        eski_write_number(writer, "high_watermark", row->stats.end_offset);
-        eski_write_number(writer, "objects", row->stats.object_count);
-        eski_write_number(writer, "cold_bytes", row->stats.remote_bytes);
-        eski_write_number(writer, "local_bytes", row->stats.local_bytes);
-        eski_write_number(writer, "pending_bytes", row->stats.pending_bytes);
+        esk_json_add_uint64(writer, "start_offset", row->stats.start_offset);
+        esk_json_add_uint64(writer, "local_start_offset", row->stats.local_offset);
+        esk_json_add_uint64(writer, "cold_end_offset", row->stats.remote_offset);
+        esk_json_add_uint64(writer, "high_watermark", row->stats.end_offset);
+        esk_json_add_uint64(writer, "objects", row->stats.object_count);
+        esk_json_add_uint64(writer, "cold_bytes", row->stats.remote_bytes);
+        esk_json_add_uint64(writer, "local_bytes", row->stats.local_bytes);
+        esk_json_add_uint64(writer, "pending_bytes", row->stats.pending_bytes);
     }
     esk_json_close_object(writer);
 }
@@ -58,18 +57,18 @@ static void write_status(struct esk_json_writer *writer,
     const struct esk_tier_partition *rows = (const void *)operation->rows.data;
     bool has_failure = status->last_failure.time_ms != 0;
     esk_json_add_text(writer, "store", status->location);
-    eski_write_text(writer, "state", status->location ? standings[status->claim_state] : "off");
+    esk_json_add_text(writer, "state", status->location ? standings[status->claim_state] : "off");
     esk_json_add_text(writer, "restore", phases[status->phase]);
     if (status->restoring_partitions > 0) {
         esk_json_write_key(writer, "restore_progress");
         esk_json_open_object(writer);
-        eski_write_number(writer, "partitions", status->restoring_partitions);
-        eski_write_number(writer, "restored_partitions", status->restored_partitions);
+        esk_json_add_uint64(writer, "partitions", status->restoring_partitions);
+        esk_json_add_uint64(writer, "restored_partitions", status->restored_partitions);
         esk_json_close_object(writer);
     }
     write_cluster(writer, operation);
     esk_json_add_int64_or_null(writer, "clock_skew_ms", status->knows_skew, status->skew_ms);
-    eski_write_number(writer, "deleted_topics", status->deleted_topics);
+    esk_json_add_uint64(writer, "deleted_topics", status->deleted_topics);
     esk_json_add_text(writer, "last_error", has_failure ? status->last_failure.error.text : NULL);
     esk_json_add_int64_or_null(writer, "last_error_ms", has_failure, status->last_failure.time_ms);
     esk_json_write_key(writer, "partitions");
@@ -88,37 +87,37 @@ static void write_objects(struct esk_json_writer *writer,
     size_t row_bytes = are_faults ? sizeof(struct esk_tier_fault) : sizeof(struct esk_tier_object);
     esk_json_write_key(writer, "topic");
     esk_json_write_string(writer, operation->name);
-    eski_write_number(writer, "partition", operation->partition);
+    esk_json_add_uint64(writer, "partition", operation->partition);
     esk_json_write_key(writer, are_faults ? "faults" : "segments");
     esk_json_open_array(writer);
     for (size_t at = 0; at < operation->rows.size; at += row_bytes) {
         const struct esk_tier_object *object = (const void *)(operation->rows.data + at);
         esk_json_open_object(writer);
-        eski_write_number(writer, "start_offset", object->item.name.base_offset);
-        eski_write_number(writer, "end_offset", object->item.end_offset - 1);
-        eski_write_number(writer, "size_bytes", object->item.size);
-        eski_write_text(writer, "object", object->path.text);
+        esk_json_add_uint64(writer, "start_offset", object->item.name.base_offset);
+        esk_json_add_uint64(writer, "end_offset", object->item.end_offset - 1);
+        esk_json_add_uint64(writer, "size_bytes", object->item.size);
+        esk_json_add_text(writer, "object", object->path.text);
         esk_json_add_int64(writer, "uploaded_ms", object->item.uploaded_ms);
         if (are_faults) {
-            eski_write_text(writer, "error", ((const struct esk_tier_fault *)object)->error.text);
+            esk_json_add_text(writer, "error", ((const struct esk_tier_fault *)object)->error.text);
         }
         esk_json_close_object(writer);
     }
     esk_json_close_array(writer);
     if (operation->has_more) {
-        eski_write_number(writer, "next_offset", operation->offset);
+        esk_json_add_uint64(writer, "next_offset", operation->offset);
     }
 }
 
 static void write_abandoned(struct esk_json_writer *writer,
                             const struct esk_tier_operation *operation) {
     const struct esk_remote_path *paths = (const void *)operation->abandoned.data;
-    eski_write_number(writer, "abandoned_objects", operation->abandoned_count);
+    esk_json_add_uint64(writer, "abandoned_objects", operation->abandoned_count);
     esk_json_write_key(writer, "abandoned");
     esk_json_open_array(writer);
     for (size_t i = 0; i < operation->abandoned.size / sizeof(*paths); i++) {
         esk_json_open_object(writer);
-        eski_write_text(writer, "object", paths[i].text);
+        esk_json_add_text(writer, "object", paths[i].text);
         esk_json_close_object(writer);
     }
     esk_json_close_array(writer);
@@ -128,13 +127,13 @@ static void write_steps(struct esk_json_writer *writer,
                         const struct esk_tier_operation *operation) {
     const struct esk_tier_step *steps = (const void *)operation->rows.data;
     bool is_ok = true;
-    eski_write_text(writer, "store", operation->status.location);
+    esk_json_add_text(writer, "store", operation->status.location);
     esk_json_write_key(writer, "steps");
     esk_json_open_array(writer);
     for (size_t i = 0; i < operation->rows.size / sizeof(*steps); i++) {
         is_ok &= steps[i].error.code == ESK_OK;
         esk_json_open_object(writer);
-        eski_write_text(writer, "step", steps[i].name);
+        esk_json_add_text(writer, "step", steps[i].name);
         esk_json_add_text(writer, "error", steps[i].error.code ? steps[i].error.text : NULL);
         esk_json_close_object(writer);
     }
@@ -161,17 +160,17 @@ static void answer_operation(struct esk_tier_operation *operation, enum esk_err 
         write_steps(&writer, operation);
     } else if (verb == ESK_TIER_RESTORE) {
         write_cluster(&writer, operation);
-        eski_write_number(&writer, "topics", operation->topic_count);
-        eski_write_number(&writer, "skipped_partitions", operation->skipped_count);
-        eski_write_number(&writer, "empty_partitions", operation->empty_count);
-        eski_write_number(&writer, "incomplete_partitions", operation->incomplete_count);
+        esk_json_add_uint64(&writer, "topics", operation->topic_count);
+        esk_json_add_uint64(&writer, "skipped_partitions", operation->skipped_count);
+        esk_json_add_uint64(&writer, "empty_partitions", operation->empty_count);
+        esk_json_add_uint64(&writer, "incomplete_partitions", operation->incomplete_count);
     }
     if (operation->abandoned_count > 0) {
         write_abandoned(&writer, operation);
     }
     if (verb == ESK_TIER_VERIFY || verb == ESK_TIER_RESTORE || verb == ESK_TIER_FORGET) {
-        eski_write_number(&writer, "objects", operation->object_count);
-        eski_write_number(&writer, "bytes", operation->bytes);
+        esk_json_add_uint64(&writer, "objects", operation->object_count);
+        esk_json_add_uint64(&writer, "bytes", operation->bytes);
     }
     esk_json_close_object(&writer);
     esk_tier_operation_fini(operation);

@@ -77,20 +77,20 @@ static void render_message(const struct esk_trace_event *event, struct esk_atlas
     struct esk_json_writer writer = esk_json_writer(&text->buffer);
     esk_atlas_text(text, "data: ");
     esk_json_open_object(&writer);
-    eski_write_text(&writer, "type", event->is_response ? "response" : "request");
-    eski_write_text(&writer, "api", event->api);
+    esk_json_add_text(&writer, "type", event->is_response ? "response" : "request");
+    esk_json_add_text(&writer, "api", event->api);
     esk_atlas_format(text, ",\"version\":%d,\"correlation_id\":%d", event->version,
                      event->correlation_id);
-    eski_write_text(&writer, "client_id", event->client_id);
-    eski_write_text(&writer, "host", event->host);
-    eski_write_number(&writer, "connection", event->connection);
-    eski_write_number(&writer, "time_ms", (uint64_t)event->time_ms);
+    esk_json_add_text(&writer, "client_id", event->client_id);
+    esk_json_add_text(&writer, "host", event->host);
+    esk_json_add_uint64(&writer, "connection", event->connection);
+    esk_json_add_uint64(&writer, "time_ms", (uint64_t)event->time_ms);
     if (event->is_response) {
-        eski_write_number(&writer, "duration_us", event->duration_ns / 1000);
+        esk_json_add_uint64(&writer, "duration_us", event->duration_ns / 1000);
     }
-    eski_write_number(&writer, "size_bytes", event->wire_bytes);
+    esk_json_add_uint64(&writer, "size_bytes", event->wire_bytes);
     if (event->note[0] != '\0') {
-        eski_write_text(&writer, "note", event->note);
+        esk_json_add_text(&writer, "note", event->note);
     }
     if (event->frame != NULL) {
         const struct esk_atlas_input input = {

@@ -22,16 +22,16 @@ static void write_state(struct esk_json_writer *writer, const struct esk_transac
     char key_id[ESK_KEY_ID_BYTES];
     esk_json_write_key(writer, "transactional_id");
     esk_json_write_string(writer, view->id);
-    eski_write_text(writer, "state", phase_names[view->state.phase]);
+    esk_json_add_text(writer, "state", phase_names[view->state.phase]);
     esk_json_write_key(writer, "open_ms");
     if (esk_transaction_is_open(view->state.phase)) {
         esk_json_write_uint64(writer, view->age_ms);
     } else {
         esk_json_write_null(writer);
     }
-    eski_write_number(writer, "timeout_ms", view->state.timeout_ms);
-    eski_write_number(writer, "producer_id", (uint64_t)view->state.producer.id);
-    eski_write_number(writer, "epoch", (uint64_t)view->state.producer.epoch);
+    esk_json_add_uint64(writer, "timeout_ms", view->state.timeout_ms);
+    esk_json_add_uint64(writer, "producer_id", (uint64_t)view->state.producer.id);
+    esk_json_add_uint64(writer, "epoch", (uint64_t)view->state.producer.epoch);
     esk_json_write_key(writer, "key_id");
     if (view->state.owner != 0 && view->state.owner != ESK_OWNER_ACLS) {
         esk_key_id_format(view->state.owner, key_id);
@@ -49,17 +49,17 @@ static void write_orphan(struct esk_json_writer *writer, const struct esk_broker
     const char *topic = esk_broker_orphan_topic(shard, orphan->group_id, &partition);
     esk_json_write_key(writer, "transactional_id");
     esk_json_write_null(writer);
-    eski_write_text(writer, "state", "orphaned");
-    eski_write_number(writer, "open_ms", orphan->age_ms);
-    eski_write_number(writer, "timeout_ms",
-                      esk_broker_shard_options(shard)->transaction_timeout_ms_max);
-    eski_write_number(writer, "producer_id", orphan->producer_id);
-    eski_write_number(writer, "epoch", (uint64_t)orphan->epoch);
+    esk_json_add_text(writer, "state", "orphaned");
+    esk_json_add_uint64(writer, "open_ms", orphan->age_ms);
+    esk_json_add_uint64(writer, "timeout_ms",
+                        esk_broker_shard_options(shard)->transaction_timeout_ms_max);
+    esk_json_add_uint64(writer, "producer_id", orphan->producer_id);
+    esk_json_add_uint64(writer, "epoch", (uint64_t)orphan->epoch);
     esk_json_write_key(writer, "key_id");
     esk_json_write_null(writer);
     if (topic != NULL) {
-        eski_write_text(writer, "topic", topic);
-        eski_write_number(writer, "partition", partition);
+        esk_json_add_text(writer, "topic", topic);
+        esk_json_add_uint64(writer, "partition", partition);
     }
 }
 

@@ -94,7 +94,7 @@ static void on_edited(struct esk_key_editing *editing, enum esk_err err) {
     esk_key_id_format(editing->key.id, id);
     eski_warn_of_login_name(request, request->target);
     esk_json_open_object(&writer);
-    eski_write_text(&writer, "key_id", id);
+    esk_json_add_text(&writer, "key_id", id);
     eski_write_warning(&writer, request);
     esk_json_close_object(&writer);
     esk_respond(request, 201);

@@ -6,7 +6,6 @@
 
 #include "groups/consumer_protocol.h"
 #include "model/names.h"
-#include "wire/json/members.h"
 
 #include <stdio.h>
 #include <stdlib.h>

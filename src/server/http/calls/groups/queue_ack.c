@@ -174,7 +174,7 @@ static void on_acknowledged(struct esk_rpc *rpc, enum esk_err err) {
     }
     struct esk_json_writer writer = esk_respond_begin(call->request);
     esk_json_open_object(&writer);
-    eski_write_number(&writer, "acknowledged", call->queue_call.acknowledged);
+    esk_json_add_uint64(&writer, "acknowledged", call->queue_call.acknowledged);
     esk_json_close_object(&writer);
     esk_respond(call->request, 200);
 }

@@ -8,7 +8,6 @@
 #include "broker/groups/settings.h"
 #include "broker/progress/progress.h"
 #include "broker/queues/call.h"
-#include "wire/json/members.h"
 
 enum { WAITING, IN_FLIGHT, DELAYED, ARCHIVING, DEAD, REMOVED, STATE_COUNT };
 
@@ -61,8 +60,8 @@ static void write_head(const struct describe_call *call, struct esk_json_writer 
     esk_json_add_string_or_null(writer, "dead_letter_error", call->queue_call.dead_letter_error);
     write_counts(writer, totals, call->progress.lag.unavailable_partitions > 0);
     if (call->progress.lag.unavailable_partitions > 0) {
-        eski_write_number(writer, "unavailable_partitions",
-                          call->progress.lag.unavailable_partitions);
+        esk_json_add_uint64(writer, "unavailable_partitions",
+                            call->progress.lag.unavailable_partitions);
     }
     esk_json_write_key(writer, "partitions");
     esk_json_open_array(writer);
@@ -80,7 +79,7 @@ static bool fill_counts(struct esk_request *request, struct esk_buffer *out) {
         count_row(call, request->position++, counts);
         esk_json_open_object(&writer);
         esk_json_add_string_or_null(&writer, "topic", row->topic);
-        eski_write_number(&writer, "partition", row->partition);
+        esk_json_add_uint64(&writer, "partition", row->partition);
         const bool is_partial = false;
         write_counts(&writer, counts, is_partial);
         esk_json_close_object(&writer);

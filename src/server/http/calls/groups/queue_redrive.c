@@ -58,16 +58,16 @@ static void write_head(const struct redrive_call *call, struct esk_json_writer *
     esk_json_write_string(writer, redrive->from);
     esk_json_write_key(writer, "dry_run");
     esk_json_write_bool(writer, redrive->is_dry_run);
-    eski_write_number(writer, "sent", redrive->sent_count);
-    eski_write_number(writer, "other_groups", redrive->foreign_count);
+    esk_json_add_uint64(writer, "sent", redrive->sent_count);
+    esk_json_add_uint64(writer, "other_groups", redrive->foreign_count);
     if (call->err != ESK_OK) {
-        eski_write_text(writer, "error", redrive->error.text);
+        esk_json_add_text(writer, "error", redrive->error.text);
     } else if (redrive->cursor.is_set) {
         char cursor[64];
         snprintf(cursor, sizeof cursor, "%" PRIu64 "-%" PRIu64 "-%" PRIu64,
                  redrive->cursor.partition, redrive->cursor.offset, redrive->cursor.end);
-        eski_write_text(writer, "cursor", cursor);
-        eski_write_number(writer, "retry_after_s", redrive->retry_after_s);
+        esk_json_add_text(writer, "cursor", cursor);
+        esk_json_add_uint64(writer, "retry_after_s", redrive->retry_after_s);
     }
     esk_json_write_key(writer, "unsent");
     esk_json_open_array(writer);
@@ -75,12 +75,12 @@ static void write_head(const struct redrive_call *call, struct esk_json_writer *
 
 static void write_unsent(struct esk_json_writer *writer, const struct esk_redrive_unsent *unsent) {
     esk_json_open_object(writer);
-    eski_write_number(writer, "partition", unsent->partition);
-    eski_write_number(writer, "offset", unsent->offset);
-    eski_write_number(writer, "count", unsent->count);
-    eski_write_text(writer, "reason", unsent->reason);
-    eski_write_text(writer, "outcome", unsent->outcome);
-    eski_write_text(writer, "message", unsent->message);
+    esk_json_add_uint64(writer, "partition", unsent->partition);
+    esk_json_add_uint64(writer, "offset", unsent->offset);
+    esk_json_add_uint64(writer, "count", unsent->count);
+    esk_json_add_text(writer, "reason", unsent->reason);
+    esk_json_add_text(writer, "outcome", unsent->outcome);
+    esk_json_add_text(writer, "message", unsent->message);
     esk_json_close_object(writer);
 }
 

@@ -70,12 +70,12 @@ void eski_decoder_write(struct eski_decoder *decoder, struct esk_json_writer *wr
         bool as_text = decoder->prefers_text || json.size > preview_bytes;
         if (as_text) {
             esk_json_write_string(writer, preview_of(json, preview_bytes, true));
-            eski_write_number(writer, is_key ? "key_text_bytes" : "value_text_bytes", json.size);
+            esk_json_add_uint64(writer, is_key ? "key_text_bytes" : "value_text_bytes", json.size);
         } else {
             esk_json_write_raw(writer, json);
         }
-        eski_write_text(writer, encoding, as_text ? "schema_text" : "schema");
-        eski_write_number(writer, is_key ? "key_schema_id" : "value_schema_id", id);
+        esk_json_add_text(writer, encoding, as_text ? "schema_text" : "schema");
+        esk_json_add_uint64(writer, is_key ? "key_schema_id" : "value_schema_id", id);
         if (decoder->schemas.workspace.message.size > 0) {
             esk_json_write_key(writer, is_key ? "key_schema_message" : "value_schema_message");
             esk_json_write_string(writer, decoder->schemas.workspace.message);
@@ -88,9 +88,9 @@ void eski_decoder_write(struct eski_decoder *decoder, struct esk_json_writer *wr
     } else {
         esk_json_write_base64(writer, preview_of(bytes, preview_bytes, false));
     }
-    eski_write_text(writer, encoding, is_text ? "utf8" : "base64");
+    esk_json_add_text(writer, encoding, is_text ? "utf8" : "base64");
     if (err != ESK_ERR_NOT_FOUND) {
-        eski_write_text(writer, is_key ? "key_error" : "value_error", error.text);
+        esk_json_add_text(writer, is_key ? "key_error" : "value_error", error.text);
     }
 }
 
@@ -117,9 +117,10 @@ static void render_record(struct eski_decoder *decoder, const struct esk_record 
     eski_decoder_write(decoder, &writer, esk_schema_part_of(record, true), UINT64_MAX);
     eski_decoder_write(decoder, &writer, esk_schema_part_of(record, false), UINT64_MAX);
     if (form == ESKI_HEADERS_OMITTED) {
-        eski_write_text(&writer, "headers_error", "a header's name is not UTF-8");
+        esk_json_add_text(&writer, "headers_error", "a header's name is not UTF-8");
     } else if (record->header_count > 0) {
-        eski_write_text(&writer, "headers_encoding", form == ESKI_HEADERS_TEXT ? "utf8" : "base64");
+        esk_json_add_text(&writer, "headers_encoding",
+                          form == ESKI_HEADERS_TEXT ? "utf8" : "base64");
     }
     esk_store_u32(out->data + start - 4, (uint32_t)(out->size - start));
 }

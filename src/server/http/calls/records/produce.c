@@ -454,10 +454,10 @@ static bool fill_results(struct esk_request *request, struct esk_buffer *out) {
 static void respond_mismatch(struct esk_request *request, const struct esk_produce *produce) {
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
-    eski_write_text(&writer, "error", produce->error.text);
+    esk_json_add_text(&writer, "error", produce->error.text);
     esk_error_write_code(&writer, request, ESK_ERR_OFFSET_MISMATCH);
     esk_request_count_error(request, ESK_ERR_OFFSET_MISMATCH, produce->error.text);
-    eski_write_number(&writer, "end_offset", produce->condition.end_offset);
+    esk_json_add_uint64(&writer, "end_offset", produce->condition.end_offset);
     esk_json_close_object(&writer);
     esk_respond(request, esk_err_http_status(ESK_ERR_OFFSET_MISMATCH));
 }

@@ -98,11 +98,11 @@ static void page_found(struct esk_browse *browse, enum esk_err err) {
     browse->records.size -= browse->record_count > 0; /* Remove the trailing comma. */
     struct esk_json_writer writer = esk_json_writer(&browse->records);
     esk_json_close_array(&writer);
-    eski_write_number(&writer, "scanned", browse->scanned);
-    eski_write_number(&writer, "scanned_bytes", browse->scanned_bytes);
-    eski_write_number(&writer, "remaining", browse->remaining);
+    esk_json_add_uint64(&writer, "scanned", browse->scanned);
+    esk_json_add_uint64(&writer, "scanned_bytes", browse->scanned_bytes);
+    esk_json_add_uint64(&writer, "remaining", browse->remaining);
     if (browse->partition >= 0 && !browse->newest_first) {
-        eski_write_number(&writer, "next_offset", browse->position);
+        esk_json_add_uint64(&writer, "next_offset", browse->position);
     }
     esk_json_write_key(&writer, "next");
     esk_json_write_string(&writer, is_done ? esk_slice(NULL, 0) : esk_buffer_slice(&browse->next));

@@ -198,15 +198,15 @@ static size_t write_part(struct esk_json_writer *writer, const struct eski_recor
     } else {
         esk_json_write_base64(writer, shown);
     }
-    eski_write_text(writer, names->encoding, is_text ? "utf8" : "base64");
-    eski_write_number(writer, names->size, whole.size);
+    esk_json_add_text(writer, names->encoding, is_text ? "utf8" : "base64");
+    esk_json_add_uint64(writer, names->size, whole.size);
     return shown.size;
 }
 
 static void write_headers(struct esk_json_writer *writer, const struct eski_record_view *view,
                           struct esk_record record) {
     struct esk_record_header header;
-    eski_write_number(writer, "header_count", (uint64_t)record.header_count);
+    esk_json_add_uint64(writer, "header_count", (uint64_t)record.header_count);
     esk_json_write_key(writer, "headers");
     esk_json_open_array(writer);
     for (uint64_t shown = 0;
@@ -225,11 +225,11 @@ void eski_record_view_render(const struct esk_browse *browse, const struct esk_c
     struct eski_record_view *view = ESK_CONTAINER(browse, struct eski_record_view, browse);
     struct esk_json_writer writer = esk_json_writer(out);
     esk_json_open_object(&writer);
-    eski_write_number(&writer, "partition", walk->consume->partition);
-    eski_write_number(&writer, "offset", walk->record_offset);
+    esk_json_add_uint64(&writer, "partition", walk->consume->partition);
+    esk_json_add_uint64(&writer, "offset", walk->record_offset);
     esk_json_write_key(&writer, "timestamp_ms");
     esk_json_write_int64(&writer, esk_record_timestamp_ms(&walk->batch, &walk->record));
-    eski_write_number(&writer, "size_bytes", esk_record_size(&walk->record));
+    esk_json_add_uint64(&writer, "size_bytes", esk_record_size(&walk->record));
     if (view->keys != NULL) {
         esk_json_write_key(&writer, "key_index");
         esk_json_write_int64(&writer, eski_record_view_find_key(view, &walk->record));

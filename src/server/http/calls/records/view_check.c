@@ -32,8 +32,8 @@ void eski_record_view_check(struct eski_record_view *view, struct esk_json_write
     decoder->json.size = 0;
     enum esk_err err =
         esk_schema_set_decode(&decoder->schemas, part, &decoder->json, &id, &undecoded);
-    eski_write_text(writer, part.is_key ? "key_violation" : "value_violation",
-                    err == ESK_OK              ? violation.text
-                    : err == ESK_ERR_NOT_FOUND ? "it has no schema id"
-                                               : undecoded.text);
+    esk_json_add_text(writer, part.is_key ? "key_violation" : "value_violation",
+                      err == ESK_OK              ? violation.text
+                      : err == ESK_ERR_NOT_FOUND ? "it has no schema id"
+                                                 : undecoded.text);
 }

@@ -26,16 +26,16 @@ void eski_record_view_write_decoded(struct eski_record_view *view, struct esk_js
         esk_buffer_append(writer->buffer, part.header.data, part.header.size);
         esk_schema_set_add_framed(&view->decoder.schemas, part);
     }
-    eski_write_number(writer, part.is_key ? "key_bytes" : "value_bytes", part.bytes.size);
+    esk_json_add_uint64(writer, part.is_key ? "key_bytes" : "value_bytes", part.bytes.size);
 }
 
 /* The records of a take are already acquired, so it cannot end its response early. */
 static void write_undecoded(struct esk_json_writer *writer, bool is_key, struct esk_slice bytes) {
     esk_json_write_key(writer, is_key ? "key" : "value");
     esk_json_write_base64(writer, bytes);
-    eski_write_text(writer, is_key ? "key_encoding" : "value_encoding", "base64");
-    eski_write_text(writer, is_key ? "key_error" : "value_error",
-                    "the response has reached its limit on decoding; take fewer records at once");
+    esk_json_add_text(writer, is_key ? "key_encoding" : "value_encoding", "base64");
+    esk_json_add_text(writer, is_key ? "key_error" : "value_error",
+                      "the response has reached its limit on decoding; take fewer records at once");
 }
 
 static void replace_deferred(struct esk_schema_set *schemas) {

@@ -121,8 +121,8 @@ void eski_schema_ids_by_guid_run(struct esk_request *request) {
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_array(&writer);
     esk_json_open_object(&writer);
-    eski_write_text(&writer, "context", ".");
-    eski_write_number(&writer, "id", call->view.id);
+    esk_json_add_text(&writer, "context", ".");
+    esk_json_add_uint64(&writer, "id", call->view.id);
     esk_json_close_object(&writer);
     esk_json_close_array(&writer);
     esk_respond(request, 200);
@@ -319,8 +319,8 @@ void eski_registry_cluster_run(struct esk_request *request) {
     esk_json_close_array(&writer);
     esk_json_write_key(&writer, "clusters");
     esk_json_open_object(&writer);
-    eski_write_text(&writer, "kafka-cluster", id);
-    eski_write_text(&writer, "schema-registry-cluster", "schema-registry");
+    esk_json_add_text(&writer, "kafka-cluster", id);
+    esk_json_add_text(&writer, "schema-registry-cluster", "schema-registry");
     esk_json_close_object(&writer);
     esk_json_close_object(&writer);
     esk_json_close_object(&writer);
@@ -330,8 +330,8 @@ void eski_registry_cluster_run(struct esk_request *request) {
 void eski_registry_version_run(struct esk_request *request) {
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
-    eski_write_text(&writer, "version", ESK_VERSION);
-    eski_write_text(&writer, "commitId", esk_git_commit);
+    esk_json_add_text(&writer, "version", ESK_VERSION);
+    esk_json_add_text(&writer, "commitId", esk_git_commit);
     esk_json_close_object(&writer);
     esk_respond(request, 200);
 }

@@ -71,7 +71,7 @@ void eski_schema_create_run(struct esk_request *request) {
 static void write_guid(struct esk_json_writer *writer, const struct esk_schema_view *view) {
     char text[ESK_SCHEMA_GUID_TEXT_BYTES];
     esk_schema_guid_text(view->guid, text);
-    eski_write_text(writer, "guid", text);
+    esk_json_add_text(writer, "guid", text);
 }
 
 void eski_respond_id(struct esk_request *request) {
@@ -197,7 +197,7 @@ bool eski_schema_fill(struct esk_request *request, struct esk_buffer *out) {
             esk_json_write_bool(&writer, true);
         }
         if (call->max_id > 0) {
-            eski_write_number(&writer, "maxId", call->max_id);
+            esk_json_add_uint64(&writer, "maxId", call->max_id);
         }
         esk_json_write_key(&writer, "schema");
         esk_buffer_u8(out, '"');

@@ -39,7 +39,7 @@ static void respond_config(struct esk_request *request, const char *level_key,
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
     if (settings.level != 0) {
-        eski_write_text(&writer, level_key, esk_schema_level_names[settings.level]);
+        esk_json_add_text(&writer, level_key, esk_schema_level_names[settings.level]);
     }
     if (settings.normalize != 0) {
         esk_json_write_key(&writer, "normalize");

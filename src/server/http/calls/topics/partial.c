@@ -51,7 +51,7 @@ void eski_topic_faults_write(struct esk_json_writer *writer,
     }
     if (faults->unwritable.size > 0) {
         eski_write_partitions(writer, "unwritable_partitions", &faults->unwritable);
-        eski_write_text(writer, "condition", esk_partition_condition_name(faults->worst));
+        esk_json_add_text(writer, "condition", esk_partition_condition_name(faults->worst));
     }
 }
 

@@ -15,8 +15,8 @@ static void write_schema(struct esk_json_writer *writer, struct esk_schema_set *
     uint32_t id = esk_schema_set_add_newest(schemas, is_key);
     esk_json_open_object(writer);
     if (id != 0 && esk_broker_schema_find(schemas->shard, id, &view)) {
-        eski_write_number(writer, "id", id);
-        eski_write_text(writer, "type", esk_schema_type_name(view.type));
+        esk_json_add_uint64(writer, "id", id);
+        esk_json_add_text(writer, "type", esk_schema_type_name(view.type));
     }
     esk_json_close_object(writer);
 }

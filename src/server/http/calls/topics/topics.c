@@ -194,9 +194,9 @@ static void write_gaps(struct esk_json_writer *writer, const struct esk_offset_g
     esk_json_open_array(writer);
     for (uint32_t i = 0; i < gaps->count; i++) {
         esk_json_open_object(writer);
-        eski_write_number(writer, "start_offset", gaps->at[i].first);
-        eski_write_number(writer, "end_offset", gaps->at[i].end);
-        eski_write_number(writer, "skipped", gaps->at[i].skipped);
+        esk_json_add_uint64(writer, "start_offset", gaps->at[i].first);
+        esk_json_add_uint64(writer, "end_offset", gaps->at[i].end);
+        esk_json_add_uint64(writer, "skipped", gaps->at[i].skipped);
         esk_json_close_object(writer);
     }
     esk_json_close_array(writer);
@@ -211,7 +211,7 @@ static void write_partition(struct esk_json_writer *writer, const struct esk_par
     esk_json_write_key(writer, "high_watermark");
     esk_json_write_uint64(writer, view->high_watermark);
     if (view->unstable_count > 0) {
-        eski_write_number(writer, "stable_offset", view->high_watermark - view->unstable_count);
+        esk_json_add_uint64(writer, "stable_offset", view->high_watermark - view->unstable_count);
     }
     esk_json_write_key(writer, "size_bytes");
     esk_json_write_uint64(writer, view->size_bytes);

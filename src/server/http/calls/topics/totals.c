@@ -63,8 +63,8 @@ static void write_faults(struct esk_json_writer *writer,
 static void write_totals(const struct esk_caller *caller, struct esk_json_writer *writer,
                          const struct esk_topic_stats_entry *topic) {
     esk_json_open_object(writer);
-    eski_write_text(writer, "name", topic->name);
-    eski_write_number(writer, "partitions", topic->totals.partitions);
+    esk_json_add_text(writer, "name", topic->name);
+    esk_json_add_uint64(writer, "partitions", topic->totals.partitions);
     struct esk_buffer policy = {0};
     esk_setting_format(ESK_SETTING_CLEANUP_POLICY,
                        esk_topic_config_get(&topic->config, ESK_SETTING_CLEANUP_POLICY), &policy);
@@ -74,12 +74,12 @@ static void write_totals(const struct esk_caller *caller, struct esk_json_writer
         esk_json_write_string(writer, esk_buffer_slice(&policy));
     }
     esk_buffer_fini(&policy);
-    eski_write_number(writer, "size_bytes", topic->totals.size_bytes);
-    eski_write_number(writer, "records_max", topic->totals.offsets);
-    eski_write_number(writer, "records_in", topic->totals.records_in);
-    eski_write_number(writer, "bytes_in", topic->totals.bytes_in);
-    eski_write_number(writer, "records_out", topic->totals.records_out);
-    eski_write_number(writer, "bytes_out", topic->totals.bytes_out);
+    esk_json_add_uint64(writer, "size_bytes", topic->totals.size_bytes);
+    esk_json_add_uint64(writer, "records_max", topic->totals.offsets);
+    esk_json_add_uint64(writer, "records_in", topic->totals.records_in);
+    esk_json_add_uint64(writer, "bytes_in", topic->totals.bytes_in);
+    esk_json_add_uint64(writer, "records_out", topic->totals.records_out);
+    esk_json_add_uint64(writer, "bytes_out", topic->totals.bytes_out);
     if (topic->config.mirror_phase == ESK_MIRROR_FOLLOWING) {
         esk_json_write_key(writer, "mirrored");
         esk_json_write_bool(writer, true);
@@ -216,8 +216,8 @@ static void write_blocked(struct esk_json_writer *writer,
         }
         has_any = true;
         esk_json_open_object(writer);
-        eski_write_number(writer, "partition", row->partition);
-        eski_write_number(writer, "stable_offset", row->stats.stable_offset);
+        esk_json_add_uint64(writer, "partition", row->partition);
+        esk_json_add_uint64(writer, "stable_offset", row->stats.stable_offset);
         esk_json_close_object(writer);
     }
     if (has_any) {
