@@ -59,19 +59,25 @@ static uint64_t last_contact_ns(const struct esk_broker_shard *shard,
     return ESK_MAX(last->heard_ns, esk_broker_status(shard, last->node).silent_since_ns);
 }
 
+static bool is_announcement_due(const struct esk_broker_shard *shard, uint64_t group_id) {
+    const struct eski_leader_info *last = eski_leader_info_of(shard, group_id);
+    if (last != NULL) {
+        return esk_loop_now_ns(shard->loop) <
+               last_contact_ns(shard, last) + ANNOUNCEMENT_MS * ESK_NS_PER_MS;
+    }
+    return group_id >= atomic_load(&shard->broker->registration->first_new_group) ||
+           has_started_within(shard->broker, ANNOUNCEMENT_MS);
+}
+
 bool esk_broker_expects_leader(const struct esk_broker_shard *shard, uint64_t group_id) {
-    uint32_t leader =
-        esk_broker_leader(shard, group_id) ?: esk_broker_stalled_leader(shard, group_id);
+    uint32_t leader = esk_broker_leader(shard, group_id);
+    if (leader == 0) {
+        leader = esk_broker_stalled_leader(shard, group_id);
+    }
     if (leader != 0) {
         return esk_broker_status(shard, leader).is_in_doubt;
     }
-    const struct eski_leader_info *last = eski_leader_info_of(shard, group_id);
-    bool is_due = last != NULL
-                      ? esk_loop_now_ns(shard->loop) <
-                            last_contact_ns(shard, last) + ANNOUNCEMENT_MS * ESK_NS_PER_MS
-                      : group_id >= atomic_load(&shard->broker->registration->first_new_group) ||
-                            has_started_within(shard->broker, ANNOUNCEMENT_MS);
-    return is_due && esk_broker_has_majority(shard, group_id);
+    return is_announcement_due(shard, group_id) && esk_broker_has_majority(shard, group_id);
 }
 
 uint32_t esk_broker_outgoing_leader(const struct esk_broker_shard *shard, uint64_t group_id) {

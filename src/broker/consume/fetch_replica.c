@@ -28,7 +28,8 @@ static bool is_readable(const struct esk_replica_set *set, uint32_t node) {
 
 /* Returns whether a client without a rack may read from this replica although another node leads. A
  * node that is full sends all such clients away, but one that is stopping does not. */
-static bool may_stay(const struct esk_fetch_item *item, const struct esk_partition *partition) {
+static bool may_stay_at_follower(const struct esk_fetch_item *item,
+                                 const struct esk_partition *partition) {
     const struct esk_broker *broker = item->shard_fetch->owner->broker;
     bool is_stopping = esk_log_shard_is_leaving(item->shard_fetch->owner->owned->log);
     return item->shard_fetch->fetch->stays_at_follower && item->leader_epoch < 0 &&
@@ -42,7 +43,7 @@ static bool may_stay(const struct esk_fetch_item *item, const struct esk_partiti
 bool eski_fetch_is_at_follower(const struct esk_fetch_item *item,
                                const struct esk_partition *partition) {
     if (item->shard_fetch->fetch->rack_nodes == NULL) {
-        return may_stay(item, partition);
+        return may_stay_at_follower(item, partition);
     }
     uint32_t self = esk_broker_node(item->shard_fetch->owner);
     return may_use_followers(item->shard_fetch) && is_in_rack(item->shard_fetch, self) &&

@@ -26,7 +26,7 @@ static void deletion_end(struct deletion *deletion, enum esk_err err) {
     eski_consumer_group_run_next(group);
 }
 
-static void released(struct esk_change *change, enum esk_err err) {
+static void on_owner_released(struct esk_change *change, enum esk_err err) {
     struct deletion *deletion = ESK_CONTAINER(change, struct deletion, change);
     deletion->job->error = change->error;
     deletion_end(deletion, err);
@@ -54,11 +54,11 @@ static void release_owner(struct deletion *deletion) {
         return;
     }
     deletion->change = (struct esk_change){
-        .decide = decide_release, .done = released, .may_batch = true, .frees_room = true};
+        .decide = decide_release, .done = on_owner_released, .may_batch = true, .frees_room = true};
     esk_change_submit(shard, &deletion->change);
 }
 
-static void deleted(struct esk_submit *submit, enum esk_err err) {
+static void on_state_deleted(struct esk_submit *submit, enum esk_err err) {
     struct deletion *deletion = ESK_CONTAINER(submit, struct deletion, submit);
     if (err != ESK_OK) {
         deletion_end(deletion, err);
@@ -135,7 +135,7 @@ void eski_consumer_group_delete_start(struct eski_consumer_group *group) {
         .strict = true,
         .frees_room = true,
         .block = purges ? esk_offsets_purge_payload(name) : esk_offsets_delete_payload(name),
-        .done = deleted,
+        .done = on_state_deleted,
     };
     esk_coordinator_term_submit(group->coordinator->shard, group->partition, &deletion->submit);
 }

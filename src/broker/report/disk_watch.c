@@ -59,7 +59,7 @@ static uint64_t minute_ms(void) {
     return 60000;
 }
 
-static void predict(struct eski_disk_watch *watch, const struct esk_disk_stats *disk) {
+static void update_trend(struct eski_disk_watch *watch, const struct esk_disk_stats *disk) {
     uint64_t minute = esk_loop_now_ns(watch->shard->loop) / ESK_NS_PER_MS / minute_ms();
     uint64_t usable_bytes = disk->free_bytes > disk->refuses_below_bytes
                                 ? disk->free_bytes - disk->refuses_below_bytes
@@ -75,7 +75,7 @@ static void on_measured(struct esk_node_stats *node_stats) {
     uint64_t pause_ms = PAUSE_MS_MAX;
     if (disk->total_bytes > 0) { /* Some file systems report a size of 0. */
         log_change(watch, disk);
-        predict(watch, disk);
+        update_trend(watch, disk);
     }
     if (disk->total_bytes > 0 && watch->warned_count < THRESHOLD_COUNT) {
         uint64_t next = threshold_bytes(disk, threshold_percents[watch->warned_count]);

@@ -279,8 +279,9 @@ static void send_attempt(struct eski_rpc_call *call) {
     }
     if (call->ordered_queue != NULL) {
         call->ordered_queue->out++;
-        call->ordered_queue->trusted_node =
-            call->ordered_queue->trusted_node == call->node ? call->node : 0;
+        if (call->ordered_queue->trusted_node != call->node) {
+            call->ordered_queue->trusted_node = 0;
+        }
     }
 }
 

@@ -236,26 +236,41 @@ static enum esk_err await_claim(struct eski_tier_manager *tier_manager, struct e
     }
 }
 
-static enum esk_err take_steps(struct eski_restore *restore) {
+static enum esk_err restore_from_source(struct eski_restore *restore) {
     struct eski_tier_manager *tier_manager = restore->tier_manager;
     enum esk_err err = eski_tier_manager_change(tier_manager, check_empty, NULL, restore->error);
-    err = err ? err : await_claim(tier_manager, restore->error);
-    err = err ? err : eski_restore_read_source(restore);
-    err = err ? err
-              : eski_tier_manager_change(tier_manager, decide_beginning, restore, restore->error);
-    err = err ? err : eski_restore_registry(restore);
-    err = err ? err : read_commits(restore);
+    if (err == ESK_OK) {
+        err = await_claim(tier_manager, restore->error);
+    }
+    if (err == ESK_OK) {
+        err = eski_restore_read_source(restore);
+    }
+    if (err == ESK_OK) {
+        err = eski_tier_manager_change(tier_manager, decide_beginning, restore, restore->error);
+    }
+    if (err == ESK_OK) {
+        err = eski_restore_registry(restore);
+    }
+    if (err == ESK_OK) {
+        err = read_commits(restore);
+    }
     atomic_store(&tier_manager->restored_partitions, 0);
     atomic_store(&tier_manager->restoring_partitions, count_partitions(&restore->source));
     size_t position = 0;
     for (void *topic; !err && esk_map_next(&restore->source.by_name, &position, NULL, &topic);) {
         err = restore_topic(restore, topic);
     }
-    err = err ? err : eski_restore_visit_partitions(restore, eski_restore_partition);
-    err = err ? err : visit_commits(restore, restore_group);
-    return err ? err
-               : eski_tier_manager_set_phase(tier_manager, ESK_TIER_STATE_RESTORING,
-                                             ESK_TIER_STATE_BORROWED, restore->error);
+    if (err == ESK_OK) {
+        err = eski_restore_visit_partitions(restore, eski_restore_partition);
+    }
+    if (err == ESK_OK) {
+        err = visit_commits(restore, restore_group);
+    }
+    if (err != ESK_OK) {
+        return err;
+    }
+    return eski_tier_manager_set_phase(tier_manager, ESK_TIER_STATE_RESTORING,
+                                       ESK_TIER_STATE_BORROWED, restore->error);
 }
 
 /* Checks that the source has no records that were not restored. A source without a catalogue copy
@@ -297,7 +312,7 @@ static enum esk_err run_steps(struct eski_tier_manager *tier_manager,
 
 enum esk_err eski_tier_restore(struct eski_tier_manager *tier_manager,
                                struct esk_tier_operation *operation) {
-    enum esk_err err = run_steps(tier_manager, operation, take_steps);
+    enum esk_err err = run_steps(tier_manager, operation, restore_from_source);
     atomic_store(&tier_manager->restoring_partitions, 0);
     return err;
 }

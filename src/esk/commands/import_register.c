@@ -69,7 +69,7 @@ static bool sends_carried(const struct eski_import_step *step) {
 
 /* Sets step->id. A refusal is left to the caller, in esk_schema_list_status. A new id lies above
  * those of the exported registry, which its other topics may need. */
-static int post(struct eski_import_schemas *schemas, struct eski_import_step *step) {
+static int post_version(struct eski_import_schemas *schemas, struct eski_import_step *step) {
     struct esk_buffer body = {0};
     struct esk_json_writer writer = esk_json_writer(&body);
     struct esk_json_value root;
@@ -109,7 +109,7 @@ static int post_with(struct eski_import_schemas *schemas, struct eski_import_ste
     if (code != ESK_EXIT_DONE) {
         return code;
     }
-    code = check_posted(registry, post(schemas, step));
+    code = check_posted(registry, post_version(schemas, step));
     int restored = write_setting(registry, step->subject, setting, own);
     return code != ESK_EXIT_DONE ? code : restored;
 }
@@ -143,7 +143,7 @@ static int delete_version(struct esk_schema_list *registry, const struct eski_im
 static int run_step(struct eski_import_schemas *schemas, struct eski_import_step *step) {
     struct esk_schema_list *registry = &schemas->registry;
     struct esk_tool_schema *result = NULL;
-    int code = post(schemas, step);
+    int code = post_version(schemas, step);
     int status = esk_schema_list_status(registry);
     bool needs_override = !step->may_import && (status == 409 || (status == 422 && step->id != 0));
     code = code == ESK_EXIT_DONE && needs_override

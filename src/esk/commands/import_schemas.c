@@ -329,18 +329,18 @@ static int register_all(struct eski_import_schemas *schemas, struct findings *fi
 }
 
 /* Finds out whether --register-schemas would keep the ids of the topic's values. */
-static int check_ids_stay(struct eski_import_schemas *schemas, bool *do_stay) {
+static int check_ids_stay(struct eski_import_schemas *schemas, bool *ids_stay) {
     struct eski_import_subject subject;
     char *name = esk_text_format("%s-value", schemas->topic);
     char *origin = esk_text_format("%s-value", schemas->old_topic);
     int code = eski_import_subject_read(schemas, name, origin, &subject);
-    *do_stay = code == ESK_EXIT_DONE && subject.may_import;
-    for (size_t i = 0; *do_stay && i < subject.history.count; i++) {
+    *ids_stay = code == ESK_EXIT_DONE && subject.may_import;
+    for (size_t i = 0; *ids_stay && i < subject.history.count; i++) {
         struct esk_tool_schema *schema = subject.history.schemas[i];
         const struct esk_tool_schema *match = eski_import_subject_match(schemas, &subject, schema);
         const bool is_guid = false;
-        *do_stay = match == NULL || match->id == schema->id ||
-                   !eski_import_schemas_names(schemas, schema, IN_VALUES, is_guid);
+        *ids_stay = match == NULL || match->id == schema->id ||
+                    !eski_import_schemas_names(schemas, schema, IN_VALUES, is_guid);
     }
     free(name);
     free(origin);
@@ -350,20 +350,18 @@ static int check_ids_stay(struct eski_import_schemas *schemas, bool *do_stay) {
 /* A second run that rewrites ids would write the records again, so it must go to a new topic. */
 static int warn_of_unknown(struct eski_import_schemas *schemas, const char *name) {
     const char *quote = strpbrk(schemas->path, " ()&;") != NULL ? "\"" : "";
-    bool do_stay;
-    int code = check_ids_stay(schemas, &do_stay);
-    return code != ESK_EXIT_DONE
-               ? code
-               : esk_print_error(code,
-                                 "records name the schema %s, which this broker lacks or hides "
-                                 "from this key, so they "
-                                 "cannot be decoded; the next schema that is registered may take "
-                                 "their id, and would change "
-                                 "their meaning; to prevent that, %s: esk topic import %s%s %s%s%s "
-                                 "--register-schemas",
-                                 name, do_stay ? "run now" : "use a new topic instead",
-                                 schemas->topic, do_stay ? "" : "-new", quote, schemas->path,
-                                 quote);
+    bool ids_stay;
+    int code = check_ids_stay(schemas, &ids_stay);
+    if (code != ESK_EXIT_DONE) {
+        return code;
+    }
+    return esk_print_error(code,
+                           "records name the schema %s, which this broker lacks or hides from "
+                           "this key, so they cannot be decoded; the next schema that is "
+                           "registered may take their id, and would change their meaning; to "
+                           "prevent that, %s: esk topic import %s%s %s%s%s --register-schemas",
+                           name, ids_stay ? "run now" : "use a new topic instead", schemas->topic,
+                           ids_stay ? "" : "-new", quote, schemas->path, quote);
 }
 
 int eski_import_schemas_reconcile(struct eski_import_schemas *schemas) {

@@ -148,8 +148,9 @@ static enum esk_err read_headers(const struct reader *reader, struct esk_json_va
 }
 
 /* Reads everything but the key and the value. */
-static enum esk_err read_rest(const struct reader *reader, const struct esk_json_value *object,
-                              struct esk_tool_record *record) {
+static enum esk_err read_metadata_and_headers(const struct reader *reader,
+                                              const struct esk_json_value *object,
+                                              struct esk_tool_record *record) {
     struct esk_error *error = reader->error;
     enum esk_err err = read_number(object, "partition", &record->partition, error);
     if (err == ESK_OK) {
@@ -158,10 +159,16 @@ static enum esk_err read_rest(const struct reader *reader, const struct esk_json
     if (err == ESK_OK) {
         err = read_number(object, "timestamp_ms", &record->timestamp_ms, error);
     }
+    if (err != ESK_OK) {
+        return err;
+    }
     struct esk_json_value headers = field_or_null(object, "headers");
     bool is_list = headers.type == ESK_JSON_ARRAY &&
                    field_or_null(object, "header_count").type == ESK_JSON_INT64;
-    return err ? err : (is_list ? read_header_list : read_headers)(reader, headers, record);
+    if (is_list) {
+        return read_header_list(reader, headers, record);
+    }
+    return read_headers(reader, headers, record);
 }
 
 static enum esk_err read_key(struct reader *reader, const struct esk_json_value *object,
@@ -218,7 +225,7 @@ enum esk_err esk_tool_record_read(const struct esk_json_value *object, bool is_b
     if (err != ESK_OK) {
         return err;
     }
-    return read_rest(&headers, object, record);
+    return read_metadata_and_headers(&headers, object, record);
 }
 
 /* Decoded JSON is copied from the response, so that its numbers keep every digit. */
@@ -242,7 +249,7 @@ enum esk_err esk_tool_record_read_decoded(const struct esk_json_value *object,
     record->key = decoded_part(object, source, "key", "key_encoding");
     record->value = decoded_part(object, source, "value", "value_encoding");
     record->source = source;
-    return read_rest(&reader, object, record);
+    return read_metadata_and_headers(&reader, object, record);
 }
 
 size_t esk_tool_record_size(const struct esk_tool_record *record) {

@@ -171,8 +171,8 @@ void eski_compaction_count_backlog(struct esk_partition *partition) {
 }
 
 /* Returns whether an input must be rewritten although no new key supersedes its records. */
-static bool is_due(const struct eski_compaction *compaction,
-                   const struct esk_compaction_input *input, int64_t now_ms) {
+static bool needs_rewrite(const struct eski_compaction *compaction,
+                          const struct esk_compaction_input *input, int64_t now_ms) {
     uint64_t start = ESK_MAX(input->base_offset, compaction->partition->cleaned.start_reached);
     return start < compaction->start_offset || eski_tombstones_are_due(compaction, input, now_ms);
 }
@@ -188,7 +188,7 @@ static bool keep_clean_inputs(struct eski_compaction *compaction, int64_t now_ms
     compaction->input_count = count;
     compaction->map_end = compaction->from = count == 0 ? 0 : inputs[count - 1].end_offset;
     for (size_t i = 0; i < count; i++) {
-        if (is_due(compaction, &inputs[i], now_ms) || group_size(compaction, i) > 1) {
+        if (needs_rewrite(compaction, &inputs[i], now_ms) || group_size(compaction, i) > 1) {
             return true;
         }
     }
@@ -280,8 +280,9 @@ static void next_group(struct eski_compaction *compaction) {
             break;
         }
         compaction->group_count = group_size(compaction, compaction->at);
-        bool wanted = compaction->group_count > 1 || mapped ||
-                      is_due(compaction, &compaction->inputs[compaction->at], compaction->now_ms);
+        bool wanted =
+            compaction->group_count > 1 || mapped ||
+            needs_rewrite(compaction, &compaction->inputs[compaction->at], compaction->now_ms);
         if (wanted && find_group(compaction, &first)) {
             struct eski_segment *const *segments = compaction->partition->segments;
             set_group_compacting(compaction, first, true);
@@ -368,7 +369,7 @@ static void swap(struct eski_compaction *compaction, size_t first) {
     }
 }
 
-static void rewritten(struct eski_compaction *compaction) {
+static void finish_rewrite(struct eski_compaction *compaction) {
     struct esk_partition *partition = compaction->partition;
     size_t first;
     /* The segments' `compacting` flags kept retention from dropping them. */
@@ -480,7 +481,7 @@ void eski_compact_done(struct eski_compaction *compaction) {
         next_group(compaction);
         break;
     case ESKI_COMPACT_REWRITE:
-        rewritten(compaction);
+        finish_rewrite(compaction);
         break;
     case ESKI_COMPACT_FINISH:
         esk_counter_set(&shard->metrics.key_map_bytes, 0);

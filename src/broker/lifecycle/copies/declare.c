@@ -273,8 +273,8 @@ static enum esk_err merge_collected(struct eski_declaring *declaring, struct esk
     return err;
 }
 
-static enum esk_err carry_out(struct eski_declaring *declaring, struct esk_file **lock,
-                              struct esk_error *error) {
+static enum esk_err carry_out_declaration(struct eski_declaring *declaring, struct esk_file **lock,
+                                          struct esk_error *error) {
     const enum eski_restore_stage *stage = &declaring->declarations.stage;
     enum esk_err err = ESK_OK;
     if (*stage != ESKI_RESTORE_COLLECTED && *stage != ESKI_RESTORE_EMPTYING) {
@@ -334,7 +334,7 @@ static enum esk_err declare_if_due(struct eski_declaring *declaring, struct esk_
         return ESK_OK;
     }
     if (is_unfinished || !eski_declarations_have(declarations, declaration)) {
-        return carry_out(declaring, lock, error);
+        return carry_out_declaration(declaring, lock, error);
     }
     ESK_LOG(declaring->port.options->log, ESK_LOG_INFO, "copy-declared-before",
             "--declare-copy is ignored, because this data directory has carried it out; a new copy "

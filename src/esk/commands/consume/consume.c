@@ -146,7 +146,9 @@ int eski_consume_commit(struct eski_consume_state *consumer, struct eski_cursor 
 
 static int check_topic_id(struct eski_consume_state *consumer, const struct esk_json_value *root) {
     uint64_t topic_id = esk_json_field_number(root, "topic_id"); /* 0 from an older broker. */
-    consumer->topic_id = consumer->topic_id != 0 ? consumer->topic_id : topic_id;
+    if (consumer->topic_id == 0) {
+        consumer->topic_id = topic_id;
+    }
     if (topic_id != 0 && topic_id != consumer->topic_id) {
         return esk_print_error(ESK_EXIT_FAILED,
                                "the topic %s was deleted meanwhile; run the command again to read "
@@ -185,16 +187,19 @@ int eski_consume_check_topic(struct eski_consume_state *consumer,
     enum esk_err err = esk_session_try(session, "GET", path, esk_slice(NULL, 0), &was_sent, &error);
     free(path);
     free(query);
-    err = err ? err
-              : esk_json_document_parse(session->document,
-                                        esk_buffer_slice(&session->client.answer.body), &root,
-                                        &error);
-    return err == ESK_OK ? check_topic_id(consumer, &root) : ESK_EXIT_DONE;
+    if (err == ESK_OK) {
+        err = esk_json_document_parse(
+            session->document, esk_buffer_slice(&session->client.answer.body), &root, &error);
+    }
+    if (err != ESK_OK) {
+        return ESK_EXIT_DONE;
+    }
+    return check_topic_id(consumer, &root);
 }
 
 /* Reads on where the consume route has refused a record. The route of a search returns any record,
  * even one with a header whose name is not UTF-8, but it cannot wait for new records. */
-static int take_refused(struct eski_consume_state *consumer, struct eski_cursor *cursor) {
+static int read_past_refusal(struct eski_consume_state *consumer, struct eski_cursor *cursor) {
     struct esk_json_value root;
     char *query = esk_text_format(
         "/records?order=oldest&partition=%" PRIu32 "&offset=%" PRIu64 "&max_records=%" PRIu64
@@ -218,7 +223,7 @@ int eski_consume_take(struct eski_consume_state *consumer, struct eski_cursor *c
                       const struct esk_http_answer *answer) {
     struct esk_json_value root;
     if (answer->status == HTTP_NOT_TEXT) {
-        return take_refused(consumer, cursor);
+        return read_past_refusal(consumer, cursor);
     }
     int code = esk_session_read(consumer->session, answer, &root);
     if (code != ESK_EXIT_DONE) {

@@ -269,8 +269,10 @@ static int take_bytes(struct eski_csv_input *input, struct esk_slice bytes, bool
     if (!is_last && eski_csv_prescan_is_in_doubt(prescan) && awaits_more(input, bytes.size)) {
         return ESK_EXIT_DONE;
     }
-    int code =
-        eski_csv_prescan_settle(prescan, &error) == ESK_OK ? ESK_EXIT_DONE : fail(input, &error);
+    int code = ESK_EXIT_DONE;
+    if (eski_csv_prescan_settle(prescan, &error) != ESK_OK) {
+        code = fail(input, &error);
+    }
     for (enum esk_csv_event event;
          code == ESK_EXIT_DONE && !esk_interrupted() &&
          (event = esk_csv_reader_next(input->current.reader, &row, &error)) != ESK_CSV_WAIT;) {

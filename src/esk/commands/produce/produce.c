@@ -140,9 +140,10 @@ static enum esk_err check_for_encoding(struct eski_produce_state *producer,
     if (!producer->request.encodes) {
         return ESK_OK;
     }
-    return esk_utf8_valid(record->key)
-               ? check_value(producer, record->value, error)
-               : esk_fail(error, ESK_ERR_INVALID, "the key is not UTF-8, which --encode requires");
+    if (!esk_utf8_valid(record->key)) {
+        return esk_fail(error, ESK_ERR_INVALID, "the key is not UTF-8, which --encode requires");
+    }
+    return check_value(producer, record->value, error);
 }
 
 /* Applies --partition-header. Each failure appends its headers to a dead letter, so the last one
@@ -192,7 +193,10 @@ static int take_record(struct eski_produce_state *producer, struct esk_slice lin
     }
     struct eski_input_line place = producer->origin;
     if (fault == NULL && (!has_text || esk_text_is_blank(line))) {
-        command->first_empty = command->empty++ ? command->first_empty : place;
+        if (command->empty == 0) {
+            command->first_empty = place;
+        }
+        command->empty++;
     } else if (producer->refused++ < LISTED_MAX) {
         (void)esk_print_error(0, "%s, line %" PRIu64 ": %s; it was not sent", place.name,
                               place.line, fault != NULL ? fault : error.text);
@@ -226,8 +230,15 @@ static int take_csv_end(struct eski_produce_state *producer) {
     return eski_csv_input_end(ESK_CONTAINER(producer, struct command, producer)->csv);
 }
 
+static const char *name_of_required_part(const struct command *command) {
+    if (command->takes_records) {
+        return "record";
+    }
+    return command->producer.request.encodes ? "JSON value" : "key";
+}
+
 /* Reports the skipped lines. Returns ESK_EXIT_FAILED if any non-blank line was rejected. */
-static int warn_of_rest(const struct command *command) {
+static int report_skipped_lines(const struct command *command) {
     uint64_t refused = command->producer.refused;
     if (command->empty) {
         (void)esk_print_error(0, "%" PRIu64 " empty line%s skipped, the first is %s, line %" PRIu64,
@@ -240,9 +251,7 @@ static int warn_of_rest(const struct command *command) {
         (void)esk_print_error(0, "%" PRIu64 " lines were not sent", refused);
     } else if (refused > 1) {
         (void)esk_print_error(0, "%" PRIu64 " lines without a %s were not sent", refused,
-                              command->takes_records              ? "record"
-                              : command->producer.request.encodes ? "JSON value"
-                                                                  : "key");
+                              name_of_required_part(command));
     }
     return refused ? ESK_EXIT_FAILED : ESK_EXIT_DONE;
 }
@@ -350,9 +359,9 @@ static int run(struct command *command) {
     if (code == ESK_EXIT_DONE) {
         eski_produce_fetch_warning(producer);
     }
-    int rest = warn_of_rest(command);
+    int skipped_code = report_skipped_lines(command);
     eski_csv_input_destroy(command->csv);
-    return eski_produce_finish(producer, code == ESK_EXIT_DONE ? rest : code);
+    return eski_produce_finish(producer, code == ESK_EXIT_DONE ? skipped_code : code);
 }
 
 int esk_produce(struct esk_session *session) {

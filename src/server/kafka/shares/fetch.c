@@ -79,12 +79,15 @@ static void answer_share_fetch(struct share_fetch *fetch) {
             (int32_t)eski_share_setting(exchange, ESK_GROUP_SHARE_RECORD_LOCK_DURATION_MS)};
     struct esk_kafka_share_fetch_response_share_fetchable_topic_response *topics, *topic = NULL;
     response_partition *data = esk_kafka_alloc(call, exchange->count, sizeof *data);
-    const struct esk_queue_take_item *item = fetch->take.items;
+    const struct esk_queue_take_item *next_item = fetch->take.items;
     response.responses.items = ESK_KAFKA_NEW(call, topics, exchange->count);
     for (const struct eski_share_row *row = exchange->rows; row < exchange->rows + exchange->count;
          row++) {
-        *data = fill_partition(fetch, row,
-                               fetch->take.count > 0 && is_fetched(fetch, row) ? item++ : NULL);
+        const struct esk_queue_take_item *item = NULL;
+        if (fetch->take.count > 0 && is_fetched(fetch, row)) {
+            item = next_item++;
+        }
+        *data = fill_partition(fetch, row, item);
         if (exchange->step.epoch != ESK_SHARE_OPENS && !row->has_acknowledgements &&
             data->records.size == 0 && data->error_code == ESK_KAFKA_ERR_NONE) {
             continue;
