@@ -142,6 +142,7 @@ def test_doubtful_input_changes_nothing(broker, client):
     for offsets in [], [1, 1], [-1], "2":
         body = {"topic": "people", "offsets": offsets}
         assert client.post("/admin/run-erasure", body).status == 400
+    assert client.post("/admin/run-erasure", {"topic": "people", "start_offsets": 1}).status == 400
     assert client.post("/topics/people/records/more", {"keys": ["?"]}).status == 400
     assert contents(client) == [("ann", SECRET), ("bob", "kept")]
 

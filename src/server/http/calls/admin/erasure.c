@@ -74,6 +74,8 @@ enum esk_err eski_run_erasure_read(struct esk_request *request, const struct esk
         if (err == ESK_OK) {
             err = read_offsets(call, body, "start_offsets", &scope->start_offsets, error);
         }
+    } else if (err == ESK_OK && esk_json_find(body, "start_offsets", &value)) {
+        return esk_body_missing("offsets", error);
     }
     return err;
 }
