@@ -127,6 +127,7 @@ def test_only_an_import_by_an_admin_may_exceed_the_http_limits(make_broker):
     user, path = admin.add_user("ann", "write:jobs").http, "/topics/jobs/produce?import="
     assert "--max-record-bytes" in user.post(path + "true",
                                              {"records": [{"value": "v" * 9 * MIB}]}).error
+    assert "true or false" in admin.http.post(path + "yes", {"records": [{"value": "v"}]}).error
     for http, flag, mib in (user, "true", 10), (admin.http, "false", 10), (admin.http, "true", 18):
         answer = http.post(path + flag, headers={"Content-Length": mib * MIB + 1})
         assert answer.status == 413 and f"over {mib * MIB} bytes" in answer.error

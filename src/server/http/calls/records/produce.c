@@ -343,13 +343,20 @@ static void warn_of_schema_fields(struct esk_request *request, const struct esk_
     }
 }
 
-/* Any other query parameter, such as ?partition=2, gets a warning. */
-static void read_query(struct esk_request *request) {
+/* Only `import` can be refused. Any other query parameter, such as ?partition=2, gets a warning. */
+static enum esk_err read_query(struct esk_request *request, struct esk_error *error) {
     struct produce_call *call = esk_request_call(request, sizeof *call);
     struct esk_query_parameter import = {.name = "import", .is_text = true};
     size_t count = request->route->operation == ESK_OPERATION_PRODUCE ? 1 : 0;
-    (void)esk_query_read(request, &import, count, NULL);
+    enum esk_err err = esk_query_read(request, &import, count, error);
+    if (!import.is_given) {
+        return ESK_OK;
+    }
+    if (err == ESK_OK && !IS_KEY(import.text, "true") && !IS_KEY(import.text, "false")) {
+        return esk_fail(error, ESK_ERR_INVALID, "import must be true or false");
+    }
     call->produce.has_topic_limit = request->caller.admin && IS_KEY(import.text, "true");
+    return err;
 }
 
 #define PRODUCE_FIELDS                                                                             \
@@ -367,7 +374,7 @@ static enum esk_err read_body(struct esk_request *request, const struct esk_json
     }
     if (err == ESK_OK) {
         esk_body_warn(request, "", body, known);
-        read_query(request);
+        err = read_query(request, error);
     }
     if (err == ESK_OK && find_given(body, "producer_id", &value)) {
         err = read_producer_id(request, &value, error);
