@@ -15,6 +15,7 @@ usage: ./do COMMAND
   check --full       all parts, with new seeds; it resumes where it stopped (see check --help)
   coverage [NAME]    report the lines and branches that the tests run, or those with NAME in them
   bench NAME         run one benchmark of bench/
+  bench release      measure all published figures; --record publishes them, and resumes; as root
   fuzz TARGET [ARGS] fuzz one target of tests/fuzz until it fails or is stopped
   sim [SEED]         simulate: one seed, or seeds 1 to 2,000
   faults [N [NAME]]  Kafka's clients against three nodes, under each fault N times (10); as root
@@ -148,23 +149,19 @@ coverage)
     exec sh "$root/tools/coverage.sh" "$@"
     ;;
 bench)
-    [ $# -gt 0 ] || {
-        echo "usage: ./do bench NAME, where NAME is one of:" >&2
-        for file in "$root"/bench/*.sh "$root"/bench/*_bench.py; do
-            [ -e "$file" ] && echo "  $(basename "$file" | sed 's/_bench\.py$//; s/\.sh$//')" >&2
+    script=$root/bench/${1:-}_bench.py
+    [ "${1:-}" != release ] || script=$root/bench/release.py
+    [ -f "$script" ] || {
+        echo "usage: ./do bench NAME, where NAME is release or one of:" >&2
+        for file in "$root"/bench/*_bench.py; do
+            echo "  $(basename "$file" _bench.py)" >&2
         done
         exit 2
     }
     packages build test
     compile release
-    name=$1
     shift
-    if [ -f "$root/bench/$name.sh" ]; then
-        exec sh "$root/bench/$name.sh" "$@"
-    elif [ -f "$root/bench/${name}_bench.py" ]; then
-        exec python3 -B "$root/bench/${name}_bench.py" "$@"
-    fi
-    exec python3 -B "$root/bench/$name.py" "$@"
+    exec python3 -B "$script" "$@"
     ;;
 fuzz)
     [ $# -gt 0 ] || {

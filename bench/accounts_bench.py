@@ -15,9 +15,10 @@ from collections.abc import Callable
 from typing import Any
 
 from lib import Run
-from lib.run import BUILD, ROOT
-from peers import mixed
-from peers.mixed import Load, Target
+from lib.run import BUILD
+from peers import loads, mixed
+from peers.brokers import Target
+from peers.mixed import Load
 
 OBJECTS = ["server/**/accounting.c.o", "server/connection/account.c.o",
            "broker/report/clients/*.c.o", "broker/progress/fetch_positions.c.o"]
@@ -56,7 +57,7 @@ def sampled_stacks(run: Any, pid: int, load: Callable[[], object]) -> list[set[s
 
 
 def kafka_load(run: Any, broker: Any) -> None:
-    target = Target("Esker", [broker.pid], {"addr": broker.door("kafka"), "keep": True})
+    target = Target("Esker", [broker], {"addr": broker.door("kafka"), "keep": True})
     mixed.turn(run, target, Load("Kafka", 100, 5000, keyed=True))
 
 
@@ -74,7 +75,7 @@ def es01_load(run: Any, broker: Any) -> None:
 
 def main() -> int:
     with Run("CPU time of the accounts of clients", seconds=4) as run:
-        subprocess.run([ROOT / "bench" / "peers" / "get.sh", mixed.TOOLS], check=True)
+        loads.build_peerload()
         functions = accounting_functions()
         for name, load in ("Kafka", kafka_load), ("HTTP", native_load), ("ES01", es01_load):
             broker = run.broker("--bind-binary", "127.0.0.1:0")

@@ -1,10 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How long things take that have a deadline: stops and starts under load, large listings, a pass of
-retention, time-outs of connections, and the end of waiting reads. The scenario tests check their
+"""How long things take that have a deadline: stops and starts under load, a pass of retention,
+the time-outs of connections, and the end of waiting reads. The scenario tests check their
 results, and this benchmark checks their durations. A busy machine may miss a deadline, but a
-duration of many times the deadline is a wrong result."""
+duration of many times the deadline is a wrong result.
+
+The case `turns` sends every route and Kafka API to a broker at its limits, and looks for turns of
+an event loop that take 100 ms.
+Turns are measured in the CPU time of the loop's thread. Other processes can still add to that
+through the caches, but never take from it. So a part with a long turn is repeated on a new copy of
+the data, and only what is long every time counts.
+"""
+import argparse
 import contextlib
-import re
+import pathlib
+import shutil
 import sys
 import time
 from collections.abc import Callable
@@ -13,12 +22,15 @@ from typing import Any
 from lib import Run
 
 # isort: split
+from harness import sweep
+from harness.access import log_in
 from harness.cluster import Cluster
+from harness.waiting import until
 
 WRONG_FACTOR = 10
 STOP_S = 10  # after which container runtimes kill a process
-TURN_S = 0.05  # of CPU time, in which a loop serves no other request
 POLL = "GET /topics/t/consume?partition=0&offset=0&wait_ms=30000 HTTP/1.1\r\nHost: a\r\n{}\r\n"
+Part = Callable[[Any, str], None]
 
 
 def seconds_of(action: Callable[[], object]) -> float:
@@ -33,7 +45,8 @@ def within(run: Any, what: str, seconds: float, deadline_s: float) -> None:
         run.fail(f"{what}: {seconds:.3g} s, although the deadline is {deadline_s} s")
 
 
-def measure_stops(run: Any, partitions: int) -> None:
+def measure_stops(run: Any) -> None:
+    partitions = 1000 if run.quick else 10000
     for case in "writes", "a deletion", "many segments":
         broker = run.broker()
         client = broker.client()
@@ -48,22 +61,8 @@ def measure_stops(run: Any, partitions: int) -> None:
         run.stop(broker)
 
 
-def measure_listings(run: Any, partitions: int) -> None:
-    broker = run.broker()
-    client = broker.client()
-    client.create_topic("t", partitions)
-    for path in "/metrics", "/raft", "/status", "/cluster/health":
-        client.get("/metrics")  # each scrape begins a new longest turn
-        began = time.monotonic()
-        client.get(path)
-        within(run, f"{path} with {partitions} partitions", time.monotonic() - began, 5)
-        turns = re.findall(r"^esker_loop_turn_recent_max_seconds\S* (\S+)$",
-                           client.get("/metrics").body.decode(), re.MULTILINE)
-        within(run, "its longest turn of a loop", max(map(float, turns)), TURN_S)
-    run.stop(broker)
-
-
-def measure_retention(run: Any, segments: int) -> None:
+def measure_retention(run: Any) -> None:
+    segments = 1000 if run.quick else 10000
     broker = run.broker()
     client = broker.client()
     client.create_topic("t", segment_bytes=4096)
@@ -130,14 +129,79 @@ def measure_isolation(run: Any) -> None:
                                TransactionTimeoutMs=60000)), 1)
 
 
+def send_routes(broker: Any, secret: str, deletes: bool = False) -> None:
+    for method, path, body in sweep.http_requests():
+        if (method == "DELETE") == deletes and broker.client(key=secret).request(
+                method, path, body).status == 403:
+            broker.admin().request(method, path, body)
+
+
+def delete_and_create(broker: Any, secret: str) -> None:
+    send_routes(broker, secret, deletes=True)
+    body = {"name": "wide", "partitions": sweep.WIDE_PARTITIONS}
+    until(lambda: broker.client(key=secret).post("/topics", body).status == 201)
+
+
+def apis_between(first: str, end: str) -> Part:
+    def send_apis(broker: Any, secret: str) -> None:
+        for api, version, _, make in sweep.kafka_requests(broker.kafka()):
+            if first <= api < end:
+                sweep.send_largest(lambda: log_in(broker.kafka(), secret), api, version, make)
+
+    return send_apis
+
+
+def await_snapshot(broker: Any, secret: str) -> None:
+    snapshots = broker.data_dir / "groups" / f"{0:016x}"
+    before = set(snapshots.glob("*.snapshot"))
+    broker.client(key=secret).put("/topics/n00000/config", {"retention_ms": 123456789})
+    until(lambda: set(snapshots.glob("*.snapshot")) - before)
+
+
+PARTS: dict[str, Part] = {
+    "routes": send_routes, "deletions": delete_and_create, "A-C": apis_between("A", "D"),
+    "Delete": apis_between("D", "Des"), "Describe": apis_between("Des", "E"),
+    "E-O": apis_between("E", "P"), "P-Z": apis_between("P", "a")}
+
+
+def find_long_operations(run: Any, filled: pathlib.Path, secret: str, part: Part) -> set[str]:
+    attempts = []
+    for _ in range(3):
+        broker = run.broker(*sweep.OPTIONS, start=False)
+        shutil.copytree(filled, broker.data_dir)
+        part(broker.start(), secret)
+        await_snapshot(broker, secret)
+        attempts.append({line["operation"] for line in broker.events("long-turn")})
+        broker.kill9()
+        shutil.rmtree(broker.data_dir)
+        if not set.intersection(*attempts):
+            break
+    return set.intersection(*attempts)
+
+
+def measure_turns(run: Any) -> None:
+    broker = run.broker(*sweep.OPTIONS)
+    secret = sweep.fill(broker)
+    broker.stop()
+    for name in ["deletions"] if run.quick else PARTS:
+        found = find_long_operations(run, broker.data_dir, secret, PARTS[name])
+        run.goal(f"operations with long turns in the part {name}", len(found), 0)
+        for operation in sorted(found):
+            run.say(f"long in every attempt: {operation}")
+
+
+CASES = {"stops": measure_stops, "retention": measure_retention, "waits": measure_waits,
+         "isolation": measure_isolation, "turns": measure_turns}
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--case", action="append", choices=list(CASES))
+
+
 def main() -> int:
-    with Run("durations that have a deadline") as run:
-        size = 1000 if run.quick else 10000
-        measure_stops(run, size)
-        measure_listings(run, size)
-        measure_retention(run, size)
-        measure_waits(run)
-        measure_isolation(run)
+    with Run("durations that have a deadline", add_options=add_options) as run:
+        for name in run.arguments.case or CASES:
+            CASES[name](run)
     return int(run.code)
 
 

@@ -1,31 +1,35 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A broker for tests: the time from the start of its process to a group's first consumed record.
+"""A broker for tests: the time from the start of its process until it is ready, and until a group
+has consumed its first record.
 
-Both brokers get the same steps: wait for the port, produce one record with kcat to a topic that the
+Both brokers get the same steps: wait until ready, produce one record with kcat to a topic that the
 request creates, and consume it with kcat in a new group. Kafka's data directory is formatted before
 the clock starts. Kafka runs with its defaults, and tuned as test libraries do: without the delay of
 a group's first rebalance, and with one offsets partition. Then 50 brokers do the steps at once.
 """
+import argparse
 import concurrent.futures
 import contextlib
 import json
 import os
 import pathlib
-import select
 import shutil
-import socket
 import subprocess
 import sys
+import tempfile
 import time
+from typing import Any
 
 from lib import Process, Run, median
-from lib.run import ROOT
-from peers.peers import Kafka
+
+# isort: split
+from harness.kafka_node import KafkaNode
+from peers import brokers
 
 BROKERS = 50
 LIMIT_S = 120
-KAFKAS = {"Kafka": {}, "Kafka tuned for tests": {"group.initial.rebalance.delay.ms": 0,
-                                                 "offsets.topic.num.partitions": 1}}
+IDLE_SECONDS = 3
+KAFKAS = {"Kafka": {}, "Kafka tuned for tests": brokers.PROMPT_GROUPS}
 
 
 def first_record(address: str) -> float:
@@ -57,49 +61,61 @@ def time_eskers(run: Run, count: int) -> tuple[float, float]:
         return (ended - began) * 1000, sum(Process(each.pid).memory_mb()[0] for each in processes)
 
 
-def is_open(port: int) -> bool:
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) == 0
+def time_kafka(run: Run, settings: dict[str, int]) -> float:
+    with (tempfile.TemporaryDirectory(dir=run.folder) as folder,
+          KafkaNode(brokers.java(), pathlib.Path(folder)) as kafka):
+        kafka.format(settings)
+        began = time.monotonic()
+        kafka.start()
+        brokers.await_kafka(kafka)
+        return (first_record(kafka.door("kafka")) - began) * 1000
 
 
-def time_kafka(run: Run, tools: pathlib.Path, settings: dict[str, int]) -> float:
-    kafka = Kafka(tools, run.folder / "kafka")
-    kafka.format("AbcdefghijklmnopqrstuA", settings)
-    began = time.monotonic()
-    kafka.launch()
-    try:
-        while not is_open(kafka.port):
-            if time.monotonic() - began > LIMIT_S:
-                raise SystemExit("Kafka did not start:\n" + (kafka.folder / "log").read_text())
-            select.select([], [], [], 0.005)
-        return (first_record(f"127.0.0.1:{kafka.port}") - began) * 1000
-    finally:
-        kafka.stop()
-        shutil.rmtree(kafka.folder)
+def measure_ready(run: Any) -> None:
+    """These brokers flush, unlike those with --ephemeral."""
+    times = []
+    for number in range(3 * run.rounds):
+        began = time.monotonic()
+        broker = run.broker("--shards", "2")
+        times.append((time.monotonic() - began) * 1000)
+        if number == 0:
+            time.sleep(0 if run.quick else IDLE_SECONDS)
+            run.goal("idle, 2 shards: resident", Process(broker.pid).memory_mb()[0], 20, " MB")
+        run.stop(broker)
+    run.headline("from an empty folder to ready", times, " ms")
+    run.goal("from an empty folder to ready", median(times), 20, " ms")
+
+
+def measure_first_record(run: Any) -> None:
+    if not shutil.which("kcat"):
+        raise SystemExit("The case first-record needs the program kcat. Install it.")
+    os.sched_setaffinity(0, sorted(os.sched_getaffinity(0))[:2])
+    ours = [time_eskers(run, 1)[0] for _ in range(3 * run.rounds)]
+    theirs = {name: [time_kafka(run, settings) for _ in range(run.rounds)]
+              for name, settings in KAFKAS.items()}
+    run.headline("from the start with `--ephemeral` to a group's first record", ours, " ms",
+                 theirs)
+    for name, times in theirs.items():
+        own, other = median(ours), median(times)
+        run.note(f"to the first record: Esker {own:.0f} ms, {name} {other:.0f} ms")
+        run.goal(f"{name}: its time to Esker's", other / own, 20, at_least=True)
+    milliseconds, resident = time_eskers(run, BROKERS)
+    run.headline(f"{BROKERS} such brokers at once on two cores, to the last one's first record",
+                 milliseconds, " ms")
+    run.note(f"{BROKERS} brokers at once: {milliseconds:.0f} ms, {resident:.0f} MB resident")
+
+
+CASES = {"ready": measure_ready, "first-record": measure_first_record}
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--case", action="append", choices=list(CASES))
 
 
 def main() -> int:
-    with Run("a broker for tests beside Kafka", rounds=3) as run:
-        tools = pathlib.Path(os.environ.get("ESKER_PEERS", ROOT / "build" / "peers"))
-        if not (tools / "kafka" / "done").exists():
-            subprocess.run([ROOT / "bench" / "peers" / "get.sh", tools], check=True)
-        if not (tools / "kafka" / "done").exists() or not shutil.which("kcat"):
-            run.note("skipped: it needs Kafka and kcat")
-            return 0
-        os.sched_setaffinity(0, sorted(os.sched_getaffinity(0))[:2])
-        ours = [time_eskers(run, 1)[0] for _ in range(3 * run.rounds)]
-        theirs = {name: [time_kafka(run, tools, settings) for _ in range(run.rounds)]
-                  for name, settings in KAFKAS.items()}
-        run.headline("from the start with `--ephemeral` to a group's first record", ours, " ms",
-                     theirs)
-        for name, times in theirs.items():
-            own, other = median(ours), median(times)
-            run.note(f"to the first record: Esker {own:.0f} ms, {name} {other:.0f} ms")
-            run.goal(f"{name}: its time to Esker's", other / own, 20, at_least=True)
-        milliseconds, resident = time_eskers(run, BROKERS)
-        run.headline(f"{BROKERS} such brokers at once on two cores, to the last one's first record",
-                     milliseconds, " ms")
-        run.note(f"{BROKERS} brokers at once: {milliseconds:.0f} ms, {resident:.0f} MB resident")
+    with Run("A broker for tests", add_options=add_options) as run:
+        for name in run.arguments.case or CASES:
+            CASES[name](run)
     return int(run.code)
 
 

@@ -105,15 +105,13 @@ def measure(run: Any, row: Row) -> None:
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--case", action="append", choices=[*ROWS, *cores.ROWS],
-                        help="run and record only this case; may be repeated")
+                        help="run only this case; may be repeated")
     parser.add_argument("--other", metavar="ESKER", type=os.path.abspath,
                         help="compare with this build of Esker")
 
 
 def main() -> int:
     with Run("ES01 and HTTP", add_options=add_options) as run:
-        if run.record and run.arguments.other:
-            raise SystemExit("This benchmark records no comparison. Omit --record or --other.")
         estimates = ["cores-gzip-read"] if run.quick else list(cores.ROWS)  # Some others need Go.
         for name in run.arguments.case or [*ROWS, *estimates]:
             if name in ROWS:

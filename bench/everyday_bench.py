@@ -2,7 +2,7 @@
 """Asynchronous commits and large admin requests on a cloud volume, against Esker and against Kafka,
 and the bytes that Esker writes there for each codec of the producer.
 
-usage: everyday_bench.py [--case NAME]... [--without kafka | --other ESKER]
+usage: everyday_bench.py [--case NAME...] [--without kafka | --other ESKER]
 
 bench/README.md describes the method.
 """
@@ -18,16 +18,16 @@ from typing import Any
 
 from lib import Run
 from lib.disk import Disk
-from lib.volume import LATENCY_SECONDS
 
 # isort: split
 from harness import bulk
 from harness.kafka import KafkaClient
+from harness.volume import LATENCY_SECONDS
 from harness.waiting import until
-from peers import mixed, perf_tools
-from peers.mixed import Load, Rounds, Target
-from peers.pair import Figures
-from peers.perf_tools import Place
+from peers import brokers, loads, mixed
+from peers.brokers import CLOUD_VOLUME, KAFKA, Target
+from peers.loads import Figures
+from peers.mixed import Load, Rounds
 from peers.warmup import warm_up
 
 TOPIC = "committed"
@@ -67,7 +67,7 @@ def prepare(target: Target) -> None:
 
 
 def new_names(run: Any) -> list[str]:
-    series = next(mixed.TOPIC_NUMBERS)
+    series = next(loads.TOPIC_NUMBERS)
     return [f"s{series}n{number}" for number in range(OBJECTS // (10 if run.quick else 1))]
 
 
@@ -153,9 +153,9 @@ def turn(run: Any, case: Case, target: Target) -> Figures:
 
 
 def measure(run: Any, case: Case, targets: list[Target]) -> None:
-    if mixed.has_kafka(run):
-        warm_up(run, targets[-1].pids, functools.partial(turn, run, case, targets[-1]),
-                f"Kafka, in the case {case.__name__},",
+    if brokers.has_kafka(run):
+        warm_up(run, case.__name__, targets[-1].pids,
+                functools.partial(turn, run, case, targets[-1]),
                 WARMUP_PERIODS_MAX if case is commits else 1)
     rounds: Rounds = {target.name: [] for target in targets}
     for target in mixed.alternating(targets, run.rounds):
@@ -169,16 +169,14 @@ def measure(run: Any, case: Case, targets: list[Target]) -> None:
         run.headline(what, ours, unit, values)
         if what.endswith("p99"):
             run.goal(what, median(ours), COMMIT_P99_GOAL_MS, " ms")
-        elif what.startswith(("altering", "deleting")) and mixed.has_kafka(run):
+        elif what.startswith(("altering", "deleting")) and brokers.has_kafka(run):
             run.goal(what, median(ours), max(KAFKA_FACTOR_GOAL * median(values[targets[-1].name]),
                                              FLUSHES_GOAL * LATENCY_SECONDS * 1000), " ms")
 
 
 def compression(run: Any) -> None:
-    with perf_tools.disk(run, Place()) as folder, contextlib.ExitStack() as stack:
-        disk = Disk(folder)
-        esker = mixed.age_journals(
-            run, mixed.start_esker(run, stack, mixed.builds(run)[0], parent=folder))
+    with brokers.started(run, brokers.builds(run)[0], CLOUD_VOLUME) as target:
+        disk, esker = Disk(target.volumes[0].mount), mixed.age_journals(run, target)
         for load in COMPRESSED_LOADS:
             for codec, name in CODECS.items():
                 _, before = disk.transferred_bytes()
@@ -192,13 +190,12 @@ def compression(run: Any) -> None:
 def main() -> int:
     names = [*CASES, "compression"]
     with Run("Commits, admin requests and compression on a cloud volume", seconds=3,
-             add_options=functools.partial(mixed.add_options, names)) as run:
-        mixed.get_tools(run)
+             add_options=functools.partial(brokers.add_options, names)) as run:
         chosen = run.arguments.case or names
         if cases := [case for name, case in CASES.items() if name in chosen]:
             with contextlib.ExitStack() as stack:
-                targets = [stack.enter_context(perf_tools.brokers(run, build, Place()))
-                           for build in [*mixed.builds(run), *[None] * mixed.has_kafka(run)]]
+                targets = [stack.enter_context(brokers.started(run, build, CLOUD_VOLUME))
+                           for build in [*brokers.builds(run), *[KAFKA] * brokers.has_kafka(run)]]
                 for target in targets:
                     prepare(target)
                 for case in cases:

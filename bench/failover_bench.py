@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """How long applications with default settings pause when a node fails, on Esker and on Kafka.
 
-usage: failover_bench.py [--case NAME]... [--client NAME]... [--without kafka | --other ESKER]
+usage: failover_bench.py [--case NAME...] [--client NAME]... [--without kafka | --other ESKER]
 
 bench/README.md describes the method.
 """
@@ -15,8 +15,8 @@ from typing import Any
 from lib import Run
 from outages.applications import INTERVAL_S, KINDS, NATIVE, Applications, command_of
 from outages.pods import EskerPods, KafkaPods, PodSite
-from outages.sites import EskerSite, KafkaSite, Site
-from peers import mixed
+from outages.sites import KAFKA, Site
+from peers import brokers, mixed
 
 # A case's title, its number of nodes, and the signal that each node gets in turn.
 CASES = {
@@ -36,7 +36,7 @@ SILENCE_GOAL_S = 5
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
-    mixed.add_options(CASES, parser)
+    brokers.add_options(CASES, parser)
     parser.add_argument("--client", action="append", choices=list(KINDS),
                         help="run only this client; may be repeated")
     parser.add_argument("--stored-megabytes", type=int, default=3000,
@@ -115,20 +115,15 @@ def measure(run: Any, site: Site, case: str, commands: dict[str, list[Any]]) -> 
 
 
 def sites_of(run: Any, case: str) -> list[Site]:
-    sites: list[Site]
-    kafka: Site
-    if case in DNS_CACHE_S:
-        sites = [EskerPods(run, build, DNS_CACHE_S[case]) for build in mixed.builds(run)]
-        kafka = KafkaPods(run, "Kafka", DNS_CACHE_S[case])
-    else:
-        sites, kafka = [EskerSite(run, build) for build in mixed.builds(run)], KafkaSite(run)
-    return [*sites, kafka] if mixed.has_kafka(run) else sites
+    builds = brokers.builds(run) + [KAFKA] * brokers.has_kafka(run)
+    if case not in DNS_CACHE_S:
+        return [Site(run, build) for build in builds]
+    return [KafkaPods(run, build, DNS_CACHE_S[case]) if build.is_kafka
+            else EskerPods(run, build, DNS_CACHE_S[case]) for build in builds]
 
 
 def main() -> int:
     with Run("Failover", seconds=6, rounds=1, quick_seconds=6, add_options=add_options) as run:
-        if mixed.has_kafka(run) or run.record:
-            mixed.get_tools(run)
         commands = {name: command_of(name, run.folder) for name in run.arguments.client or KINDS}
         for case in run.arguments.case or USUAL_CASES:
             rounds: dict[str, dict[str, list[float]]] = {name: {} for name in commands}

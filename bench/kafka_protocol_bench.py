@@ -1,85 +1,142 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Esker, durable, beside Kafka 4.4 without fsync, in turn, through Kafka's protocol and with the
-same cheap client. Between turns the disk is synced, so that nobody pays for the other's writes.
+"""One kind of request at a time, against Esker and against Kafka in turn: produces, fetches,
+transactions, and the workers of a share group.
 
-Transactions are made by franz-go. Kafka pauses for 20 ms when one begins before the markers of the
-last one are written, which many producers hide."""
+usage: kafka_protocol_bench.py [--case NAME...] [--fio] [--without kafka | --other ESKER]
+
+bench/README.md describes the method.
+"""
 import argparse
+import contextlib
+import dataclasses
+import functools
+import os
 import sys
+from collections.abc import Callable, Iterator
+from typing import Any
 
-from lib import Run, fio
-from peers.pair import FULL_SPEED_SECONDS, Case, Pair
+from lib import Process, Run, fio
+from lib.host import CoreTime
+from peers import brokers, loads, mixed
+from peers.brokers import THREE_NODES, Setup, Target
+from peers.loads import Figures, Topic
 
-# The work, and the goals for Esker's rate and CPU time to Kafka's.
-PRODUCES = {
-    "single": (Case("64 connections × 1 record of 100 B", 64, 1, 1, 100, 16), 2.5, 1 / 3),
-    "100b-16": (Case("100 B × 1,300, 16 × 5 in flight, 16 partitions", 16, 5, 1300, 100, 16),
-                1.5, 1 / 3),
-    "1k-1": (Case("1 KiB × 127, 16 × 5 in flight, 1 partition", 16, 5, 127, 1024, 1), 1.3, None),
-    "1k-16": (Case("1 KiB × 127, 16 × 5 in flight, 16 partitions", 16, 5, 127, 1024, 16),
-              1.3, None),
-    "64k-1": (Case("64 KiB × 2, 16 × 5 in flight, 1 partition", 16, 5, 2, 65536, 1), 1.0, None),
-    "64k-16": (Case("64 KiB × 2, 16 × 5 in flight, 16 partitions", 16, 5, 2, 65536, 16), 1.0, None),
-}
-FETCHES = {
-    "fetch-1": Case("1 KiB records, 1 connection and partition", 1, 5, 127, 1024, 1),
-    "fetch-16": Case("1 KiB records, 16 connections and partitions", 16, 5, 127, 1024, 16),
-}
-GROUPS = ["produce", "fetch", "transactions"]
 RECORD_HEADER_BYTES = 10  # about what a batch adds to each value
-TRANSACTION = {"parts": 4, "batch": 100, "size": 100}
+QUEUE_RECORDS = 500_000
+ONE_NODE = Setup(kafka_settings={"group.share.min.heartbeat.interval.ms": 500,
+                                 "group.share.assignment.interval.ms": 0})
 
 
-def produce(pair: Pair, case: Case, rate_goal: float, cpu_goal: float | None) -> None:
-    run, what = pair.run, f"produce, {case.name}"
-    with pair.topic(case.partitions) as topic:
-        ours, theirs = pair.in_turn(what, lambda peer: peer.produce(topic, case, run.seconds))
-        pair.tell(what, ours, theirs, rate_goal, cpu_goal)
-    if run.arguments.fio and case.records > 1:  # Single records go to the journal.
-        fio.compare(run, what, [each["records_per_second"] for each in ours],
-                    case.size + RECORD_HEADER_BYTES,
-                    case.connections * case.in_flight * case.records, case.partitions, run.seconds)
+@dataclasses.dataclass(frozen=True)
+class Case:
+    title: str
+    verb: str  # of peerload, where "kafka" produces
+    partitions: int
+    options: dict[str, Any]
+    rate_goal: float = 1  # Esker's rate, divided by Kafka's
+    setup: Setup = ONE_NODE
 
 
-def fetch(pair: Pair, case: Case) -> None:
-    what = f"fetch, {case.name}"
-    with pair.topic(case.partitions) as topic:
-        for each in pair.peers:
-            each.produce(topic, case, min(1, pair.run.seconds))
-        ours, theirs = pair.in_turn(what, lambda peer: peer.report(
-            "fetch", topic=topic, parts=case.partitions, conns=case.connections,
-            secs=pair.run.seconds))
-        pair.tell(what, ours, theirs, 1.3, 0.5)
+def batches(records: int, size: int) -> dict[str, int]:
+    return {"conns": 16, "depth": 5, "batch": records, "size": size}
 
 
-def transactions(pair: Pair, producers: int) -> None:
-    what = f"transactions of 100 records, {producers} at a time"
-    with pair.topic(TRANSACTION["parts"]) as topic:
-        ours, theirs = pair.in_turn(what, lambda peer: peer.report(
-            "transactions", topic=topic, conns=producers, secs=pair.run.seconds, **TRANSACTION))
-        pair.tell(what, ours, theirs, 1.5, None)
+SINGLE = {"conns": 64, "depth": 1, "batch": 1, "size": 100}
+TRANSACTION = {"batch": 100, "size": 100}
+LARGE = {"conns": 1, "batchbytes": 1_000_000, "codec": "lz4"}
+CASES = {
+    "single": Case("produce, 64 connections × 1 record of 100 B", "kafka", 16, SINGLE, 2.5),
+    "100b-16": Case("produce, 100 B × 1,300, 16 partitions", "kafka", 16, batches(1300, 100), 1.5),
+    "1k-1": Case("produce, 1 KiB × 127, 1 partition", "kafka", 1, batches(127, 1024), 1.3),
+    "64k-16": Case("produce, 64 KiB × 2, 16 partitions", "kafka", 16, batches(2, 65536)),
+    "fetch-1": Case("fetch, 1 KiB records, 1 connection and partition", "fetch", 1, {"conns": 1},
+                    1.3),
+    "fetch-16": Case("fetch, 1 KiB records, 16 connections and partitions", "fetch", 16,
+                     {"conns": 16}, 1.3),
+    # One producer sends too little to warm the JVM up, so it comes second.
+    **{f"transactions-{count}": Case(f"transactions of 100 records, {count} at a time",
+                                     "transactions", 4, TRANSACTION | {"conns": count}, 1.5)
+       for count in (64, 1)},
+    "queue-50": Case("50 workers, batches of 16 KiB", "queue", 4, {"conns": 50}),
+    "queue-1": Case("1 worker, batches of 16 KiB", "queue", 4, {"conns": 1}),
+    "queue-large": Case("1 worker, batches of 1 MB", "queue", 4, LARGE),
+    "queue-limit": Case("1 worker, batches of 1 MB, record_limit", "queue", 4,
+                        LARGE | {"strict": True}),
+    "cluster-single": Case("three nodes, produce, 64 connections × 1 record of 100 B", "kafka", 12,
+                           SINGLE, 2, THREE_NODES),
+}
+
+
+def seconds_of(run: Any, case: Case) -> float:
+    is_given = case.verb != "kafka" or run.quick or run.arguments.seconds
+    return float(run.seconds if is_given else loads.FULL_SPEED_SECONDS)
+
+
+def send_requests(run: Any, case: Case, topic: Topic) -> Figures:
+    os.sync()  # This turn must not pay for the unwritten pages of an earlier one.
+    processes, cores = [Process(pid) for pid in topic.target.pids], CoreTime()
+    found = topic.peerload(case.verb, secs=seconds_of(run, case), **case.options) | cores.shares()
+    used = sum(each.used_cpu_seconds() for each in processes)
+    return found | {"cpu_us": used * 1e6 / max(found["records"], 1)}
+
+
+def produce(run: Any, case: Case, target: Target) -> Figures:
+    """Each turn has its own topic, so that Kafka's warm-up does not fill the disk."""
+    with loads.new_topic(target, case.partitions) as topic:
+        return send_requests(run, case, topic)
+
+
+def drain_queue(run: Any, case: Case, target: Target) -> Figures:
+    """peerload creates and fills the topic, and measures the broker's CPU time only afterwards."""
+    os.sync()
+    cores = CoreTime()
+    return loads.peerload(target, "queue", topic=f"queue{next(loads.TOPIC_NUMBERS)}",
+                          parts=case.partitions, size=100, pids=target.pids[0],
+                          records=QUEUE_RECORDS // (10 if run.quick else 1),
+                          **case.options) | cores.shares()
+
+
+@contextlib.contextmanager
+def prepared_turn(run: Any, case: Case, target: Target) -> Iterator[Callable[[], Figures]]:
+    if own_topics := {"kafka": produce, "queue": drain_queue}.get(case.verb):
+        yield functools.partial(own_topics, run, case, target)
+        return
+    with loads.new_topic(target, case.partitions) as topic:
+        if case.verb == "fetch":
+            topic.peerload("kafka", secs=min(1, run.seconds), **batches(127, 1024) | case.options)
+        yield functools.partial(send_requests, run, case, topic)
+
+
+def measure(run: Any, case: Case, targets: list[Target]) -> None:
+    with contextlib.ExitStack() as stack:
+        turns = {each.name: stack.enter_context(prepared_turn(run, case, each)) for each in targets}
+        for target in targets:
+            if not (target.is_kafka or run.quick):
+                turns[target.name]()  # This fills the caches and the journal files.
+        rounds = mixed.take_rounds(run, case.title, targets, lambda each: turns[each.name]())
+    for name, found in mixed.medians(rounds).items():
+        run.note(f"{case.title}, {name}: {found['records_per_second']:,.0f} records/s, CPU per "
+                 f"record {found['cpu_us']:.3g} µs, cores {found['idle_percent']:.0f}% idle")
+    mixed.headlines(run, case.title, rounds, "records_per_second", "cpu_us")
+    if brokers.has_kafka(run):
+        mixed.ratio_goal(run, case.title, rounds, "records_per_second", case.rate_goal)
+    shape = case.options
+    if run.arguments.fio and case.verb == "kafka" and shape["batch"] > 1:
+        fio.compare(run, case.title, [each["records_per_second"] for each in rounds["Esker"]],
+                    shape["size"] + RECORD_HEADER_BYTES,
+                    shape["conns"] * shape["depth"] * shape["batch"], case.partitions,
+                    seconds_of(run, case))
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--case", action="append", choices=[*GROUPS, *PRODUCES, *FETCHES],
-                        help="run and record only this case or group; may be repeated")
+    brokers.add_options(CASES, parser)
     fio.add_option(parser)
 
 
 def main() -> int:
-    with Run("Esker compared with Kafka", seconds=FULL_SPEED_SECONDS, quick_seconds=0.2,
-             add_options=add_options) as run, Pair(run) as pair:
+    with Run("Single loads", quick_seconds=0.5, add_options=add_options) as run:
         fio.check_installed(run)
-        chosen = set(run.arguments.case or GROUPS)
-        for name, (case, rate_goal, cpu_goal) in PRODUCES.items():
-            if chosen & {"produce", name}:
-                produce(pair, case, rate_goal, cpu_goal)
-        for name, case in FETCHES.items():
-            if chosen & {"fetch", name}:
-                fetch(pair, case)
-        if "transactions" in chosen:
-            for producers in 64, 1:  # One producer sends too little to warm the JVM up.
-                transactions(pair, producers)
+        brokers.measure_cases(run, [CASES[name] for name in run.arguments.case or CASES], measure)
     return int(run.code)
 
 

@@ -19,7 +19,7 @@ from statistics import median
 from typing import Any
 
 from lib import Process, Run
-from peers.peers import JVM, Kafka
+from peers import brokers
 from peers.warmup import warm_up
 
 # isort: split
@@ -78,25 +78,6 @@ def records(count: int) -> bytes:
 
 
 @contextlib.contextmanager
-def kafka_source(run: Any) -> Iterator[Side]:
-    (run.folder / "kafka").symlink_to(jars())
-    peer: Any = Kafka(run.folder, run.folder / "source")
-    peer.format("ABEiM0RVZneImaq7zN3u_w", {"log.retention.bytes": -1, "log.segment.bytes": 1 << 30,
-                                           "offsets.topic.num.partitions": 1})
-    peer.launch()
-    try:
-        for _ in attempts("Kafka's start", PATIENCE_S):
-            with contextlib.suppress(ConnectionError):
-                side = Side(f"127.0.0.1:{peer.port}")
-                if side.kafka.call("Metadata", 9)["Brokers"]:
-                    break
-        yield side
-    finally:
-        peer.process.kill()
-        peer.process.wait()
-
-
-@contextlib.contextmanager
 def mirror(_: Any, source: Side, broker: Any) -> Iterator[list[int]]:
     """Copies the topic "load". Yields the processes that do the work."""
     broker.esk("mirror", "create", "prod", "--from", source.address, "--topic", "load")
@@ -119,7 +100,7 @@ def mirror_maker(run: Any, source: Side, broker: Any) -> Iterator[list[int]]:
     path = run.folder / "mirror-maker.properties"
     path.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
     with open(path.with_suffix(".log"), "wb") as log, subprocess.Popen(
-            ["java", *JVM, "-cp", f"{jars('connect')}/*",
+            ["java", *brokers.JVM, "-cp", f"{jars('connect')}/*",
              "org.apache.kafka.connect.mirror.MirrorMaker", path], stdout=log, stderr=log) as java:
         try:
             yield [broker.pid, java.pid]
@@ -186,7 +167,7 @@ def measure(run: Any, source: Side, copier: Any) -> list[list[float]]:
     with copier(run, source, broker) as pids:
         target.await_ends("load", [1] * PARTITIONS)
         if jvms := pids[1:]:
-            warm_up(run, jvms, lambda: copy_backlog(run, source, target, pids), "MirrorMaker")
+            warm_up(run, "all rows", jvms, lambda: copy_backlog(run, source, target, pids))
         rounds = [copy_backlog(run, source, target, pids) for _ in range(1 + run.rounds)][1:]
         figures = [*map(list, zip(*rounds, strict=True)),
                    [longest_lag_s(run, source, target, copier.__name__)]]
@@ -207,7 +188,7 @@ def compare(run: Any, source: Side) -> None:
             (" records/s", " µs", " s"), ours, theirs, strict=True):
         run.note(f"{what}: mirror {median(own):,.2f}{unit}, "
                  f"MirrorMaker 2 {median(other):,.2f}{unit}")
-        run.headline(f"mirror: {what}", own, unit, {"MirrorMaker 2": other})
+        run.headline(what, own, unit, {"MirrorMaker 2": other})
     run.goal("rate to MirrorMaker's", median(ours[0]) / median(theirs[0]), 2, at_least=True)
     run.goal("CPU to MirrorMaker's and Esker's", median(ours[1]) / median(theirs[1]), 1 / 4)
     run.goal("longest lag", ours[2][0], 1, " s")
@@ -231,7 +212,7 @@ def promotion(run: Any, source: Side) -> None:
     broker.esk("mirror", "promote", "prod")
     seconds = time.monotonic() - began
     run.stop(broker)
-    run.headline(f"mirror: promotion of {partitions:,} partitions", seconds, " s")
+    run.headline(f"promotion of {partitions:,} partitions", seconds, " s")
     run.goal(f"promotion of {partitions:,} partitions", seconds, 5, " s")
 
 
@@ -244,20 +225,22 @@ def memory(run: Any) -> None:
     status = pathlib.Path(f"/proc/{broker.pid}/status").read_text(encoding="ascii")
     peak_mib = int(re.findall(r"VmHWM:\s+(\d+)", status)[0]) / 1024
     what = f"peak memory with {partitions:,} partitions"
-    run.headline(f"mirror: {what}", peak_mib, " MiB", {"--memory": MEMORY_MIB})
+    run.headline(what, peak_mib, " MiB", {"--memory": MEMORY_MIB})
     run.goal(what, peak_mib, MEMORY_MIB, " MiB")
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--case", action="append", choices=CASES,
-                        help="run and record only this case; may be repeated")
+                        help="run only this case; may be repeated")
 
 
 def main() -> int:
     with Run("Mirroring", seconds=3, rounds=3, add_options=add_options) as run:
         chosen = run.arguments.case or CASES
         if {"mirror-maker", "promotion"} & set(chosen):
-            with kafka_source(run) as source:
+            setup = brokers.Setup(kafka_settings=brokers.PROMPT_GROUPS)
+            with brokers.started(run, brokers.KAFKA, setup) as kafka:
+                source = Side(kafka.address)
                 if "mirror-maker" in chosen:
                     compare(run, source)
                 if "promotion" in chosen:

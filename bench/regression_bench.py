@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """This build and the previous release in turn, under short forms of the other benchmarks' loads.
 
-usage: regression_bench.py [--case NAME]... [--other ESKER]
+usage: regression_bench.py [--case NAME...] [--other ESKER]
 
 Each turn has new brokers, so that the rounds are independent. bench/README.md describes the method.
 """
@@ -10,6 +10,7 @@ import concurrent.futures
 import contextlib
 import dataclasses
 import functools
+import json
 import os
 import pathlib
 import re
@@ -21,21 +22,19 @@ from collections.abc import Callable
 from typing import Any
 
 from lib import Process, Run, regression, report, tables
-from lib.cgroup import memory_limit
 from lib.host import CoreTime
 from lib.run import ROOT
 
 # isort: split
 import mixed_load_bench
-import sustained_bench
 from harness.releases import released_broker
 from overload.clients import fetcher
 from overload.crowd import Crowd, Manner
 from overload.site import Site
-from peers import mixed, perf_tools
-from peers.clusters import EskerTrio
-from peers.mixed import Build, Load, Rounds, Target
-from peers.pair import Figures
+from peers import brokers, loads, mixed, perf_tools
+from peers.brokers import Build, Setup, Target
+from peers.loads import Figures
+from peers.mixed import Load, Rounds
 
 WARMUP_SECONDS = 3
 CONFIRMING_ROUNDS = (2, 4)
@@ -63,8 +62,8 @@ def service_p99_ms(run: Any, target: Target) -> float:
 
 def mixed_load(name: str, run: Any, build: Build) -> Figures:
     load = mixed_load_bench.CASES[name].load
-    with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor() as pool:
-        target = mixed.start_esker(run, stack, build, keep=True)
+    with brokers.started(run, build) as esker, concurrent.futures.ThreadPoolExecutor() as pool:
+        target = esker.with_options(keep=True)
         found = mixed.run_load(run, target, load, secs=run.seconds,
                                warmup=0 if run.quick else WARMUP_SECONDS)
         if not load.rate:
@@ -75,20 +74,19 @@ def mixed_load(name: str, run: Any, build: Build) -> Figures:
 
 
 def producer_test(run: Any, build: Build) -> Figures:
-    with (perf_tools.brokers(run, build, perf_tools.Place()) as target,
-          perf_tools.new_topic(run, target, 1) as topic):
+    with (brokers.started(run, build, brokers.CLOUD_VOLUME) as target,
+          loads.new_topic(target, 1) as topic):
         found = perf_tools.produce(run, topic, perf_tools.java_producer(topic), 1)[0]
-        with (perf_tools.new_topic(run, target, 1) as other,
+        with (loads.new_topic(target, 1) as other,
               perf_tools.producing(other, perf_tools.java_producer(other))):
             return found | {"p99_ms": service_p99_ms(run, target)}
 
 
 def backlog(run: Any, build: Build) -> Figures:
-    live = sustained_bench.LIVE
-    with memory_limit(MEMORY_MIB << 20) as wrapper, contextlib.ExitStack() as stack:
-        target = mixed.start_esker(run, stack, build, wrapper=wrapper, keep=True)
-        mixed.turn(run, target, dataclasses.replace(live, rate=0), topic="backlog", warmup=0,
-                   records=50000 if run.quick else 2 * MEMORY_MIB * 1024, secs=3600)
+    live, setup = mixed_load_bench.CASES["backlog"].load, Setup(memory_bytes=MEMORY_MIB << 20)
+    with brokers.started(run, build, setup) as esker:
+        target = esker.with_options(keep=True)
+        mixed_load_bench.write_backlog(run, live, target, setup.memory_bytes)
         return mixed.run_load(run, target, live, topic="backlog", drain=True)
 
 
@@ -100,7 +98,7 @@ def slow_readers(run: Any, build: Build) -> Figures:
         node, manner = site.nodes[0], Manner(bytes_per_tick=SLOW_BYTES_PER_TICK)
         for number in range(SLOW_READERS):
             crowd.add("fetcher", functools.partial(fetcher, site, "usual", number), manner)
-        target = Target(build.name, [node.pid], {"addr": site.address(node, "kafka", manner)})
+        target = Target(build.name, [node], {"addr": site.address(node, "kafka", manner)})
         began = time.monotonic()
         service = pool.submit(mixed.run_load, run, target, SERVICE, keep=True,
                               warmup=0 if run.quick else WARMUP_SECONDS)
@@ -115,15 +113,18 @@ def slow_readers(run: Any, build: Build) -> Figures:
 
 def failover(run: Any, build: Build) -> Figures:
     """The CPU time and the memory are those of the two nodes that remain."""
-    with contextlib.closing(EskerTrio(run, mixed.TOOLS)) as trio:
-        trio.program, trio.options = build.program, build.options
-        trio.start()
-        trio.create("probe", FAILOVER_PARTITIONS)
-        with trio.probing("probe", FAILOVER_PARTITIONS) as found:
-            trio.nodes[0].kill9()
-            rest, began = [Process(node.pid) for node in trio.nodes[1:]], time.monotonic()
+    with (brokers.started(run, build, brokers.THREE_NODES) as target,
+          loads.new_topic(target, FAILOVER_PARTITIONS) as topic):
+        command = loads.peerload_command(
+            "probe", target.options | {"topic": topic.name, "parts": topic.partitions})
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as probe:
+            assert probe.stdout is not None
+            probe.stdout.readline()  # It now writes to every partition, until its input ends.
+            target.nodes[0].kill9()
+            rest, began = [Process(pid) for pid in target.pids[1:]], time.monotonic()
             cores = CoreTime()
             time.sleep(run.seconds)
+            found = json.loads(probe.communicate()[0])
         seconds = time.monotonic() - began
         if found["errors"]:
             run.fail(f"failover, {build.name}: {found['errors']} records were lost or duplicated")
@@ -194,20 +195,18 @@ def previous_release(run: Any) -> str:
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
-    mixed.add_options(CASES, parser, usual_peer="the previous release")
+    brokers.add_options(CASES, parser, has_kafka=False)
     parser.set_defaults(repeats=0)
 
 
 def main() -> int:
     with Run("This build and the previous release", seconds=4, add_options=add_options) as run:
-        if run.record:
-            raise SystemExit("A comparison of two builds is not recorded. Leave out --record.")
-        mixed.get_tools(run, needs_kafka=False)
+        loads.build_peerload()
         run.arguments.other = run.arguments.other or previous_release(run)
         if run.quick or run.rounds < regression.ROUNDS_MIN:
             run.say(f"Nothing is marked with --quick, or below {regression.ROUNDS_MIN} rounds.")
         for name in run.arguments.case or CASES:
-            compare(run, name, CASES[name], mixed.builds(run))
+            compare(run, name, CASES[name], brokers.builds(run))
     return int(run.code)
 
 

@@ -8,78 +8,50 @@ It needs root. bench/README.md describes the cases.
 import argparse
 import contextlib
 import os
-import pathlib
-import subprocess
 import sys
-import tempfile
 import time
 from collections.abc import Callable
 from statistics import median
 from typing import Any
 
 from lib import Run
-from lib.run import ROOT
-from lib.volume import BYTES_PER_SECOND, Volume, output, simulated_volume
 
 # isort: split
 from harness import all_partitions
-from harness.cluster import Cluster
 from harness.kafka import KafkaClient, batch, records_of
+from harness.volume import output
 from harness.waiting import until
-from peers.mixed import TOOLS
-from peers.peers import KAFKA_NAME, Kafka
+from peers import brokers, loads
+from peers.brokers import Build, Setup, Target
 from regression_bench import previous_release
 
 TIMEOUT_S = 300
-KAFKA_CLUSTER_ID = "AAAAAAAAQACAAAAAAAAAew"
 QUIET_S = 2.5  # Esker begins its checkpoints after two idle seconds.
 QUIET_OPERATIONS = 40
 OPTIONS = "--shards", "2", "--balance-disk-percent", "100"
+SINGLE = Setup(file_system="ext4", esker_options=[*OPTIONS, "--memory=2GiB"])
+CLUSTER = Setup(nodes=3, file_system="ext4", esker_options=[*OPTIONS, "--memory=128MiB"])
 UNITS = {"time": " s", "read from the volume": " MB", "device requests": ""}
 Figures = dict[str, float]
 
 
 class Site:
-    """One round of one program: Kafka if `kafka_tools` is given, or else a build of Esker."""
+    """One round of one program. The last node is the one that restarts."""
 
-    def __init__(self, run: Any, stack: contextlib.ExitStack, program: str | None,
-                 kafka_tools: pathlib.Path | None) -> None:
-        self.run, self.stack, self.program, self.kafka_tools = run, stack, program, kafka_tools
-        self.volumes: list[Volume] = []
-        self.broker: Any = None  # the newest
+    def __init__(self, run: Any, stack: contextlib.ExitStack, target: Target) -> None:
+        self.run, self.stack, self.target = run, stack, target
+        self.broker, self.volume = target.nodes[-1], target.volumes[-1]
 
-    def add_volume(self) -> pathlib.Path:
-        folder = pathlib.Path(tempfile.mkdtemp(dir=self.run.folder))
-        self.volumes.append(
-            self.stack.enter_context(simulated_volume(folder, BYTES_PER_SECOND, "ext4")))
-        return self.volumes[-1].mount
-
-    def add_esker(self, *options: str, start: bool = True) -> Any:
-        broker = self.run.broker(*options, *OPTIONS, start=False, parent=self.add_volume())
-        self.broker, broker.program = broker, self.program
-        self.stack.callback(lambda: broker.running and broker.kill9())
-        return broker.start() if start else broker
-
-    def start_with_topic(self, partitions: int) -> Any:
-        """Starts a single broker, and returns a connection to it."""
-        if self.kafka_tools:
-            self.broker = Kafka(self.kafka_tools, self.add_volume() / "kafka")
-            self.stack.callback(self.kill)
-            self.broker.format(KAFKA_CLUSTER_ID, None)
-            self.broker.launch()
-            self.broker.load_program("ready", secs=TIMEOUT_S)
-            self.broker.load_program("create", topic="t", parts=partitions)
-        else:
-            self.add_esker("--memory", "2GiB").client().create_topic("t", partitions)
+    def create_topic(self, partitions: int) -> Any:
+        """Returns a connection."""
+        loads.peerload(self.target, "create", topic="t", parts=partitions)
         return self.connect(partitions)
 
     def connect(self, partitions: int) -> Any:
         """Returns a connection as soon as all partitions are served."""
         def try_connect() -> Any:
             with contextlib.suppress(ConnectionError):
-                if self.kafka_tools:
-                    return KafkaClient(f"127.0.0.1:{self.broker.port}", TIMEOUT_S)
-                return self.broker.kafka(TIMEOUT_S)
+                return KafkaClient(self.target.address, TIMEOUT_S)
             return None
 
         kafka = until(try_connect, "the listener", TIMEOUT_S)
@@ -87,32 +59,22 @@ class Site:
         until(lambda: all_partitions.offsets(kafka, "t", partitions), "the leaders", TIMEOUT_S)
         return kafka
 
-    def kill(self) -> None:
-        if not self.kafka_tools:
-            self.broker.kill9()
-        elif self.broker.process:
-            self.broker.process.kill()
-            self.broker.process.wait()
-
     def start_again(self, partitions: int) -> Any:
-        if self.kafka_tools:
-            self.broker.launch()
-        else:
-            self.broker.start()
+        self.broker.start()
         return self.connect(partitions)
 
     def await_quiet(self) -> None:
         def is_quiet() -> bool:
             return self.measure(lambda: time.sleep(QUIET_S))["device requests"] < QUIET_OPERATIONS
 
-        output("sync", "--file-system", self.volumes[-1].mount)
-        if not self.kafka_tools:
+        output("sync", "--file-system", self.volume.mount)
+        if not self.target.is_kafka:
             until(is_quiet, "the end of the checkpoints", TIMEOUT_S)
 
     def measure(self, work: Callable[[], object]) -> Figures:
-        before, began = self.volumes[-1].totals(), time.monotonic()
+        before, began = self.volume.totals(), time.monotonic()
         work()
-        taken_s, after = time.monotonic() - began, self.volumes[-1].totals()
+        taken_s, after = time.monotonic() - began, self.volume.totals()
         return {"time": taken_s, "read from the volume": (after[1] - before[1]) / 1e6,
                 "device requests": after[0] - before[0]}
 
@@ -124,10 +86,10 @@ def kibibytes(count: int) -> bytes:
 
 def first_read(site: Site) -> Figures:
     partitions, times, records = 32, 50 if site.run.quick else 2000, kibibytes(15)
-    all_partitions.append(site.start_with_topic(partitions), "t", partitions, records, times)
+    all_partitions.append(site.create_topic(partitions), "t", partitions, records, times)
     site.await_quiet()
     site.broker.stop()
-    site.volumes[-1].empty_caches()
+    site.volume.empty_caches()
     kafka, last = site.start_again(partitions), times * 15 - 1
     found: list[bytes] = []
     figures = site.measure(lambda: found.extend(all_partitions.fetch(kafka, "t", partitions, last)))
@@ -139,12 +101,12 @@ def first_read(site: Site) -> Figures:
 
 def start(site: Site) -> Figures:
     partitions = 40 if site.run.quick else 1000
-    kafka = site.start_with_topic(partitions)
+    kafka = site.create_topic(partitions)
     all_partitions.append(kafka, "t", partitions, kibibytes(2))
     site.await_quiet()
     all_partitions.append(kafka, "t", partitions, kibibytes(10), 20)
-    site.kill()
-    site.volumes[-1].empty_caches()
+    site.broker.kill9()
+    site.volume.empty_caches()
     figures = site.measure(lambda: site.start_again(partitions))
     until(lambda: all_partitions.offsets(site.connect(partitions), "t", partitions)
           == [202] * partitions, "all acknowledged records")
@@ -171,11 +133,8 @@ def catch_up(site: Site) -> Figures:
             time.sleep(0.25)  # More scrapes would take the nodes' CPU time.
 
     partitions = 40 if site.run.quick else 400
-    cluster = Cluster(site.add_esker, site.run.folder, "--memory", "128MiB")
-    site.stack.callback(cluster.close)
-    for _ in range(3):
-        cluster.add(program=site.program)
-    cluster.settle()[1].client().create_topic("t", partitions)
+    cluster = site.target.cluster
+    cluster[1].client().create_topic("t", partitions)
     cluster.settle()
     write(2)
     cluster[3].stop()
@@ -193,19 +152,18 @@ CASES = {
 }
 
 
-def compare(run: Any, case: str, previous: str, kafka_tools: pathlib.Path | None) -> None:
+def compare(run: Any, case: str, previous: Build) -> None:
     title, measure = CASES[case]
-    previous_name = "Esker " + output(previous, "--version").split()[1]
-    programs: dict[str, tuple[str | None, pathlib.Path | None]] = {
-        "Esker": (None, None), previous_name: (previous, None)}
-    if kafka_tools and measure is not catch_up:  # Three JVMs would only measure the two cores.
-        programs[KAFKA_NAME] = None, kafka_tools
-    rounds: dict[str, list[Figures]] = {name: [] for name in programs}
-    for name in [*programs] * run.rounds:
-        with contextlib.ExitStack() as stack:
-            figures = measure(Site(run, stack, *programs[name]))
-        rounds[name].append(figures)
-        run.note(f"{title}, {name}: " + ", ".join(
+    setup = CLUSTER if measure is catch_up else SINGLE
+    builds = [Build("Esker", None, []), previous]
+    if setup is SINGLE and not run.arguments.without:  # Three JVMs would only measure the cores.
+        builds.append(brokers.KAFKA)
+    rounds: dict[str, list[Figures]] = {build.name: [] for build in builds}
+    for build in builds * run.rounds:
+        with brokers.started(run, build, setup) as target, contextlib.ExitStack() as stack:
+            figures = measure(Site(run, stack, target))
+        rounds[build.name].append(figures)
+        run.note(f"{title}, {build.name}: " + ", ".join(
             f"{figure} {value:,.5g}{UNITS[figure]}" for figure, value in figures.items()))
     for figure, unit in UNITS.items():
         others = {name: [each[figure] for each in found] for name, found in rounds.items()}
@@ -224,14 +182,9 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 def main() -> int:
     with Run("restarts on a cloud volume", rounds=1, add_options=add_options) as run:
-        previous = run.arguments.previous or previous_release(run)
-        kafka_tools = None if run.arguments.without else TOOLS
-        if kafka_tools:
-            subprocess.run([ROOT / "bench" / "peers" / "get.sh", kafka_tools], check=True)
-            if not Kafka.is_there(kafka_tools):
-                raise SystemExit("Kafka needs Maven and Go. `--without kafka` runs only Esker.")
+        previous = brokers.other_build(run.arguments.previous or previous_release(run), [])
         for case in run.arguments.case or CASES:
-            compare(run, case, previous, kafka_tools)
+            compare(run, case, previous)
     return int(run.code)
 
 

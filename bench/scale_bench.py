@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What compaction, a start, indexes, a backup and checkpoints cost at a size N and at 10 N.
+"""What compaction, a start, indexes, a backup and checkpoints cost at a size N and at 10 N, and
+what many idle partitions and many lagging consumers cost.
 
 With --size 1, N is 2 million keys, 16,000 segments, 1 GB of indexed batches and 10,000 written
 partitions. A segment of one record stands for one of 64 MiB. The case `segments` needs root and
@@ -7,27 +8,36 @@ loop devices. All cases together need 15 GB of disk space.
 """
 import argparse
 import contextlib
+import functools
+import itertools
 import os
+import pathlib
 import re
+import resource
 import shutil
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
 from lib import Process, Run
-from lib.volume import LoopDisk
 
 # isort: split
 from harness.cluster import Cluster
+from harness.volume import LoopDisk
+from overload.clients import READERS
+from overload.crowd import Crowd, Manner
+from overload.site import Site
 
 KEYS, SEGMENTS, INDEXED_BYTES, PARTITIONS = 2_000_000, 16_000, 10**9, 10_000
 SEGMENTS_PER_PARTITION = 160  # At N.
 TOPIC_PARTITIONS_MAX = 10_000
 WRITE_RATE = 10**7  # Bytes per second, over all written partitions.
 TIMEOUT_S = 3600
+SERVED_WITHIN_S = 300
 MIB = 1 << 20
 
 
@@ -226,9 +236,44 @@ def written_partitions(run: Run) -> None:
                  " s")
 
 
+def idle_partitions(run: Run) -> None:
+    count, seconds = (100, 1) if run.quick else (PARTITIONS, 20)
+    with three_nodes(run) as cluster:
+        cluster[1].client(TIMEOUT_S).create_topic("idle", count)
+        cluster.settle(TIMEOUT_S)
+        time.sleep(3 * seconds)
+        processes = [Process(node.pid) for node in cluster]
+        time.sleep(seconds)
+        share = max(each.used_cpu_seconds() for each in processes) / seconds
+        run.goal(f"{count:,} idle partitions: a node's CPU", share * 100, 2, " % of a core")
+        run.goal(f"{count:,} idle partitions: a node's memory",
+                 max(each.memory_mb()[0] for each in processes), 150, " MB")
+
+
+def lagging_consumers(run: Run) -> None:
+    """The peak memory of a broker with default options in a container, for each kind of reader."""
+    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    kinds = {"mix": list(READERS), "tls": ["fetcher"]} | {name: [name] for name in READERS}
+    trials = list(itertools.product((256, 512, 2048), kinds))
+    count = 50 if run.quick else 1000
+    for limit_mib, kind in trials[:1] if run.quick else trials:
+        what = f"{count:,} consumers of the kind {kind} in {limit_mib} MiB"
+        with (tempfile.TemporaryDirectory(dir=run.folder) as folder,
+              Site(pathlib.Path(folder), 1, limit_mib) as site,
+              contextlib.closing(Crowd()) as crowd):
+            site.fill("usual")
+            for number, name in zip(range(count), itertools.cycle(kinds[kind]), strict=False):
+                crowd.add(name, functools.partial(READERS[name], site, "usual", number),
+                          Manner(tls=kind == "tls"))
+            if not crowd.run_until(lambda: not crowd.behind(2), SERVED_WITHIN_S) or crowd.failures:
+                run.fail(f"{what}: {crowd.failures[:3]}, {crowd.behind(2)}")
+            run.goal(f"{what}: peak memory", site.peak_bytes / MIB, limit_mib * 3 / 4, " MiB")
+
+
 CASES: dict[str, Callable[[Run], None]] = {
     "compaction": compaction, "follower": follower, "segments": segments, "indexes": indexes,
-    "partitions": written_partitions}
+    "partitions": written_partitions, "idle": idle_partitions, "consumers": lagging_consumers}
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A steady load at a third of a simulated cloud volume's bandwidth, from a new broker's start.
 
-usage: steady_volume_bench.py [--case NAME]... [--file-system ext4|xfs] [--other ESKER]
+usage: steady_volume_bench.py [--case NAME...] [--file-system ext4|xfs] [--other ESKER]
 
 Each round has a new volume and a new broker. bench/README.md describes the method.
 """
@@ -10,9 +10,7 @@ import concurrent.futures
 import contextlib
 import dataclasses
 import functools
-import pathlib
 import sys
-import tempfile
 import time
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
@@ -21,10 +19,13 @@ from lib import Run
 from lib.disk import Disk
 from lib.host import CoreTime
 from lib.trace import Trace
-from lib.volume import FILE_SYSTEMS, Volume, simulated_volume
-from peers import mixed
-from peers.mixed import Build, Load, Rounds, Target
-from peers.pair import Figures
+
+# isort: split
+from harness.volume import FILE_SYSTEMS
+from peers import brokers, loads, mixed
+from peers.brokers import Build, Setup, Target
+from peers.loads import Figures
+from peers.mixed import Load, Rounds
 
 BYTES_PER_SECOND = 50 * 10**6  # Simulating a faster volume takes CPU time that the broker needs.
 LOAD = Load("16,000/s", 100, 16000, keyed=True)
@@ -47,8 +48,6 @@ class Site:
     """A new broker on a new volume."""
 
     run: Any
-    volume: Volume
-    broker: Any
     target: Target
     began: float = 0  # when the load began
 
@@ -67,7 +66,7 @@ class Site:
 
     def delete_tiny_topic(self, window: int) -> None:
         topic = f"tiny{window}"
-        with contextlib.closing(self.broker.client()) as client:
+        with contextlib.closing(self.target.nodes[0].client()) as client:
             self.sleep_until(window * WINDOW_SECONDS)
             client.create_topic(topic)
             client.produce(topic, {"value": "one"})
@@ -78,17 +77,9 @@ class Site:
 
 @contextlib.contextmanager
 def new_site(run: Any, build: Build) -> Iterator[Site]:
-    with (tempfile.TemporaryDirectory(dir=run.folder) as folder,
-          simulated_volume(pathlib.Path(folder), BYTES_PER_SECOND,
-                           run.arguments.file_system) as volume):
-        broker = run.broker(*build.options, start=False, parent=volume.mount)
-        broker.program = build.program
-        broker.start()
-        try:
-            yield Site(run, volume, broker,
-                       Target(build.name, [broker.pid], {"addr": broker.door("kafka")}))
-        finally:
-            broker.kill9()
+    setup = Setup(file_system=run.arguments.file_system, bytes_per_second=BYTES_PER_SECOND)
+    with brokers.started(run, build, setup) as target:
+        yield Site(run, target)
 
 
 def windows(run: Any, build: Build, is_deleting: bool) -> Figures:
@@ -96,7 +87,7 @@ def windows(run: Any, build: Build, is_deleting: bool) -> Figures:
     count = max(run.seconds // WINDOW_SECONDS, 1)
     uses: list[Figures] = []
     with new_site(run, build) as site, concurrent.futures.ThreadPoolExecutor(1) as thread:
-        disk, deletions = Disk(site.volume.mount), []
+        disk, deletions = Disk(site.target.volumes[0].mount), []
 
         def watch() -> None:
             for window in range(count):
@@ -135,7 +126,7 @@ def pauses(run: Any, build: Build) -> Figures:
         def pause() -> None:
             for start in starts:
                 site.sleep_until(start)
-                site.volume.pause(PAUSE_SECONDS)
+                site.target.volumes[0].pause(PAUSE_SECONDS)
                 resumed.append(time.monotonic() - site.began)
 
         found, trace = site.load(starts[-1] + SECONDS_BETWEEN_PAUSES, pause)
@@ -185,7 +176,7 @@ def measure(run: Any, case: Case) -> None:
     title = f"{case.title}, {FILE_SYSTEMS[run.arguments.file_system].name}"
     run.say(title)
     rounds: Rounds = {}
-    for build in mixed.alternating(mixed.builds(run), run.rounds):
+    for build in mixed.alternating(brokers.builds(run), run.rounds):
         rounds.setdefault(build.name, []).append(
             run.keeper.take(title, functools.partial(case.measure, run, build)))
     for figure, (label, unit, goal) in case.figures.items():
@@ -199,19 +190,15 @@ def measure(run: Any, case: Case) -> None:
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
-    mixed.add_options(CASES, parser)
+    brokers.add_options(CASES, parser, has_kafka=False)
     parser.add_argument("--file-system", choices=list(FILE_SYSTEMS), default="ext4")
 
 
 def main() -> int:
     with Run("A steady load on a cloud volume", seconds=WINDOWS_SECONDS, rounds=1,
              add_options=add_options) as run:
-        if run.record and run.arguments.seconds:
-            raise SystemExit("--record needs the default of --seconds, which the page names.")
-        mixed.get_tools(run, needs_kafka=False)
-        # A record then keeps the rows of the other file system.
-        run.arguments.case = run.arguments.case or list(CASES)
-        for name in run.arguments.case:
+        loads.build_peerload()
+        for name in run.arguments.case or CASES:
             measure(run, CASES[name])
     return int(run.code)
 

@@ -1,39 +1,36 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tiered storage: what uploads cost a produce of 200 MB/s; a remote read beside curl; a partition
-of 100,000 objects beside one of a single object. The real store is SeaweedFS (--weed PROGRAM). It
-shares this machine's cores and disk, so uploads are measured against a sink as well. As the
-least that they can cost, curl sends as many bytes from the disk beside a broker that uploads none,
-at the uploaders' priority."""
+"""Tiered storage: a remote read beside curl, from SeaweedFS (--weed PROGRAM); a partition of
+100,000 objects beside one of a single object; and a restore from a mock bucket that delays every
+request. neighbours_bench.py measures what uploads cost a service."""
 import argparse
-import contextlib
 import os
 import shutil
 import subprocess
 import sys
-import threading
 import time
-from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
 from statistics import median
 from typing import Any
 
 from lib import Run
 from lib.process import Process
-from lib.stores import CURL, KEYS, seaweed, sink
+from lib.stores import CURL, KEYS, seaweed
 
 # isort: split
-from harness.bucket import figures, objects
+from harness.bucket import COLD, Bucket, figures, manifest_end, objects, value
 from harness.tier_format import forge_store
 from harness.waiting import until
+from peers.mixed import alternating
 
 SHAPE = {"topic": "t", "connections": 16, "records": 100, "size": 1000}
-SEGMENT_MB = 67.2
-PRODUCE_MB = 200
+DELAY_MS = 40
+CASES = ["history", "restore", "read"]
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--weed", default=shutil.which("weed"))
-    parser.add_argument("--part", action="append", choices=["sink", "uploads", "read", "history"])
+    parser.add_argument("--case", action="append", choices=CASES)
+    parser.add_argument("--other", metavar="ESKER", help="another build for the case restore")
+    parser.add_argument("--partitions", type=int, default=100, help="those of the restore")
 
 
 def bucket_broker(run: Any, endpoint: str) -> Any:
@@ -41,59 +38,6 @@ def bucket_broker(run: Any, endpoint: str) -> Any:
                         "--bind-binary", "127.0.0.1:0", "--retention-interval", "1s")
     broker.wait_for_event("tier-claimed")
     return broker
-
-
-def produce_steadily(run: Any, endpoint: str, is_tiered: bool) -> tuple[float, float, float]:
-    """p99, megabytes that wait for their upload at the end, and the broker's CPU a record."""
-    broker = bucket_broker(run, endpoint)
-    kept = {"local_retention_bytes" if is_tiered else "retention_bytes": 1 << 30}
-    broker.client().create_topic("t", tiered=is_tiered, **kept)
-    report = run.broker_load(broker, "produce", binary=broker.door("binary"), warmup_seconds=3,
-                             rate=200 if run.quick else 2000, **SHAPE)
-    waiting = figures(broker.client())["pending_bytes"] if is_tiered else 0
-    for line in broker.events("tier-failed"):
-        run.fail(line["text"])
-    run.stop(broker)
-    return report["latency_ms"]["p99"], waiting / 1e6, report["cpu_us_per_record"]
-
-
-@contextlib.contextmanager
-def bare_uploads(run: Any, endpoint: str) -> Iterator[None]:
-    def upload() -> None:
-        due = time.monotonic()
-        while not ending.wait(due - time.monotonic()):
-            due += SEGMENT_MB / PRODUCE_MB
-            os.posix_fadvise(segment.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-            subprocess.run(["chrt", "-b", "0", "nice", "ionice", "-n7", *CURL, "-T", segment.name,
-                            f"{endpoint}/esker/bare/{due}"], stdout=subprocess.DEVNULL, check=True)
-
-    ending = threading.Event()
-    with (run.folder / "segment").open("wb") as segment, ThreadPoolExecutor() as pool:
-        segment.write(os.urandom(64 << 20))
-        os.fsync(segment)
-        uploading = pool.submit(upload)
-        try:
-            yield
-        finally:
-            ending.set()
-        uploading.result()
-
-
-def measure_uploads(run: Any, endpoint: str, store: str) -> None:
-    rounds = []
-    for _ in range(run.rounds):
-        plain, tiered = (produce_steadily(run, endpoint, is_tiered) for is_tiered in (False, True))
-        with bare_uploads(run, endpoint):
-            rounds.append((plain, tiered, produce_steadily(run, endpoint, False)))
-    for side, name in enumerate(("without uploads", f"with uploads to {store}", "beside curl's")):
-        run.note(f"{name}: p99 {median(each[side][0] for each in rounds):.2f} ms, broker CPU "
-                 f"{median(each[side][2] for each in rounds):.2f} µs a record")
-    run.goal(f"{store}: p99 of produce, times that without uploads",
-             median(tiered[0] / plain[0] for plain, tiered, _ in rounds), 1.2)
-    run.note(f"{store}: the same beside curl's uploads: "
-             f"{median(bare[0] / plain[0] for plain, _, bare in rounds):.2f}")
-    run.goal(f"{store}: waiting for upload at the end", median(each[1][1] for each in rounds),
-             5 * SEGMENT_MB, " MB")
 
 
 def measure_read(run: Any, endpoint: str) -> None:
@@ -116,7 +60,7 @@ def measure_read(run: Any, endpoint: str) -> None:
                        stdout=subprocess.DEVNULL, check=True)
         bare.append(sum(row["size_bytes"] for row in rows) / 1e6 / (time.monotonic() - began))
         reports.append(run.broker_load(broker, "consume", binary=broker.door("binary"), topic="t",
-                                       warmup_seconds=0, seconds=min(run.seconds, 3)))
+                                       warmup_seconds=0))
     rates = [report["megabytes_per_second"] for report in reports]
     run.note(f"cold consume: {median(rates):,.0f} MB/s, broker CPU "
              f"{median(report['cpu_us_per_record'] for report in reports):.2f} µs a record; curl "
@@ -167,23 +111,67 @@ def measure_history(run: Any) -> None:
             run.goal(f"{name.partition(',')[0]}, times that with one object", long / short, 1.2)
 
 
+def fill_bucket(run: Any, bucket: Any, partitions: int) -> None:
+    """Each partition uploads one record, which a second one seals."""
+    broker = run.broker(*bucket.options)
+    client = broker.client()
+    client.create_topic("t", partitions, **COLD)
+    for _ in range(2):
+        client.produce("t", *({"value": value(n) * 3, "partition": n} for n in range(partitions)))
+    until(lambda: sum(manifest_end(bucket.read(name)) for name in bucket.names("list.b"))
+          == partitions, timeout_s=300)
+    run.stop(broker)
+
+
+def restore_seconds(run: Any, bucket: Any, program: str | None, partitions: int) -> float:
+    stored = dict(bucket.objects)
+    broker = run.broker(*bucket.options, start=False)
+    broker.program = program
+    broker.start().wait_for_event("tier-claimed")
+    began = time.monotonic()
+    broker.esk("tier", "restore", timeout_s=3600)
+    seconds = time.monotonic() - began
+    client = broker.client()
+    for n in range(0, partitions, 1 + partitions // 10):
+        if client.values("t", n) != [value(n) * 3]:
+            run.fail(f"partition {n} was not restored")
+    run.stop(broker)
+    bucket.objects = stored
+    return seconds
+
+
+def measure_restore(run: Any) -> None:
+    with Bucket() as bucket:
+        def answer_late(call: Any) -> Any:
+            time.sleep(DELAY_MS / 1000)
+            return bucket.honestly(call)
+
+        os.environ.update(bucket.environment)
+        partitions, other = 4 if run.quick else run.arguments.partitions, run.arguments.other
+        bucket.has_checksums = True
+        fill_bucket(run, bucket, partitions)
+        bucket.behave = answer_late
+        times: dict[str | None, list[float]] = {None: [], other: []}
+        for program in alternating(list(times), run.rounds):
+            times[program].append(restore_seconds(run, bucket, program, partitions))
+            run.note(f"a restore by {program or 'this build'}: {times[program][-1]:.2f} s")
+        run.headline(f"a restore of {partitions} partitions at {DELAY_MS} ms a request",
+                     times[None], " s", {"the other build": times[other]} if other else None)
+
+
 def main() -> int:
-    os.environ.update(KEYS)
-    with Run("Tiered storage", seconds=10, add_options=add_options) as run:
-        parts = run.arguments.part or ["sink", "uploads", "read", "history"]
-        if "history" in parts:
+    with Run("Tiered storage", seconds=3, add_options=add_options) as run:
+        cases = run.arguments.case or CASES
+        if "history" in cases:
             measure_history(run)
-        if "sink" in parts:
-            with sink() as endpoint:
-                measure_uploads(run, endpoint, "a sink")
-        if {"uploads", "read"} & set(parts) and run.arguments.weed is None:
+        if "read" in cases and run.arguments.weed is None:
             run.note("no SeaweedFS (--weed): nothing was measured with a real store")
-        elif {"uploads", "read"} & set(parts):
+        elif "read" in cases:
+            os.environ.update(KEYS)
             with seaweed(run.arguments.weed, run.folder / "weed") as endpoint:
-                if "read" in parts:
-                    measure_read(run, endpoint)
-                if "uploads" in parts:
-                    measure_uploads(run, endpoint, "SeaweedFS")
+                measure_read(run, endpoint)
+        if "restore" in cases:
+            measure_restore(run)
     return int(run.code)
 
 

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """A cgroup that limits the memory of a process, including its page cache. It needs root."""
 import contextlib
-import os
 import pathlib
+import secrets
 from collections.abc import Iterator
 
 CGROUPS = pathlib.Path("/sys/fs/cgroup")
@@ -34,7 +34,7 @@ def memory_limit(limit_bytes: int) -> Iterator[list[str]]:
     with contextlib.ExitStack() as stack:
         try:
             parent, memory, swap = place(pathlib.Path("/proc/self/cgroup").read_text("utf-8"))
-            group = parent / f"esker-bench-memory-{os.getpid()}"
+            group = parent / f"esker-bench-memory-{secrets.token_hex(4)}"
             group.mkdir()
             stack.callback(group.rmdir)
             (group / memory).write_text(str(limit_bytes), encoding="ascii")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Draws the README's chart from the headlines of the benchmark mixed_load.
+"""Draws the README's chart from the headlines of the step `mixed`.
 
 Each panel shows one figure for one workload, with a bar for Esker and for everything that it was
 compared with. Each panel has its own scale, which starts at zero.
@@ -7,7 +7,6 @@ compared with. Each panel has its own scale, which starts at zero.
 import html
 from typing import Any
 
-PREFIX = "Kafka protocol, mixed load: "
 # The headline, the panel's title, and the panel's subtitle.
 PANELS = [
     ("20,000/s, keyed, 100 partitions: broker CPU per record",
@@ -45,7 +44,7 @@ def bars(x: int, headline: dict[str, Any]) -> list[str]:
 def svg(run: dict[str, Any]) -> str:
     """Returns the chart of a recorded run. Raises KeyError if the run lacks a panel's headline."""
     headlines = {each["what"]: each for each in run["headlines"]}
-    rows = 1 + max(len(headlines[PREFIX + what]["beside"]) for what, _, _ in PANELS)
+    rows = 1 + max(len(headlines[what]["beside"]) for what, _, _ in PANELS)
     width, height = MARGIN + PANEL_WIDTH * len(PANELS), FIRST_BAR_Y + rows * ROW_HEIGHT + MARGIN
     lines = [(f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" '
               f'viewBox="0 0 {width} {height}">'), f"<style>{STYLE}</style>",
@@ -54,7 +53,8 @@ def svg(run: dict[str, Any]) -> str:
     for column, (what, title, subtitle) in enumerate(PANELS):
         x = MARGIN + column * PANEL_WIDTH
         lines += [text(x, 28, title, "title"), text(x, 46, subtitle, "note"),
-                  *bars(x, headlines[PREFIX + what])]
-    machine = run["machine"].partition(" (")[0]  # The panels may come from different processors.
-    lines.append(text(MARGIN, height - 14, f"{CAPTION}, on {machine}.", "note"))
+                  *bars(x, headlines[what])]
+    origin = headlines[PANELS[0][0]]
+    caption = f"{CAPTION}, on {origin['machine'].partition(' (')[0]}. Esker {origin['release']}."
+    lines.append(text(MARGIN, height - 14, caption, "note"))
     return "\n".join([*lines, "</svg>\n"])

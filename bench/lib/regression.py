@@ -69,10 +69,9 @@ def comparable(run: dict[str, Any],
                recorded: dict[str, Any]) -> list[tuple[dict[str, Any], dict[str, Any], str]]:
     """Returns the ratios that can be judged, each as headline, recorded row and the other's name.
     The row must come from the same kind of hardware."""
-    rows = {row["what"]: row for row in recorded.get("headlines", [])
-            if report.hardware(recorded | row) == report.hardware(run)}
+    rows = {(row["what"], report.hardware(row)): row for row in recorded.get("headlines", [])}
     return [(headline, row, name) for headline in run["headlines"]
-            if (row := rows.get(headline["what"]))
+            if (row := rows.get((headline["what"], report.hardware(headline))))
             for name in sorted(headline["beside"].keys() & row["beside"].keys())
             if is_judged(headline, name)]
 

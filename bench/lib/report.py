@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Generates docs/reference/performance.md, the README's table and chart, and the list of benchmarks
-in bench/README.md.
+"""Generates docs/reference/performance.md, and the README's tables and chart.
 
-bench/benchmarks.toml has the text. bench/results.json has the latest recorded run of each
-benchmark, with these fields:
-  date, commit, machine  when the run took place, which commit it measured, and on which hardware
-  headlines              the rows for the page: [{what, value, unit, beside}], where `beside` maps
-                         the name of each thing that was compared to its figure from the same run;
-                         a row from an earlier run of other cases has its own commit and machine;
-                         `rounds` and `beside_rounds`, if present, have the figures of each round
+bench/benchmarks.toml has the steps and the text. bench/results.json has the latest recorded run of
+each step, with these fields:
+  date                   if present, when the run ended
+  headlines              the figures: [{what, value, unit, beside, release, commit, machine}], where
+                         `beside` maps the name of each thing that was compared to its figure from
+                         the same run; `commit` is null if it is unknown; `rounds` and
+                         `beside_rounds`, if present, have the figures of each round
+  not_warm               if present, the cases before which a JVM did not become warm
   round_counts           if present, by case: how many rounds were kept, repeated, and kept although
                          disturbed; see lib/host.py
   results                all lines that the run printed, including its goals; not shown on the page
@@ -31,22 +31,25 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 RESULTS = ROOT / "bench" / "results.json"
 PAGE = ROOT / "docs/reference/performance.md"
 README = ROOT / "README.md"
-INVENTORY = ROOT / "bench" / "README.md"
 CHART = ROOT / "docs/images/mixed-load.svg"
 TEXTS = tomllib.loads((ROOT / "bench" / "benchmarks.toml").read_text(encoding="utf-8"))
-README_TABLE = re.compile(r"^The cells give .*\n\n\| workload \|.*\n(?:\|.*\n)*", re.MULTILINE)
-INVENTORY_TABLE = re.compile(r"^\| benchmark \|.*\n(?:\|.*\n)*", re.MULTILINE)
+STEPS = TEXTS["steps"]
+RELEASE = (ROOT / "VERSION").read_text(encoding="utf-8").strip()
+CHART_STEP = "mixed"
 
-Results = dict[str, dict[str, Any]]  # the latest run of each benchmark, by the benchmark's name
+Results = dict[str, dict[str, Any]]  # the latest run of each step, by the step's name
 
 NOTICE = ("<!-- Made from bench/results.json and benchmarks.toml by bench/lib/report.py; "
           "do not edit. -->\n")
-MIXED_PREFIX = chart.PREFIX
 TAILS = {"p99.9": 0.999, "longest wait": 1}  # the share of the records that waited no longer
 IDLE = "idle cores"
 KAFKA = "Kafka, without fsync"
-SYNONYMS = {"Kafka, acks=all without fsync": KAFKA}
 SUMMARY_COLUMNS = ["rate", "broker CPU per record", "end-to-end p99", "memory"]
+RATE_MARGIN, LATENCY_MARGIN = 1.05, 1.25  # Within these factors, neither broker counts as faster.
+
+
+def step_of(command: list[str]) -> str | None:
+    return next((name for name, step in STEPS.items() if step["command"].split() == command), None)
 
 
 def new_headline(what: str, value: float | list[float], unit: str,
@@ -66,16 +69,17 @@ def headlines_of(results: Results, names: Sequence[str]) -> list[dict[str, Any]]
 
 
 def rows_of(section: dict[str, Any], results: Results) -> tables.Rows:
-    def renamed(headline: tables.Headline) -> tables.Headline:
-        what = headline["what"].removeprefix(MIXED_PREFIX).removeprefix(section.get("prefix", ""))
-        for pattern, replacement in section.get("rename", []):
-            what = re.sub(pattern, replacement, what)
-        return headline | {"what": what} | {
-            key: {SYNONYMS.get(name, name): each for name, each in headline.get(key, {}).items()}
-            for key in ("beside", "beside_rounds")}
+    return tables.by_workload(headlines_of(results, section["steps"]))
 
-    rows = tables.by_workload(map(renamed, headlines_of(results, section["benchmarks"])))
-    return tables.with_baseline(rows, section.get("baseline", ""))
+
+def faster_broker(row: tables.Row) -> str:
+    """The rate decides. If the rates are similar, as under a fixed load, the latency does."""
+    for name, margin, higher, lower in (("rate", RATE_MARGIN, "Esker", "Kafka"),
+                                        ("end-to-end p99", LATENCY_MARGIN, "Kafka", "Esker")):
+        ratio = median(tables.ratios(row[name], KAFKA)) if name in row else 1
+        if not 1 / margin <= ratio <= margin:
+            return higher if ratio > 1 else lower
+    return "neither"
 
 
 def summary(results: Results) -> str:
@@ -84,12 +88,12 @@ def summary(results: Results) -> str:
     for section in TEXTS["section"]:
         rows = rows_of(section, results)
         anchor = re.sub(r"[^\w -]", "", section["title"].lower()).replace(" ", "-")
-        lines += [[f"[{label}](#{anchor})",
+        lines += [[f"[{label}](#{anchor})", faster_broker(row),
                    *(tables.brief_ratio(row[name], KAFKA) if name in row else ""
-                     for name in SUMMARY_COLUMNS)]
+                     for name in SUMMARY_COLUMNS), tables.releases_of(row.values())]
                   for workload, label in section.get("summary", {}).items()
                   if KAFKA in tables.peers_of(row := rows.get(workload, {}))]
-    return tables.markdown(["workload", *SUMMARY_COLUMNS], lines)
+    return tables.markdown(["workload", "faster", *SUMMARY_COLUMNS, "release"], lines)
 
 
 def repeats_text(results: Results, names: Sequence[str]) -> str:
@@ -102,49 +106,41 @@ def repeats_text(results: Results, names: Sequence[str]) -> str:
     return f"Rounds checked for stolen time: {kept}. Repeated: {repeated}.{rest}\n" if kept else ""
 
 
+def warmup_text(results: Results, names: Sequence[str]) -> str:
+    cases = "; ".join(each for name in names for each in results.get(name, {}).get("not_warm", []))
+    return cases and f"The JVM was not fully warm, which favours Esker, in: {cases}.\n"
+
+
+def hardware(headline: tables.Headline) -> str:
+    return str(headline["machine"].partition(", load average")[0])
+
+
 def section_text(section: dict[str, Any], results: Results) -> str:
-    """A section is left out until one of its benchmarks has a figure."""
-    names, rows = section["benchmarks"], rows_of(section, results)
+    """A section is left out until one of its steps has a figure."""
+    names, rows = section["steps"], rows_of(section, results)
     if not rows:
         return ""
-    recorded = ", ".join(f"`{name}`" for name in names if headlines_of(results, [name]))
-    source = f"Measured by {recorded}.\n{repeats_text(results, names)}"
-    return "\n".join(filter(None, [f"\n## {section['title']}\n", section.get("text", "") + source,
-                                   *tables.layout(rows)]))
+    machines = " or ".join(sorted(set(map(hardware, headlines_of(results, names)))))
+    source = (f"Measured with `--step {' '.join(names)}` on {machines}.\n"
+              + repeats_text(results, names) + warmup_text(results, names))
+    return "\n".join(filter(None, [f"\n## {section['title']}\n", section["text"],
+                                   *tables.layout(rows), source]))
 
 
 def page(results: Results) -> str:
-    listed = {name for section in TEXTS["section"] for name in section.get("benchmarks", [])}
-    others = {"title": "Other figures", "benchmarks": sorted(set(results) - listed)}
-    sections = [section_text(section, results) for section in [*TEXTS["section"], others]]
-    return "".join([NOTICE, TEXTS["head"].format(summary=summary(results)), *sections])
-
-
-def hardware(run: dict[str, Any]) -> str:
-    return str(run["machine"].partition(", load average")[0])
-
-
-def inventory(text: str, results: Results) -> str:
-    """Returns the text of bench/README.md with a current list of the benchmarks."""
-    table = "| benchmark | what it measures | hardware of the recorded run | commit |\n"
-    table += "|---|---|---|---|\n"
-    for name, description in TEXTS["benchmarks"].items():
-        recorded = [results[name]] if name in results else []
-        runs = [each for run in recorded for each in (run, *run["headlines"]) if "commit" in each]
-        machines = ", ".join(dict.fromkeys(map(hardware, runs))) or "not recorded"
-        commits = ", ".join(dict.fromkeys(each["commit"] for each in runs))
-        table += f"| `{name}` | {description} | {machines} | {commits} |\n"
-    return INVENTORY_TABLE.sub(lambda _: table, text, count=1)
+    sections = [section_text(section, results) for section in TEXTS["section"]]
+    return "".join([NOTICE, TEXTS["head"].format(summary=summary(results)), *sections, "\n",
+                    TEXTS["tail"]])
 
 
 def readme(text: str, results: Results) -> str:
-    """Returns the README's text with current medians in its table."""
-    table = tables.wide_table({
-        workload: {name: row[name] for name in SUMMARY_COLUMNS if name in row}
-        for workload, row in rows_of(TEXTS["readme"], results).items()
-        if workload in TEXTS["readme"]["cases"]})
-    table = re.sub(r" \([\d,.]+–[\d,.]+\)|; the disk alone: [\d,]+", "", table)
-    return README_TABLE.sub(lambda old: table or old[0], text, count=1)
+    """Returns the README's text with current medians. A table is found by its first heading."""
+    for subject, table in TEXTS["readme"].items():
+        recorded = rows_of(table, results)
+        if rows := {name: recorded[name] for name in table["rows"] if name in recorded}:
+            before, after = re.split(rf"(?m)^\| {subject} \|.*\n(?:\|.*\n)*", text)
+            text = before + tables.broker_table(subject, rows, table["columns"]) + after
+    return text
 
 
 def load() -> Results:
@@ -154,27 +150,14 @@ def load() -> Results:
 def make_pages() -> None:
     results = load()
     PAGE.write_text(page(results), encoding="utf-8")
-    INVENTORY.write_text(inventory(INVENTORY.read_text("utf-8"), results), encoding="utf-8")
     README.write_text(readme(README.read_text(encoding="utf-8"), results), encoding="utf-8")
-    if "mixed_load" in results:
-        CHART.write_text(chart.svg(results["mixed_load"]), encoding="utf-8")
+    if CHART_STEP in results:
+        CHART.write_text(chart.svg(results[CHART_STEP]), encoding="utf-8")
 
 
-def merged(old: dict[str, Any], new: dict[str, Any]) -> dict[str, Any]:
-    """Adds what only the old run has measured to the new run."""
-    origin = {"commit": old["commit"], "machine": old["machine"]}
-    headlines = {each["what"]: origin | each for each in old["headlines"]}
-    headlines |= {each["what"]: each for each in new["headlines"]}
-    subjects = {line.partition(":")[0] for line in new["results"]}
-    kept = [line for line in old["results"] if line.partition(":")[0] not in subjects]
-    return new | {"headlines": list(headlines.values()), "results": kept + new["results"],
-                  "round_counts": old.get("round_counts", {}) | new.get("round_counts", {})}
-
-
-def record(name: str, run: dict[str, Any], is_partial: bool = False) -> None:
-    """Replaces the benchmark's recorded run or some of its cases, and regenerates the pages."""
-    results = load()
-    results[name] = merged(results[name], run) if is_partial and name in results else run
+def record(step: str, run: dict[str, Any]) -> None:
+    """Replaces the step's recorded run, and regenerates the pages."""
+    results = load() | {step: run}
     RESULTS.write_text(json.dumps(results, ensure_ascii=False, indent=1) + "\n", encoding="utf-8")
     make_pages()
 

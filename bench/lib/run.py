@@ -3,10 +3,11 @@
 
 Every benchmark takes
   --quick        a short run that proves the script works; its figures are not judged
-  --record       put the results into docs/reference/performance.md, in the place of the last ones
+  --record       publish the figures; the other options must be those of a step of release.py
   --seconds N    how long each measurement is
   --rounds N     how often it is repeated; medians are reported
   --warmup-seconds N   the length of one period of Kafka's warm-up; see peers/warmup.py
+  --warmup-periods N   the most periods before a case; a new JVM gets three times as many
   --repeats N    how often a round is repeated at most if the host takes its cores; see lib/host.py
 The folder for data is made below $BENCH_DIR, else below build/bench of the tree, and is removed.
 The programs come from $ESKER_BUILD, else build/release. The exit code is 1 after a wrong result or
@@ -35,6 +36,7 @@ from lib import host, regression, report
 from lib.process import Process
 
 WARMUP_PERIOD_SECONDS = 10
+WARMUP_PERIODS = 8
 
 
 def median(values):
@@ -64,14 +66,18 @@ class Run:
         parser.add_argument("--seconds", type=int)
         parser.add_argument("--rounds", type=int)
         parser.add_argument("--warmup-seconds", type=int, default=WARMUP_PERIOD_SECONDS)
+        parser.add_argument("--warmup-periods", type=int, default=WARMUP_PERIODS)
         parser.add_argument("--repeats", type=int, default=host.REPEATS_MAX)
         if add_options:
             add_options(parser)
         arguments = self.arguments = parser.parse_args()
-        if arguments.quick and arguments.record:
-            parser.error("a quick run's figures are not worth a record")
         self.title = title
         self.name = pathlib.Path(sys.argv[0]).stem.removesuffix("_bench")
+        self.step = report.step_of(
+            [self.name, *(word for word in sys.argv[1:] if word not in ("--record", "--accept"))])
+        if arguments.record and not self.step:
+            parser.error("only the steps of bench/benchmarks.toml are recorded; "
+                         "use ./do bench release --record")
         self.quick = arguments.quick
         self.record = arguments.record
         self.seconds = arguments.seconds or (quick_seconds if self.quick else seconds)
@@ -82,6 +88,8 @@ class Run:
         self.results = []  # lines, and
         self.headlines = []  # figures for the record, see lib/report.py
         self.goals = []  # lines
+        self.warmed_pids = set()  # of the JVMs that have had a warm-up
+        self.not_warm = []  # the cases whose warm-up reached its limit
         self._stack = contextlib.ExitStack()
         self._folders = 0
 
@@ -91,6 +99,10 @@ class Run:
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix=self.name + "-", dir=parent))
         self._stack.callback(shutil.rmtree, self.folder, ignore_errors=True)
         self.found = self.machine()
+        commit = shutil.which("git") and subprocess.run(
+            ["git", "-C", str(ROOT), "rev-parse", "--short", "HEAD"],
+            capture_output=True, text=True, check=False).stdout.strip()
+        self.origin = {"release": report.RELEASE, "commit": commit or None, "machine": self.found}
         self.say(f"{self.title}\n{self.found}\n")
         return self
 
@@ -106,8 +118,7 @@ class Run:
         if self.record and self.code != 0 and not (is_right and self.arguments.accept):
             self.say("The run failed, so it is not recorded. --accept records a regression.")
         elif self.record:
-            report.record(self.name, self.as_recorded(),
-                          is_partial=bool(getattr(self.arguments, "case", None)))
+            report.record(self.step, self.as_recorded())
 
     def regressions(self):
         """A run with other options than the recorded one can only be compared with --other."""
@@ -116,10 +127,9 @@ class Run:
             return []
         if options.get("other"):
             return list(regression.against_build(self.as_recorded()))
-        if (options["seconds"] or options.get("esker_option")
-                or self.warmup_seconds != WARMUP_PERIOD_SECONDS):
+        if not self.step:
             return []
-        runs = self.as_recorded(), report.load().get(self.name, {})
+        runs = self.as_recorded(), report.load().get(self.step, {})
         if count := sum(len(headline["beside"]) for headline in self.headlines):
             self.say(f"{len(regression.comparable(*runs))} of {count} ratios can be judged against "
                      "the record; the others lack rounds, or a record from such a machine.")
@@ -164,13 +174,10 @@ class Run:
         self.headlines.append(report.new_headline(what, value, unit, beside or {}))
 
     def as_recorded(self) -> dict:
-        commit = shutil.which("git") and subprocess.run(
-            ["git", "-C", str(ROOT), "rev-parse", "--short", "HEAD"],
-            capture_output=True, text=True, check=False).stdout.strip()
         date = datetime.datetime.now(datetime.timezone.utc).strftime("%Y-%m-%d %H:%M")
-        return {"date": date, "commit": commit or "?", "machine": self.found,
-                "headlines": self.headlines, "results": self.results,
-                "round_counts": self.keeper.counts}
+        return {"date": date, "headlines": [each | self.origin for each in self.headlines],
+                "results": self.results, "round_counts": self.keeper.counts,
+                "not_warm": self.not_warm}
 
     # What is started
 

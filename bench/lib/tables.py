@@ -14,6 +14,7 @@ Headline = dict[str, Any]
 Row = dict[str, Headline]  # by the name of the figure
 Rows = dict[str, Row]  # by the name of the workload
 
+TEXT_COLUMNS = ["workload", "event", "broker", "compared with", "faster", "release"]
 LAST_COLUMNS = ["memory", "idle cores"]
 SHOWN_SPREAD = 1.25  # The range is shown if the highest round exceeds the lowest by this factor.
 
@@ -70,36 +71,20 @@ def brief_ratio(headline: Headline, name: str) -> str:
 
 def markdown(header: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
     head, *body = (f"| {' | '.join(cells)} |\n" for cells in (header, *rows))
-    rule = "".join("---|" if name in ("workload", "compared with") else "---:|" for name in header)
+    rule = "".join("---|" if name in TEXT_COLUMNS else "---:|" for name in header)
     return "".join([head, f"|{rule}\n", *body]) if body else ""
 
 
 def by_workload(headlines: Iterable[Headline]) -> Rows:
-    """Headlines with the same name are one measurement of Esker with several comparisons. If their
-    values differ, they come from different runs, and the later one gets its own row."""
     rows: Rows = {}
     for headline in headlines:
         workload, _, figure = headline["what"].partition(": ")
-        if rows.get(workload, {}).get(figure, headline)["value"] != headline["value"]:
-            workload += ", in another run"
-        row = rows.setdefault(workload, {})
-        row[figure] = headline | {key: row.get(figure, {}).get(key, {}) | headline.get(key, {})
-                                  for key in ("beside", "beside_rounds")}
+        rows.setdefault(workload, {})[figure] = headline
     return rows
 
 
-def with_baseline(rows: Rows, name: str) -> Rows:
-    """If all rows that are compared with `name` have the same figures of it, they become a row."""
-    found = {workload: {figure: {"value": each["beside"][name], "rounds": rounds_of(each, name),
-                                 "unit": each["unit"], "beside": {}}
-                        for figure, each in row.items()}
-             for workload, row in rows.items()
-             if all(list(each["beside"]) == [name] for each in row.values())}
-    baseline = next(iter(found.values()), None)
-    if baseline is None or any(each != baseline for each in found.values()):
-        return rows
-    return rows | {workload: {key: each | {"beside": {}} for key, each in rows[workload].items()}
-                   for workload in found} | {name: baseline}
+def releases_of(headlines: Iterable[Headline]) -> str:
+    return ", ".join(sorted({each["release"] for each in headlines}))
 
 
 def peers_of(row: Row) -> list[str]:
@@ -123,20 +108,37 @@ def wide_table(rows: Rows) -> str:
 
     legend = f"The cells give {' / '.join(['**Esker**', *peers])}.\n\n" if peers else ""
     return legend + markdown(
-        ["workload", *(f"{name} ({units[name].strip()})".removesuffix(" ()") for name in columns)],
-        ([workload, *(cell(row[name], name) if name in row else "" for name in columns)]
-         for workload, row in rows.items()))
+        ["workload", *(f"{name} ({units[name].strip()})".removesuffix(" ()") for name in columns),
+         "release"],
+        ([workload, *(cell(row[name], name) if name in row else "" for name in columns),
+          releases_of(row.values())] for workload, row in rows.items()))
 
 
 def plain_table(rows: Rows) -> str:
     lines = [[f"{workload}: {figure}".removesuffix(": "), brief(each, None, each["unit"]),
               " / ".join(each["beside"]),
               " / ".join(brief(each, name, each["unit"]) for name in each["beside"]),
-              " / ".join(brief_ratio(each, name) for name in each["beside"])]
+              " / ".join(brief_ratio(each, name) for name in each["beside"]), each["release"]]
              for workload, row in rows.items() for figure, each in row.items()]
     width = 5 if any(cells[2] for cells in lines) else 2
-    return markdown(["workload", "Esker", "compared with", "its figure", "ratio"][:width],
-                    (cells[:width] for cells in lines))
+    header = ["workload", "Esker", "compared with", "its figure", "ratio"]
+    return markdown([*header[:width], "release"], ([*cells[:width], cells[-1]] for cells in lines))
+
+
+def broker_table(subject: str, rows: Rows, columns: Sequence[str]) -> str:
+    """Each broker has its own line, so that a cell has one figure. Esker's names its release."""
+    units = {figure: each["unit"].strip() for row in rows.values() for figure, each in row.items()}
+    columns = [name for name in columns if name in units]
+
+    def cells(row: Row, peer: str | None) -> list[str]:
+        return [number(median(rounds_of(row[name], peer))) if name in row else ""
+                for name in columns]
+
+    lines = []
+    for workload, row in rows.items():
+        lines.append([workload, f"**Esker {releases_of(row.values())}**", *cells(row, None)])
+        lines += [["", peer, *cells(row, peer)] for peer in peers_of(row)]
+    return markdown([subject, "broker", *(f"{name} ({units[name]})" for name in columns)], lines)
 
 
 def layout(rows: Rows) -> list[str]:

@@ -5,18 +5,20 @@ import contextlib
 import os
 import pathlib
 import re
+import secrets
 import subprocess
+import tempfile
 import time
 from typing import Any
 
+from harness.kafka_node import KafkaNode
+from harness.volume import cloud_volume
 from harness.waiting import until
 from interop import clients
 from lib.run import ROOT
-from lib.volume import cloud_volume
 from outages.pod_network import DOMAIN, SERVICE, PodNetwork
-from outages.sites import SETTLE_S_MAX, Site, format_kafka, new_cluster_key
-from peers import mixed
-from peers.peers import Kafka
+from outages.sites import SETTLE_S_MAX, Site
+from peers import brokers
 
 NAMES = ["pod-0", "pod-1", "pod-2"]
 PORTS = {"http": 9000, "binary": 9001, "kafka": 9092}
@@ -37,12 +39,12 @@ def empty_page_cache(folder: pathlib.Path) -> None:
             os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
-class PodSite(Site):
-    def __init__(self, run: Any, name: str, cache_s: int) -> None:
-        super().__init__(run, name)
+class PodSite(Site, abc.ABC):
+    def __init__(self, run: Any, build: brokers.Build, cache_s: int) -> None:
+        super().__init__(run, build)
         self.cache_s = cache_s
         self.python = clients.driver("confluent-kafka")[:-1]  # The pods reach no registry.
-        self.stack = contextlib.ExitStack()
+        self.java = brokers.java(*build.options) if build.is_kafka else []
         self.volumes: dict[str, pathlib.Path] = {}
 
     @abc.abstractmethod
@@ -57,18 +59,21 @@ class PodSite(Site):
     def is_ready(self, name: str) -> bool:
         """Stands for the readiness probe."""
 
-    def make_nodes(self, size: int, folder: pathlib.Path) -> list[Any]:
+    def start_nodes(self, size: int) -> None:
+        folder = pathlib.Path(tempfile.mkdtemp(dir=self.run.folder))
         for name in NAMES[:size]:
             (folder / name).mkdir()
             self.volumes[name] = self.stack.enter_context(cloud_volume(folder / name))
         self.network = self.stack.enter_context(contextlib.closing(PodNetwork(folder)))
         self.client_wrapper = self.network.resolving
-        nodes = self.make_pods(folder)
-        for name, node in zip(NAMES, nodes, strict=True):
+        self.nodes = self.make_pods(folder)
+        for name, node in zip(NAMES, self.nodes, strict=True):
             node.wrapper = self.network.create(name)
         self.network.set_ready(set(NAMES))
         self.network.cache_s = self.cache_s
-        return nodes
+        for node in self.nodes:
+            self.launch(node)
+            self.stack.callback(node.kill9)
 
     def addresses(self, protocol: str) -> list[str]:
         return [f"{SERVICE}:{PORTS[protocol]}"]
@@ -80,10 +85,6 @@ class PodSite(Site):
                         pathlib.Path(__file__).parent / "fill.py", *self.addresses("kafka"),
                         "stored", str(megabytes)], check=True)
         self.await_permission(NAMES[0])
-
-    def close(self) -> None:
-        super().close()
-        self.stack.close()
 
     def stop(self, node: Any) -> None:
         name = NAMES[self.nodes.index(node)]
@@ -117,14 +118,13 @@ class PodSite(Site):
 
 
 class EskerPods(PodSite):
-    def __init__(self, run: Any, build: mixed.Build, cache_s: int) -> None:
-        super().__init__(run, build.name, cache_s)
-        self.build = build
-
     def make_pods(self, folder: pathlib.Path) -> list[Any]:
+        key = folder / "cluster.key"
+        key.touch(0o600)
+        key.write_text(secrets.token_hex(32))
         common = [f"--bind=0.0.0.0:{PORTS['http']}", f"--bind-binary=0.0.0.0:{PORTS['binary']}",
                   f"--bind-kafka=0.0.0.0:{PORTS['kafka']}", "--cluster-bind=0.0.0.0:9003",
-                  f"--cluster-key={new_cluster_key(folder)}", f"--join={','.join(PEERS)}",
+                  f"--cluster-key={key}", f"--join={','.join(PEERS)}",
                   f"--lead-delay={chart_default('leadDelaySeconds')}s", "--auth=off", "--shards=1",
                   "--memory=512MiB", *self.build.options]
         nodes = [self.run.broker(f"--node-name={name}", f"--cluster-advertise={peer}",
@@ -151,22 +151,18 @@ class EskerPods(PodSite):
 
 
 class KafkaPods(PodSite):
-    needs_elections = True
-
     def make_pods(self, folder: pathlib.Path) -> list[Any]:
-        nodes = [Kafka(mixed.TOOLS, self.volumes[name] / folder.name) for name in NAMES]
+        nodes = [self.stack.enter_context(KafkaNode(self.java, each))
+                 for each in self.volumes.values()]
         for number, node in enumerate(nodes):
-            format_kafka(node, number, PEERS, {
+            node.format({
                 "listeners": f"PLAINTEXT://:{PORTS['kafka']},CONTROLLER://:9003",
                 "advertised.listeners": f"PLAINTEXT://{NAMES[number]}.{DOMAIN}:{PORTS['kafka']},"
                                         f"CONTROLLER://{PEERS[number]}",
                 # By default, a node exits if stale names keep it from registering for a minute.
                 "initial.broker.registration.timeout.ms": SETTLE_S_MAX * 1000,
-                "log.retention.bytes": -1})
+                **brokers.PROMPT_DELETION}, number + 1, PEERS, len(nodes))
         return nodes
-
-    def launch(self, node: Any) -> None:
-        node.launch()
 
     def await_permission(self, name: str) -> None:
         until(lambda: all(self.is_ready(other) for other in NAMES if other != name),
@@ -174,5 +170,5 @@ class KafkaPods(PodSite):
 
     def is_ready(self, name: str) -> bool:
         topics = self.call("Metadata", 9, Topics=None)["Topics"]
-        return all(NAMES.index(name) in row["IsrNodes"]
+        return all(NAMES.index(name) + 1 in row["IsrNodes"]
                    for topic in topics for row in topic["Partitions"])

@@ -1,68 +1,41 @@
 # SPDX-License-Identifier: Apache-2.0
 """One or three nodes of Esker or Kafka with default timeouts, whose ports survive a restart."""
-import abc
 import contextlib
-import pathlib
-import secrets
-import tempfile
 import time
 from typing import Any
 
-from harness.kafka import KafkaClient
-from peers import mixed
-from peers.peers import Kafka, free_port
+from peers import brokers
 
 PARTITIONS = 3
 SETTLE_S_MAX = 180
+KAFKA = brokers.Build("Kafka", None, [brokers.NO_OPTIMIZER], is_kafka=True)
 
 
-def new_cluster_key(folder: pathlib.Path) -> pathlib.Path:
-    key = folder / "cluster.key"
-    key.touch(0o600)
-    key.write_text(secrets.token_hex(32))
-    return key
+class Site:
+    """The nodes listen on the loopback."""
 
-
-def format_kafka(node: Any, number: int, voters: list[str], more: dict[str, object]) -> None:
-    size = len(voters)
-    settings: dict[str, object] = {
-        "node.id": number, "offsets.topic.replication.factor": size,
-        "controller.quorum.voters": ",".join(f"{n}@{voter}" for n, voter in enumerate(voters))}
-    for topic in "transaction.state.log", "share.coordinator.state.topic":
-        settings |= {f"{topic}.replication.factor": size, f"{topic}.min.isr": min(size, 2)}
-    # Without the optimizing compiler, a JVM starts sooner and leaves cores to the clients.
-    node.jvm_options = ["-XX:TieredStopAtLevel=1"]
-    node.format("AThreeNodesForTheBencA", settings | more)
-
-
-class Site(abc.ABC):
-    needs_elections = False  # Kafka itself moves leaderships back only every five minutes.
-
-    def __init__(self, run: Any, name: str) -> None:
-        self.run, self.name = run, name
+    def __init__(self, run: Any, build: brokers.Build) -> None:
+        self.run, self.build, self.name = run, build, build.name
         self.nodes: list[Any] = []
         self.client_wrapper: list[str] = []  # The prefix of a client's command.
+        self.stack = contextlib.ExitStack()
 
-    @abc.abstractmethod
-    def make_nodes(self, size: int, folder: pathlib.Path) -> list[Any]:
-        """Returns nodes that have not started yet."""
+    def start_nodes(self, size: int) -> None:
+        self.nodes = self.stack.enter_context(
+            brokers.started(self.run, self.build, brokers.Setup(nodes=size))).nodes
 
-    @abc.abstractmethod
     def launch(self, node: Any) -> None:
-        """Starts the node's process."""
+        node.start()
 
-    @abc.abstractmethod
     def addresses(self, protocol: str) -> list[str]:
         """Returns each node's listener for "kafka", "http" or "binary"."""
+        return [node.door(protocol) for node in self.nodes]
 
     def call(self, api: str, version: int, **fields: object) -> Any:
-        with contextlib.closing(KafkaClient(self.addresses("kafka")[0])) as client:
-            return client.call(api, version, **fields)
+        return brokers.call(self.addresses("kafka")[0], api, version, **fields)
 
     def start(self, size: int, topics: list[str]) -> None:
-        self.nodes = self.make_nodes(size, pathlib.Path(tempfile.mkdtemp(dir=self.run.folder)))
-        for node in self.nodes:
-            self.launch(node)
+        self.start_nodes(size)
         self.settle()
         self.create_topics(topics, PARTITIONS)
 
@@ -75,7 +48,7 @@ class Site(abc.ABC):
         self.settle()
 
     def is_settled(self) -> bool:
-        if self.needs_elections:
+        if self.build.is_kafka:  # Kafka itself moves leaderships back only every five minutes.
             self.call("ElectLeaders", 2, TopicPartitions=None)
         metadata = self.call("Metadata", 9, Topics=None)
         return len(metadata["Brokers"]) == len(self.nodes) and all(
@@ -97,52 +70,4 @@ class Site(abc.ABC):
             time.sleep(0.5)
 
     def close(self) -> None:
-        for node in self.nodes:
-            if node.process is not None:
-                node.process.kill()
-                node.process.wait()
-
-
-class EskerSite(Site):
-    def __init__(self, run: Any, build: mixed.Build) -> None:
-        super().__init__(run, build.name)
-        self.build = build
-
-    def make_nodes(self, size: int, folder: pathlib.Path) -> list[Any]:
-        key = new_cluster_key(folder)
-        peers = [f"127.0.0.1:{free_port()}" for _ in range(size)]
-        nodes = []
-        for peer in peers:
-            options = [f"--bind{kind}=127.0.0.1:{free_port()}"
-                       for kind in ("", "-kafka", "-binary")]
-            options += [f"--cluster-bind={peer}", f"--cluster-key={key}"] if size > 1 else []
-            options += [f"--join={peers[0]}"] if peer != peers[0] else []
-            nodes.append(self.run.broker(*options, *self.build.options, start=False))
-            nodes[-1].program = self.build.program
-        return nodes
-
-    def launch(self, node: Any) -> None:
-        node.start()
-
-    def addresses(self, protocol: str) -> list[str]:
-        return [node.door(protocol) for node in self.nodes]
-
-
-class KafkaSite(Site):
-    needs_elections = True
-
-    def __init__(self, run: Any) -> None:
-        super().__init__(run, "Kafka")
-
-    def make_nodes(self, size: int, folder: pathlib.Path) -> list[Any]:
-        nodes = [Kafka(mixed.TOOLS, folder / str(number)) for number in range(size)]
-        voters = [f"127.0.0.1:{node.controller}" for node in nodes]
-        for number, node in enumerate(nodes):
-            format_kafka(node, number, voters, {})
-        return nodes
-
-    def launch(self, node: Any) -> None:
-        node.launch()
-
-    def addresses(self, protocol: str) -> list[str]:
-        return [f"127.0.0.1:{node.port}" for node in self.nodes if protocol == "kafka"]
+        self.stack.close()

@@ -4,9 +4,7 @@
 The estimate is all CPU time of a broker with 16 shards, divided by that of its busiest thread.
 Wasted work would raise it too, so each row also gives the CPU time per record.
 """
-import contextlib
 import dataclasses
-import functools
 import json
 import subprocess
 from collections.abc import Callable
@@ -15,9 +13,7 @@ from typing import Any
 
 from lib import tables
 from lib.process import Process
-from lib.run import ROOT
-from peers import mixed
-from peers.clusters import EskerTrio
+from peers import brokers, loads, mixed
 
 SHARDS = 16
 OPTIONS = "--shards", str(SHARDS), "--memory", "4GiB"
@@ -33,10 +29,10 @@ def esk_load(run: Any, broker: Any, seconds: int, mode: str = "produce", **shape
 
 
 def kafka_load(_run: Any, broker: Any, seconds: int, **shape: object) -> int:
-    options = {"addr": broker.door("kafka"), "topic": f"cores{next(mixed.TOPIC_NUMBERS)}",
+    options = {"addr": broker.door("kafka"), "topic": f"cores{next(loads.TOPIC_NUMBERS)}",
                "parts": 100, "conns": 16, "size": 1024, "secs": seconds, "warmup": 0, "keep": True,
                "pids": broker.pid, **shape}
-    output = subprocess.check_output(mixed.peerload_command("mixed", options))
+    output = subprocess.check_output(loads.peerload_command("mixed", options))
     return int(json.loads(output)["records"])
 
 
@@ -75,21 +71,12 @@ class Sample:
     total_us: float
 
 
-@functools.cache
-def get_peerload() -> None:
-    subprocess.run([ROOT / "bench" / "peers" / "get.sh", mixed.TOOLS], check=True)
-
-
-def start(run: Any, row: Row, trio: EskerTrio) -> Any:
-    """Returns the broker to measure. Closing `trio` ends a single broker too."""
-    if "replicas" in row.shape:
-        trio.start()
-        trio.create("load", 1)
-        return trio.nodes[1]
-    broker = run.broker("--bind-binary", "127.0.0.1:0", *OPTIONS, start=False)
-    broker.program = trio.program
-    trio.nodes.append(broker)
-    broker.start().client().create_topic("load", 64)
+def prepare(run: Any, target: brokers.Target) -> Any:
+    """Returns the broker to measure."""
+    if target.cluster:
+        return target.nodes[1]
+    broker = target.nodes[0]
+    broker.client().create_topic("load", 64)
     # This gives the consumers their records, and starts the threads of the compute pool. A load
     # that its client limits would start only a few, which would then look like a bottleneck.
     run.load(broker.url, "produce", topic="load", connections=64, requests=128, spread=False,
@@ -98,9 +85,9 @@ def start(run: Any, row: Row, trio: EskerTrio) -> Any:
 
 
 def turn(run: Any, row: Row, program: str | None) -> Sample:
-    with contextlib.closing(EskerTrio(run, mixed.TOOLS)) as trio:
-        trio.program, trio.options = program, OPTIONS
-        broker = start(run, row, trio)
+    setup = brokers.THREE_NODES if "replicas" in row.shape else brokers.ONE_NODE
+    with brokers.started(run, brokers.Build("Esker", program, list(OPTIONS)), setup) as target:
+        broker = prepare(run, target)
         process = Process(broker.pid)
         before = process.thread_seconds()
         seconds = run.arguments.seconds or (1 if run.quick else SECONDS)
@@ -115,7 +102,7 @@ def turn(run: Any, row: Row, program: str | None) -> Sample:
 
 def measure(run: Any, row: Row) -> None:
     if row.load is kafka_load:
-        get_peerload()
+        loads.build_peerload()
     other = run.arguments.other
     samples: dict[str | None, list[Sample]] = {None: [], other: []}
     for program in mixed.alternating(list(samples), run.rounds):

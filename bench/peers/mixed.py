@@ -3,33 +3,27 @@
 
 `peerload mixed` generates the load, measures it and checks that each record arrived once.
 """
-import argparse
 import contextlib
 import dataclasses
 import functools
-import itertools
 import json
 import os
 import pathlib
 import subprocess
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from statistics import median
 from typing import Any, TypeVar
 
 from lib import fio, report, tables, tail
 from lib.disk import Disk
 from lib.host import CoreTime
-from lib.run import ROOT
-from peers.pair import FULL_SPEED_SECONDS, Figures, await_removal
-from peers.peers import Kafka
+from peers.brokers import Target
+from peers.loads import FULL_SPEED_SECONDS, TOPIC_NUMBERS, Figures, await_removal, peerload_command
 from peers.warmup import warm_up
 
-TOOLS = pathlib.Path(os.environ.get("ESKER_PEERS", ROOT / "build" / "peers"))
 CLIENTS = 4  # producers, and consumers for each read of the topic
 BUFFERED_RECORDS = 10000  # of each producer, as in peerload/mixed.go
-# Kafka's defaults. The other benchmarks' lower values could delete records before they are read.
-KAFKA_TOPIC_CONFIGS = f"retention.bytes=-1,segment.bytes={1 << 30}"
 FIGURES = {
     "records_per_second": ("rate", " records/s"),
     "cpu_us": ("broker CPU per record", " µs"),
@@ -41,26 +35,9 @@ FIGURES = {
     "written_per_byte": ("bytes written per byte", ""),
     "idle_percent": (report.IDLE, " %"),
 }
-TOPIC_NUMBERS = itertools.count(1)
 
 Rounds = dict[str, list[Figures]]  # by the name of the target; the first is the build under test
 T = TypeVar("T")
-
-
-@dataclasses.dataclass(frozen=True)
-class Build:
-    name: str
-    program: str | None  # None is the build under test
-    options: list[str]
-
-
-@dataclasses.dataclass(frozen=True)
-class Target:
-    """One running broker or cluster, with the options that peerload needs to use it."""
-
-    name: str
-    pids: list[int]
-    options: dict[str, object]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -73,87 +50,20 @@ class Load:
     codec: str = "none"
     record_bytes: int = 1024
     behind_seconds: int = 0  # how far the consumers stay behind the producers
-
-
-def add_options(cases: Iterable[str], parser: argparse.ArgumentParser,
-                usual_peer: str = "Kafka") -> None:
-    parser.add_argument("--case", action="append", choices=list(cases),
-                        help="run and record only this case; may be repeated")
-    instead = parser.add_mutually_exclusive_group()
-    if usual_peer == "Kafka":
-        instead.add_argument("--without", choices=["kafka"], help="run only Esker")
-    instead.add_argument("--other", metavar="ESKER", type=os.path.abspath,
-                         help=f"compare with this build of Esker instead of {usual_peer}")
-    for name, whose in ("--esker-option", "the build under test"), ("--other-option", "--other"):
-        parser.add_argument(name, action="append", default=[], metavar="=--NAME=VALUE",
-                            help=f"an option for {whose}, such as --shards=16")
-
-
-def has_kafka(run: Any) -> bool:
-    return not (run.arguments.without or run.arguments.other)
-
-
-def builds(run: Any) -> list[Build]:
-    found = [Build("Esker", None, run.arguments.esker_option)]
-    if other := run.arguments.other:
-        try:
-            version = subprocess.check_output([other, "--version"], text=True).split()[1]
-        except (OSError, subprocess.CalledProcessError, IndexError) as problem:
-            raise SystemExit(f"--other must be the program esker: {problem}") from problem
-        found.append(Build(f"Esker {version}", other, run.arguments.other_option))
-    return found
-
-
-def get_tools(run: Any, needs_kafka: bool = True) -> None:
-    if run.record and (run.arguments.without or run.arguments.other
-                       or any(build.options for build in builds(run))):
-        raise SystemExit("--record needs the comparison with Kafka, and Esker's default options.")
-    subprocess.run([ROOT / "bench" / "peers" / "get.sh", TOOLS], check=True)
-    if not (TOOLS / "peerload").exists():
-        raise SystemExit("The load generator could not be built. It needs Go.")
-    if needs_kafka and has_kafka(run) and not Kafka.is_there(TOOLS):
-        raise SystemExit("Kafka could not be downloaded. `--without kafka` runs only Esker.")
-
-
-def kafka_targets(name: str, pids: list[int], **options: object) -> Iterator[Target]:
-    """The same Kafka nodes, with topics that they do not flush and with topics that they flush."""
-    yield Target(name, pids, options | {"configs": KAFKA_TOPIC_CONFIGS})
-    yield Target("Kafka, flush.messages=1", pids,
-                 options | {"configs": KAFKA_TOPIC_CONFIGS + ",flush.messages=1"})
-
-
-def start_esker(run: Any, stack: contextlib.ExitStack, build: Build, *options: object,
-                parent: pathlib.Path | None = None, wrapper: Sequence[str] = (),
-                **load_options: object) -> Target:
-    broker = run.broker(*map(str, options), *build.options, start=False, parent=parent)
-    broker.program, broker.wrapper = build.program, list(wrapper)
-    broker.start(ready=False)  # The harness would ask for /readyz without TLS.
-    broker.wait_for_event("ready")
-    stack.callback(run.stop, broker)
-    return Target(build.name, [broker.pid], {"addr": broker.door("kafka"), **load_options})
-
-
-def start_kafka(kafka: Kafka, stack: contextlib.ExitStack, settings: dict[str, object]) -> None:
-    stack.callback(kafka.stop)
-    kafka.format("AOneNodeForTheBenchmaA", settings)
-    kafka.launch()
-    kafka.load_program("ready", secs=180)
-
-
-def peerload_command(verb: str, options: dict[str, object]) -> list[str]:
-    return [str(TOOLS / "peerload"), verb, *(f"-{name}={value}" for name, value in options.items())]
+    seconds: int = 0  # of a round, if that differs from the usual length
 
 
 def seconds_of(run: Any, load: Load) -> int:
-    is_given = load.rate or run.quick or run.arguments.seconds
-    return int(run.seconds) if is_given else FULL_SPEED_SECONDS
+    if run.quick or run.arguments.seconds:
+        return int(run.seconds)
+    return load.seconds or (int(run.seconds) if load.rate else FULL_SPEED_SECONDS)
 
 
 def run_load(run: Any, target: Target, load: Load, meanwhile: Callable[[], None] | None = None,
              **more: object) -> Figures:
     """Runs the load once, and calls `meanwhile` when its measurement begins.
     A failed check of the records ends the benchmark."""
-    device = Disk(run.folder).device / "stat"
+    device = Disk(target.nodes[0].data_dir).device / "stat"
     options: dict[str, object] = {
         "topic": "mixed", "parts": load.partitions, "conns": CLIENTS,
         "size": load.record_bytes, "rate": load.rate, "keyed": load.keyed, "reads": load.reads,
@@ -186,7 +96,7 @@ def turn(run: Any, target: Target, load: Load, **more: object) -> Figures:
     found = run_load(run, target, load, None, **options)
     # The next turn must not pay for this one's deletion, checkpoints or unwritten pages.
     if not (target.options | options).get("keep"):
-        await_removal(run.folder, str(options["topic"]))
+        await_removal(target, str(options["topic"]))
     deadline = time.monotonic() + (0 if run.quick else 10)
     while time.monotonic() < deadline and is_writing(target):
         pass
@@ -208,9 +118,9 @@ def is_writing(target: Target) -> bool:
 def age_journals(run: Any, esker: Target) -> Target:
     """Brings Esker to the state of a broker that has run for a while, which reuses its journal
     files instead of filling new ones. Deleting a topic would discard those files."""
-    aged = dataclasses.replace(esker, options=esker.options | {"keep": True})
+    aged = esker.with_options(keep=True)
     turn(run, aged, Load("filling the journals", 100, 40000, keyed=True),
-         secs=1 if run.quick else 12)
+         secs=0.1 if run.quick else 12)
     return aged
 
 
@@ -220,16 +130,14 @@ def alternating(items: Sequence[T], rounds: int) -> Iterator[T]:
         yield from reversed(items) if number % 2 else items
 
 
-def measure(run: Any, targets: list[Target], load: Load,
-            take_turn: Callable[[Any, Target, Load], Figures] = turn) -> Rounds:
-    kafka = next((target for target in targets if target.name.startswith("Kafka")), None)
-    if kafka is not None:
-        warm_up(run, kafka.pids, lambda: take_turn(run, kafka, load))
+def take_rounds(run: Any, title: str, targets: list[Target], take_turn: Callable[[Target], Figures],
+                warming_turn: Callable[[Target], Figures] | None = None, count: int = 0) -> Rounds:
+    """Warms Kafka up, and lets the targets take turns."""
+    if kafka := next((target for target in targets if target.is_kafka), None):
+        warm_up(run, title, kafka.pids, functools.partial(warming_turn or take_turn, kafka))
     rounds: Rounds = {target.name: [] for target in targets}
-    for target in alternating(targets, run.rounds):
-        rounds[target.name].append(
-            run.keeper.take(load.title, functools.partial(take_turn, run, target, load)))
-    print_medians(run, load, rounds)
+    for target in alternating(targets, count or run.rounds):
+        rounds[target.name].append(run.keeper.take(title, functools.partial(take_turn, target)))
     return rounds
 
 
@@ -274,6 +182,13 @@ def tail_headlines(run: Any, title: str, rounds: Rounds, histogram: str = "laten
         run.headline(f"{title}: {label}", ours, " ms", dict(others))
 
 
+def ratio_goal(run: Any, title: str, rounds: Rounds, figure: str, goal: float) -> None:
+    (_, ours), (name, theirs), *_ = medians(rounds).items()
+    if theirs[figure]:  # A quick run can end before the first response.
+        run.goal(f"{title}: {FIGURES[figure][0]}, ratio to {name}", ours[figure] / theirs[figure],
+                 goal, at_least=figure == "records_per_second")
+
+
 def compare_with_disk(run: Any, load: Load, reports: list[Figures]) -> None:
     fio.compare(run, load.title, [each["records_per_second"] for each in reports],
                 median(each["record_bytes"] for each in reports), CLIENTS * BUFFERED_RECORDS,
@@ -297,9 +212,9 @@ def table_row(run: Any, load: Load, rounds: Rounds) -> None:
     if run.arguments.other:
         compare_builds(run, load.title, load, rounds)
     else:
-        headlines(run, report.MIXED_PREFIX + load.title, rounds, "records_per_second", "cpu_us",
+        headlines(run, load.title, rounds, "records_per_second", "cpu_us",
                   "memory_mb", *(["p99_ms"] if load.rate else []))
         if load.rate:
-            tail_headlines(run, report.MIXED_PREFIX + load.title, rounds)
+            tail_headlines(run, load.title, rounds)
         else:
-            headlines(run, report.MIXED_PREFIX + load.title, rounds, "idle_percent")
+            headlines(run, load.title, rounds, "idle_percent")

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import Any
 
 BUSY_SHARE_MAX = 0.25  # A JVM is warm when its compilers are busy for less than this of a period.
-PERIODS_MAX = 24
+NEW_JVM_FACTOR = 3  # The first warm-up of a JVM may take this many times --warmup-periods.
 
 
 def compiler_seconds(pids: list[int]) -> dict[str, float]:
@@ -35,14 +35,18 @@ def busy_share(pids: list[int], load: Callable[[], object], seconds: float) -> f
     return busy / len(pids) / (time.monotonic() - began)
 
 
-def warm_up(run: Any, pids: list[int], load: Callable[[], object], name: str = "Kafka",
-            periods_max: int = PERIODS_MAX) -> None:
+def warm_up(run: Any, title: str, pids: list[int], load: Callable[[], object],
+            periods_max: int = 0) -> None:
     """Repeats the load that is about to be measured against the JVMs with these pids."""
     if run.warmup_seconds == 0:
         return
+    factor = 1 if pids[0] in run.warmed_pids else NEW_JVM_FACTOR
+    periods_max = periods_max or factor * run.arguments.warmup_periods
+    run.warmed_pids.add(pids[0])
     end = time.monotonic() + periods_max * run.warmup_seconds
     while (share := busy_share(pids, load, run.warmup_seconds)) >= BUSY_SHARE_MAX:
         if time.monotonic() >= end:
-            run.note(f"{name} is not warm: it still compiled for {share:.0%} of the time")
+            run.note(f"{title}: the JVM is not warm, and compiled for {share:.0%} of the time")
+            run.not_warm.append(title)
             break
     os.sync()

@@ -2,17 +2,15 @@
 """On a disk with the latency of a cloud volume, the load decides which batches are written once,
 and a start does not wait for one read after another."""
 import pathlib
-import runpy
 
 import pytest
 
 from harness import all_partitions
-from harness.broker import ROOT
 from harness.kafka import batch
 from harness.mounts import keep_mounts_private
+from harness.volume import BYTES_PER_SECOND, cloud_volume, simulated_volume
 from harness.waiting import until
 
-VOLUMES = runpy.run_path(str(ROOT / "bench" / "lib" / "volume.py"))
 SMALL = [str(number) for number in range(40)]  # These flushes show the disk's latency.
 LARGE = "x" * 100_000
 
@@ -22,7 +20,7 @@ pytestmark = pytest.mark.root
 @pytest.fixture(scope="module")
 def volume(tmp_path_factory):
     keep_mounts_private()
-    with VOLUMES["cloud_volume"](tmp_path_factory.mktemp("slow")) as mount:
+    with cloud_volume(tmp_path_factory.mktemp("slow")) as mount:
         yield mount
 
 
@@ -66,7 +64,7 @@ def test_a_start_with_empty_caches_reads_the_partitions_on_other_threads(tmp_pat
         return int(pathlib.Path(f"/proc/{task}/io").read_text(encoding="ascii").split()[9])
 
     keep_mounts_private()
-    with VOLUMES["simulated_volume"](tmp_path, VOLUMES["BYTES_PER_SECOND"], "ext4") as own:
+    with simulated_volume(tmp_path, BYTES_PER_SECOND, "ext4") as own:
         broker = make_broker("--scrub-rate", "0", "--journal-file-bytes", "4MiB",
                              data_dir=own.mount / "data")
         try:

@@ -5,17 +5,16 @@ Each node has three listeners: PLAINTEXT, whose clients may do everything, SASL_
 requires a client certificate. The last two advertise the name localhost.
 """
 import contextlib
-import socket
 import subprocess
 
 from harness.certificates import Authority
-from harness.kafka import KafkaClient, batches
+from harness.kafka import batches
 from harness.kafka_errors import Errors
+from harness.kafka_node import PATIENCE_S, KafkaNode
 from harness.registries import required
 from harness.waiting import attempts
 
-PATIENCE_S = 240
-CLUSTER_ID = "ABEiM0RVZneImaq7zN3u_w"
+LISTENERS = "PLAINTEXT", "SASL_SSL", "SSL"
 PASSWORD = "password-of-plain"
 SECURITY = "org.apache.kafka.common.security."
 
@@ -33,63 +32,23 @@ def keystore(pair, password):
     return path
 
 
-class Node:
-    def __init__(self, java, path, stack):
-        self.java, self.path, self.process, self.addresses = java, path, None, {}
-        for listener in "PLAINTEXT", "SASL_SSL", "SSL", "CONTROLLER":
-            held = stack.enter_context(socket.socket())  # The port stays ours during a restart.
-            held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            held.bind(("127.0.0.1", 0))
-            host = "localhost" if "SSL" in listener else "127.0.0.1"
-            self.addresses[listener] = f"{host}:{held.getsockname()[1]}"
-        stack.callback(self.kill9)
-
-    def start(self):
-        with open(self.path.with_suffix(".log"), "ab") as log:
-            self.process = subprocess.Popen([*self.java, "kafka.Kafka", self.path],
-                                            stdout=log, stderr=log)
-
-    def kill9(self):
-        if self.process:
-            self.process.kill()
-            self.process.wait()
-        self.process = None
-
-    def connect(self):
-        assert self.process.poll() is None, self.path.with_suffix(".log").read_text()[-3000:]
-        return contextlib.closing(KafkaClient(self.addresses["PLAINTEXT"]))
-
-
 class KafkaCluster(contextlib.ExitStack):
     """`java` is the command that runs a class of Kafka's jars."""
 
     def start(self, java, folder, size, more_properties=()):
         self.authority = Authority(folder / "tls")
         self.keystore = keystore(self.authority.server(), PASSWORD)
-        self.nodes = [Node(java, folder / f"node-{n + 1}.properties", self) for n in range(size)]
+        self.nodes = [self.enter_context(KafkaNode(java, folder / f"node-{n + 1}", LISTENERS))
+                      for n in range(size)]
         for number, node in enumerate(self.nodes, start=1):
-            properties = self.properties(number, node) | dict(more_properties)
-            node.path.write_text("".join(f"{name}={value}\n" for name, value in properties.items()))
-            if number == 1:
-                subprocess.run([*java, "kafka.tools.StorageTool", "format", "-c", node.path,
-                                "-t", CLUSTER_ID], check=True)
-            else:  # A broker needs only this file, which saves the start of a JVM.
-                node.path.with_suffix("").mkdir()
-                (node.path.with_suffix("") / "meta.properties").write_text(
-                    f"version=1\ncluster.id={CLUSTER_ID}\nnode.id={number}\n")
+            node.format(self.properties() | dict(more_properties), number,
+                        [self.nodes[0].addresses["CONTROLLER"]], size)
             node.start()
         return self.settle()
 
-    def properties(self, number, node):
-        listeners = [f"{name}://{address}" for name, address in node.addresses.items()]
+    def properties(self):
         sasl = "listener.name.sasl_ssl."
         return {
-            "node.id": number, "process.roles": "broker,controller" if number == 1 else "broker",
-            "controller.quorum.voters": f"1@{self.nodes[0].addresses['CONTROLLER']}",
-            "controller.listener.names": "CONTROLLER",
-            "listeners": ",".join(listeners if number == 1 else listeners[:-1]),
-            "listener.security.protocol.map":
-                "PLAINTEXT:PLAINTEXT,SASL_SSL:SASL_SSL,SSL:SSL,CONTROLLER:PLAINTEXT",
             "ssl.keystore.type": "PKCS12", "ssl.keystore.location": self.keystore,
             "ssl.keystore.password": PASSWORD, "listener.name.ssl.ssl.client.auth": "required",
             "ssl.truststore.type": "PEM", "ssl.truststore.location": self.authority.certificate,
@@ -101,10 +60,8 @@ class KafkaCluster(contextlib.ExitStack):
             "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
             "super.users": "User:ANONYMOUS", "num.network.threads": 1, "quota.window.num": 2,
             "broker.heartbeat.interval.ms": 500, "broker.session.timeout.ms": 4000,
-            "log.dirs": node.path.with_suffix(""), "log.retention.ms": -1,
+            "default.replication.factor": len(self.nodes), "log.retention.ms": -1,
             "log.cleaner.backoff.ms": 200, "log.cleaner.dedupe.buffer.size": 4 << 20,
-            **{f"{kind}.replication.factor": len(self.nodes)
-               for kind in ("default", "offsets.topic", "transaction.state.log")},
             "transaction.state.log.min.isr": 1, "transaction.state.log.num.partitions": 1,
             "offsets.topic.num.partitions": 2, "group.initial.rebalance.delay.ms": 0,
             "group.min.session.timeout.ms": 3000,

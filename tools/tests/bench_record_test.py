@@ -1,23 +1,31 @@
 # SPDX-License-Identifier: Apache-2.0
-"""--record of a benchmark replaces its last run and makes docs/reference/performance.md anew."""
+"""--record of a step replaces its last run and makes docs/reference/performance.md anew."""
 import json
 import pathlib
 import re
+import subprocess
 import sys
+import types
 
 import pytest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "bench"))
+import release
 from lib import Run, cgroup, chart, fio, host, report, tables
 from lib.trace import Trace
-from peers import mixed
+from peers import mixed, warmup
+
+ORIGIN = {"release": "0.1.0", "commit": "abc1234", "machine": "1 core"}
+
+
+def figure(what, value, unit, beside):
+    return report.new_headline(what, value, unit, beside) | ORIGIN
 
 
 def a_run(rate, text):
-    return {"date": "2026-01-02 03:04", "commit": "abc1234", "machine": "1 core", "headlines": [
-        {"what": "produce", "value": rate, "unit": " records/s", "beside": {"a peer": 500}}],
-        "results": [text]}
+    return {"headlines": [figure("produce", rate, " records/s", {"a peer": 500})],
+            "results": [text]}
 
 
 @pytest.fixture
@@ -29,9 +37,12 @@ def files(tmp_path, monkeypatch):
     monkeypatch.setattr(report, "PAGE", page)
     monkeypatch.setattr(report, "README", tmp_path / "README.md")
     monkeypatch.setattr(report, "CHART", tmp_path / "chart.svg")
-    monkeypatch.setattr(report, "INVENTORY", tmp_path / "inventory.md")
-    report.README.write_text("before\n\nThe cells give x\n\n| workload |\n|---|\n\nafter\n")
-    report.INVENTORY.write_text("| benchmark | old |\n")
+    monkeypatch.setattr(report, "STEPS", {name: {"command": name, "minutes": 1}
+                                          for name in ("first", "mirror", "start")})
+    monkeypatch.setitem(report.TEXTS, "section", [
+        {"title": "A", "steps": ["first"], "text": ""},
+        {"title": "B", "steps": ["mirror", "start"], "text": ""}])
+    report.README.write_text("before\n\n| workload |\n|---|\n\nafter\n")
     monkeypatch.setenv("BENCH_DIR", str(tmp_path / "data"))
     return results, page
 
@@ -53,16 +64,17 @@ def test_a_run_takes_the_place_of_the_last_one(files, monkeypatch):
     assert found["first"]["results"] == ["new", "latency: 3 ms (goal: at most 2 ms; missed)"]
     assert found["mirror"] == a_run(7, "kept")
     text = page.read_text(encoding="utf-8")
-    assert "| produce | 2,000 records/s | a peer | 500 records/s | 4.00 |" in text
-    assert text.count("`first`") == 1
-    assert "1,000 records/s" not in text and "| produce | 7 records/s |" in text
+    assert f"| 2,000 records/s | a peer | 500 records/s | 4.00 | {report.RELEASE} |" in text
+    assert text.count("`--step first`") == 1
+    assert "1,000 records/s" not in text
+    assert "| produce | 7 records/s | a peer | 500 records/s | 0.014 | 0.1.0 |" in text
 
 
 def judged(monkeypatch, ours, theirs, *options, what="produce", unit=" records/s", machine="1 core",
            recorded=(90, 100, 110)):
     """Returns the exit code of a run. The recorded ratios are 0.9 to 1.1."""
     report.record("first", a_run(0, "") | {"headlines": [
-        report.new_headline(what, list(recorded), unit, {"a peer": 100})]})
+        figure(what, list(recorded), unit, {"a peer": 100})]})
     monkeypatch.setattr(sys, "argv", ["first_bench.py", *options])
     monkeypatch.setattr(Run, "machine", lambda _: f"{machine}, load average 9 before")
     with Run("a title", add_options=lambda parser: parser.add_argument("--other")) as run:
@@ -135,16 +147,17 @@ def test_only_stolen_time_repeats_a_round_and_at_most_twice(stolen, kept, distur
 
 def test_the_page_counts_the_repeated_rounds_of_the_cases_that_it_shows(files, monkeypatch):
     def record(case, *stolen):
-        monkeypatch.setattr(sys, "argv", ["mirror_bench.py", "--record", "--case", case])
-        with Run("a title", add_options=lambda parser: parser.add_argument("--case")) as run:
+        monkeypatch.setattr(sys, "argv", [f"{case}_bench.py", "--record"])
+        with Run("a title") as run:
+            run.headline(case, 1, "")
             run.keeper.take(case, iter({"stolen_share": each} for each in stolen).__next__)
         return report.PAGE.read_text(encoding="utf-8")
 
     assert "checked for stolen time" not in report.page(report.load())
-    assert "stolen time: 1. Repeated: 1.\n" in record("a", 0.5, 0)
+    assert "stolen time: 1. Repeated: 1.\n" in record("mirror", 0.5, 0)
     assert "time: 2. Repeated: 3. Kept although the host took more than a tenth: 1." in record(
-        "b", 0.5, 0.5, 0.5)
-    assert "stolen time: 2. Repeated: 1.\n" in record("b", 0)
+        "start", 0.5, 0.5, 0.5)
+    assert "stolen time: 2. Repeated: 1.\n" in record("start", 0)
 
 
 def test_a_stall_in_one_round_shows_in_the_tail_beside_rows_without_one(files, monkeypatch):
@@ -153,42 +166,59 @@ def test_a_stall_in_one_round_shows_in_the_tail_beside_rows_without_one(files, m
     stalled = calm | {"latencies": [[1, 990], [300, 9], [329, 1]]}
     monkeypatch.setattr(sys, "argv", ["first_bench.py"])
     with Run("a title", add_options=lambda parser: parser.add_argument("--other")) as run:
-        run.headline(report.MIXED_PREFIX + "old: memory", 7, " MB", {"Kafka": 8})
+        run.headline("old: memory", 7, " MB", {"Kafka": 8})
         mixed.table_row(run, mixed.Load("new", 1, 1), {"Esker": [calm, stalled, calm],
                                                        "Kafka": [calm] * 3})
-    *_, header, _, old, new = report.page({"first": {"headlines": run.headlines}}).splitlines()
-    assert header.endswith("| end-to-end p99 (ms) | p99.9 (ms) | longest wait (ms) | memory (MB) |")
-    assert old == "| old |  |  |  |  |  | **7** / 8 |"
+    *_, header, _, old, new = tables.wide_table(
+        tables.by_workload(each | ORIGIN for each in run.headlines)).splitlines()
+    assert "| end-to-end p99 (ms) | p99.9 (ms) | longest wait (ms) | memory (MB) |" in header
+    assert old == "| old |  |  |  |  |  | **7** / 8 | 0.1.0 |"
     assert "| **4** / 4 | **300** / 4 | **329** / 4 |" in new
 
 
 def rows_of(*figures):
-    return tables.by_workload(report.new_headline(what, value, " ms", beside)
+    return tables.by_workload(figure(what, value, " ms", beside)
                               for what, value, beside in figures)
 
 
 def test_a_cell_keeps_each_peers_place_and_names_other_comparisons():
     both = {"K": 2, "F": 3}
-    table, _ = tables.layout(rows_of(("a: x", 1, both), ("a: y", [4, 5, 9], both),
-                                     ("a: z", [20, 21, 22], {"F": 7}), ("a: x", 1, {"dd": 8})))
+    table, _ = tables.layout(rows_of(("a: x", 1, both | {"dd": 8}), ("a: y", [4, 5, 9], both),
+                                     ("a: z", [20, 21, 22], {"F": 7})))
     assert table.startswith("The cells give **Esker** / K / F.")
-    assert table.endswith("| a | **1** / 2 / 3; dd: 8 | **5 (4–9)** / 2 / 3 | **21** / – / 7 |\n")
-
-
-def test_figures_of_different_runs_are_not_merged():
-    assert len(rows_of(("a: x", 1, {"K": 2}), ("a: x", 3, {"dd": 4}))) == 2
-    for second, names in (5, ["a", "b", "alone"]), (6, ["a", "b"]):
-        rows = rows_of(("a: x", 1, {"alone": 5}), ("b: x", 2, {"alone": second}))
-        assert list(tables.with_baseline(rows, "alone")) == names
+    assert "| a | **1** / 2 / 3; dd: 8 | **5 (4–9)** / 2 / 3 | **21** / – / 7 | 0.1.0 |" in table
 
 
 def test_the_summary_has_the_ratios_of_recorded_workloads():
-    rate = report.new_headline("defaults, ext4: rate", 30, " MB/s", {report.KAFKA: 40})
-    _, _, row = report.summary({"kafka_tools": {"headlines": [rate]}}).splitlines()
-    assert row.endswith("(#kafkas-own-performance-tests) | 0.75 |  |  |  |")
-    for section in report.TEXTS["section"]:
-        if rows := report.rows_of(section, report.load()):
-            assert section.get("summary", {}).keys() <= rows.keys()
+    rate = figure("defaults, ext4: rate", 30, " MB/s", {report.KAFKA: 40})
+    _, _, row = report.summary({"tools": {"headlines": [rate]}}).splitlines()
+    assert row.endswith("(#kafkas-own-performance-tests) | Kafka | 0.75 |  |  |  | 0.1.0 |")
+    for table in *report.TEXTS["section"], *report.TEXTS["readme"].values():
+        named = {*table.get("summary", ()), *table.get("rows", ())}
+        assert named <= report.rows_of(table, report.load()).keys()
+
+
+@pytest.mark.parametrize("rate, p99, faster", [(106, 600, "Esker"), (94, 10, "Kafka"),
+                                               (97, 600, "Kafka"), (97, 70, "Esker"),
+                                               (104, 120, "neither")])
+def test_the_latency_decides_who_is_faster_if_the_rates_are_similar(rate, p99, faster):
+    kafka = {report.KAFKA: 100}
+    rows = rows_of(("a: rate", rate, kafka), ("a: end-to-end p99", p99, kafka))
+    assert report.faster_broker(rows["a"]) == faster
+
+
+def test_the_page_names_the_cases_whose_warmup_reached_its_limit(files, monkeypatch):
+    periods = []
+    monkeypatch.setattr(warmup, "busy_share", lambda _, load, __: load() or 0.5)
+    monkeypatch.setattr(warmup, "time", types.SimpleNamespace(monotonic=lambda: 10 * len(periods)))
+    monkeypatch.setattr("os.sync", lambda: None)
+    monkeypatch.setattr(sys, "argv", ["first_bench.py", "--warmup-periods", "2"])
+    with Run("a title") as run:
+        run.headline("a", 1, "")
+        for case in "ab":
+            warmup.warm_up(run, case, [1], lambda case=case: periods.append(case))
+    assert "".join(periods) == "aaaaaabb"
+    assert "favours Esker, in: a; b.\n" in report.page({"first": run.as_recorded()})
 
 
 def test_a_trace_counts_a_wait_where_it_began_and_finds_the_end_of_a_stall():
@@ -208,38 +238,64 @@ def test_fio_writes_what_a_partition_has_in_flight_in_whole_blocks():
         4096, 128 << 10, 4 << 20]
 
 
-def test_a_benchmark_without_a_run_gets_one(files, monkeypatch):
-    results, _ = files
-    measure(monkeypatch, "start", "--record")
-    assert list(json.loads(results.read_text(encoding="utf-8"))) == ["first", "mirror", "start"]
-    text = report.INVENTORY.read_text(encoding="utf-8")
-    rows = {line.split("`")[1]: line for line in text.splitlines() if line.startswith("| `")}
-    assert " cores (" in rows["start"] and "not recorded" in rows["deadlines"]
+def test_a_release_goes_on_after_a_failed_step_and_resumes(files, tmp_path, monkeypatch, capsys):
+    def steps_run(*options):
+        log.write_text("")
+        monkeypatch.setattr(sys, "argv", ["release.py", *options])
+        return release.main(), log.read_text().split()
+
+    log, broken = tmp_path / "log", tmp_path / "broken"
+    monkeypatch.setattr(release, "SCRIPTS", tmp_path)
+    for step in report.STEPS:
+        (tmp_path / f"{step}_bench.py").write_text(f"""
+import json, os, sys
+print("{step}", file=open("{log}", "a"))
+if "{step}" == "mirror" and os.path.exists("{broken}"):
+    sys.exit(1)
+if "--record" in sys.argv:
+    results = json.load(open("{report.RESULTS}"))
+    results["{step}"] = dict(headlines=[dict(release="{report.RELEASE}")])
+    json.dump(results, open("{report.RESULTS}", "w"))
+""")
+    broken.touch()
+    assert steps_run("--record", "--list") == (0, [])
+    assert steps_run("--record") == (1, ["first", "mirror", "start"])
+    outcomes = re.findall(r"(\w+), after", capsys.readouterr().out)
+    assert outcomes == ["recorded", "FAILED", "recorded"]
+    broken.unlink()
+    assert steps_run("--record") == (0, ["mirror"])
+    assert steps_run("--record") == (0, [])
+    assert steps_run("--record", "--step", "start") == (0, ["start"])
+    assert steps_run("--record", "--again") == (0, ["first", "mirror", "start"])
 
 
-def test_the_readme_has_a_row_for_each_of_its_cases(files):
-    title = report.TEXTS["readme"]["cases"][0]
-    text = report.readme(report.README.read_text(encoding="utf-8"), {"mixed_load": {"headlines": [
-        {"what": chart.PREFIX + what, "value": 3, "unit": unit, "beside": {"Kafka": 2000}}
-        for what, unit in ((f"{title}: memory", " MB"), (f"{title}: rate", " records/s"),
-                           ("another case: rate", ""))]}})
-    assert text.startswith("before\n\nThe cells give **Esker** / Kafka.\n\n| workload | rate")
-    assert text.endswith(f"|\n| {title} | **3** / 2,000 | **3** / 2,000 |\n\nafter\n")
+def test_the_readme_has_one_figure_in_each_cell(files):
+    title = report.TEXTS["readme"]["workload"]["rows"][0]
+    text = report.readme(report.README.read_text(encoding="utf-8"), {"mixed": {"headlines": [
+        figure(f"{title}: memory", [1, 3, 9], " MB", {"Kafka": 2000}),
+        figure(f"{title}: rate", 4, "/s", {"Kafka": 5}), figure("another: rate", 6, "/s", {})]}})
+    assert text.splitlines() == [
+        "before", "", "| workload | broker | rate (/s) | memory (MB) |", "|---|---|---:|---:|",
+        f"| {title} | **Esker 0.1.0** | 4 | 3 |", "|  | Kafka | 5 | 2,000 |", "", "after"]
 
 
-def test_a_run_of_some_cases_keeps_the_others_with_their_commit(files):
-    for value in 1, 2:
-        report.record("mirror", a_run(0, f"case: {value}") | {"commit": "def5678", "headlines": [
-            {"what": "case", "value": value, "unit": "", "beside": {}}]}, is_partial=True)
-    run = json.loads(report.RESULTS.read_text(encoding="utf-8"))["mirror"]
-    assert [each["value"] for each in run["headlines"]] == [7, 2]
-    assert run["results"] == ["kept", "case: 2"]
-    assert "| def5678, abc1234 |" in report.INVENTORY.read_text(encoding="utf-8")
+def test_only_the_steps_are_published():
+    shown = [step for section in report.TEXTS["section"] for step in section["steps"]]
+    assert sorted(shown) == sorted(report.STEPS)
+    assert report.load().keys() <= report.STEPS.keys()
+
+
+def test_the_commits_of_the_figures_are_in_the_history():
+    if not (ROOT / ".git").exists() or (ROOT / ".git" / "shallow").exists():
+        pytest.skip("needs the whole history")
+    history = "\n" + subprocess.check_output(["git", "-C", ROOT, "rev-list", "HEAD"], text=True)
+    commits = {each["commit"] for each in report.headlines_of(report.load(), list(report.STEPS))}
+    assert [commit for commit in commits if commit and f"\n{commit}" not in history] == []
 
 
 def test_the_page_has_the_ranges_and_the_median_of_the_ratios(files):
     report.record("first", a_run(0, "") | {"headlines": [
-        report.new_headline("produce", [10, 40, 30], " ms", {"a peer": [20, 10, 60]})]})
+        figure("produce", [10, 40, 30], " ms", {"a peer": [20, 10, 60]})]})
     assert ("| produce | 30 ms (10–40) | a peer | 20 ms (10–60) | 0.50 (0.50–4.00) |"
             in report.PAGE.read_text(encoding="utf-8"))
 
@@ -256,27 +312,28 @@ def test_the_memory_cgroup_is_made_next_to_the_benchmarks(tmp_path, own, parent,
 
 
 def test_the_chart_has_a_bar_to_scale_for_each_series(files):
-    report.record("mixed_load", a_run(0, "") | {"headlines": [
-        {"what": chart.PREFIX + what, "value": 1, "unit": " ms", "beside": {"a": 5, "<b>": 2}}
-        for what, _, _ in chart.PANELS]})
+    report.record("mixed", a_run(0, "") | {"headlines": [
+        figure(what, 1, " ms", {"a": 5, "<b>": 2}) for what, _, _ in chart.PANELS]})
     text = report.CHART.read_text(encoding="utf-8")
     assert re.findall(r'<rect x.* width="(.*?)"', text) == ["35.0", "175.0", "70.0"] * 3
-    assert ">&lt;b&gt;<" in text and ">5.0 ms<" in text
+    assert ">&lt;b&gt;<" in text and ">5.0 ms<" in text and "Esker 0.1.0" in text
 
 
 def test_every_panel_of_the_chart_compares_with_kafka():
-    run = json.loads(report.RESULTS.read_text(encoding="utf-8"))["mixed_load"]
+    run = json.loads(report.RESULTS.read_text(encoding="utf-8"))["mixed"]
     assert chart.svg(run).count(">Kafka, without fsync<") == len(chart.PANELS)
 
 
 def test_the_chart_is_made_of_the_results():
-    run = json.loads(report.RESULTS.read_text(encoding="utf-8"))["mixed_load"]
+    run = json.loads(report.RESULTS.read_text(encoding="utf-8"))["mixed"]
     assert report.CHART.read_text("utf-8") == chart.svg(run), "python3 -B bench/lib/report.py"
 
 
 def test_every_benchmark_has_a_description():
     scripts = {path.stem.removesuffix("_bench") for path in ROOT.glob("bench/*_bench.py")}
-    assert set(report.TEXTS["benchmarks"]) == scripts
+    overview = (ROOT / "bench" / "README.md").read_text(encoding="utf-8").partition("\n## ")[0]
+    assert set(re.findall(r"(?m)^\| `(\w+)`", overview)) == scripts
+    assert {step["command"].split()[0] for step in report.STEPS.values()} <= scripts
 
 
 def test_without_the_option_nothing_is_written(files, monkeypatch):
@@ -286,18 +343,15 @@ def test_without_the_option_nothing_is_written(files, monkeypatch):
     assert results.read_text() == before and not page.exists()
 
 
-def test_a_quick_run_is_not_recorded(files, monkeypatch):
+@pytest.mark.parametrize("option", ["--quick", "--seconds=1"])
+def test_a_run_with_other_options_than_its_step_is_not_recorded(files, monkeypatch, option):
     with pytest.raises(SystemExit):
-        measure(monkeypatch, "first", "--record", "--quick")
+        measure(monkeypatch, "first", "--record", option)
 
 
 def test_the_page_is_made_of_the_results():
     results = json.loads(report.RESULTS.read_text(encoding="utf-8"))
     assert report.PAGE.read_text(encoding="utf-8") == report.page(results), \
         "python3 -B bench/lib/report.py"
-    inventory = report.INVENTORY.read_text(encoding="utf-8")
-    assert report.INVENTORY_TABLE.search(inventory)
-    assert inventory == report.inventory(inventory, results)
     readme = report.README.read_text(encoding="utf-8")
-    assert report.README_TABLE.search(readme)
     assert readme == report.readme(readme, results), "python3 -B bench/lib/report.py"

@@ -9,7 +9,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "bench"))
 import regression_bench
 from lib import Run, regression, report
-from peers.mixed import Build
+from peers.brokers import Build
 
 
 @pytest.mark.parametrize("mark, unit, ours, theirs", [

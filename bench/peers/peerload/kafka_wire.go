@@ -103,22 +103,6 @@ func ask(addr string, request kmsg.Request) (kmsg.Response, error) {
 	return response, response.ReadFrom(body)
 }
 
-func waitReady(addr string, patience time.Duration) error {
-	var err error
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
-		request := kmsg.NewPtrMetadataRequest()
-		request.SetVersion(1)
-		var response kmsg.Response
-		if response, err = ask(addr, request); err == nil {
-			if len(response.(*kmsg.MetadataResponse).Brokers) > 0 {
-				return nil
-			}
-			err = errors.New("no broker yet")
-		}
-	}
-	return err
-}
-
 func createTopic(addr, name string, partitions int32, replicas int16) error {
 	request := kmsg.NewPtrCreateTopicsRequest()
 	request.SetVersion(2)

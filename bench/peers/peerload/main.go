@@ -2,7 +2,6 @@
 
 // peerload puts load on a broker, over Kafka's protocol, at little cost of its own.
 //
-//	peerload ready   -addr A -secs N              waits until the Kafka broker answers
 //	peerload create  -addr A -topic T -parts N    makes a Kafka topic, with -replicas R
 //	peerload kafka   -addr A -topic T -parts N -conns C -depth D -batch B -size S -secs N
 //	peerload fetch   -addr A -topic T -parts N -conns C -secs N
@@ -33,7 +32,7 @@ func fail(err error) {
 
 func main() {
 	if len(os.Args) < 2 {
-		fmt.Fprintln(os.Stderr, "usage: peerload ready|create|kafka|fetch|transactions|mixed|drain|queue|probe [options]")
+		fmt.Fprintln(os.Stderr, "usage: peerload create|kafka|fetch|transactions|mixed|drain|queue|probe [options]")
 		os.Exit(2)
 	}
 	flags := flag.NewFlagSet(os.Args[1], flag.ExitOnError)
@@ -54,8 +53,6 @@ func main() {
 	load := load{*addr, *topic, *parts, *conns, *depth, *batch, *size, *replicas,
 		time.Duration(*secs * float64(time.Second))}
 	switch os.Args[1] {
-	case "ready":
-		fail(waitReady(*addr, load.duration))
 	case "create":
 		fail(createTopic(*addr, *topic, int32(*parts), int16(*replicas)))
 	case "kafka":

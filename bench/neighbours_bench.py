@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """The produce latency of a steady service while other work uses the same cloud volume.
 
+usage: neighbours_bench.py [--case NAME...] [--other ESKER]
+
 Each turn has a new volume and broker, because compaction and uploads happen only once. The other
 work starts during the measurement, so its first burst counts.
 """
+import argparse
 import contextlib
 import dataclasses
 import functools
@@ -11,16 +14,20 @@ import json
 import os
 import pathlib
 import subprocess
+import sys
 import tempfile
 import time
 from collections.abc import Callable
 from typing import Any
 
+from lib import Run
 from lib.disk import Disk
 from lib.host import CoreTime
-from lib.volume import BYTES_PER_SECOND, cloud_volume
-from peers import mixed
-from peers.pair import Figures
+
+# isort: split
+from harness.volume import BYTES_PER_SECOND
+from peers import brokers, loads, mixed
+from peers.loads import Figures
 
 READAHEAD_KIB = 2560
 OLD_PARTITIONS = 4
@@ -40,7 +47,7 @@ class Site:
 
     def load(self, verb: str, topic: str, **options: object) -> Command:
         usual = {"addr": self.broker.door("kafka"), "conns": mixed.CLIENTS, "secs": self.seconds}
-        return mixed.peerload_command(verb, usual | options | {"topic": topic})
+        return loads.peerload_command(verb, usual | options | {"topic": topic})
 
     def produce(self, topic: str, **options: object) -> Command:
         usual = {"size": 1024, "keep": True, "warmup": 0, "pids": self.broker.pid}
@@ -82,6 +89,8 @@ CASES = {
     "replay": Case("a replay", lambda site: [site.replay("old")], ("old",)),
     "two-replays": Case("two replays", lambda site: [site.replay("old"), site.replay("table")],
                         ("old", "table")),
+    "crowd": Case("400 replaying consumers", lambda site: [
+        site.load("fetch", "old", parts=OLD_PARTITIONS, conns=400)], ("old",)),
     "search": Case("a search", lambda site: [site.esk("search", "old", "--contains", "absent")],
                    ("old",)),
     "backup": Case("a backup", lambda site: [site.esk("backup", f"{site.folder}/backup")],
@@ -126,7 +135,7 @@ def beside(site: Site, case: Case) -> Figures:
             return process
 
         def start_service() -> subprocess.Popen[bytes]:
-            return start(site.produce(f"service{next(mixed.TOPIC_NUMBERS)}", parts=16, keyed=True,
+            return start(site.produce(f"service{next(loads.TOPIC_NUMBERS)}", parts=16, keyed=True,
                                       rate=2000, warmup=WARMUP_SECONDS))
 
         service = start_service()
@@ -146,20 +155,18 @@ def beside(site: Site, case: Case) -> Figures:
     return found | {"p99_ms": found["produce_p99_ms"], "mb_per_second": rate / 1e6}
 
 
-def turn(run: Any, build: mixed.Build, names: list[str]) -> dict[str, Any]:
+def turn(run: Any, build: brokers.Build, names: list[str]) -> dict[str, Any]:
     """Returns the figures of each case, and the largest share that the host took from any."""
     with contextlib.ExitStack() as stack:
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(dir=run.folder)))
-        volume = stack.enter_context(cloud_volume(folder))
+        (folder / "tier").mkdir()
+        target = stack.enter_context(brokers.started(run, build, brokers.Setup(
+            file_system="ext4", esker_options=["--scrub-rate=0", f"--tier=file://{folder}/tier"])))
+        volume = target.volumes[0].mount
         readahead = Disk(volume).device / "queue" / "read_ahead_kb"
         stack.callback(readahead.write_bytes, readahead.read_bytes())
         readahead.write_text(str(run.arguments.readahead_kib))
-        (folder / "tier").mkdir()
-        broker = run.broker("--scrub-rate", "0", "--tier", f"file://{folder}/tier", *build.options,
-                            start=False, parent=volume)
-        broker.program = build.program
-        site = Site(broker.start(), folder, volume, run.seconds)
-        stack.callback(broker.kill9)
+        site = Site(target.nodes[0], folder, volume, run.seconds)
         found = {"alone": beside(site, Case("", lambda _: []))}
         for topic in sorted({topic for name in names for topic in CASES[name].topics}):
             subprocess.check_output(site.produce(
@@ -174,15 +181,13 @@ def turn(run: Any, build: mixed.Build, names: list[str]) -> dict[str, Any]:
 
 
 def measure(run: Any, names: list[str]) -> None:
-    if run.record and run.arguments.readahead_kib != READAHEAD_KIB:
-        raise SystemExit("--record needs the default of --readahead-kib.")
     turns: dict[str, list[dict[str, Figures]]] = {}
-    for build in mixed.alternating(mixed.builds(run), run.rounds):
+    for build in mixed.alternating(brokers.builds(run), run.rounds):
         turns.setdefault(build.name, []).append(run.keeper.take(
             f"beside {', '.join(names)}", functools.partial(turn, run, build, names)))
     alone = [each["alone"] for each in turns["Esker"]]
     for name in names:
-        title = f"cloud volume, 2,000/s beside {CASES[name].title}"
+        title = f"2,000/s beside {CASES[name].title}"
         rounds = {build: [each[name] for each in found] for build, found in turns.items()}
         ours, *other, base = mixed.medians(rounds | {"alone": alone}).values()
         shown = rounds if other else rounds | {"alone": alone}
@@ -197,3 +202,19 @@ def measure(run: Any, names: list[str]) -> None:
             run.goal(f"{title}: the other work's rate, ratio to the other build",
                      ours["mb_per_second"] / other[0]["mb_per_second"], RATE_RATIO_GOAL,
                      at_least=True)
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    brokers.add_options(CASES, parser, has_kafka=False)
+    parser.add_argument("--readahead-kib", type=int, default=READAHEAD_KIB,
+                        help="the device's readahead")
+
+
+def main() -> int:
+    with Run("A service beside other work", add_options=add_options) as run:
+        measure(run, [name for name in CASES if name in (run.arguments.case or CASES)])
+    return int(run.code)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
