@@ -126,7 +126,8 @@ def pauses(run: Any, build: Build) -> Figures:
         def pause() -> None:
             for start in starts:
                 site.sleep_until(start)
-                site.target.volumes[0].pause(PAUSE_SECONDS)
+                with site.target.volumes[0].paused():
+                    time.sleep(PAUSE_SECONDS)
                 resumed.append(time.monotonic() - site.began)
 
         found, trace = site.load(starts[-1] + SECONDS_BETWEEN_PAUSES, pause)

@@ -9,10 +9,11 @@ import dataclasses
 import pathlib
 import signal
 import subprocess
-import time
 from collections.abc import Iterator
 
-SOURCE = pathlib.Path(__file__).resolve().with_name("slow_file.c")
+from harness.waiting import until
+
+SOURCE = pathlib.Path(__file__).resolve().parents[2] / "bench" / "volume" / "slow_file.c"
 VOLUME_BYTES = 10 << 30  # The written part takes memory.
 OPERATIONS_PER_SECOND = 3000
 OPERATION_KIB_MAX = 256
@@ -53,11 +54,12 @@ class Volume:
         counts = [int(word) for word in path.read_text(encoding="ascii").split()]
         return counts[0] + counts[4], counts[2] * 512
 
-    def pause(self, seconds: float) -> None:
+    @contextlib.contextmanager
+    def paused(self) -> Iterator[None]:
         """No read or write completes meanwhile."""
         try:
             self.server.send_signal(signal.SIGSTOP)
-            time.sleep(seconds)
+            yield
         finally:
             self.server.send_signal(signal.SIGCONT)
 
@@ -88,10 +90,9 @@ def simulated_volume(folder: pathlib.Path, bytes_per_second: int,
             [str(word) for word in (program, image, VOLUME_BYTES, OPERATIONS_PER_SECOND,
                                     bytes_per_second, LATENCY_SECONDS)], process_group=0))
         stack.callback(server.terminate)
-        while image.stat().st_size == 0:
-            if server.poll() is not None:
-                raise SystemExit("The volume could not be mounted. It needs root and /dev/fuse.")
-            time.sleep(0.01)
+        until(lambda: image.stat().st_size or server.poll() is not None, "the volume's file")
+        if server.poll() is not None:
+            raise SystemExit("The volume could not be mounted. It needs root and /dev/fuse.")
         device = output("losetup", "--find", "--show", "--direct-io=on", image)
         stack.callback(output, "losetup", "--detach", device)
         queue = pathlib.Path("/sys/block") / pathlib.Path(device).name / "queue"
