@@ -20,7 +20,9 @@ from overload.crowd import Crowd, Manner
 from overload.service import LEADER_MOVES, TOPIC, Service, ServiceOnFullDisks
 from overload.site import BURST_PARTITIONS, MIB, PARTITIONS, TOPICS, Site, batch_of
 
-FIRST, _, LAST = os.environ.get("ESKER_OVERLOAD_SEEDS", "1-2").partition("-")
+FIRST, _, LAST = os.environ.get("ESKER_OVERLOAD_SEEDS", "").partition("-")
+MANY_TAILS_SEED = 644590253  # The crowd's responses consist of many small pieces.
+SEEDS = range(int(FIRST), int(LAST or FIRST) + 1) if FIRST else [1, 2, MANY_TAILS_SEED]
 ROUNDS = 2
 LIVE_BYTES = 3 * MIB
 
@@ -166,7 +168,7 @@ def fill_the_disks(chance, site, burst, count):
     assert_memory_returns(site, idle_bytes)
 
 
-@pytest.mark.parametrize("seed", range(int(FIRST), int(LAST or FIRST) + 1))
+@pytest.mark.parametrize("seed", SEEDS)
 def test_overload_slows_the_brokers_down_and_harms_nobody(data_root, seed):
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))

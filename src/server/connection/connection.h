@@ -29,7 +29,7 @@ struct esk_connection;
 /* A protocol server should queue no more output while this many bytes are unsent. `serve` is called
  * when the queue falls below the limit. */
 #define ESK_CONNECTION_OUTPUT_BYTES_MAX (64 * 1024)
-/* The capacity of a block from esk_connection_block_take. */
+/* The largest capacity of a block from esk_connection_block_take. */
 #define ESK_CONNECTION_BLOCK_BYTES (128 * 1024)
 /* The largest size that esk_connection_reserve accepts. */
 #define ESK_CONNECTION_RESERVE_BYTES_MAX 3968
@@ -150,9 +150,9 @@ void esk_connection_write_file(struct esk_connection *connection,
 /* Sends queued output now, as far as the socket and the limit for one loop iteration allow. May be
  * called inside or outside `serve`. */
 void esk_connection_flush(struct esk_connection *connection);
-/* Returns an empty block of ESK_CONNECTION_BLOCK_BYTES from the shard's pool. The caller owns it,
- * and must write it or release it. */
-struct esk_block *esk_connection_block_take(struct esk_connection *connection);
+/* Returns an empty block for `size` bytes, or for the first ESK_CONNECTION_BLOCK_BYTES of them. The
+ * caller owns it, and must write it or release it. */
+struct esk_block *esk_connection_block_take(struct esk_connection *connection, size_t size);
 /* Returns the number of queued bytes that are not sent yet. With a spill file, it returns at least
  * ESK_CONNECTION_OUTPUT_BYTES_MAX. */
 size_t esk_connection_output_bytes(const struct esk_connection *connection);

@@ -189,7 +189,7 @@ static void lend_serve(struct esk_connection *connection) {
         esk_connection_write_borrowed(connection, esk_slice(lent + i, i % 700));
     }
     for (size_t i = 0; i < LENT_LARGE; i++) {
-        struct esk_block *block = esk_connection_block_take(connection);
+        struct esk_block *block = esk_connection_block_take(connection, ESK_CONNECTION_BLOCK_BYTES);
         block->size = block->capacity;
         memset(block->data, (int)i, block->size);
         esk_connection_write_borrowed(connection, esk_slice(block->data + 7, 1000));

@@ -73,7 +73,12 @@ static void give_back(struct eski_shard *shard, struct esk_block *block) {
     }
 }
 
-struct esk_block *esk_connection_block_take(struct esk_connection *connection) {
+/* The queue's limit counts bytes and not capacity, so a piece that does not fill the queue by
+ * itself must not hold a large block. */
+struct esk_block *esk_connection_block_take(struct esk_connection *connection, size_t size) {
+    if (size < ESK_CONNECTION_OUTPUT_BYTES_MAX) {
+        return esk_block_create((uint32_t)size);
+    }
     return pool_take(&connection->shard->large);
 }
 

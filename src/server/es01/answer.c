@@ -80,7 +80,8 @@ static struct esk_slice deflate_here(struct eski_es01_shard *shard, struct esk_s
 /* Writes the next records without copying large values. The request must live until they are
  * sent. */
 static void write_borrowed_piece(struct eski_es01_request *request) {
-    struct esk_block *block = esk_connection_block_take(request->client->connection);
+    struct esk_block *block =
+        esk_connection_block_take(request->client->connection, ESK_CONNECTION_BLOCK_BYTES);
     if (!request->is_head_sent) {
         esk_es01_frame_write(block->data, request->answer_bytes, request->id,
                              request->answer_opcode);
@@ -107,7 +108,7 @@ static void write_piece(struct eski_es01_request *request) {
         start = esk_connection_reserve(connection, head_bytes + left);
         end = start + head_bytes + left;
     } else {
-        block = esk_connection_block_take(connection);
+        block = esk_connection_block_take(connection, head_bytes + left);
         start = block->data;
         end = start + block->capacity;
     }

@@ -272,8 +272,8 @@ static void send_piece(struct esk_request *request, const struct esk_buffer *pie
         return;
     }
     for (size_t sent = 0; sent < piece->size;) {
-        struct esk_block *block = esk_connection_block_take(request->connection);
         size_t left = piece->size - sent;
+        struct esk_block *block = esk_connection_block_take(request->connection, left);
         uint32_t size = left < block->capacity ? (uint32_t)left : block->capacity;
         memcpy(block->data, piece->data + sent, size);
         block->size = size;
