@@ -163,6 +163,8 @@ def test_a_lost_partition_gets_its_cold_records_back(make_broker, make_cluster, 
     assert client.values("t") == [value(n) for n in range(8)] + NEW
     assert read_as(client, "g", "t") == NEW
     assert 7 in [segment["end_offset"] for segment in objects(client)]
+    until(lambda: len({path.parent for path in store.glob("*/catalogue.[ab]")}) == 2,
+          "the new cluster's catalogue in the store")
     assert "sound" in survivor.esk("tier", "verify").stdout
     client.produce("jobs", *NEW)
     assert values_of(take(client)) == NEW

@@ -131,6 +131,16 @@ def test_a_copy_takes_over_after_a_loss_and_both_stop_if_the_original_returns(
     assert "abandoned_objects" not in report or (kind, kept) == ("backup", original)
 
 
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_copy_can_be_verified_while_it_inquires(original, make_copy, kind):
+    await_state(original.restart(*NO_RENEWALS), "claimed")
+    copy = make_copy(kind)
+    original.kill9()
+    await_state(copy.start(*ENDLESS_INQUIRY), "inquiring")
+    report = json.loads(copy.esk("tier", "verify", "--json").stdout)
+    assert report["objects"] > 0 and not report["faults"]
+
+
 @pytest.mark.slow
 def test_a_second_restore_yields_to_the_first(original, make_copy):
     first, second = make_copy("new cluster", "first"), make_copy("new cluster", "second")

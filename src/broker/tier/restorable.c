@@ -70,6 +70,14 @@ static bool was_just_listed(struct eski_tier_manager *tier_manager,
                             atomic_load(&tier_manager->verified_until_ns);
 }
 
+/* Until a new cluster has claimed the store, a restore would read its old cluster's catalogue. */
+static struct esk_uuid last_uploader(const struct eski_catalogue_view *catalogue_view) {
+    if (eski_tier_state_cluster_count(&catalogue_view->tier_state) == 0) {
+        return catalogue_view->cluster;
+    }
+    return eski_tier_state_cluster(&catalogue_view->tier_state, 0);
+}
+
 /* A restored partition relies on the source's copy until it has uploaded objects of its own. */
 static enum esk_err verify_catalogue(struct eski_tier_manager *tier_manager,
                                      const struct eski_catalogue_view *catalogue_view,
@@ -82,7 +90,7 @@ static enum esk_err verify_catalogue(struct eski_tier_manager *tier_manager,
         return ESK_OK;
     }
     struct esk_remote_path path =
-        esk_remote_cluster_path(catalogue_view->cluster, ESK_REMOTE_CATALOGUE);
+        esk_remote_cluster_path(last_uploader(catalogue_view), ESK_REMOTE_CATALOGUE);
     struct eski_listed *listed;
     enum esk_err err = eski_listed_download(tier, path, &listed, &operation->error);
     uint32_t count = eski_listed_count(listed, owner->topic);
