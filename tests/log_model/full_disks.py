@@ -20,9 +20,14 @@ RETENTION_BYTES = 2 * MIB
 
 def leave_room(run, broker, room_bytes):
     """Another program takes all but so many bytes above the disk watermark."""
-    disk = run.disks[broker.data_dir]
-    status = run.site.call("GET", "/status", broker=broker)["disk"]
-    free_bytes = status["refuses_below_bytes"] + room_bytes
+    take_space(run.disks[broker.data_dir], watermark_bytes(run, broker) + room_bytes)
+
+
+def watermark_bytes(run, broker):
+    return run.site.call("GET", "/status", broker=broker)["disk"]["refuses_below_bytes"]
+
+
+def take_space(disk, free_bytes):
     while (excess_bytes := shutil.disk_usage(disk.folder).free - free_bytes) > 0:
         try:  # The steps are small, because the broker may be taking space too.
             disk.take(min(excess_bytes, MIB))
@@ -109,6 +114,9 @@ class Incident:
         """Ends the shortage, and reads the records at `leader`."""
         run = self.run
         free_other_space(self)
+        for broker in self.full:  # A broker notices the space only when it next measures its disk.
+            until(lambda broker=broker: run.site.http(broker).get("/readyz").status == 200,
+                  f"room at {broker.rack}")
         run.site.settle()
         for log in self.logs:
             upkeep.lead_at(run, log, leader)
@@ -264,12 +272,18 @@ def stall_partitions(run, _log):
     clients.advance_bystanders(run, replicated)
     clients.write(run, incident.logs, 1, clients.SMALL)
     run.note(f"{full.rack} is full, {dead.rack} dies, and {leader.rack} was the leader")
+    free_bytes = watermark_bytes(run, full) - MIB // 4
+
+    def has_response(writer):
+        """The journal's spare files could give the full node enough room to catch up."""
+        take_space(run.disks[full.data_dir], free_bytes)
+        return writer.refusals or writer.acknowledged
+
     run.site.stop(dead, kills=True)
     with incident.clients as retrying:
         incident.start_clients(clients.SMALL, 1)
         clients.advance_bystanders(run, [single])
-        retrying.until(retrying.writers, lambda writer: writer.refusals or writer.acknowledged,
-                       "refusals")
+        retrying.until(retrying.writers, has_response, "refusals")
         assert not any(writer.acknowledged for writer in retrying.writers), "nothing has stalled"
         incident.resolve(batch_count=20)
     dead.start(ready=False).wait_for_event("ready")

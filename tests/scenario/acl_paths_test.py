@@ -142,11 +142,14 @@ def test_changes_of_a_group_are_audited_and_ordinary_work_is_not(admin):
             {"Name": "orders", "Partitions": [{"PartitionIndex": 9}, {}]}])
     app.kafka.call("DeleteGroups", 2, GroupsNames=["none", "neither", "h"])
     app.kafka.call("CreateTopics", 7, Topics=[], validateOnly=True)
-    assert audited(admin, name="app") == [
+    lines = audited(admin, name="app")
+    assert lines[:6] == [
         ("group_seek", "/groups/g/seek", 200), ("group_configure", "/groups/g/config", 200),
         ("group_delete", "/groups/g", 200), ("OffsetCommit", "k", 200),
-        ("OffsetDelete", "k,orders", 200), ("OffsetDelete", "none,orders", 404),
-        ("DeleteGroups", "none", 404), ("DeleteGroups", "h", 200)]
+        ("OffsetDelete", "k,orders", 200), ("OffsetDelete", "none,orders", 404)]
+    # The groups are deleted concurrently, and only the failure that ends first is audited.
+    assert sorted(lines[6:]) in [[("DeleteGroups", "h", 200), ("DeleteGroups", name, 404)]
+                                 for name in ("none", "neither")]
 
 
 def test_every_administrative_route_and_api_is_audited(admin):
