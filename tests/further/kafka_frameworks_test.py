@@ -6,7 +6,6 @@ import contextlib
 import os
 import re
 import shlex
-import socket
 import string
 import subprocess
 
@@ -20,6 +19,7 @@ from harness.kafka import batch, batches
 from harness.kafka_errors import Errors
 from harness.logins import set_password
 from harness.members import commit
+from harness.ports import reserved_address
 from harness.registries import required
 from harness.served import configure, describe
 from harness.waiting import attempts
@@ -132,8 +132,7 @@ def rest(address, method, path, body=None):
 
 def test_a_connect_worker_takes_the_file_connectors_over(broker, admin, client, start, data_root):
     def start_worker():
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            address = f"127.0.0.1:{free.getsockname()[1]}"
+        address = reserved_address()
         return address, start(CONNECT + "cli.ConnectDistributed", {
             "bootstrap.servers": broker.door("kafka"), "group.id": "workers",
             **login("worker", ""),
@@ -251,11 +250,12 @@ def test_mirror_maker_brings_topics_and_groups_over_and_back(kafka, broker, admi
         "Configs": [{"Name": "retention.ms", "Value": "123456789"}]}])
     sent = [{"key": f"k{i}", "value": f"v{i}", "timestamp": 1700000000000 + i,
              "headers": [("h", "x")]} for i in range(300)]
-    wait_until(kafka, lambda: there.produce("orders", batch(*sent), 1)["ErrorCode"] == Errors.NONE)
+    wait_until(kafka.node,
+               lambda: there.produce("orders", batch(*sent), 1)["ErrorCode"] == Errors.NONE)
     there.call("DeleteRecords", 2, TimeoutMs=60000, Topics=[  # so that the offsets differ
         {"Name": "orders", "Partitions": [{"PartitionIndex": 1, "Offset": 100}]}])
     there.call("FindCoordinator", 3, Key="billing")
-    wait_until(kafka, lambda: commit(there, "billing", {1: 300}) == [Errors.NONE])
+    wait_until(kafka.node, lambda: commit(there, "billing", {1: 300}) == [Errors.NONE])
 
     apply_recipe(admin, "mirror-maker-target")
     mirror = start(CONNECT + "mirror.MirrorMaker", mirror_settings(kafka, broker) | {

@@ -4,13 +4,13 @@ import os
 import pathlib
 import re
 import shutil
-import socket
 import subprocess
 
 import pytest
 
 from harness.broker import ROOT, TIMEOUT_S
 from harness.certificates import Authority
+from harness.ports import reserved_address
 
 BUILD = pathlib.Path(os.environ.get("ESKER_BUILD", ROOT / "build" / "release"))
 HEADERS = ["client.h", "groups.h", "pipeline.h", "records.h"]
@@ -96,8 +96,7 @@ def test_the_blocking_example_writes_and_reads(installed, binary_broker, static)
 def test_the_pipelined_example_survives_the_broker(installed, make_broker):
     """kill -9 in the middle: each record is there once, in order."""
     program = installed.compile("pipeline")
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        address = f"127.0.0.1:{free.getsockname()[1]}"
+    address = reserved_address()
     broker = make_broker("--bind-binary", address)
     broker.client().create_topic("orders", partitions=1)
     count = 30000

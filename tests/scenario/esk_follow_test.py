@@ -2,13 +2,13 @@
 """esk topic tail and esk consume -f: every partition, over restarts, and from beyond the end."""
 import http.server
 import json
-import socket
 import subprocess
 import threading
 
 import pytest
 
 from harness.broker import TIMEOUT_S, esk_binary
+from harness.ports import reserved_address
 
 
 @pytest.fixture
@@ -31,8 +31,7 @@ def start():
 @pytest.fixture
 def fixed_broker(make_broker):
     """One that has the same address after a restart."""
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        address = f"127.0.0.1:{free.getsockname()[1]}"
+    address = reserved_address()
     return make_broker("--bind", address)
 
 

@@ -3,13 +3,13 @@
 import base64
 import http.server
 import json
-import socket
 import subprocess
 import threading
 
 import pytest
 
 from harness.broker import ROOT, TIMEOUT_S, esk_binary
+from harness.ports import reserved_address
 
 
 def encoded(data):
@@ -195,14 +195,9 @@ def test_binary_json_has_headers(make_broker):
     assert list(map(json.loads, lines.stdout.splitlines())) == client.consume("t")["records"]
 
 
-def free_address():
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        return f"127.0.0.1:{free.getsockname()[1]}"
-
-
 @pytest.mark.parametrize("way", [[], ["--binary"]])
 def test_produce_goes_on_through_a_restart(make_broker, way):
-    broker = make_broker("--bind", free_address(), "--bind-binary", free_address())
+    broker = make_broker("--bind", reserved_address(), "--bind-binary", reserved_address())
     broker.client().create_topic("t")
     process = start(broker.url, "--binary-server", broker.door("binary"), "--timeout", "2s",
                     "produce", "t", *way)

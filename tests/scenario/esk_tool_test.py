@@ -4,12 +4,12 @@ import json
 import os
 import re
 import signal
-import socket
 import subprocess
 
 import pytest
 
 from harness.broker import TIMEOUT_S, esk_binary
+from harness.ports import reserved_address
 from harness.waiting import until
 
 
@@ -199,8 +199,7 @@ def test_a_record_that_is_no_text_stops_its_partition_only(broker, client):
 @pytest.mark.parametrize("command", [["consume", "-f", "outage", "-g", "readers"],
                                      ["topic", "tail", "outage", "-p", "1", "-o", "start"]])
 def test_following_goes_on_when_the_broker_is_back(make_broker, command):
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        address = f"127.0.0.1:{free.getsockname()[1]}"
+    address = reserved_address()
     broker = make_broker("--bind", address)
     broker.client().create_topic("outage", partitions=2)
     broker.esk("produce", "outage", "-p", "1", stdin="before\n")

@@ -6,7 +6,6 @@ import os
 import re
 import select
 import signal
-import socket
 import subprocess
 import time
 
@@ -14,15 +13,14 @@ import pytest
 
 from harness import HttpClient
 from harness.broker import TIMEOUT_S, esk_binary, esker_binary
+from harness.ports import reserved_address
 
 
 class Quiet:
     """A broker whose log is not read: its port is chosen here, and asked until it answers."""
 
     def __init__(self, data_dir, *options, wrapper=(), **more):
-        with socket.socket() as free:
-            free.bind(("127.0.0.1", 0))
-            self.address = f"127.0.0.1:{free.getsockname()[1]}"
+        self.address = reserved_address()
         command = [*wrapper, esker_binary(), "--data-dir", str(data_dir), "--bind", self.address,
                    *options]
         self.process = subprocess.Popen(command, **more)
