@@ -30,6 +30,8 @@ def passes(*command: str) -> bool:
 
 
 def commit() -> str:
+    if shutil.which("git") is None:
+        return "no commit"
     shown = subprocess.run(["git", "describe", "--always", "--dirty", "--exclude=*"], cwd=ROOT,
                            capture_output=True, text=True, check=False)
     return shown.stdout.strip() or "no commit"

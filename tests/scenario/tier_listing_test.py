@@ -10,7 +10,7 @@ import pytest
 
 from harness.bucket import COLD, QUICK, Bucket, freeze, status, value
 from harness.certificates import Authority
-from harness.waiting import until
+from harness.waiting import attempts, until
 
 FIRST = "/topics/t/consume?partition=0&offset=0"
 
@@ -102,7 +102,10 @@ def test_a_failure_of_the_network_is_not_reported_as_damage(start, bucket, make_
             "no_proxy": "", "NO_PROXY": ""}
         behind = make_broker(*bucket.options[:3], f"{scheme}://store.invalid", *QUICK,
                              data_dir=broker.data_dir, environment=environment)
-        refused = behind.client().get(FIRST)
+        client = behind.client()
+        for _ in attempts("the read's last retry, which can outlast a request on a busy machine"):
+            if not (refused := client.get(FIRST)).error.endswith("offset 0 in time"):
+                break
         assert behind.stop() == 0
         proxy.shutdown()
     assert refused.status == 503 and "damaged" not in refused.error
