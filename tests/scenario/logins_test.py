@@ -4,6 +4,7 @@ import base64
 import concurrent.futures
 import pathlib
 import secrets
+import threading
 
 import pytest
 from kafka_access_test import Refused, log_in
@@ -30,8 +31,15 @@ def basic(broker, user, password, path="/subjects", source="127.0.0.1"):
 
 
 def at_once(count, attempt):
+    """A busy machine starts threads too slowly for a burst, so they wait for each other."""
+    started = threading.Barrier(count)
+
+    def run(number):
+        started.wait()
+        return attempt(number)
+
     with concurrent.futures.ThreadPoolExecutor(count) as pool:
-        return list(pool.map(attempt, range(count)))
+        return list(pool.map(run, range(count)))
 
 
 def logins(broker, **fields):
