@@ -62,8 +62,9 @@ def figures(processes: list[Process], records: int, seconds: float) -> Figures:
             "memory_mb": sum(each.memory_mb()[0] for each in processes)}
 
 
-def produce(run: Any, topic: Topic, command: list[str], windows: int) -> list[Figures]:
-    """Returns the figures of consecutive windows of --seconds, from the fifth second on."""
+def produce(run: Any, topic: Topic, command: list[str], windows: int,
+            uncounted_seconds: int = UNCOUNTED_SECONDS) -> list[Figures]:
+    """Returns the figures of consecutive windows of --seconds, after the uncounted time."""
     def window() -> Figures:
         before, began = topic.records(), time.monotonic()
         processes, cores = [Process(pid) for pid in topic.target.pids], CoreTime()
@@ -72,7 +73,7 @@ def produce(run: Any, topic: Topic, command: list[str], windows: int) -> list[Fi
         return figures(processes, records, time.monotonic() - began) | cores.shares()
 
     with producing(topic, command):
-        time.sleep(0 if run.quick else UNCOUNTED_SECONDS)
+        time.sleep(0 if run.quick else uncounted_seconds)
         return [window() for _ in range(windows)]
 
 
