@@ -104,8 +104,9 @@ static int post_with(struct eski_import_schemas *schemas, struct eski_import_ste
     struct esk_schema_list *registry = &schemas->registry;
     char own[32];
     int code = read_setting(registry, step->subject, setting, own);
-    code = code == ESK_EXIT_DONE ? write_setting(registry, step->subject, setting, setting->value)
-                                 : code;
+    if (code == ESK_EXIT_DONE) {
+        code = write_setting(registry, step->subject, setting, setting->value);
+    }
     if (code != ESK_EXIT_DONE) {
         return code;
     }
@@ -146,10 +147,14 @@ static int run_step(struct eski_import_schemas *schemas, struct eski_import_step
     int code = post_version(schemas, step);
     int status = esk_schema_list_status(registry);
     bool needs_override = !step->may_import && (status == 409 || (status == 422 && step->id != 0));
-    code = code == ESK_EXIT_DONE && needs_override
-               ? post_with(schemas, step, step->id != 0 ? &import_mode : &no_compatibility)
-               : check_posted(registry, code);
-    code = code == ESK_EXIT_DONE ? find_result(registry, step, &result) : code;
+    if (code == ESK_EXIT_DONE && needs_override) {
+        code = post_with(schemas, step, step->id != 0 ? &import_mode : &no_compatibility);
+    } else {
+        code = check_posted(registry, code);
+    }
+    if (code == ESK_EXIT_DONE) {
+        code = find_result(registry, step, &result);
+    }
     if (result != NULL && step->deletes && !result->is_deleted) {
         code = delete_version(registry, step);
     }

@@ -47,12 +47,17 @@ void eski_decoder_collect(struct eski_decoder *decoder, const struct esk_consume
 
 /* --- One key or value --- */
 
-static struct esk_slice preview_of(struct esk_slice whole, uint64_t preview_bytes, bool is_text) {
-    if (whole.size > preview_bytes) {
-        whole.size = preview_bytes;
-        whole.size = is_text ? esk_utf8_valid_size(whole) : whole.size;
+static struct esk_slice binary_preview(struct esk_slice whole, uint64_t preview_bytes) {
+    return esk_slice(whole.data, whole.size < preview_bytes ? whole.size : preview_bytes);
+}
+
+/* The preview does not end within a character. */
+static struct esk_slice text_preview(struct esk_slice whole, uint64_t preview_bytes) {
+    struct esk_slice preview = binary_preview(whole, preview_bytes);
+    if (preview.size < whole.size) {
+        preview.size = esk_utf8_valid_size(preview);
     }
-    return whole;
+    return preview;
 }
 
 void eski_decoder_write(struct eski_decoder *decoder, struct esk_json_writer *writer,
@@ -69,7 +74,7 @@ void eski_decoder_write(struct eski_decoder *decoder, struct esk_json_writer *wr
     if (err == ESK_OK) {
         bool as_text = decoder->prefers_text || json.size > preview_bytes;
         if (as_text) {
-            esk_json_write_string(writer, preview_of(json, preview_bytes, true));
+            esk_json_write_string(writer, text_preview(json, preview_bytes));
             esk_json_add_uint64(writer, is_key ? "key_text_bytes" : "value_text_bytes", json.size);
         } else {
             esk_json_write_raw(writer, json);
@@ -84,9 +89,9 @@ void eski_decoder_write(struct eski_decoder *decoder, struct esk_json_writer *wr
     }
     bool is_text = err == ESK_ERR_NOT_FOUND && (bytes.size == 0 || esk_utf8_valid(bytes));
     if (is_text) {
-        esk_json_write_string(writer, preview_of(bytes, preview_bytes, true));
+        esk_json_write_string(writer, text_preview(bytes, preview_bytes));
     } else {
-        esk_json_write_base64(writer, preview_of(bytes, preview_bytes, false));
+        esk_json_write_base64(writer, binary_preview(bytes, preview_bytes));
     }
     esk_json_add_text(writer, encoding, is_text ? "utf8" : "base64");
     if (err != ESK_ERR_NOT_FOUND) {
@@ -114,8 +119,9 @@ static void render_record(struct eski_decoder *decoder, const struct esk_record 
     esk_buffer_u8(out, (uint8_t)form);
     esk_buffer_u32(out, 0);
     size_t start = out->size;
-    eski_decoder_write(decoder, &writer, esk_schema_part_of(record, true), UINT64_MAX);
-    eski_decoder_write(decoder, &writer, esk_schema_part_of(record, false), UINT64_MAX);
+    const bool of_key = true, of_value = false;
+    eski_decoder_write(decoder, &writer, esk_schema_part_of(record, of_key), UINT64_MAX);
+    eski_decoder_write(decoder, &writer, esk_schema_part_of(record, of_value), UINT64_MAX);
     if (form == ESKI_HEADERS_OMITTED) {
         esk_json_add_text(&writer, "headers_error", "a header's name is not UTF-8");
     } else if (record->header_count > 0) {
