@@ -40,13 +40,14 @@ class Case:
     setup: Setup = CLOUD_VOLUME
     goal_mb_per_second: int = 0
     is_compared_with_dd: bool = False
-    uncounted_seconds: int = perf_tools.UNCOUNTED_SECONDS
+    stretch: int = 1
 
 
 CASES = {
     "defaults": Case("defaults", is_compared_with_dd=True),
     # The producer's own JVM first compiles its code, on the cores that it shares with the broker.
-    "warm-producer": Case("defaults, after 40 s", uncounted_seconds=40),
+    # A longer run also includes the writeback of Kafka's page cache.
+    "long": Case("defaults, for a minute", stretch=5),
     "three-partitions": Case("three partitions", partitions=3, goal_mb_per_second=40),
     "256k": Case("`batch.size=262144`", functools.partial(java_producer, batch_bytes=256 << 10),
                  goal_mb_per_second=80),
@@ -83,8 +84,7 @@ def turn(run: Any, target: Target, case: Case) -> list[Figures]:
     if target.is_kafka and run.warmup_seconds and target.pids[0] not in run.warmed_pids:
         warm_kafka(run, target)
     with loads.new_topic(target, case.partitions) as topic:
-        found = (perf_tools.produce(run, topic, case.producer(topic), run.rounds,
-                                    case.uncounted_seconds)
+        found = (perf_tools.produce(run, topic, case.producer(topic), run.rounds, case.stretch)
                  if case.producer else [perf_tools.consume(run, topic)])
     usual = mixed.medians({"": found})[""]
     rates = ", ".join(f"{each['mb_per_second']:.1f}" for each in found)

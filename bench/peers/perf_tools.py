@@ -63,17 +63,18 @@ def figures(processes: list[Process], records: int, seconds: float) -> Figures:
 
 
 def produce(run: Any, topic: Topic, command: list[str], windows: int,
-            uncounted_seconds: int = UNCOUNTED_SECONDS) -> list[Figures]:
-    """Returns the figures of consecutive windows of --seconds, after the uncounted time."""
+            stretch: int = 1) -> list[Figures]:
+    """Returns the figures of consecutive windows of --seconds, from the fifth second on. `stretch`
+    multiplies both times."""
     def window() -> Figures:
         before, began = topic.records(), time.monotonic()
         processes, cores = [Process(pid) for pid in topic.target.pids], CoreTime()
-        time.sleep(run.seconds)
+        time.sleep(run.seconds if run.quick else stretch * run.seconds)
         records = topic.records() - before
         return figures(processes, records, time.monotonic() - began) | cores.shares()
 
     with producing(topic, command):
-        time.sleep(0 if run.quick else uncounted_seconds)
+        time.sleep(0 if run.quick else stretch * UNCOUNTED_SECONDS)
         return [window() for _ in range(windows)]
 
 
