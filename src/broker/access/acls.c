@@ -62,8 +62,10 @@ static void skip_remaining_rows(struct esk_acl_change *change, enum esk_err err,
 static void end_rows(struct esk_acl_change *change, size_t end, enum esk_err err,
                      const struct esk_change *submitted) {
     note_missing(change, submitted);
-    const char *message =
-        err != ESK_OK ? esk_arena_text(change->arena, esk_slice_text(submitted->error.text)) : NULL;
+    const char *message = NULL;
+    if (err != ESK_OK) {
+        message = esk_arena_text(change->arena, esk_slice_text(submitted->error.text));
+    }
     for (; change->first < end; change->first++) {
         struct esk_acl_row *row = &change->rows.items[change->first];
         if (row->err == ESK_OK) {

@@ -134,8 +134,12 @@ void eski_consumer_group_delete_start(struct eski_consumer_group *group) {
         .kind = ESK_ENTRY_OFFSETS,
         .strict = true,
         .frees_room = true,
-        .block = purges ? esk_offsets_purge_payload(name) : esk_offsets_delete_payload(name),
         .done = on_state_deleted,
     };
+    if (purges) {
+        deletion->submit.block = esk_offsets_purge_payload(name);
+    } else {
+        deletion->submit.block = esk_offsets_delete_payload(name);
+    }
     esk_coordinator_term_submit(group->coordinator->shard, group->partition, &deletion->submit);
 }

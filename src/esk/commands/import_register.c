@@ -166,11 +166,14 @@ static int run_step(struct eski_import_schemas *schemas, struct eski_import_step
     if (step->schema != NULL) {
         step->schema->copy = result;
     }
+    const char *remark = "";
+    if (step->deletes) {
+        remark = ", as deleted";
+    } else if (step->schema == NULL) {
+        remark = ", so that this schema stays the newest";
+    }
     return esk_print_error(ESK_EXIT_DONE, "registered version %u of %s, with the id %u%s",
-                           result->version, result->subject, result->id,
-                           step->deletes          ? ", as deleted"
-                           : step->schema == NULL ? ", so that this schema stays the newest"
-                                                  : "");
+                           result->version, result->subject, result->id, remark);
 }
 
 int eski_import_schemas_register(struct eski_import_schemas *schemas) {

@@ -4,20 +4,16 @@
 #include "esk/output/listing.h"
 #include "esk/output/sanitize.h"
 #include "esk/output/terminal.h"
+#include "wire/json/members.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
 /* An empty text removes the setting. */
-static void write_text(struct esk_json_writer *writer, const char *field,
-                       const struct esk_tool_value *option) {
+static void write_if_given(struct esk_json_writer *writer, const char *field,
+                           const struct esk_tool_value *option) {
     if (option->count > 0) {
-        esk_json_write_key(writer, field);
-        if (option->text[0] != '\0') {
-            esk_json_write_text(writer, option->text);
-        } else {
-            esk_json_write_null(writer);
-        }
+        esk_json_add_text_or_null(writer, field, option->text);
     }
 }
 
@@ -43,9 +39,9 @@ static struct esk_buffer settings_body(const struct esk_arguments *arguments, bo
         esk_json_write_key(&writer, "name");
         esk_json_write_text(&writer, arguments->arguments[0]);
     }
-    write_text(&writer, "bootstrap_servers", esk_arguments_value(arguments, "from"));
-    write_text(&writer, "credentials", esk_arguments_value(arguments, "credentials"));
-    write_text(&writer, "schema_registry", esk_arguments_value(arguments, "schema-registry"));
+    write_if_given(&writer, "bootstrap_servers", esk_arguments_value(arguments, "from"));
+    write_if_given(&writer, "credentials", esk_arguments_value(arguments, "credentials"));
+    write_if_given(&writer, "schema_registry", esk_arguments_value(arguments, "schema-registry"));
     write_patterns(&writer, "topics", esk_arguments_value(arguments, "topic"));
     write_patterns(&writer, "groups", esk_arguments_value(arguments, "group"));
     write_patterns(&writer, "exclude_topics", esk_arguments_value(arguments, "exclude-topic"));

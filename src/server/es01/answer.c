@@ -116,7 +116,10 @@ static void write_piece(struct eski_es01_request *request) {
         esk_es01_frame_write(start, request->answer_bytes, request->id, request->answer_opcode);
         request->is_head_sent = true;
     }
-    uint8_t *at = left ? eski_es01_encode(request, start + head_bytes, end) : start + head_bytes;
+    uint8_t *at = start + head_bytes;
+    if (left > 0) {
+        at = eski_es01_encode(request, at, end);
+    }
     request->written_bytes += (uint64_t)(at - start) - head_bytes;
     if (block) {
         block->size = (uint32_t)(at - start);

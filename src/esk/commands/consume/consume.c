@@ -92,8 +92,10 @@ static int print_records(struct eski_consume_state *consumer, struct eski_cursor
         return ESKI_CONSUME_OUTDATED;
     }
     bool decodes = consumer->printer.decodes;
-    struct esk_slice sources =
-        decodes ? esk_json_source_open(esk_json_source_field(body, root, "records")) : body;
+    struct esk_slice sources = body;
+    if (decodes) {
+        sources = esk_json_source_open(esk_json_source_field(body, root, "records"));
+    }
     while (consumer->left && esk_json_next_element(&each, &element)) {
         struct esk_slice source = esk_slice(NULL, 0);
         if (decodes) {

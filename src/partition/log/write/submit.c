@@ -225,6 +225,8 @@ void eski_submit_now(struct esk_submit *submit) {
 
 /* After the promotion, the client retries until the leader has ended the copy. */
 enum esk_err eski_mirrored_refusal(const struct esk_partition *partition) {
-    bool is_promoted = partition->settings.mirror_phase != ESK_MIRROR_FOLLOWING;
-    return is_promoted ? eski_leadership_refusal(partition) : ESK_ERR_POLICY;
+    if (partition->settings.mirror_phase == ESK_MIRROR_FOLLOWING) {
+        return ESK_ERR_POLICY;
+    }
+    return eski_leadership_refusal(partition);
 }

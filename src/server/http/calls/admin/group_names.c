@@ -24,10 +24,13 @@ static void write_owner(void *context, struct esk_slice group, uint64_t owner) {
     esk_json_open_object(writer);
     esk_json_write_key(writer, "group");
     esk_json_write_string(writer, group);
-    esk_json_add_text(writer, "owner",
-                      owner == ESK_OWNER_ACLS      ? "acls"
-                      : owner == ESK_OWNER_AWAITED ? "unclaimed"
-                                                   : key_id);
+    if (owner == ESK_OWNER_ACLS) {
+        esk_json_add_text(writer, "owner", "acls");
+    } else if (owner == ESK_OWNER_AWAITED) {
+        esk_json_add_text(writer, "owner", "unclaimed");
+    } else {
+        esk_json_add_text(writer, "owner", key_id);
+    }
     esk_json_close_object(writer);
 }
 

@@ -30,10 +30,8 @@ static void write_texts(struct esk_json_writer *writer, const struct esk_buffer 
 
 static void write_state(struct esk_json_writer *writer,
                         const struct esk_catalogue_mirror_defined *settings, bool has_failed) {
-    esk_json_add_text(writer, "state",
-                      has_failed                                ? "failed"
-                      : settings->phase == ESK_MIRROR_FOLLOWING ? "following"
-                                                                : "promoted");
+    const char *phase = settings->phase == ESK_MIRROR_FOLLOWING ? "following" : "promoted";
+    esk_json_add_text(writer, "state", has_failed ? "failed" : phase);
 }
 
 static void write_settings(struct esk_json_writer *writer,

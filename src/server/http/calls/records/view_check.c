@@ -32,8 +32,11 @@ void eski_record_view_check(struct eski_record_view *view, struct esk_json_write
     decoder->json.size = 0;
     enum esk_err err =
         esk_schema_set_decode(&decoder->schemas, part, &decoder->json, &id, &undecoded);
-    esk_json_add_text(writer, part.is_key ? "key_violation" : "value_violation",
-                      err == ESK_OK              ? violation.text
-                      : err == ESK_ERR_NOT_FOUND ? "it has no schema id"
-                                                 : undecoded.text);
+    const char *reason = undecoded.text;
+    if (err == ESK_OK) {
+        reason = violation.text;
+    } else if (err == ESK_ERR_NOT_FOUND) {
+        reason = "it has no schema id";
+    }
+    esk_json_add_text(writer, part.is_key ? "key_violation" : "value_violation", reason);
 }
