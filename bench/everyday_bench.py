@@ -162,7 +162,7 @@ def measure(run: Any, case: Case, targets: list[Target]) -> None:
         rounds[target.name].append(turn(run, case, target))
     for what in rounds["Esker"][0]:
         values = {name: [each[what] for each in found] for name, found in rounds.items()}
-        unit = "/s" if what.endswith("rate") else " ms"
+        unit = " commits/s" if what.endswith("rate") else " ms"
         run.note(f"{what}: " + "; ".join(f"{name} {median(each):,.1f}{unit}"
                                          for name, each in values.items()))
         ours = values.pop("Esker")

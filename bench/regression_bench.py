@@ -150,7 +150,7 @@ CASES = {
 
 
 def compare(run: Any, name: str, case: Case, builds: list[Build]) -> None:
-    """A case with a worse or doubtful figure gets more rounds, and is judged by all of them."""
+    """A case with a marked or uncertain figure gets more rounds, and is judged by all of them."""
     rounds: Rounds = {build.name: [] for build in builds}
     other = builds[1].name
     order = mixed.alternating(builds, run.rounds + sum(CONFIRMING_ROUNDS))
@@ -166,7 +166,9 @@ def compare(run: Any, name: str, case: Case, builds: list[Build]) -> None:
                 for key in case.figures]
         marks = ["" if run.quick else regression.mark(row, other) for row in rows]
         is_confirmed = regression.WORSE in marks and len(ours) > run.rounds
-        if is_confirmed or not {regression.WORSE, regression.DOUBTFUL} & set(marks):
+        is_suspect = bool({regression.WORSE, regression.DOUBTFUL} & set(marks)) or any(
+            regression.is_latency_uncertain(row, other) for row in rows)
+        if run.quick or is_confirmed or not is_suspect:
             break
     run.say(f"{name}, rounds: {len(ours)}; the ratio, and this build against {other}")
     for row, mark in zip(rows, marks, strict=True):

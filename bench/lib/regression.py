@@ -14,7 +14,7 @@ from lib import report, tables
 ROUNDS_MIN = 3
 MARGIN = 1.25
 TAIL_MARGIN = 2.0  # One stall of the machine can decide a p99.
-RATE_UNITS = ("records/s", "MB/s")  # For all other units, a lower figure is better.
+RATE_UNITS = ("records/s", "commits/s", "MB/s")  # For all other units, a lower figure is better.
 # A faster broker makes more device requests, and idle cores only explain a rate.
 UNJUDGED = ("device requests", report.IDLE)
 WORSE, DOUBTFUL, BETTER = "WORSE", "DOUBTFUL", "better"
@@ -30,11 +30,23 @@ def cost_ratio(ours: float, theirs: float, unit: str) -> float:
     return dividend / divisor
 
 
+def cost_ratios(headline: dict[str, Any], name: str) -> list[float]:
+    return [cost_ratio(ours, theirs, headline["unit"]) for ours, theirs in
+            zip(tables.rounds_of(headline), tables.rounds_of(headline, name), strict=True)]
+
+
+def is_latency_uncertain(headline: dict[str, Any], name: str) -> bool:
+    """Returns whether a third of a latency's rounds are beyond the margin. Latencies vary so much
+    that the median of a few rounds can miss a regression."""
+    ratios = cost_ratios(headline, name)
+    return (headline["unit"] == " ms" and len(ratios) >= ROUNDS_MIN
+            and 3 * sum(ratio > MARK_LATENCY_MARGIN for ratio in ratios) >= len(ratios))
+
+
 def mark(headline: dict[str, Any], name: str) -> str:
     """Judges the median of the rounds' ratios, because the two builds of one round have met the
     machine in the same state. A worse median is DOUBTFUL if any round was not worse."""
-    ratios = [cost_ratio(ours, theirs, headline["unit"]) for ours, theirs in
-              zip(tables.rounds_of(headline), tables.rounds_of(headline, name), strict=True)]
+    ratios = cost_ratios(headline, name)
     margin = MARK_LATENCY_MARGIN if headline["unit"] == " ms" else MARK_MARGIN
     if len(ratios) < ROUNDS_MIN:
         return ""

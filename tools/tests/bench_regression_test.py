@@ -32,10 +32,19 @@ def test_a_mark_follows_the_ratios_of_the_rounds(mark, unit, ours, theirs):
     assert regression.mark(report.new_headline("a", ours, unit, {"old": theirs}), "old") == mark
 
 
-@pytest.mark.parametrize("costs, code", [([1, 1, 1], 0), ([2, 2, 1, 1, 1], 0), ([2] * 5, 1),
-                                         ([2] * 3 + [1] * 6, 0), ([2, 2, 1] * 3, 1)])
-def test_a_worse_figure_fails_only_if_more_rounds_confirm_it(tmp_path, monkeypatch, capsys, costs,
-                                                             code):
+@pytest.mark.parametrize("figure, costs, code", [
+    ("cpu_us", [1, 1, 2], 0),
+    ("cpu_us", [2, 2, 1, 1, 1], 0),
+    ("cpu_us", [2] * 5, 1),
+    ("cpu_us", [2] * 3 + [1] * 6, 0),
+    ("cpu_us", [2, 2, 1] * 3, 1),
+    ("p99_ms", [1.2, 1.2, 1.2], 0),
+    ("p99_ms", [1, 1, 3, 1, 1], 0),
+    ("p99_ms", [1.2, 1.2, 1.5, 1.5, 1.5], 1),
+    ("p99_ms", [1, 1, 1.5, 1, *[1.5] * 5], 1),
+])
+def test_a_worse_figure_fails_only_if_more_rounds_confirm_it(tmp_path, monkeypatch, capsys, figure,
+                                                             costs, code):
     monkeypatch.setenv("BENCH_DIR", str(tmp_path))
     monkeypatch.setattr(sys, "argv", ["regression_bench.py"])
     monkeypatch.setattr("os.sync", lambda: None)
@@ -43,13 +52,20 @@ def test_a_worse_figure_fails_only_if_more_rounds_confirm_it(tmp_path, monkeypat
 
     def turn(_, build):
         order.append(build.name)
-        return {"cpu_us": next(remaining) if build.name == "a" else 1, "stolen_share": 0}
+        return {figure: next(remaining) if build.name == "a" else 1, "stolen_share": 0}
 
     with Run("a title") as run:
-        regression_bench.compare(run, "case", regression_bench.Case(turn, ("cpu_us",)),
+        regression_bench.compare(run, "case", regression_bench.Case(turn, (figure,)),
                                  [Build(name, None, []) for name in "ab"])
     assert "".join(order) == ("abba" * 5)[:2 * len(costs)]
     assert run.code == code == capsys.readouterr().out.count("FAIL")
+
+
+def test_every_published_rate_is_better_when_higher():
+    rates = [each for each in report.headlines_of(report.load(), list(report.STEPS))
+             if each["what"].endswith(": rate")]
+    assert rates
+    assert [each["what"] for each in rates if regression.cost_ratio(2, 1, each["unit"]) > 1] == []
 
 
 def test_the_previous_release_is_the_newest_with_a_commit():
