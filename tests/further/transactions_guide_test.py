@@ -2,6 +2,7 @@
 """Runs the consume-transform-produce loop of docs/guides/transactions.md through its errors."""
 import json
 import re
+import signal
 import subprocess
 
 import pytest
@@ -18,13 +19,25 @@ LATE_RESPONSE = """
 import sys, confluent_kafka as kafka
 class Producer(kafka.Producer):
     calls = 0
-    def commit_transaction(self):
+    def commit_transaction(self, *timeout):
         self.calls += 1
         if self.calls != 2:
-            super().commit_transaction()
+            super().commit_transaction(*timeout)
         if self.calls == 1:
             error = kafka.KafkaError(kafka.KafkaError._TIMED_OUT, retriable=True)
             raise kafka.KafkaException(error)
+kafka.Producer = Producer
+"""
+
+# Each commit begins only on SIGUSR1.
+HELD_COMMIT = """
+import signal, sys, confluent_kafka as kafka
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
+class Producer(kafka.Producer):
+    def commit_transaction(self, *timeout):
+        print("committing", file=sys.stderr)
+        signal.sigwait([signal.SIGUSR1])
+        super().commit_transaction(*timeout)
 kafka.Producer = Producer
 """
 
@@ -78,7 +91,7 @@ def test_aborts_and_a_rebalance_neither_skip_nor_repeat_an_order(broker, client,
 def test_a_lasting_refusal_ends_the_program(broker, client, launch):
     create_topics(client, max_message_bytes=70)
     place_orders(client, range(2))
-    process = launch([broker], program=PROGRAM.replace("aborts < 60", "aborts < 2"))
+    process = launch([broker], program=PROGRAM.replace("< 60", "< 2"))
     assert process.wait(TIMEOUT_S) == 1 and "giving up" in process.log()
 
 
@@ -88,6 +101,23 @@ def test_a_commit_that_times_out_is_not_aborted(broker, client, launch):
     for count in 10, 20:
         place_orders(client, range(count - 10, count))
         expect_invoices(client, count)
+
+
+@pytest.mark.parametrize("is_broker_down", [False, True])
+def test_ctrl_c_ends_the_program_after_its_transaction(broker, client, launch, is_broker_down):
+    create_topics(client)
+    place_orders(client, [0])
+    process = launch([broker], program=HELD_COMMIT + PROGRAM)
+    until(lambda: "committing" in process.log(), process.log)
+    if is_broker_down:
+        broker.kill9()
+    process.send_signal(signal.SIGINT)
+    process.send_signal(signal.SIGUSR1)
+    if is_broker_down:
+        assert process.wait(TIMEOUT_S) == 1 and "does not respond" in process.log()
+    else:
+        assert process.wait(TIMEOUT_S) == 0
+        until(lambda: client.values("invoices") == ['{"order": 0, "due": 60}'], "the invoice")
 
 
 def test_a_bad_order_is_followed_by_a_flush_and_an_abort(broker, client, launch):
