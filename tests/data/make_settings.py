@@ -44,7 +44,8 @@ def write(broker: Broker, name: str) -> list[str]:
     return [f"/topics/{name}/config", f"/topics/{name}/consume?partition=0&offset=0",
             f"/subjects/{name}-alias/versions", f"/groups/{name}/offsets", "/admin/quotas",
             "/admin/mirrors", "/cluster/defaults", *write_level_5(broker, name),
-            *write_level_6(broker, name), *write_level_7(broker, name)]
+            *write_level_6(broker, name), *write_level_7(broker, name),
+            *write_level_8(broker, name)]
 
 
 def write_level_5(broker: Broker, name: str) -> list[str]:
@@ -85,6 +86,20 @@ def write_level_7(broker: Broker, name: str) -> list[str]:
     return [f"/topics/{misspelt}/config"]
 
 
+def write_level_8(broker: Broker, name: str) -> list[str]:
+    """Stores a silence, topics that share an entry, and the index of an active segment."""
+    broker.esk("silence", "set", name, "--group", f"{name}-*", "--reason", "group_stuck")
+    topics = [f"{name}-batched-{number}" for number in range(8)]
+    answer = broker.kafka().call("CreateTopics", 7, timeoutMs=30000, Topics=[
+        {"Name": topic, "NumPartitions": 1, "ReplicationFactor": 1,
+         "Configs": [{"Name": "retention.ms", "Value": "-1"}]} for topic in topics])
+    assert {topic["ErrorCode"] for topic in answer["Topics"]} == {Errors.NONE}
+    for number in range(40):
+        broker.client().produce(topics[0], "filler" * 700, str(number))
+    return ["/admin/silences", f"/topics/{topics[-1]}/config",
+            f"/topics/{topics[0]}/consume?partition=0&offset=41&max_records=1"]
+
+
 def make(stored: StoredSettings, cluster: Any, folder: pathlib.Path) -> None:
     """A clean stop moves the first round to snapshots and segments. The second round follows it."""
     broker = cluster.make_broker(*OPTIONS, data_dir=folder / "single", start=False)
@@ -92,6 +107,7 @@ def make(stored: StoredSettings, cluster: Any, folder: pathlib.Path) -> None:
     paths = write(broker, "first")
     broker.restart("--max-record-bytes=18MiB", "--topic-default=segment_ms=172800000")
     until(lambda: list(folder.rglob("summaries")))
+    assert list(folder.rglob("active-index"))
     paths += write(broker, "second")
     answers = {path: ask(broker.client(), path) for path in paths}
     broker.kill9()

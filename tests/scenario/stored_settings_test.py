@@ -30,3 +30,6 @@ def test_the_broker_opens_whole(addresses, version, years, make_broker, data_roo
         assert letter["headers"]["__dlq.errors.reason"] == name
     for name in ["first", "second"] if int(version.name[1:]) >= 8 else []:
         assert "automatically" in client.get(f"/topics/{name}-compactd").json["remarks"][0]
+    for name in ["first", "second"] if int(version.name[1:]) >= 9 else []:
+        assert name in broker.esk("silence", "list").stdout
+        assert len(client.values(f"{name}-batched-0")) > 0
