@@ -221,7 +221,7 @@ bare)
     ;;
 record)
     [ $# -eq 1 ] || {
-        echo "usage: ./do record FOLDER, where FOLDER is a new folder of tests/data, such as v9" >&2
+        echo "usage: ./do record FOLDER, where FOLDER is a new folder in tests/data, like v10" >&2
         exit 2
     }
     at_most_a_folder "$@"

@@ -11,7 +11,8 @@ from harness.transactions import Producer
 pytestmark = pytest.mark.promise
 
 # The releases of feature level 1, level 2 and so on. Every check upgrades from the last one.
-RELEASES = ["fc3bc13", "817bc27", "136b56b", "db85eeb", "f25367fe", "0974f558", "68aaea97"]
+RELEASES = ["fc3bc13", "817bc27", "136b56b", "db85eeb", "f25367fe", "0974f558", "68aaea97",
+            "f057438d"]
 
 
 def levels(cluster):
@@ -74,8 +75,8 @@ def test_a_rolling_upgrade_can_be_undone_until_its_last_node(make_broker, data_r
         assert levels(cluster) == {level}
         switch(1, None)
         switch(3, None)
-        cluster.until(lambda: levels(cluster) == {8})
+        cluster.until(lambda: levels(cluster) == {9})
         use_more_features(cluster, "all")
 
-    with pytest.raises(BrokerFailed, match="feature level 8"):
+    with pytest.raises(BrokerFailed, match="feature level 9"):
         cluster.add(program=old)

@@ -238,7 +238,7 @@ def pod_of(objects):
     return objects["StatefulSet", "esker"]["spec"]["template"]["spec"]
 
 
-@pytest.mark.parametrize("commit", ["817bc27", "68aaea97"])
+@pytest.mark.parametrize("commit", ["817bc27", "68aaea97", "f057438d"])
 def test_the_chart_upgrades_a_release_with_only_its_old_values(render, tmp_path, commit):
     """`helm upgrade --reuse-values` renders the new templates with the old values.yaml."""
     archive = subprocess.run(["git", "-C", ROOT, "archive", f"{commit}:packaging/helm/esker"],
