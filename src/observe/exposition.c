@@ -4,6 +4,7 @@
 #include "observe/exposition.h"
 
 #include "base/assert.h"
+#include "base/map.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -242,72 +243,68 @@ void esk_metrics_add_histogram(struct esk_metrics *metrics, enum esk_metric metr
     add_series(metrics, metric, values)->histogram = histogram;
 }
 
-static const struct series *find_metric(const struct esk_metrics *metrics, size_t end,
-                                        enum esk_metric metric, struct esk_slice labels) {
-    for (size_t i = 0; i < end; i++) {
-        const struct series *series = &metrics->series[i];
-        if (series->metric == metric &&
-            esk_slice_equal(esk_buffer_slice(&series->labels), labels)) {
-            return series;
-        }
-    }
-    return NULL;
-}
+/* The sum, over all registries, of the series with one metric and the same labels. */
+struct total {
+    struct total *next;
+    struct esk_slice labels;
+    uint64_t sum;
+    uint64_t buckets[]; /* Only for a histogram. */
+};
 
-/* Writes the sum, over all registries, of the series with the same metric and labels as `first`. No
- * earlier series has those labels. */
-static void write_series(struct esk_buffer *out, const struct series *first,
-                         const struct esk_metrics *const *registries, size_t count) {
-    const struct esk_metric_description *d = describe(first->metric);
-    struct esk_slice labels = esk_buffer_slice(&first->labels);
-    uint64_t buckets[ESK_HISTOGRAM_BUCKETS + 1] = {0};
-    uint64_t sum = 0;
-    for (size_t i = 0; i < count; i++) {
-        const struct series *series =
-            find_metric(registries[i], registries[i]->count, first->metric, labels);
-        if (!series) {
-            continue;
-        }
-        if (series->counter) {
-            sum += esk_counter_get(series->counter);
-            continue;
-        }
-        sum_histogram(series->histogram, buckets, &sum);
+/* The totals of one metric, in the order in which their labels first appear. */
+struct family {
+    struct esk_map by_labels;
+    struct total *first, *last;
+};
+
+static void add_to_family(struct family *family, const struct series *series) {
+    const struct esk_slice labels = esk_buffer_slice(&series->labels);
+    struct total *total = esk_map_get(&family->by_labels, labels);
+    if (total == NULL) {
+        size_t bucket_count = series->histogram != NULL ? ESK_HISTOGRAM_BUCKETS + 1 : 0;
+        total = esk_alloc_zeroed(1, sizeof *total + bucket_count * sizeof *total->buckets);
+        total->labels = labels;
+        (void)esk_map_put(&family->by_labels, labels, total);
+        *(family->last != NULL ? &family->last->next : &family->first) = total;
+        family->last = total;
     }
-    if (first->counter) {
-        esk_metrics_sample(out, first->metric, labels, sum);
+    if (series->histogram != NULL) {
+        sum_histogram(series->histogram, total->buckets, &total->sum);
     } else {
-        append_histogram(out, d, labels, buckets, sum);
+        total->sum += esk_counter_get(series->counter);
     }
 }
 
-static bool seen_before(const struct esk_metrics *const *registries, size_t registry,
-                        const struct series *series) {
-    for (size_t i = 0; i < registry; i++) {
-        if (find_metric(registries[i], registries[i]->count, series->metric,
-                        esk_buffer_slice(&series->labels))) {
-            return true;
+static void write_and_free_family(struct esk_buffer *out, enum esk_metric metric,
+                                  struct family *family) {
+    const struct esk_metric_description *d = describe(metric);
+    if (family->first != NULL) {
+        esk_metrics_family(out, metric);
+    }
+    for (struct total *total = family->first, *next; total != NULL; total = next) {
+        if (d->kind == ESK_METRIC_HISTOGRAM) {
+            append_histogram(out, d, total->labels, total->buckets, total->sum);
+        } else {
+            esk_metrics_sample(out, metric, total->labels, total->sum);
         }
+        next = total->next;
+        free(total);
     }
-    return false;
+    esk_map_fini(&family->by_labels);
 }
 
+/* Each series is visited once, because the registries of 192 shards have over 100,000 of them. */
 void esk_metrics_write(struct esk_buffer *out, const struct esk_metrics *const *registries,
                        size_t count) {
-    for (unsigned metric = 0; metric < ESK_METRIC_COUNT; metric++) {
-        bool headed = false;
-        for (size_t i = 0; i < count; i++) {
-            for (size_t k = 0; k < registries[i]->count; k++) {
-                const struct series *series = &registries[i]->series[k];
-                if (series->metric != metric || seen_before(registries, i, series)) {
-                    continue;
-                }
-                if (!headed) {
-                    esk_metrics_family(out, (enum esk_metric)metric);
-                    headed = true;
-                }
-                write_series(out, series, registries, count);
-            }
+    struct family *families = esk_alloc_zeroed(ESK_METRIC_COUNT, sizeof *families);
+    for (size_t i = 0; i < count; i++) {
+        for (size_t k = 0; k < registries[i]->count; k++) {
+            const struct series *series = &registries[i]->series[k];
+            add_to_family(&families[series->metric], series);
         }
     }
+    for (unsigned metric = 0; metric < ESK_METRIC_COUNT; metric++) {
+        write_and_free_family(out, (enum esk_metric)metric, &families[metric]);
+    }
+    free(families);
 }

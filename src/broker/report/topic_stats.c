@@ -32,6 +32,9 @@ static enum eski_visited count_some(struct eski_visits *visits, struct esk_broke
     size_t first = job->next, end = first + ESK_STEP_ENTRIES;
     for (; job->next < job->count && job->next < end; job->next++) {
         struct esk_topic_stats_partition *row = &job->topic_stats->partitions[job->next];
+        if (eski_owner(shard->broker, row->group_id) != shard) {
+            continue;
+        }
         struct esk_partition *partition = esk_log_shard_find(shard->owned->log, row->group_id);
         if (partition != NULL) {
             esk_partition_stats(partition, &row->stats);
