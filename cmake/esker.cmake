@@ -10,9 +10,17 @@ endif()
 find_package(Python3 3.11 REQUIRED COMPONENTS Interpreter)
 set(ESK_GENERATED ${CMAKE_BINARY_DIR}/generated)
 
+option(ESK_TEST_HOOKS "esker takes ESKER_FAULTS and injected errors; never in a release" OFF)
+# A newer compiler's warning must not stop a user's build, so only developers' presets have this on.
+set(is_for_developers OFF)
+if(ESK_TEST_HOOKS OR ESK_SANITIZE)
+    set(is_for_developers ON)
+endif()
+option(ESK_WERROR "A compiler's warning is an error" ${is_for_developers})
+
 add_library(esk_flags INTERFACE)
 target_compile_options(esk_flags INTERFACE
-    -Wall -Wextra -Werror -fno-strict-aliasing -fno-omit-frame-pointer
+    -Wall -Wextra $<$<BOOL:${ESK_WERROR}>:-Werror> -fno-strict-aliasing -fno-omit-frame-pointer
     $<$<COMPILE_LANGUAGE:C>:-Wconversion -Wno-sign-conversion -Wshadow>
     $<$<COMPILE_LANGUAGE:C>:-Wstrict-prototypes -Wmissing-prototypes>)
 # No -march: the programs run on every processor of their architecture. A function that wants more
@@ -29,7 +37,6 @@ target_compile_definitions(esk_flags INTERFACE _GNU_SOURCE _FILE_OFFSET_BITS=64
 target_include_directories(esk_flags INTERFACE ${CMAKE_SOURCE_DIR}/src ${CMAKE_SOURCE_DIR}/include
     ${ESK_GENERATED})
 target_link_libraries(esk_flags INTERFACE Threads::Threads m)
-option(ESK_TEST_HOOKS "esker takes ESKER_FAULTS and injected errors; never in a release" OFF)
 if(ESK_TEST_HOOKS)
     target_compile_definitions(esk_flags INTERFACE ESK_TEST_HOOKS)
 endif()

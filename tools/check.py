@@ -179,6 +179,7 @@ def open_progress(arguments: argparse.Namespace) -> Progress:
 
 def main() -> int:
     arguments = parse_arguments()
+    os.environ["ESKER_WERROR"] = "1"  # for tools/compile.sh
     if not passes("sh", "tools/install-packages.sh", "build", "test", "check"):
         return 1
     progress = open_progress(arguments)

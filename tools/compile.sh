@@ -2,6 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Usage: compile.sh PRESET [TARGET...]
 # Configures build/PRESET once, and builds it. Only a terminal is shown ninja's progress.
+# With ESKER_WERROR=1, warnings are errors in that folder from then on. The setting stays, because
+# each change of it compiles everything again.
 set -eu
 
 root=$(CDPATH= cd -- "$(dirname -- "$0")/.." && pwd)
@@ -18,12 +20,17 @@ if [ -f "$directory/CMakeCache.txt" ] &&
     ! grep -qxF "CMAKE_HOME_DIRECTORY:INTERNAL=$root" "$directory/CMakeCache.txt"; then
     rm -rf "$directory" # the tree was moved
 fi
-if [ ! -f "$directory/build.ninja" ]; then
+configure() {
     mkdir -p "$directory"
-    (cd "$root" && cmake --preset "$preset") >"$directory/configure.log" 2>&1 || {
+    (cd "$root" && cmake --preset "$preset" "$@") >"$directory/configure.log" 2>&1 || {
         cat "$directory/configure.log" >&2
         exit 1
     }
+}
+if [ "${ESKER_WERROR:-0}" = 1 ] && ! grep -qsx ESK_WERROR:BOOL=ON "$directory/CMakeCache.txt"; then
+    configure -DESK_WERROR=ON
+elif [ ! -f "$directory/build.ninja" ]; then
+    configure
 fi
 if [ -t 1 ]; then
     ninja -C "$directory" "$@"

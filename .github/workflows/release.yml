@@ -20,6 +20,8 @@ jobs:
       - name: Compare the tag with VERSION
         run: test "$GITHUB_REF_NAME" = "v$(cat VERSION)"
       - run: ./do package && ./do package --arm64
+        env:
+          ESKER_WERROR: "1"
       - uses: actions/upload-artifact@v4
         with:
           name: esker-${{ github.ref_name }}

@@ -309,7 +309,7 @@ static bool scan_records_field(struct esk_kafka_scan *scan, struct esk_kafka_sca
     struct esk_kafka_scan_node prefix = {
         .parent = node,
         .part = ESK_KAFKA_PART_LENGTH,
-        .kind = node->kind == ESK_KAFKA_RECORDS ? ESK_KAFKA_INT32 : ESK_KAFKA_UVARINT,
+        .kind = node->kind == ESK_KAFKA_RECORDS ? (int)ESK_KAFKA_INT32 : (int)ESK_KAFKA_UVARINT,
         .integer = length < 0 ? -1 : length,
         .last = length <= 0};
     eski_scan_value(scan, &prefix, node->position);
@@ -357,12 +357,12 @@ static bool scan_array(struct esk_kafka_scan *scan, struct esk_kafka_scan_node *
     if (!scan_length(scan, node->parent, node->field, op->kind, node->nullable, &count))
         return false;
     node->null = count < 0;
-    struct esk_kafka_scan_node length = {.parent = node,
-                                         .part = ESK_KAFKA_PART_LENGTH,
-                                         .kind = op->kind == ESK_KAFKA_ARRAY ? ESK_KAFKA_INT32
-                                                                             : ESK_KAFKA_UVARINT,
-                                         .integer = count < 0 ? -1 : count,
-                                         .last = count <= 0};
+    struct esk_kafka_scan_node length = {
+        .parent = node,
+        .part = ESK_KAFKA_PART_LENGTH,
+        .kind = op->kind == ESK_KAFKA_ARRAY ? (int)ESK_KAFKA_INT32 : (int)ESK_KAFKA_UVARINT,
+        .integer = count < 0 ? -1 : count,
+        .last = count <= 0};
     eski_scan_value(scan, &length, node->position);
     if (count > 0 && (size_t)count > eski_scan_left(scan))
         return eski_scan_fail(scan, node->parent, node->field, node->position,
