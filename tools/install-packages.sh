@@ -7,8 +7,12 @@
 #   arm64   the cross compilers and the emulator; only on Debian 12
 #   containers  Podman, for `./do check containers`
 #   check   what `./do check`, `./do format` and `./do fuzz` need besides
-# Quiet, and at once done when all is there. Debian 12, Debian 13 and Ubuntu 24.04, as root or with
-# sudo. On another system, or with ESKER_SKIP_PACKAGES=1, it installs nothing.
+# It is quiet, and returns at once if all are installed. It needs root or sudo otherwise. Without
+# apt, or with ESKER_SKIP_PACKAGES=1, it installs nothing.
+#
+# Names differ between releases, so A|B stands for the first of the two that the system offers. The
+# script reports the packages that are not offered and goes on, because they may have been installed
+# by hand. A final | marks a package that need not be offered.
 set -eu
 
 # The headers of cjose need those of OpenSSL, which Debian 12 does not install with them.
@@ -20,40 +24,24 @@ image_tools="busybox bash netcat-openbsd util-linux" # for packaging/kafka_image
 
 [ "${ESKER_SKIP_PACKAGES:-0}" = 1 ] && exit 0
 
-system=unknown
-if [ -r /etc/os-release ]; then
-    system=$(. /etc/os-release && echo "${ID:-unknown}-${VERSION_ID:-}")
-fi
-rust="cargo rustc"
-case $system in
-debian-12)
-    rust="cargo-web rustc-web" # the other cargo clones the whole index of crates
-    llhttp=node-llhttp # ships llhttp's C sources; there is no package of the library
-    fuzzer=libclang-rt-14-dev
-    ;;
-debian-13)
-    llhttp=libllhttp-dev
-    fuzzer=libclang-rt-19-dev
-    ;;
-ubuntu-24.04)
-    llhttp=node-llhttp
-    fuzzer=libclang-rt-18-dev
-    ;;
-*)
-    echo "$0: no package names known for $system; install what is missing by hand" >&2
+if ! command -v apt-get >/dev/null || ! command -v dpkg-query >/dev/null; then
+    echo "$0: this system has no apt; install what is missing by hand" >&2
     exit 0
-    ;;
-esac
+fi
 
-# A Rust from elsewhere, rustup's for one, does as well from 1.70 on.
+# Where the library has no package, node-llhttp ships its C sources.
+llhttp="libllhttp-dev|node-llhttp"
+rust="cargo|cargo-web rustc|rustc-web"
+rust_minor_min=70 # An older cargo clones the whole index of crates.
+# A Rust from elsewhere, such as rustup's, does as well.
 minor=$(cargo --version 2>/dev/null | sed -n 's/^cargo 1\.\([0-9]*\).*/\1/p')
-[ "${minor:-0}" -lt 70 ] || rust=
+[ "${minor:-0}" -lt $rust_minor_min ] || rust=
 
 wanted=
 for group in "$@"; do
     case $group in
     build)
-        wanted="$wanted gcc g++ cmake ninja-build pkg-config python3 $llhttp $libraries
+        wanted="$wanted gcc g++ cmake ninja-build pkg-config|pkgconf python3 $llhttp $libraries
             ca-certificates $rust"
         # Only its headers are needed, and the flavours exclude each other.
         pkg-config --exists libcurl 2>/dev/null || wanted="$wanted libcurl4-gnutls-dev"
@@ -67,7 +55,8 @@ for group in "$@"; do
         wanted="$wanted dpkg-dev patchelf git $image_tools"
         ;;
     arm64)
-        if [ "$system-$(uname -m)" != debian-12-x86_64 ]; then
+        if [ "$(. /etc/os-release && echo "$ID-${VERSION_ID:-}-$(uname -m)")" != debian-12-x86_64 ]
+        then
             echo "$0: the cross build for arm64 needs Debian 12 on x86-64" >&2
             exit 1
         fi
@@ -80,12 +69,12 @@ for group in "$@"; do
         wanted="$wanted dpkg-dev patchelf mmdebstrap umoci iproute2 iptables git openssl"
         wanted="$wanted libfaketime valgrind $image_tools"
         wanted="$wanted libuv1-dev" # the upgrade tests build fc3bc13, which needs it
-        wanted="$wanted clang llvm ccache python3-venv $fuzzer"
+        wanted="$wanted clang llvm ccache python3-venv libclang-rt-dev"
         wanted="$wanted shellcheck fish zsh mandoc groff-base jq strace qemu-user"
         wanted="$wanted libgoogle-gson-java"
         wanted="$wanted btrfs-progs xfsprogs e2fsprogs bindfs squashfs-tools libfuse3-dev"
         command -v npx >/dev/null || wanted="$wanted npm" # It runs Biome.
-        case $system in debian-*) wanted="$wanted chromium" ;; esac # Ubuntu's is a snap
+        wanted="$wanted chromium|" # Ubuntu's is a snap
         ;;
     *)
         echo "usage: $0 build|test|package|arm64|containers|check..." >&2
@@ -94,38 +83,91 @@ for group in "$@"; do
     esac
 done
 
-# The names that are not installed.
-missing=
-for name in $wanted; do
-    case $(dpkg-query -W -f '${db:Status-Status}' "$name" 2>/dev/null || :) in
-    installed) ;;
-    *) missing="$missing $name" ;;
+names_of() (
+    IFS='| '
+    echo $*
+)
+
+# is_usable NAME VERSION. Debian 12 has cargo-web and rustc-web, because the usual two are too old.
+is_usable() {
+    case $1 in
+    cargo | rustc) dpkg --compare-versions "$2" ge 1.$rust_minor_min ;;
+    *) true ;;
     esac
+}
+
+# first_usable CHOICES LIST: prints the first choice that is in LIST, whose words are NAME=VERSION.
+first_usable() {
+    for name in $(names_of "$1"); do
+        case " $2 " in
+        *" $name="*)
+            list=" $2 "
+            version=${list#*" $name="}
+            if is_usable "$name" "${version%% *}"; then
+                echo "$name"
+                return
+            fi
+            ;;
+        esac
+    done
+}
+
+installed=$(dpkg-query -W -f '${db:Status-Status} ${Package}=${Version}\n' $(names_of $wanted) \
+    2>/dev/null | sed -n 's/^installed //p' | tr '\n' ' ')
+lacking=
+for choices in $wanted; do
+    [ -n "$(first_usable "$choices" "$installed")" ] || lacking="$lacking $choices"
 done
-[ -z "$missing" ] && exit 0
+[ -n "$lacking" ] || exit 0
+
+# Sets `missing` to the packages to install, and `unknown` to those that apt's lists lack.
+choose() {
+    offered=$(LC_ALL=C apt-cache policy $(names_of $lacking) 2>/dev/null | awk '
+        /^[^ ]/ { name = substr($1, 1, length($1) - 1) }
+        $1 == "Candidate:" && $2 != "(none)" { printf "%s=%s ", name, $2 }')
+    missing= unknown=
+    for choices in $lacking; do
+        name=$(first_usable "$choices" "$offered")
+        if [ -n "$name" ]; then
+            missing="$missing $name"
+        elif [ "${choices%|}" = "$choices" ]; then
+            unknown="$unknown $choices"
+        fi
+    done
+}
+choose
+[ -n "$missing$unknown" ] || exit 0
 
 if [ "$(id -u)" = 0 ]; then
     as_root=
 elif command -v sudo >/dev/null; then
     as_root=sudo
 else
-    echo "$0: run this as root, or install sudo:" >&2
-    echo "  apt-get install --no-install-recommends$missing" >&2
+    echo "$0: these packages are missing:$missing$unknown" >&2
+    echo "Run this as root, or install them by hand and set ESKER_SKIP_PACKAGES=1." >&2
     exit 1
 fi
 
-echo "installing packages:$missing" >&2
 log=$(mktemp)
 trap 'rm -f "$log"' EXIT
 apt() {
     $as_root env DEBIAN_FRONTEND=noninteractive apt-get -q -y \
         -o Dpkg::Use-Pty=0 -o DPkg::Lock::Timeout=300 -o Acquire::Retries=3 "$@" >>"$log" 2>&1
 }
-# The package lists may be absent or old; a first failure is tried again with new ones.
-if ! apt install --no-install-recommends $missing; then
-    if ! { apt update && apt install --no-install-recommends $missing; }; then
+install_missing() {
+    [ -n "$missing" ] || return 0
+    echo "installing packages:$missing" >&2
+    apt install --no-install-recommends $missing
+}
+# The package lists may be absent or old, so a first failure is tried again with new ones.
+if [ -n "$unknown" ] || ! install_missing; then
+    if ! { apt update && choose && install_missing; }; then
         cat "$log" >&2
         echo "$0: the packages could not be installed" >&2
         exit 1
     fi
+fi
+if [ -n "$unknown" ]; then
+    echo "$0: this system does not offer:$unknown" >&2
+    echo "On Ubuntu, enable universe. Or install them by hand, and set ESKER_SKIP_PACKAGES=1." >&2
 fi
