@@ -5,6 +5,7 @@ import json
 import os
 import pty
 import re
+import shlex
 import signal
 import subprocess
 import threading
@@ -22,10 +23,10 @@ def broker(make_broker):
 def shell(broker, line):
     """A command line in which $ESK is the tool, with the exit codes of a pipe's parts."""
     servers = f"--server {broker.url} --binary-server {broker.door('binary')}"
+    line = line.replace("$ESK", f"{shlex.quote(esk_binary())} {servers}")
     return subprocess.run(["bash", "-c", f"{line}; echo ${{PIPESTATUS[@]}} >&2"],
                           capture_output=True, text=True, timeout=TIMEOUT_S, check=False,
-                          stdin=subprocess.DEVNULL,
-                          env={**os.environ, "ESK": f"{esk_binary()} {servers}"})
+                          stdin=subprocess.DEVNULL)
 
 
 def offsets(broker, group):
@@ -55,9 +56,9 @@ def test_a_reader_that_is_away_from_the_start(broker, client):
     for command in ("topic list", "consume t", "consume -f t", "group list", "admin catalogue",
                     "schema list", "topic tail t", "--version", "kafka list"):
         result = subprocess.run(
-            ["bash", "-c", f'exec {esk_binary()} --server {broker.url} {command} >"/dev/fd/$0"',
-             str(end := closed_pipe())], pass_fds=[end], capture_output=True, timeout=TIMEOUT_S,
-            check=False)
+            ["bash", "-c", f'exec "$1" --server {broker.url} {command} >"/dev/fd/$0"',
+             str(end := closed_pipe()), esk_binary()], pass_fds=[end], capture_output=True,
+            timeout=TIMEOUT_S, check=False)
         os.close(end)
         assert (result.returncode, result.stderr) == (-signal.SIGPIPE, b""), (command, result)
 

@@ -106,8 +106,9 @@ def test_shells_complete_names(broker, client, shell, tmp_path):
                         "group commit crew orders ": {"0", "1"}}.items():
         result = subprocess.run(
             [shell, "-c", COMPLETE[shell]], capture_output=True, text=True, check=True,
-            cwd=tmp_path, env={"PATH": os.environ["PATH"], "HOME": tmp_path, "SHARE": share,
-                               "LINE": f"{esk_binary()} --server {broker.url} {line}"})
+            cwd=tmp_path, env={"PATH": f"{os.path.dirname(esk_binary())}:{os.environ['PATH']}",
+                               "HOME": tmp_path, "SHARE": share,
+                               "LINE": f"esk --server {broker.url} {line}"})
         assert {row.split("\t")[0] for row in result.stdout.splitlines()} == names, (line, result)
 
 

@@ -105,7 +105,8 @@ def test_storage_makes_ids_and_changes_nothing(tmp_path):
 def test_an_override_wins_over_every_spelling_of_a_variable(tmp_path, variable, setting):
     script = pathlib.Path(__file__).parents[2] / "packaging/kafka/kafka-server-start.sh"
     (tmp_path / "file").write_text("# The KAFKA_ variables apply\n")
-    (tmp_path / "start-esker").write_text(f'#!/bin/sh\nexec {esker_binary()} --print-config "$@"')
+    (tmp_path / "start-esker").write_text(
+        f'#!/bin/sh\nexec "{esker_binary()}" --print-config "$@"')
     (tmp_path / "start-esker").chmod(0o755)
     printed = subprocess.check_output(
         ["sh", script, tmp_path / "file", "--override", f"{setting}=3"], text=True,
