@@ -30,6 +30,12 @@ os.environ.setdefault("ESKER_COMPACTION_INTERVAL", "5m")
 # These delays would lengthen every restart of a node.
 os.environ.setdefault("ESKER_LEAD_DELAY", "0s")
 os.environ.setdefault("ESKER_STOP_DELAY", "0s")
+# A proxy cannot reach the tests' servers, but package registries may need it. Python and older
+# versions of curl know no networks, so the usual addresses are listed too.
+os.environ["no_proxy"] = os.environ["NO_PROXY"] = (
+    "*" if (bypassed := os.environ.get("no_proxy") or os.environ.get("NO_PROXY", "")) == "*" else
+    ",".join(["localhost", "::1", "127.0.0.0/8", "10.77.0.0/24",
+              *(f"127.0.0.{host}" for host in range(1, 10)), *filter(None, [bypassed])]))
 
 # What a case with each of these markers needs, and the reason for skipping the case otherwise.
 REQUIREMENTS = {
