@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # `docker compose up` builds Esker from this clone and runs one broker. Kafka clients on the host
-# use localhost:9092, and those in this project's network esker:19092. The console is at port 9000.
+# use 127.0.0.1:9092, and those in this project's network esker:19092. The console is at port 9000.
 # packaging/compose.yaml runs a cluster.
 name: esker-single
 
@@ -12,8 +12,9 @@ services:
     stop_grace_period: 1m
     command:
       - --allowed-hosts=esker
-      - --listener=name=outside,protocol=kafka,bind=0.0.0.0:9092,advertise=localhost:9092
+      - --listener=name=outside,protocol=kafka,bind=0.0.0.0:9092,advertise=127.0.0.1:9092
       - --listener=name=inside,protocol=kafka,bind=0.0.0.0:19092,advertise=esker:19092
+    # Publishing [::1] too would fail on a host without IPv6, so clients are not sent to localhost.
     ports: ["127.0.0.1:9000:9000", "127.0.0.1:9001:9001", "127.0.0.1:9092:9092"]
     volumes: ["data:/var/lib/esker"]
     healthcheck:

@@ -5,7 +5,7 @@
 #     echo "CLUSTER_KEY=$(docker run --rm --entrypoint esk localhost/esker cluster key)" > .env
 #     docker compose up --detach --wait
 #
-# Kafka clients in this project's network use esker-1:9092, and those on the host localhost:19092.
+# Kafka clients in this project's network use esker-1:9092, and those on the host 127.0.0.1:19092.
 name: esker
 
 x-node: &node
@@ -30,7 +30,7 @@ services:
       - --node-name=esker-1
       - --cluster-advertise=esker-1:9003
       - --listener=name=inside,protocol=kafka,bind=0.0.0.0:9092,advertise=esker-1:9092
-      - --listener=name=outside,protocol=kafka,bind=0.0.0.0:19092,advertise=localhost:19092
+      - --listener=name=outside,protocol=kafka,bind=0.0.0.0:19092,advertise=127.0.0.1:19092
     ports: ["127.0.0.1:19092:19092", "127.0.0.1:19000:9000"]
     volumes: ["esker-1:/var/lib/esker"]
 
@@ -40,7 +40,7 @@ services:
       - --node-name=esker-2
       - --cluster-advertise=esker-2:9003
       - --listener=name=inside,protocol=kafka,bind=0.0.0.0:9092,advertise=esker-2:9092
-      - --listener=name=outside,protocol=kafka,bind=0.0.0.0:19092,advertise=localhost:29092
+      - --listener=name=outside,protocol=kafka,bind=0.0.0.0:19092,advertise=127.0.0.1:29092
     ports: ["127.0.0.1:29092:19092", "127.0.0.1:29000:9000"]
     volumes: ["esker-2:/var/lib/esker"]
 
@@ -50,7 +50,7 @@ services:
       - --node-name=esker-3
       - --cluster-advertise=esker-3:9003
       - --listener=name=inside,protocol=kafka,bind=0.0.0.0:9092,advertise=esker-3:9092
-      - --listener=name=outside,protocol=kafka,bind=0.0.0.0:19092,advertise=localhost:39092
+      - --listener=name=outside,protocol=kafka,bind=0.0.0.0:19092,advertise=127.0.0.1:39092
     ports: ["127.0.0.1:39092:19092", "127.0.0.1:39000:9000"]
     volumes: ["esker-3:/var/lib/esker"]
 

@@ -85,8 +85,8 @@ def test_one_broker_keeps_its_records_until_its_volume_is_removed(podman):
         (service,) = json.loads(project.compose("config", "--format=json"))["services"].values()
         assert (service["build"]["context"], service["image"]) == (str(ROOT), IMAGE)
         project.up()
-        produce("localhost:9092", "first")
-        assert advertised("127.0.0.1:9092") == {"localhost:9092"}
+        produce("127.0.0.1:9092", "first")
+        assert advertised("127.0.0.1:9092") == {"127.0.0.1:9092"}
         assert status("127.0.0.1:9000", "/", headers={"Accept": "text/html"}) == 200
         assert podman.run("run", "--rm", "--network=esker-single_default", "--entrypoint=esk",
                           IMAGE, "--server=esker", "consume", "orders") == "first\n"
@@ -95,10 +95,10 @@ def test_one_broker_keeps_its_records_until_its_volume_is_removed(podman):
         assert podman.run("inspect", "--format={{.State.ExitCode}}",
                           "esker-single-esker-1") == "0\n"
         project.up()
-        produce("localhost:9092", "second")
+        produce("127.0.0.1:9092", "second")
         project.compose("down")
         project.up()
-        assert consume("localhost:9092") == ["first", "second"]
+        assert consume("127.0.0.1:9092") == ["first", "second"]
         with Es01Client("127.0.0.1:9001") as binary:
             assert binary.values("orders") == [b"first", b"second"]
 
@@ -108,7 +108,7 @@ def test_one_broker_keeps_its_records_until_its_volume_is_removed(podman):
 
 
 def test_three_nodes_keep_their_records_through_restarts_and_a_lost_volume(podman):
-    addresses = [f"localhost:{node}9092" for node in (1, 2, 3)]
+    addresses = [f"127.0.0.1:{node}9092" for node in (1, 2, 3)]
     with podman.serving():
         key = podman.run("run", "--rm", "--entrypoint", "esk", IMAGE, "cluster", "key").strip()
         project = Project(podman, "packaging/compose.yaml", CLUSTER_KEY=key)

@@ -107,7 +107,7 @@ def test_the_compose_file_forms_a_cluster_with_two_listeners(make_network, data_
                                     service["environment"], mounts, hosts))
     start_together(cluster, containers)
 
-    published = {f"localhost:{port['published']}" for service in services.values()
+    published = {f"127.0.0.1:{port['published']}" for service in services.values()
                  for port in service["ports"] if port["target"] == 19092}
     assert len(published) == 3 and advertised(f"{machines[0].host}:19092") == published
     assert advertised(f"{machines[0].host}:9092") == {f"{name}:9092" for name in services}
