@@ -17,6 +17,7 @@ from harness import Broker, crashes, namespaces
 from harness.broker import BrokerFailed, has_test_hooks
 from harness.cluster import Cluster
 from harness.small_disks import SmallDisk
+from harness.stock_host import StockHost, has_stock_hosts
 from harness.tmpfs import usable_tmpfs
 
 # A broker's default is one shard for each core, and tests must behave alike on every machine. The
@@ -135,6 +136,15 @@ def make_cluster(request, make_broker, data_root):
         return cluster.settle()
 
     return make
+
+
+@pytest.fixture
+def stock_host(request, make_broker, data_root):
+    if not has_stock_hosts():
+        pytest.skip("needs IPv6 and the right to create namespaces")
+    host = StockHost(data_root, make_broker)
+    request.addfinalizer(host.close)
+    return host
 
 
 @pytest.fixture

@@ -403,6 +403,16 @@ static void choose_main(struct esk_listener_plans *plans, uint32_t first) {
     }
 }
 
+/* The rule depends on the address, and not on whether it was given. The package's /etc/esker.conf
+ * names the standard addresses, and dpkg would ask what to do if an upgrade changed that file. */
+static bool needs_ipv6_alias(const char *bind, const char *choice) {
+    static const char *const standard[] = {"127.0.0.1:9000", "127.0.0.1:9001", KAFKA_ADDRESS};
+    const unsigned count = sizeof standard / sizeof *standard;
+    return equals(choice, "all")
+               ? strncmp(bind, "127.0.0.1:", strlen("127.0.0.1:")) == 0
+               : equals(choice, "standard") && index_of(bind, standard, count) < count;
+}
+
 enum esk_err esk_listener_plans_init(struct esk_listener_plans *plans,
                                      const struct esk_options *options, struct esk_error *error) {
     const char *text = options->values[ESK_OPTION_LISTENER].text;
@@ -425,6 +435,10 @@ enum esk_err esk_listener_plans_init(struct esk_listener_plans *plans,
         choose_main(plans, first);
     }
     add_registry(plans, options->values);
+    for (uint32_t i = 0; i < plans->count; i++) {
+        plans->all[i].has_ipv6_alias = needs_ipv6_alias(
+            plans->all[i].settings.bind, options->values[ESK_OPTION_DUAL_LOOPBACK].text);
+    }
     return err;
 }
 

@@ -30,6 +30,7 @@ struct esk_listener_plan {
     const char *short_option;         /* The short form, such as "--bind"; NULL for --listener. */
     /* The user did not ask for this listener, so a failure to bind it is only a warning. */
     bool is_optional;
+    bool has_ipv6_alias; /* The listener is at 127.0.0.1, and is to serve ::1 too. */
 };
 
 struct esk_listener_plans {

@@ -104,9 +104,21 @@ static void add_remedy(const struct esk_listener_plan *plan, struct esk_error *e
     }
 }
 
+static void add_ipv6_alias(const struct esk_listeners *listeners,
+                           const struct esk_listener_plan *plan) {
+    struct esk_error failure;
+    if (esk_server_add_ipv6_alias(listeners->server, plan->settings.name, &failure) != ESK_OK) {
+        esk_wrap(&failure, "clients of localhost may reach another program; stop that program, or "
+                           "connect to 127.0.0.1");
+        ESK_LOG(listeners->log, ESK_LOG_WARN, "ipv6-loopback-taken", failure.text,
+                esk_field_text("listener", plan->settings.name));
+    }
+}
+
 enum esk_err esk_listeners_open(const struct esk_listeners *listeners, struct esk_error *error) {
     const struct esk_listener_plans *plans = listeners->plans;
     char *addresses[ESK_LISTENERS_MAX] = {0};
+    bool is_closed[ESK_LISTENERS_MAX] = {0};
     enum esk_err err = ESK_OK;
     for (uint32_t i = 0; i < plans->count && err == ESK_OK; i++) {
         err = plans->all[i].is_optional ? ESK_OK
@@ -127,6 +139,13 @@ enum esk_err esk_listeners_open(const struct esk_listeners *listeners, struct es
                      "Kafka's clients are not served; --bind-kafka chooses another address");
             ESK_LOG(listeners->log, ESK_LOG_WARN, "door-closed", failure.text,
                     esk_field_text("door", "kafka"));
+            is_closed[i] = true;
+        }
+    }
+    /* The aliases follow, for the same reason. */
+    for (uint32_t i = 0; i < plans->count && err == ESK_OK; i++) {
+        if (plans->all[i].has_ipv6_alias && !is_closed[i]) {
+            add_ipv6_alias(listeners, &plans->all[i]);
         }
     }
     err = err == ESK_OK ? esk_server_accept(listeners->server, error) : err;

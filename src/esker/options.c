@@ -167,9 +167,13 @@ static enum esk_err read_environment(struct esk_options *options, char *const *e
 
 static void set_defaults(struct esk_options *options) {
     static const char *const ephemeral[ESK_OPTION_COUNT] = {
-        [ESK_OPTION_FLUSH_DELAY] = "0s",          [ESK_OPTION_SHARDS] = "1",
-        [ESK_OPTION_JOURNAL_FILE_BYTES] = "4MiB", [ESK_OPTION_WRITE_ONCE_BYTES] = "0",
-        [ESK_OPTION_GROUP_INITIAL_DELAY] = "0ms", [ESK_OPTION_COMPACTION_INTERVAL] = "250ms",
+        [ESK_OPTION_DUAL_LOOPBACK] = "all",
+        [ESK_OPTION_FLUSH_DELAY] = "0s",
+        [ESK_OPTION_SHARDS] = "1",
+        [ESK_OPTION_JOURNAL_FILE_BYTES] = "4MiB",
+        [ESK_OPTION_WRITE_ONCE_BYTES] = "0",
+        [ESK_OPTION_GROUP_INITIAL_DELAY] = "0ms",
+        [ESK_OPTION_COMPACTION_INTERVAL] = "250ms",
     };
     bool is_ephemeral = options->values[ESK_OPTION_EPHEMERAL].number != 0;
     for (unsigned i = 0; i < ESK_OPTION_COUNT; i++) {

@@ -63,6 +63,7 @@ class Broker:
         self.environment = dict(environment or {})
         self.wrapper = list(wrapper)
         self.program = None  # another esker than the one under test
+        self.has_default_addresses = False  # instead of free ports; see harness/stock_host.py
         self.process = None
         self.log = []  # every line of every start, decoded; a line that is no JSON as {"raw": ...}
         self._first = 0  # the index in log of the present process's first line
@@ -80,7 +81,7 @@ class Broker:
             *self.wrapper,
             self.program or esker_binary(),
             "--data-dir", str(self.data_dir),
-            "--bind", "127.0.0.1:0",
+            *([] if self.has_default_addresses else ["--bind", "127.0.0.1:0"]),
             "--log-format", "json",
             *self.options,
             *more_options,
@@ -88,13 +89,14 @@ class Broker:
         self._join_reader()
         self._first = len(self.log)
         self._ended = False
+        kafka_address = "" if self.has_default_addresses else "127.0.0.1:0"
         self.process = BrokerProcess(
             command,
             stdin=subprocess.DEVNULL,
             stdout=subprocess.DEVNULL,
             stderr=subprocess.PIPE,
             # Not on the command line, which older programs that tests run would refuse.
-            env={**os.environ, "ESKER_BIND_KAFKA": "127.0.0.1:0", **self.environment},
+            env={**os.environ, "ESKER_BIND_KAFKA": kafka_address, **self.environment},
         )
         self._reader = threading.Thread(target=self._read, args=(self.process.stderr,), daemon=True)
         self._reader.start()

@@ -2,6 +2,8 @@
 """Addresses for programs that cannot choose their own port, or must keep it across a restart."""
 import socket
 
+import pytest
+
 
 def reserved_address():
     """The port stays bound until the tests' process ends, so the system gives it to nobody else.
@@ -12,3 +14,10 @@ def reserved_address():
     address = f"127.0.0.1:{held.getsockname()[1]}"
     held.detach()
     return address
+
+
+def require_ipv6():
+    try:
+        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+    except OSError:
+        pytest.skip("this machine has no IPv6")

@@ -5,6 +5,7 @@ import importlib
 import os
 import select
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
@@ -13,6 +14,7 @@ import pytest
 
 from harness.http import HttpClient
 from harness.installed import PACKAGE, user_environment
+from harness.ports import require_ipv6
 from harness.waiting import TIMEOUT_S, until
 
 
@@ -99,3 +101,13 @@ def test_nothing_survives_a_killed_test_process(data_root, nodes, kill):
             assert select.select([broker], [], [], TIMEOUT_S)[0]
             os.close(broker)
         until(lambda: not os.listdir(data_root))
+
+
+@pytest.mark.parametrize("nodes", [None, 1])
+def test_its_ports_serve_both_addresses_of_localhost(package, nodes):
+    require_ipv6()
+    with package.Broker(nodes=nodes) as broker:
+        for address in broker.bootstrap_servers, broker.url.removeprefix("http://"):
+            host, port = address.split(":")
+            assert host == "127.0.0.1"
+            socket.create_connection(("::1", port)).close()

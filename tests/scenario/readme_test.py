@@ -9,6 +9,7 @@ import pytest
 
 from harness.broker import esk_binary
 from harness.registries import required
+from harness.stock_host import has_stock_hosts
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 
@@ -36,42 +37,59 @@ def without_time(text):
     return re.sub(r'"timestamp_ms":\d+', '"timestamp_ms":0', text)
 
 
-def test_the_first_session_answers_as_the_manual_says(broker):
-    page = (ROOT / "docs/reference/http-api.md").read_text(encoding="utf-8")
-    steps = steps_of(console_blocks(page)[0])
-    assert len(steps) == 5
+@pytest.fixture
+def reader(request, make_broker):
+    """A broker, and a function that runs a command of the manual. Where namespaces are allowed, the
+    broker has its default addresses on a host with Debian's /etc/hosts."""
+    if has_stock_hosts():
+        host = request.getfixturevalue("stock_host")
+        return host.broker(), host.shell
+    broker = make_broker()
+
+    def shell(command):
+        command = command.replace("localhost:9000", broker.address)
+        return subprocess.run(
+            ["sh", "-c", re.sub(r"\S+:9092\b", broker.door("kafka"), command)],
+            env={**os.environ, "ESK_SERVER": broker.url,
+                 "PATH": f"{os.path.dirname(esk_binary())}:{os.environ['PATH']}"},
+            capture_output=True, text=True, timeout=60, check=False)
+
+    return broker, shell
+
+
+def follow(shell, steps):
+    assert steps
     for command, expected in steps:
-        result = subprocess.run(
-            ["sh", "-c", command.replace("localhost:9000", broker.address)],
-            capture_output=True, text=True, timeout=60, check=True)
+        if "kcat" in command:
+            required("kcat")
+        result = shell(command)
+        assert result.returncode == 0, result
         assert without_time(result.stdout.strip()) == without_time(expected), command
 
 
-def follow(broker, text):
-    required("kcat")
-    steps = steps_of("\n".join(console_blocks(text)))
-    assert steps
-    for command, expected in steps:
-        command = command.replace("localhost:9000", broker.address)
-        result = subprocess.run(
-            ["sh", "-c", command.replace("localhost:9092", broker.door("kafka"))],
-            env={**os.environ, "ESK_SERVER": broker.url,
-                 "PATH": f"{os.path.dirname(esk_binary())}:{os.environ['PATH']}"},
-            capture_output=True, text=True, timeout=60, check=True)
-        assert result.stdout.strip() == expected, command
+def all_steps(text):
+    return steps_of("\n".join(console_blocks(text)))
 
 
-def test_the_readme_s_first_record_arrives(broker):
-    follow(broker, (ROOT / "README.md").read_text(encoding="utf-8"))
+def test_the_first_session_answers_as_the_manual_says(reader):
+    page = (ROOT / "docs/reference/http-api.md").read_text(encoding="utf-8")
+    steps = steps_of(console_blocks(page)[0])
+    assert len(steps) == 5
+    follow(reader[1], steps)
 
 
-def test_the_tutorial_prints_what_it_shows(broker):
+def test_the_readme_s_first_record_arrives(reader):
+    follow(reader[1], all_steps((ROOT / "README.md").read_text(encoding="utf-8")))
+
+
+def test_the_tutorial_prints_what_it_shows(reader):
+    broker, shell = reader
     page = (ROOT / "docs/guides/tutorial.md").read_text(encoding="utf-8")
     before, after = page.split("`kill -9`")
-    follow(broker, before)
+    follow(shell, all_steps(before))
     broker.kill9()
-    broker.start()
-    follow(broker, after)
+    broker.start(ready=False).wait_for_event("ready")
+    follow(shell, all_steps(after))
 
 
 PAGES = [*sorted(ROOT.glob("*.md")), *sorted(ROOT.glob("docs/**/*.md")),

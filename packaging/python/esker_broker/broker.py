@@ -14,9 +14,9 @@ from . import programs
 from .node import BrokerError, Node
 from .workspace import Workspace
 
-# A node that keeps its data gets the defaults of --ephemeral that make it small and quick.
+# A node that keeps its data gets the defaults of --ephemeral, apart from those for the disk.
 SMALL = ["--shards", "1", "--journal-file-bytes", "4MiB", "--group-initial-delay", "0ms",
-         "--compaction-interval", "250ms"]
+         "--compaction-interval", "250ms", "--dual-loopback", "all"]
 
 
 class Broker:

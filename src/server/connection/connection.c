@@ -104,7 +104,7 @@ struct esk_connection *eski_connection_create(struct eski_shard *shard,
     }
     connection->fd = fd;
     connection->poll.ready = eski_shard_record_events;
-    connection->peer = eski_peer_of(address);
+    connection->peer = eski_peer_of(connection->listener, address);
     connection->peer_port = eski_port_of(address);
     connection->is_overflow = is_overflow;
     connection->references = 1; /* The layer's own reference, held until the close. */

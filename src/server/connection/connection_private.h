@@ -53,7 +53,8 @@ void eski_account_settle(struct esk_connection *connection, uint64_t now_ns);
 
 /* peer.c */
 uint16_t eski_port_of(const struct sockaddr_storage *address);
-struct esk_peer eski_peer_of(const struct sockaddr_storage *address);
+struct esk_peer eski_peer_of(const struct esk_listener *listener,
+                             const struct sockaddr_storage *address);
 
 /* input.c */
 void eski_input_read(struct esk_connection *connection);

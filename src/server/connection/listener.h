@@ -37,6 +37,8 @@ struct esk_listener {
     /* esk_server_listen sets the remaining members in its copy. */
     uint16_t port;
     bool is_loopback; /* All of the listener's addresses are loopback addresses. */
+    /* The socket is at ::1, and its connections count as connections to and from 127.0.0.1. */
+    bool is_ipv6_alias;
 };
 
 /* Returns the listener that accepted the connection. It outlives the connection. */

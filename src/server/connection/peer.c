@@ -4,10 +4,15 @@
 
 #include <arpa/inet.h>
 
-struct esk_peer eski_peer_of(const struct sockaddr_storage *address) {
+struct esk_peer eski_peer_of(const struct esk_listener *listener,
+                             const struct sockaddr_storage *address) {
     struct esk_peer peer = {0};
     if (address->ss_family == AF_INET6) {
-        memcpy(peer.bytes, &((const struct sockaddr_in6 *)address)->sin6_addr, ESK_PEER_BYTES);
+        const struct in6_addr *ipv6 = &((const struct sockaddr_in6 *)address)->sin6_addr;
+        if (listener->is_ipv6_alias && IN6_IS_ADDR_LOOPBACK(ipv6)) {
+            return (struct esk_peer){{[10] = 0xff, 0xff, 127, 0, 0, 1}};
+        }
+        memcpy(peer.bytes, ipv6, ESK_PEER_BYTES);
     } else if (address->ss_family == AF_INET) {
         peer.bytes[10] = 0xff;
         peer.bytes[11] = 0xff;
@@ -26,7 +31,7 @@ uint16_t esk_connection_local(const struct esk_connection *connection, struct es
     socklen_t size = sizeof local;
     /* On failure, the address stays all zeros. */
     (void)getsockname(connection->fd, (struct sockaddr *)&local, &size);
-    *address = eski_peer_of(&local);
+    *address = eski_peer_of(connection->listener, &local);
     return eski_port_of(&local);
 }
 

@@ -8,6 +8,7 @@
 #include "security/certificates.h"
 
 #include <errno.h>
+#include <netinet/in.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -195,6 +196,37 @@ enum esk_err esk_server_listen(struct esk_server *server, const struct esk_liste
         add_listener(server, &settings, certificates, sockets.fds[--sockets.count]);
     }
     return ESK_OK;
+}
+
+static bool listens_at_ipv6_loopback(const struct eski_listener *listener, uint16_t port) {
+    struct sockaddr_in6 bound = {0};
+    socklen_t size = sizeof bound;
+    return listener->settings.port == port &&
+           getsockname(listener->fd, (struct sockaddr *)&bound, &size) == 0 &&
+           bound.sin6_family == AF_INET6 && IN6_IS_ADDR_LOOPBACK(&bound.sin6_addr);
+}
+
+enum esk_err esk_server_add_ipv6_alias(struct esk_server *server, const char *name,
+                                       struct esk_error *error) {
+    const struct eski_listener *original = server->listeners;
+    while (strcmp(original->settings.name, name) != 0) {
+        original = original->next;
+    }
+    struct esk_listener settings = original->settings;
+    settings.is_ipv6_alias = true;
+    for (const struct eski_listener *each = server->listeners; each; each = each->next) {
+        if (listens_at_ipv6_loopback(each, settings.port)) {
+            return ESK_OK;
+        }
+    }
+    char *where = esk_text_format("[::1]:%u", settings.port);
+    struct esk_sockets sockets = {0};
+    enum esk_err err = esk_endpoint_listen(where, NULL, &sockets, error);
+    free(where);
+    if (err == ESK_OK) {
+        add_listener(server, &settings, original->certificates, sockets.fds[0]);
+    }
+    return err == ESK_ERR_CONFLICT ? err : ESK_OK;
 }
 
 enum esk_err esk_server_accept(struct esk_server *server, struct esk_error *error) {

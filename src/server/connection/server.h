@@ -63,6 +63,11 @@ bool esk_server_address_is_loopback(const char *address);
 enum esk_err esk_server_listen(struct esk_server *server, const struct esk_listener *listener,
                                struct esk_certificates *certificates,
                                struct esk_server_addresses *addresses, struct esk_error *error);
+/* Makes the open listener with this name, which is at 127.0.0.1, accept connections at the same
+ * port of ::1 too. Does nothing if the machine lacks ::1, or if a listener of this server is there
+ * already. Returns ESK_ERR_CONFLICT if another socket has the port. */
+enum esk_err esk_server_add_ipv6_alias(struct esk_server *server, const char *name,
+                                       struct esk_error *error);
 /* Begins to accept connections, which have waited until now. Call it once, after the last
  * esk_server_listen, so that a client that is served finds all listeners. Error: ESK_ERR_IO. */
 enum esk_err esk_server_accept(struct esk_server *server, struct esk_error *error);
