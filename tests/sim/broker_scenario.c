@@ -51,7 +51,7 @@ unsigned broker_sim_faults(const struct broker_sim *broker_sim, bool space) {
         SIM_FAULT_WRITE_BACK, SIM_FAULT_FOLDER, SIM_FAULT_DISK_FULL, SIM_FAULT_WRITE_NO_SPACE};
     unsigned count = 0;
     for (size_t i = 0; i < (space ? 8 : 6); i++) {
-        count += broker_sim->run->world.counts[SIM_COUNT_FAULTS + kinds[i]] -
+        count += broker_sim->run->world.counts[(int)SIM_COUNT_FAULTS + kinds[i]] -
                  broker_sim->counts[kinds[i]];
     }
     return count;

@@ -142,7 +142,7 @@ static enum esk_err file_write(struct esk_file *base, const struct esk_slice *sl
         number = ENOSPC;
     } else if (world->segments_short && strstr(file->path, ".segment") &&
                sim_one_in(&world->random, 2)) {
-        world->counts[SIM_COUNT_FAULTS + SIM_FAULT_WRITE_NO_SPACE]++;
+        world->counts[(int)SIM_COUNT_FAULTS + SIM_FAULT_WRITE_NO_SPACE]++;
         number = ENOSPC;
     }
     size_t room = fits(file, position, size);

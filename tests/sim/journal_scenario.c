@@ -67,7 +67,7 @@ static unsigned faults_fired(const struct journal_sim *journal_sim, bool space) 
         SIM_FAULT_WRITE_BACK, SIM_FAULT_FOLDER, SIM_FAULT_DISK_FULL, SIM_FAULT_WRITE_NO_SPACE};
     unsigned count = 0;
     for (size_t i = 0; i < (space ? 8 : 6); i++) {
-        count += journal_sim->run->world.counts[SIM_COUNT_FAULTS + kinds[i]] -
+        count += journal_sim->run->world.counts[(int)SIM_COUNT_FAULTS + kinds[i]] -
                  journal_sim->counts[kinds[i]];
     }
     return count;

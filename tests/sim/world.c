@@ -47,7 +47,7 @@ bool simi_fault(struct sim_world *world, enum sim_fault fault) {
     if (world->faults[fault] == 0 || --world->faults[fault] > 0) {
         return false;
     }
-    world->counts[SIM_COUNT_FAULTS + fault]++;
+    world->counts[(int)SIM_COUNT_FAULTS + fault]++;
     sim_trace(world, "FAULT", "", fault, 0);
     return true;
 }
