@@ -22,6 +22,7 @@ from log_model.wire import UNKNOWN, Seen
 BYTE_LIMITS = (1, 3000, 40000, 100000, 1 << 20, 1 << 20, 8 << 20)
 RECORD_LIMITS = (1, 7, 100, 1000, 1000)
 ABORT_KEY = bytes(4)
+FOLLOWER_VERSION = 11  # From here on, a former leader serves a Fetch that names no leader epoch.
 
 
 @dataclasses.dataclass(frozen=True)
@@ -91,7 +92,7 @@ def fetch(run, site, log, offset, committed, version):
             positions[other] = other_offset
         pages = pages_of(site.kafka(leader).call(
             "Fetch", version, **fetch_request(run, site, positions, committed)))
-        if version == 11:  # A former leader serves this version too, and its bounds may lag.
+        if version >= FOLLOWER_VERSION:  # Only a leader's bounds are current.
             site.leaders.clear()
         if any(page["ErrorCode"] in RETRIABLE for page in pages) or any(
                 site.leader(each) is not leader for each in positions):

@@ -11,7 +11,7 @@ import os
 import pytest
 
 from harness.broker import is_sanitized
-from log_model import readers, shortages, successors, tables
+from log_model import readers, shortages, successors, tables, upkeep, writers
 from log_model.run import Run
 
 QUICK_SEEDS = [33, 64]
@@ -76,6 +76,22 @@ def test_clients_outlast_a_failing_store_and_a_pause(factories, data_root):
     run.operations = [(0, shortages.fail_store), (3, shortages.pause_readers)]
     run.run()
     assert run.paths["store_failures"] and run.paths["paused_reads"]
+
+
+def test_a_reader_that_has_missed_a_move_gets_the_leaders_bounds(factories, data_root):
+    """The former leader serves the first Fetch as a follower, which has not heard of the commit."""
+    def fetch_at_former_leader(run, log):
+        former = run.site.leader(log)
+        upkeep.lead_at(run, log, next(each for each in run.site.brokers if each is not former))
+        first = log.end
+        writers.write_kafka(run, log, writers.SHAPES[0])
+        run.site.leaders[log] = former
+        reader = readers.Reader(lambda *arguments: readers.fetch(*arguments, version=14))
+        assert readers.read(run, run.site, log, reader, first, False)
+
+    run = Run(33, *factories, data_root, collections.Counter())
+    run.operations = [(0, fetch_at_former_leader)]
+    run.run()
 
 
 @pytest.mark.slow
