@@ -87,12 +87,15 @@ def test_long_validations_take_turns_and_end_with_their_connections(make_broker)
 
 
 def test_a_client_with_many_connections_gets_no_more_turns(make_broker):
-    broker = make_broker("--shards", "1")
+    """Two threads validate. On two cores, one could take all of the many turns while the other
+    waits for its core with the other client's turn, so both get the same core."""
+    core = str(min(os.sched_getaffinity(0)))
+    broker = make_broker("--shards", "1", wrapper=["taskset", "--cpu-list", core])
     client = broker.client()
     client.create_topic("t", schema_validation="full")
     schema_id = register(client, "t-value", {"not": {"pattern": "^(a+)+$"}}, "JSON")
     turn = framed(schema_id, json.dumps("a" * 16 + "!").encode())
-    other, *many = (broker.kafka() for _ in range(13))
+    other, *many = (broker.kafka() for _ in range(41))
     with socket.create_connection(other.raw.socket.getpeername(), 30, ("127.0.0.2", 0)) as moved:
         os.dup2(moved.fileno(), other.raw.socket.fileno())
     pause(broker.process)  # The requests arrive together.
