@@ -27,7 +27,7 @@ def test_a_letter_of_spring_is_readable_and_returns_to_its_origin(broker, client
     assert tab.rows("Records", 1)[0][2] == "0"
     tab.go("/topics/dlt/0/0")
     tab.see("1798883944251")
-    assert "schema id" not in tab.text and "␀" not in tab.text
+    assert "Not decoded" not in tab.text and "␀" not in tab.text
     assert tab.run("document.querySelector('dd.multiline').innerText").strip() == TRACE.strip()
     tab.click("Produce again…")
     tab.see("Produce to orders")

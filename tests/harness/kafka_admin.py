@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Creates and configures topics, and reads their offsets, on top of harness.kafka."""
+import functools
+import tomllib
+
+from harness.broker import ROOT
 from harness.kafka_errors import Errors
 
 TOPIC, BROKER, GROUP = 2, 4, 32
@@ -28,8 +32,16 @@ def offset(kafka, topic, timestamp=-2):
     return result["Offset"]
 
 
+@functools.cache
+def metric_names():
+    table = tomllib.loads((ROOT / "definitions" / "metrics.toml").read_text(encoding="utf-8"))
+    return {row["name"] + suffix for row in table["metric"]
+            for suffix in (("_sum", "_count", "_bucket") if row["kind"] == "histogram" else ("",))}
+
+
 def metric(broker, name):
-    """Returns the sum of the metric's series."""
+    """Returns the sum of the metric's series. A misspelt name would give 0, so it is refused."""
+    assert name.partition("{")[0] in metric_names(), f"no metric is called {name}"
     lines = broker.client().get("/metrics").body.decode().splitlines()
     return sum(float(line.split()[-1]) for line in lines
                if line.startswith((f"esker_{name} ", f"esker_{name}{{")))

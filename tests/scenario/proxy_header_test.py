@@ -3,6 +3,7 @@
 import pytest
 
 from harness.certificates import Authority
+from harness.limits import refusals
 from harness.raw import RawConnection
 
 HEADERS = {1: b"PROXY TCP4 192.0.2.1 192.0.2.2 40000 9092\r\n",
@@ -26,4 +27,8 @@ def test_the_log_and_the_account_name_the_header(make_broker, tmp_path, listener
     broker.wait_for_event("proxy-header-refused", client="127.0.0.1")
     said = " ".join(broker.esk("client", "describe").stdout.split())
     assert "Turn off the PROXY protocol" in said
-    assert "request_size" not in broker.esk("status", "--all", check=False).stdout
+    assert refusals(broker.client(), "request_size") == 0
+    with broker.kafka().raw as connection:  # The counter does see an oversized frame.
+        connection.send(b"\x7f\xff\xff\xff\0\0\0\x09")
+        connection.read_to_end()
+    assert refusals(broker.client(), "request_size") == 1
