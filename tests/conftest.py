@@ -4,7 +4,7 @@
 At a test's end each broker that still runs must stop cleanly on SIGTERM, exit code 0; its data goes
 when the test passed. ESKER_TEST_DIR names the folder for data; the system's own by default.
 A crash of any process, or a broker's end that the test did not ask for, fails the test
-(harness/crashes.py).
+(harness/crashes.py). So does an injected fault that never happens (harness/fault_rules.py).
 """
 import os
 import pathlib
@@ -13,7 +13,7 @@ import tempfile
 
 import pytest
 
-from harness import Broker, crashes, namespaces
+from harness import Broker, crashes, fault_rules, namespaces
 from harness.broker import BrokerFailed, has_test_hooks
 from harness.cluster import Cluster
 from harness.small_disks import SmallDisk
@@ -62,7 +62,12 @@ def pytest_runtest_setup(item):
 def pytest_runtest_makereport(item, call):
     report = (yield).get_result()
     setattr(item, "report_" + call.when, report)
-    if call.when == "teardown" and (found := item.config.crash_watch.take_crashes()):
+    if call.when != "teardown":
+        return
+    found, missing = item.config.crash_watch.take_crashes(), fault_rules.take_missing()
+    if hasattr(item, "report_call") and item.report_call.passed:
+        found += missing
+    if found:
         report.longrepr = "\n".join([*found, report.longreprtext])
         report.outcome = "failed"
 

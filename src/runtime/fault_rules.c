@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <fnmatch.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -151,6 +152,15 @@ static bool hits(const struct eski_fault_rule *rule) {
     return rule->calls >= rule->first && rule->calls <= rule->last;
 }
 
+/* The line bypasses the broker's log, whose queue a kill would lose. */
+static void report_first_use(struct eski_fault_rule *rule, size_t index) {
+    if (!rule->has_applied) {
+        rule->has_applied = true;
+        dprintf(STDERR_FILENO, "{\"level\":\"debug\",\"event\":\"fault-injected\",\"rule\":%zu}\n",
+                index);
+    }
+}
+
 int eski_fault_decide(struct eski_fault_rules *rules, enum eski_fault_operation operation,
                       const char *path) {
     int what = 0;
@@ -161,6 +171,7 @@ int eski_fault_decide(struct eski_fault_rules *rules, enum eski_fault_operation 
             rule->calls++;
             if (what == 0 && hits(rule)) {
                 what = rule->what;
+                report_first_use(rule, i);
             }
         }
     }

@@ -26,7 +26,10 @@
  *   ESKER_FAULTS='sync:3:EIO:*.segment;write:@/tmp/full:ENOSPC'
  *
  * Calls are counted across all threads. ESK_READ_NOWAIT reads are exempt; if they miss the page
- * cache, a helper thread repeats the read. */
+ * cache, a helper thread repeats the read.
+ *
+ * When a rule first applies, a JSON line with the event fault-injected and the rule's index goes to
+ * standard error. tests/harness/fault_rules.py fails a test whose faults never happen. */
 #ifndef ESK_RUNTIME_FAULTS_H
 #define ESK_RUNTIME_FAULTS_H
 

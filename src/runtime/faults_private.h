@@ -41,7 +41,8 @@ struct eski_fault_rule {
     char *while_exists; /* FILE for an @FILE rule; NULL if the rule counts calls. */
     int what;
     char *pattern;
-    uint64_t calls; /* The number of matching calls so far, protected by the mutex. */
+    uint64_t calls;   /* The number of matching calls so far, protected by the mutex. */
+    bool has_applied; /* Protected by the mutex. */
 };
 
 struct eski_fault_rules {

@@ -229,7 +229,6 @@ def test_room_that_somebody_else_took_and_gave_back(make_broker, small_disk):
     ("open", "*.segment"),
     ("write", "*.index*"),
     ("write", "*.snapshot*"),
-    ("allocate", "*ballast"),
     ("rename", "*"),
 ])
 def test_no_room_for_one_kind_of_file_loses_nothing(make_broker, data_root, operation, pattern):
@@ -259,12 +258,29 @@ def test_no_room_for_one_kind_of_file_loses_nothing(make_broker, data_root, oper
     full.unlink()
     broker.start()
     writer.check(broker.client())
+    broker.client().create_topic("late", 1)  # The stop must now write a snapshot.
     full.touch()
     assert broker.stop() == 0, "a stop does not wait for room"
     full.unlink()
     broker.start()
     writer.check(broker.client())
     assert broker.client().get("/topics/other").status == 200
+    assert broker.client().get("/topics/late").status == 200
+
+
+@pytest.mark.hooks
+def test_no_room_for_the_ballast_loses_nothing(make_broker, data_root):
+    (full := data_root / "full").touch()
+    broker = make_broker("--shards", "1", start=False,
+                         environment={"ESKER_FAULTS": f"allocate:@{full}:ENOSPC:*ballast"})
+    client = broker.start().client()
+    client.create_topic("log", 1)
+    writer = Writer("log")
+    writer.until(client, 507)
+    full.unlink()
+    writer.until(client, 200)
+    broker.kill9()
+    writer.check(broker.start().client())
 
 
 def produce_beside(broker, full, count):

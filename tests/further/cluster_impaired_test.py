@@ -18,7 +18,8 @@ NARROW = "tc qdisc replace dev wire root tbf rate 100mbit burst 1m latency 300ms
 
 def cluster_with_rules(make_cluster, data_root, *rules):
     """A rule's {} stands for the file that switches it on, which is the node's `switch`."""
-    cluster = make_cluster(0)
+    # By default, a disk that seems slow sends large batches through the journal.
+    cluster = make_cluster(0, "--write-once-bytes", "56KiB")
     for node in 1, 2, 3:
         switch = data_root / f"fault-{node}"
         faults = ";".join(rule.format(switch) for rule in rules)

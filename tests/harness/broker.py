@@ -12,6 +12,7 @@ import subprocess
 import threading
 import time
 
+from harness import fault_rules
 from harness.crashes import BrokerProcess, examine_line
 from harness.http import HttpClient
 from harness.kafka import KafkaClient
@@ -71,6 +72,7 @@ class Broker:
         self._ended = True
         self._reader = None
         self._clients = []
+        self._fault_rules = []
 
     # Life
 
@@ -90,13 +92,17 @@ class Broker:
         self._first = len(self.log)
         self._ended = False
         kafka_address = "" if self.has_default_addresses else "127.0.0.1:0"
+        # Not on the command line, which older programs that tests run would refuse.
+        environment = {**os.environ, "ESKER_BIND_KAFKA": kafka_address, **self.environment}
+        self._fault_rules = fault_rules.register(environment.get("ESKER_FAULTS", ""))
+        if self._fault_rules:
+            environment["ESKER_FAULTS"] = ";".join(self._fault_rules)
         self.process = BrokerProcess(
             command,
             stdin=subprocess.DEVNULL,
             stdout=subprocess.DEVNULL,
             stderr=subprocess.PIPE,
-            # Not on the command line, which older programs that tests run would refuse.
-            env={**os.environ, "ESKER_BIND_KAFKA": kafka_address, **self.environment},
+            env=environment,
         )
         self._reader = threading.Thread(target=self._read, args=(self.process.stderr,), daemon=True)
         self._reader.start()
@@ -270,6 +276,8 @@ class Broker:
                     line = {"raw": text}
             except ValueError:
                 line = {"raw": text}
+            if line.get("event") == "fault-injected":
+                fault_rules.note_injection(self._fault_rules[line["rule"]])
             with self._changed:
                 self.log.append(line)
                 self._changed.notify_all()

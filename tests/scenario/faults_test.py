@@ -53,7 +53,7 @@ def test_any_failing_call_loses_nothing_acknowledged(make_broker, operation, wha
     ended = 0
     for call in range(1, 60):
         broker.data_dir = broker.data_dir.with_name(f"data-{operation}-{what}-{call}")
-        broker.environment = {"ESKER_FAULTS": f"{operation}:{call}:{what}"}
+        broker.environment = {"ESKER_FAULTS": f"{'?' * (call > 1)}{operation}:{call}:{what}"}
         broker.start("--shards", "1", ready=False).allow_exit(1)
         acknowledged, sent = session(broker)
         code = broker.stop()

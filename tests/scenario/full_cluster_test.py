@@ -232,7 +232,8 @@ def test_journals_that_cannot_be_converted_stay_until_there_is_room(make_disk, m
 @pytest.mark.hooks
 @pytest.mark.parametrize("file", ["*.segment*", "*/journal/2-1/*", "*/esker.meta*"])
 def test_a_conversion_that_runs_out_of_space_is_undone(make_broker, file):
-    broker = make_broker(start=False, environment={"ESKER_FAULTS": "write:1-:ENOSPC:*.segment*"})
+    # The records stay in the journal, whether or not a flush comes before the kill.
+    broker = make_broker(start=False, environment={"ESKER_FAULTS": "?write:1-:ENOSPC:*.segment*"})
     client = broker.start("--journals", "3").client()
     client.create_topic("t", 3)
     for partition in range(3):

@@ -226,7 +226,8 @@ def test_a_redrive_has_only_the_caller_s_rights_and_quota(make_broker):
 @pytest.mark.hooks
 def test_a_slow_redrive_does_not_take_back_the_progress_of_another(make_broker, tmp_path):
     stall = tmp_path / "stall"
-    broker = make_broker(environment={"ESKER_FAULTS": f"write:@{stall}:stall:*.segment"})
+    broker = make_broker("--write-once-bytes", "56KiB",
+                         environment={"ESKER_FAULTS": f"write:@{stall}:stall:*.segment"})
     client = broker.client()
     client.create_topic("jobs", 2)
     enable(client)
@@ -237,6 +238,7 @@ def test_a_slow_redrive_does_not_take_back_the_progress_of_another(make_broker, 
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         slow = pool.submit(broker.client().post, ROUTE, {"max_letters": 2})
         assert client.consume("jobs", wait_ms=25000)["records"]
+        broker.wait_for_event("fault-injected")
         commit = {"topic": "dlq.jobs", "partition": 0, "offset": 3}
         client.post("/groups/workers.redrive/commit", commit)
         stall.unlink()

@@ -142,10 +142,11 @@ def test_a_start_after_unrepaired_damage_finds_the_batches_that_follow_it(make_b
 
 
 @pytest.mark.hooks
-@pytest.mark.parametrize("fault", ["sync:1-:stall", "write:1:EIO", "open:2:ENOSPC"])
+@pytest.mark.parametrize("fault", ["?sync:1-:stall:{0};write:1:lag:{0}", "write:1:EIO:{0}",
+                                   "open:2:ENOSPC:{0}"])
 def test_the_index_needs_no_sync_and_outlasts_a_failed_write(make_broker, fault):
     broker = fill(make_broker(*OPTIONS, "--write-once-bytes", "8KiB",
-                              environment={"ESKER_FAULTS": f"{fault}:*active-index"}))
+                              environment={"ESKER_FAULTS": fault.format("*active-index")}))
     assert cost_of_fetch(restarted(broker)) < LOOKUP_BYTES
 
 

@@ -33,8 +33,8 @@ LEVEL_7 = {"ESKER_PREVIOUS_RELEASE": "7"}
 def start(make_broker, data_root):
     """Starts a broker with the topic "t". Its journal's writes take 20 ms while the file "lag"
     exists, and wait while "stall" exists."""
-    def make(*options):
-        rules = ";".join(f"write:@{data_root / what}:{what}:*journal*" for what in ("stall", "lag"))
+    def make(*options, faults=("stall", "lag")):
+        rules = ";".join(f"write:@{data_root / what}:{what}:*journal*" for what in faults)
         broker = make_broker(*ONE_JOURNAL, *options, environment={"ESKER_FAULTS": rules})
         broker.http = broker.admin() if "--auth" in options else broker.client()
         broker.http.create_topic("t")
@@ -128,7 +128,7 @@ def test_no_commit_is_answered_before_its_flush_or_before_an_earlier_one(start, 
 def test_no_commit_overtakes_one_that_waits_for_the_groups_owner(start):
     """Each group's first commit waits for the catalogue. The second follows at a different distance
     for each group, so that some arrive just when the owner is stored."""
-    kafka = Admin(start("--auth", "required")).add_user("app", "read:t").kafka
+    kafka = Admin(start("--auth", "required", faults=())).add_user("app", "read:t").kafka
     times = [(number + offset * (number % 199), offset, name)
              for number, name in enumerate(NAMES) for offset in (0, 1)]
     succeed(kafka, *(bulk.commit(name, "t", offset) for _, offset, name in sorted(times)))
@@ -138,7 +138,7 @@ def test_no_commit_overtakes_one_that_waits_for_the_groups_owner(start):
 def test_overlapping_commits_stop_at_the_same_memory_limit_as_single_ones(start):
     commits = [bulk.commit(name, "wide", offset, "m" * 4096, partitions=10)
                for name in NAMES[:120] for offset in (0, 1)]
-    alone, together = (start("--memory", "32MiB").kafka() for _ in range(2))
+    alone, together = (start("--memory", "32MiB", faults=()).kafka() for _ in range(2))
     for kafka in alone, together:
         succeed(kafka, bulk.create_topics(["wide"], 10))
     expected = [code for commit in commits for code in codes(alone, commit)]
@@ -223,7 +223,7 @@ def test_users_quotas_and_grants_change_with_few_flushes(start):
 
 
 def test_entries_about_the_same_object_keep_their_order(start):
-    kafka = start().kafka()
+    kafka = start(faults=()).kafka()
     succeed(kafka, bulk.set_quotas([("a", 1), ("b", 1), ("a", 0), ("b", 2), ("c", 0), ("c", 3)]))
     assert quotas(kafka) == {"b": 2, "c": 3}
     uuid = kafka.call("Metadata", 12, Topics=[{"Name": "t"}])["Topics"][0]["TopicId"]
@@ -233,7 +233,7 @@ def test_entries_about_the_same_object_keep_their_order(start):
 
 
 def test_a_limit_refuses_exactly_the_entries_beyond_it(start):
-    broker = start()
+    broker = start(faults=())
     kafka = broker.kafka()
     found = codes(kafka, bulk.alter_configs(NAMES[:40], "metrics", "*", CLIENT_METRICS))
     assert [code == Errors.NONE for code in found] == [True] * 32 + [False] * 8
@@ -246,13 +246,13 @@ def test_a_limit_refuses_exactly_the_entries_beyond_it(start):
 
 @pytest.mark.slow
 def test_a_batch_stops_at_the_limits_of_partitions_and_quotas(start):
-    broker = start("--memory", "32MiB")  # This allows 12,048 replicas, of which 18 exist.
+    broker = start("--memory", "32MiB", faults=())  # This allows 12,048 replicas, and 18 exist.
     kafka = broker.kafka()
     succeed(kafka, bulk.create_topics("a", 10000), bulk.create_topics("b", 2000))
     assert codes(kafka, bulk.create_topics(NAMES[:20], 2)) == (
         [Errors.NONE] * 15 + [Errors.POLICY_VIOLATION] * 5)
     assert refusals(broker.http, "partitions") == 5
-    kafka = start().kafka()
+    kafka = start(faults=()).kafka()
     succeed(kafka, bulk.set_quotas((str(number), 1) for number in range(9998)))
     assert codes(kafka, bulk.set_quotas([("a", 1), ("b", 1), ("c", 1), ("0", 0), ("d", 1)])) == [
         Errors.NONE, Errors.NONE, Errors.INVALID_REQUEST, Errors.NONE, Errors.NONE]

@@ -311,6 +311,7 @@ void fake_disk_init(struct fake_disk *disk) {
 }
 
 void fake_disk_fini(struct fake_disk *disk) {
+    ESK_ASSERT(disk->fail_in == 0);
     for (size_t i = 0; i < disk->count; i++) {
         ESK_ASSERT(disk->nodes[i]->opens == 0);
         free(disk->nodes[i]->path);

@@ -89,7 +89,8 @@ struct fake_disk {
 /* Creates a disk with the folders /data and /data/groups, larger than any test needs. */
 void fake_disk_init(struct fake_disk *disk);
 
-/* Frees the disk and asserts that every file was closed. */
+/* Frees the disk. Asserts that every file was closed, and that the failure of fake_disk_fail has
+ * happened. A test that tries every n sets fail_in to 0 once n exceeds the calls. */
 void fake_disk_fini(struct fake_disk *disk);
 
 /* Makes the nth call of that kind from now on fail, once. */
