@@ -1,7 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The home shard's side of a fetch. Each shard that owns requested partitions gets a shard fetch,
  * which reads and waits in that shard. When the first shard fetch returns or the timer fires, the
- * others are recalled. The overall byte limit is applied at the end. */
+ * others are recalled. The overall byte limit is applied at the end.
+ *
+ * The callbacks stand for this sequential code:
+ *
+ *   start a shard fetch in each shard, and the timer     // start, send_out
+ *   await the first shard fetch or the timer             // on_shard_fetch_done, on_wait_over
+ *   recall the other shard fetches, and await them       // esk_fetch_expedite, count_mail_back
+ *   cut the result to the byte limit                     // apply_limits
+ */
 #include "broker/consume/fetch_private.h"
 
 #include "base/min_max.h"

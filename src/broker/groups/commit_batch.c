@@ -1,7 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Handles a commit batch in the coordinator. The batch is validated and submitted in the same event
  * loop iteration, so its entry precedes the entry of any rebalance or topic deletion that the
- * validation did not see. */
+ * validation did not see.
+ *
+ * The callbacks stand for this sequential code:
+ *
+ *   go to the coordinator, behind the group's earlier ops   // esk_broker_commit_batch
+ *   check the partitions, the member and the memory         // plan_items, check_rule
+ *   if room or an owner is missing: await it, and restart   // eski_commit_batch_run
+ *   await the commit of one entry with all offsets          // submit_plan, on_committed
+ */
 #include "broker/groups/commit_batch.h"
 
 #include "base/mutation.h"

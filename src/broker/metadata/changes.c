@@ -5,7 +5,19 @@
  * or proves that the proposal can never take effect.
  *
  * A change that writes nothing gets no such proof that this node's catalogue was current. It leaves
- * the queue to pass a read barrier, and is decided again if the catalogue has changed by then. */
+ * the queue to pass a read barrier, and is decided again if the catalogue has changed by then.
+ *
+ * The callbacks stand for this sequential code:
+ *
+ *   go to shard 0, and await the change's turn           // esk_change_submit, enqueue
+ *   repeat:
+ *       decide the change on the current catalogue       // propose_batch, decide_change
+ *       if it writes nothing: await a read barrier       // end_without_entry, barrier_passed
+ *       send the proposal, again and again               // send_if_due, poll_proposal
+ *       await the next revision                          // eski_changes_revised
+ *   until that revision is the proposal
+ *   return, and await the other nodes                    // eski_change_complete, answer_at_home
+ */
 #include "broker/metadata/changes_private.h"
 
 #include "base/min_max.h"

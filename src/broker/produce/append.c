@@ -1,6 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sends a batch to the shard that owns its partition, and returns the result to the calling
- * shard. */
+ * shard.
+ *
+ * The callbacks stand for this sequential code:
+ *
+ *   go to the partition's shard, through its pacer       // esk_broker_append
+ *   await the batch's commit                             // append_run, on_written
+ *   if a majority is too few: await further replicas     // on_replicated
+ *   return to the calling shard                          // return_result, append_back
+ */
 #include "broker/produce/append.h"
 
 #include "base/assert.h"

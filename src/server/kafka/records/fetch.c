@@ -4,7 +4,16 @@
  * batches converted to message sets, which a helper thread does.
  *
  * A session whose consumer has caught up keeps its fetch, which goes on watching the partitions.
- * The next Fetch continues it, and so costs nothing for the partitions that have no new records. */
+ * The next Fetch continues it, and so costs nothing for the partitions that have no new records.
+ *
+ * The callbacks stand for this sequential code:
+ *
+ *   list the session's partitions, and check access      // esk_kafka_fetch, fill_items
+ *   await their batches, up to max_wait_ms               // start_fetch, on_fetched
+ *   if memory was short: await it, and fetch again       // awaits_memory, on_memory
+ *   if the version is below 4: convert on a helper       // convert_items, on_converted
+ *   respond                                              // answer_fetch
+ */
 #include "server/kafka/records/handlers.h"
 
 #include "base/min_max.h"

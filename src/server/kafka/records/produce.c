@@ -5,7 +5,16 @@
  * The connection's next request starts only after this request's batches have been submitted.
  * Batches therefore reach a partition in arrival order, even if their topics were looked up in
  * steps, or they had to wait for validation on a helper thread or for verification by the
- * transaction coordinator. */
+ * transaction coordinator.
+ *
+ * The callbacks stand for this sequential code:
+ *
+ *   for each topic: find it, and check access            // add_topic
+ *   for each batch: validate it, perhaps on a helper     // check_parts, on_turn_ended
+ *   if transactional: await the coordinator's consent    // admit_parts, on_verified
+ *   for each batch, concurrently: await its append       // append_parts, on_appended
+ *   respond                                              // answer_produce
+ */
 #include "server/kafka/records/handlers.h"
 
 #include "base/hash.h"
