@@ -22,6 +22,7 @@ usage: ./do COMMAND
   soak MINUTES [SEED] the same faults in random order, with a check for leaks; as root
   format             format all C sources
   generate           update the pages, alert rules and dashboard that come from definitions/
+  docs               build the manual as a site with a search, in build/site
   screenshots        take the README's picture of the console again, in docs/images
   bare [SUITE...]    try run and test in bare systems: Debian 12, 13 and Ubuntu 24.04; as root
   record FOLDER      record this release's stored data and interfaces in tests/data/FOLDER
@@ -210,6 +211,10 @@ format)
 generate)
     packages build
     python3 -B "$root/tools/generate.py" --update
+    ;;
+docs)
+    packages docs
+    exec python3 -B "$root/tools/manual_site.py" "$@"
     ;;
 screenshots)
     packages build test check

@@ -6,6 +6,7 @@
 #   package what `./do package` needs besides
 #   arm64   the cross compilers and the emulator; only on Debian 12
 #   containers  Podman, for `./do check containers`
+#   docs    what `./do docs` needs
 #   check   what `./do check`, `./do format` and `./do fuzz` need besides
 # It is quiet, and returns at once if all are installed. It needs root or sudo otherwise. Without
 # apt, or with ESKER_SKIP_PACKAGES=1, it installs nothing.
@@ -61,6 +62,9 @@ for group in "$@"; do
             exit 1
         fi
         wanted="$wanted g++-aarch64-linux-gnu qemu-user mmdebstrap cargo-web rustc-web"
+        ;;
+    docs)
+        wanted="$wanted python3 python3-venv graphviz"
         ;;
     containers)
         wanted="$wanted podman runc netavark aardvark-dns dpkg-dev patchelf $image_tools"
