@@ -7,7 +7,7 @@ on:
 permissions:
   contents: read
 jobs:
-  release:
+  build:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
@@ -19,11 +19,71 @@ jobs:
       - uses: actions/checkout@v4
       - name: Compare the tag with VERSION
         run: test "$GITHUB_REF_NAME" = "v$(cat VERSION)"
-      - run: ./do package && ./do package --arm64
+      - run: ./do package && ./do package --arm64 && ./do docs
         env:
           ESKER_WERROR: "1"
       - uses: actions/upload-artifact@v4
         with:
-          name: esker-${{ github.ref_name }}
+          name: packages
           path: build/packages
           if-no-files-found: error
+      - uses: actions/upload-pages-artifact@v3
+        with:
+          path: build/site
+
+  publish:
+    needs: build
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: write
+      packages: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+      REGISTRY: ghcr.io
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with:
+          name: packages
+          path: packages
+      - name: Name the release, and log in to the registry
+        run: |
+          echo "VERSION=$(cat VERSION)" >>"$GITHUB_ENV"
+          echo "IMAGE=$REGISTRY/${GITHUB_REPOSITORY,,}" >>"$GITHUB_ENV"
+          # skopeo and Helm read Docker's credentials too.
+          docker login "$REGISTRY" --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+      - name: Push the images, each under one tag for both architectures
+        run: |
+          for suffix in "" -kafka; do
+            tag=$VERSION$suffix
+            for architecture in amd64 arm64; do
+              skopeo copy "oci-archive:packages/esker-$VERSION-linux-$architecture$suffix.oci.tar:$tag" \
+                "docker://$IMAGE:$tag-$architecture"
+            done
+            docker buildx imagetools create --tag "$IMAGE:$tag" "$IMAGE:$tag-amd64" "$IMAGE:$tag-arm64"
+          done
+      - name: Push the chart, with the published image as its default
+        run: |
+          sed -i "s|^  repository: localhost/esker\$|  repository: $IMAGE|" packaging/helm/esker/values.yaml
+          grep -qxF "  repository: $IMAGE" packaging/helm/esker/values.yaml
+          helm package packaging/helm/esker --destination packages
+          helm push "packages/esker-$VERSION.tgz" "oci://$IMAGE/charts"
+      - name: Publish the packages, with the release's section of the changelog
+        run: |
+          awk -v version="$VERSION" '/^## / { is_ours = $2 == version; next } is_ours' CHANGELOG.md >notes.md
+          gh release create "$GITHUB_REF_NAME" --verify-tag --title "Esker $VERSION" --notes-file notes.md packages/*
+
+  site:
+    needs: publish
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      pages: write
+      id-token: write
+    environment:
+      name: github-pages
+      url: ${{ steps.deploy.outputs.page_url }}
+    steps:
+      - id: deploy
+        uses: actions/deploy-pages@v4
