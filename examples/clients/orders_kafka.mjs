@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Writes two records, and reads them as a consumer group, with a Kafka client.
-// In production, prefer @confluentinc/kafka-javascript: KafkaJS can drop records silently.
-import kafkajs from "kafkajs";
+import confluent from "@confluentinc/kafka-javascript";
 
-const kafka = new kafkajs.Kafka({ brokers: ["localhost:9092"], logLevel: kafkajs.logLevel.ERROR });
+const { Kafka, logLevel } = confluent.KafkaJS;
+const kafka = new Kafka({ kafkaJS: { brokers: ["localhost:9092"], logLevel: logLevel.ERROR } });
 
 const producer = kafka.producer();
 await producer.connect();
@@ -13,14 +13,15 @@ await producer.send({
 });
 await producer.disconnect();
 
-const consumer = kafka.consumer({ groupId: "billing", maxWaitTimeInMs: 500 });
+const consumer = kafka.consumer({ kafkaJS: { groupId: "billing", fromBeginning: true } });
 await consumer.connect();
-await consumer.subscribe({ topic: "orders", fromBeginning: true });
-// A service would keep running. This example stops after the first batch.
-const batchDone = new Promise((resolve) => consumer.on(consumer.events.END_BATCH_PROCESS, resolve));
-await consumer.run({
-  eachMessage: async ({ message: { offset, key, value } }) =>
-    console.log(`${offset} ${key} ${value}`),
-});
-await batchDone;
+await consumer.subscribe({ topic: "orders" });
+// A service would keep running. This example stops after two records.
+let left = 2;
+await new Promise((resolve) => consumer.run({
+  eachMessage: async ({ message: { offset, key, value } }) => {
+    console.log(`${offset} ${key} ${value}`);
+    if (--left === 0) resolve();
+  },
+}));
 await consumer.disconnect();

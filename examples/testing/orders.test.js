@@ -4,7 +4,7 @@ const assert = require('node:assert');
 const { spawn } = require('node:child_process');
 const { createInterface } = require('node:readline');
 const { test } = require('node:test');
-const { Kafka } = require('kafkajs');
+const { Kafka } = require('@confluentinc/kafka-javascript').KafkaJS;
 
 async function startEsker(t) {
   const esker = spawn('esker', ['--ephemeral', '--stop-on-eof', '--ready-file=-',
@@ -16,7 +16,7 @@ async function startEsker(t) {
 }
 
 test('an order is stored', async (t) => {
-  const producer = new Kafka({ brokers: [await startEsker(t)] }).producer();
+  const producer = new Kafka({ kafkaJS: { brokers: [await startEsker(t)] } }).producer();
   await producer.connect();
   const [result] = await producer.send({ topic: 'orders', messages: [{ value: 'book' }] });
   await producer.disconnect();

@@ -63,4 +63,4 @@ def test_go(run, tmp_path):
 
 def test_node(run, tmp_path):
     shutil.copy(EXAMPLES / "orders.test.js", tmp_path)
-    assert "pass 1" in run(*clients.node(tmp_path / "orders.test.js"))
+    assert "pass 1" in run(*clients.confluent_javascript()[:-1], tmp_path / "orders.test.js")

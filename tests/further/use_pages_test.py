@@ -10,8 +10,8 @@ import subprocess
 import pytest
 
 from harness.broker import ROOT
-from harness.registries import NPM, PIP, installed, required
-from interop.clients import DRIVERS, JAVA, jars
+from harness.registries import PIP, installed, required
+from interop.clients import DRIVERS, JAVA, confluent_javascript, jars
 
 ALSO_NEEDED = {"java": ["javac"], "shell": ["curl", "jq"]}
 ENVIRONMENT = {**os.environ, "LC_ALL": "C.UTF-8", "POWERSHELL_TELEMETRY_OPTOUT": "1",
@@ -48,8 +48,10 @@ def install_kafka_client(language, folder):
         for name in ("go.mod", "go.sum"):
             shutil.copy(module / name, folder)
     elif language == "node":
-        project = installed("kafka-node", NPM, DRIVERS / "node" / "package.json")
-        (folder / "node_modules").symlink_to(project / "node_modules")
+        variables = dict(word.split("=", 1) for word in map(str, confluent_javascript())
+                         if "=" in word)
+        (folder / "node_modules").symlink_to(variables["NODE_PATH"])
+        return variables
     elif language == "shell":
         required("kcat")
     elif language == "powershell":
