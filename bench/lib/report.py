@@ -82,7 +82,7 @@ def faster_broker(row: tables.Row) -> str:
     return "neither"
 
 
-def summary(results: Results) -> str:
+def summary_lines(results: Results) -> list[list[str]]:
     """Returns the ratios to Kafka of the sections' chosen workloads, if those are recorded."""
     lines = []
     for section in TEXTS["section"]:
@@ -93,7 +93,19 @@ def summary(results: Results) -> str:
                      for name in SUMMARY_COLUMNS), tables.releases_of(row.values())]
                   for workload, label in section.get("summary", {}).items()
                   if KAFKA in tables.peers_of(row := rows.get(workload, {}))]
-    return tables.markdown(["workload", "faster", *SUMMARY_COLUMNS, "release"], lines)
+    return lines
+
+
+def summary(results: Results) -> str:
+    return tables.markdown(["workload", "faster", *SUMMARY_COLUMNS, "release"],
+                           summary_lines(results))
+
+
+def tally(results: Results) -> str:
+    faster = [line[1] for line in summary_lines(results)]
+    return (f"Of [{len(faster)} workloads](docs/reference/performance.md), Esker is faster in "
+            f"{faster.count('Esker')}, Kafka in {faster.count('Kafka')}, and neither in "
+            f"{faster.count('neither')}.")
 
 
 def repeats_text(results: Results, names: Sequence[str]) -> str:
@@ -140,7 +152,7 @@ def readme(text: str, results: Results) -> str:
         if rows := {name: recorded[name] for name in table["rows"] if name in recorded}:
             before, after = re.split(rf"(?m)^\| {subject} \|.*\n(?:\|.*\n)*", text)
             text = before + tables.broker_table(subject, rows, table["columns"]) + after
-    return text
+    return re.sub(r"(?m)^Of \[\d+ workloads\].*$", tally(results), text)
 
 
 def load() -> Results:
