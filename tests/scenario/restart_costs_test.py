@@ -86,6 +86,27 @@ def test_the_first_reads_after_a_stop_scan_no_segment(make_broker):
     assert cost_of_fetch(restarted(broker), 100, THEN) < 2_000_000
 
 
+def test_the_earliest_offset_is_read_again_only_when_its_batch_changes(make_broker):
+    def earliest():
+        asked = [{"Name": "t", "Partitions": [{"Timestamp": all_partitions.EARLIEST}]}]
+        before = read_bytes(broker)
+        [topic] = kafka.call("ListOffsets", 9, ReplicaId=-1, Topics=asked)["Topics"]
+        [found] = topic["Partitions"]
+        return found["Offset"], found["LeaderEpoch"], read_bytes(broker) - before > 4000
+
+    broker = make_broker(*OPTIONS)
+    broker.client().create_topic("t", cleanup_policy="compact,delete", segment_ms=0)
+    for _ in range(3):  # Each start begins an epoch.
+        broker.client().produce("t", {"key": "k", "value": "v" * 8000})
+        restarted(broker)
+    kafka = broker.kafka()
+    assert [earliest(), earliest()] == [(0, 1, True), (0, 1, False)]
+    assert broker.client().post("/topics/t/trim", {"partition": 0, "offset": 1}).status == 200
+    assert [earliest(), earliest()] == [(1, 2, True), (1, 2, False)]
+    assert broker.client().post("/admin/run-compaction").status == 200
+    assert [earliest()[1:], earliest()[1:]] == [(3, True), (3, False)]
+
+
 @pytest.mark.parametrize("write_once_bytes", ["0", "8KiB"])
 def test_the_first_read_after_a_kill_scans_no_segment(make_broker, write_once_bytes):
     """No read loads the index in the second run, and the stored one must grow nevertheless."""

@@ -127,6 +127,12 @@ struct esk_partition {
     struct eski_segment **segments; /* In ascending order. The last segment is the active one. */
     size_t segment_count, segment_capacity;
     uint64_t log_version; /* See log_version.h. Code that replaces batches resets it to 0. */
+    /* The first retained batch, as a search has found it. It holds while the log has that version
+     * and that start. */
+    struct {
+        uint64_t log_version, log_start, offset;
+        int32_t leader_epoch;
+    } first_batch;
     struct esk_tail tail;
     struct eski_cached_batches cached;
     bool machine_changed; /* The state machine has changed since its last snapshot. */

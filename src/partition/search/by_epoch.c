@@ -4,6 +4,7 @@
  * correct after any crash.
  *
  * After a restart, clients mostly query the previous epoch, which is answered from memory.
+ * Lag exporters ask for the first batch's epoch at every refresh, so the partition remembers it.
  *
  * A client rewinds if its epoch ends below its offset, so an epoch that this log did not assign
  * must not end early. Terms begin at 1, but kafka-go and Sarama commit epoch 0, which therefore
@@ -13,6 +14,7 @@
 
 #include "base/min_max.h"
 #include "partition/log/tier.h"
+#include "partition/log_version.h"
 #include "partition/producers/mirrored_state.h"
 
 struct epoch_job {
@@ -20,10 +22,27 @@ struct epoch_job {
     /* No batch below `low` has a later epoch. From `high` on, the first batch with a later epoch is
      * at search->offset. */
     uint64_t low, high;
-    uint64_t least; /* The lowest result, apart from the log start. */
+    uint64_t least;                  /* The lowest result, apart from the log start. */
+    uint64_t log_version, log_start; /* As they were when the search began. */
 };
 
 static void probe_middle(struct eski_search_job *job);
+
+/* A search that a change of the log has overtaken stores the old version or start, and so its
+ * result is never used. */
+static void remember_first_batch(const struct epoch_job *range) {
+    struct esk_partition *partition = range->job.partition;
+    partition->first_batch.log_version = range->log_version;
+    partition->first_batch.log_start = range->log_start;
+    partition->first_batch.offset = range->job.search->offset;
+    partition->first_batch.leader_epoch = range->job.search->leader_epoch;
+}
+
+static bool knows_first_batch(const struct epoch_job *range) {
+    const struct esk_partition *partition = range->job.partition;
+    return range->log_version != 0 && partition->first_batch.log_version == range->log_version &&
+           partition->first_batch.log_start == range->log_start;
+}
 
 static void narrow_range(struct eski_search_job *job) {
     struct epoch_job *range = (struct epoch_job *)job;
@@ -40,6 +59,9 @@ static void narrow_range(struct eski_search_job *job) {
     if (is_later) {
         search->offset = (uint64_t)walk.header.base_offset;
         search->leader_epoch = walk.header.leader_epoch;
+    }
+    if (is_later && search->value < 0) {
+        remember_first_batch(range);
     }
     if (is_later || job->read.part_count == 0) {
         range->high = ESK_MIN(probed, search->offset);
@@ -88,6 +110,19 @@ static void narrow_by_list(struct eski_search_job *job) {
     probe_middle(job);
 }
 
+static void begin_narrowing(struct eski_search_job *job) {
+    struct epoch_job *range = (struct epoch_job *)job;
+    range->log_version = esk_partition_log_version(job->partition);
+    range->log_start = job->partition->log_start;
+    if (job->search->value < 0 && knows_first_batch(range)) {
+        job->search->offset = ESK_MAX(job->partition->first_batch.offset, range->log_start);
+        job->search->leader_epoch = job->partition->first_batch.leader_epoch;
+        eski_search_finish(job);
+    } else {
+        narrow_by_list(job);
+    }
+}
+
 void eski_search_by_epoch(struct esk_partition *partition, struct esk_search *search) {
     struct epoch_job *range = esk_alloc_zeroed(1, sizeof(*range));
     int32_t current = esk_partition_leader_epoch(partition);
@@ -100,7 +135,7 @@ void eski_search_by_epoch(struct esk_partition *partition, struct esk_search *se
     if (search->value > 0 && copy != NULL) {
         range->least = ESK_MIN(copy->state.end_offset, partition->next_offset);
     }
-    eski_search_begin(&range->job, partition, search, narrow_by_list);
+    eski_search_begin(&range->job, partition, search, begin_narrowing);
 }
 
 static void record_first_epoch(struct eski_search_job *job) {
