@@ -288,7 +288,7 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: "The limit producer_memory is over 80 % used, or has been reached. Use fewer producer ids, or raise --memory."
+      summary: "The limit producer_memory is over 80 % used, or has been reached. Use fewer producer ids, lower idempotency_window_ms of the topics with idempotency keys, or raise --memory."
   - alert: EskerLimitKafkaProducerMemory
     expr: "increase(esker_limit_refusals_total{limit='kafka_producer_memory'}[10m]) > 0 or esker_limit_used{limit='kafka_producer_memory'} / (esker_limit_max{limit='kafka_producer_memory'} > 0) > 0.8"
     for: 1m

@@ -37,6 +37,8 @@ enum esk_entry_kind {
      * whose batch was written directly to the segment. */
     ESK_ENTRY_BATCH_REFERENCE = 15,
     ESK_ENTRY_MANIFEST = 25, /* A change to the partition's tiered storage manifest. */
+    /* A batch, followed by a trailer with its records' idempotency keys. */
+    ESK_ENTRY_KEYED_BATCH = 85,
     /* A batch of a mirror's source, followed by a trailer (partition/producers/mirrored_state.h).
      * It may have fewer records than offsets. */
     ESK_ENTRY_MIRRORED_BATCH = 190,
@@ -46,7 +48,8 @@ enum esk_entry_kind {
 /* Returns whether the payload begins with a RecordBatch for the partition's log. */
 static inline bool esk_entry_has_batch(uint8_t kind) {
     return kind == ESK_ENTRY_BATCH || kind == ESK_ENTRY_PRODUCER ||
-           kind == ESK_ENTRY_IDEMPOTENT_BATCH || kind == ESK_ENTRY_MIRRORED_BATCH;
+           kind == ESK_ENTRY_IDEMPOTENT_BATCH || kind == ESK_ENTRY_MIRRORED_BATCH ||
+           kind == ESK_ENTRY_KEYED_BATCH;
 }
 
 static inline uint32_t esk_entry_bytes_max(uint8_t kind) {

@@ -18,6 +18,7 @@
 #include "partition/read.h"
 #include "platform/executor.h"
 
+struct esk_keyed_records;
 struct esk_partition;
 struct esk_sequences;
 
@@ -96,6 +97,7 @@ struct esk_submit {
     struct esk_block *block;
     uint32_t record_count;
     struct esk_sequences *sequences; /* Set only for ESK_ENTRY_PRODUCER (sequences.h). */
+    struct esk_keyed_records *keyed; /* Set only for ESK_ENTRY_KEYED_BATCH (idempotency.h). */
     /* Validates an ESK_ENTRY_BATCH whose header has a producer id against that producer's state, in
      * submit order (KIP-98). The block needs ESK_SEQUENCE_TRAILER_BYTES of spare capacity. A
      * duplicate gets the original's offset once the original is durable. Validation fails with
@@ -108,7 +110,7 @@ struct esk_submit {
     /* For a transactional batch, the coordinator's proof that the partition is in the transaction
      * (KIP-890). If it does not hold, the submit fails with ESK_ERR_TRANSACTION_STATE. */
     struct esk_verification_guard verification_guard;
-    uint64_t owner; /* The owner of the sending API key, shown in producer lists; 0 if none. */
+    uint64_t owner; /* The owner of the sending API key; 0 if none. */
     /* Whose memory the producer's state counts as: `owner` after a login. Otherwise the high half
      * is a hash of the client's address, and the low half one of its client id's stem. */
     uint64_t client_id;

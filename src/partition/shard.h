@@ -193,6 +193,7 @@ struct esk_log_shard_metrics {
     struct esk_counter tail_bytes;
     struct esk_counter cached_bytes; /* The flushed batches that are kept for consumers. */
     struct esk_counter producer_bytes;
+    struct esk_counter idempotency_key_bytes; /* A part of producer_bytes. */
     struct esk_counter index_bytes;
     struct esk_counter received_bytes; /* The bytes of all batches received. */
     /* The bytes of batches for which the journal has only a reference. */

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Fuzzes the producer state in a partition's snapshot, and the entry of an idempotent Kafka
- * producer. The resulting state must be encodable and decodable again. */
+/* Fuzzes the producer state in a partition's snapshot, the entry of an idempotent Kafka
+ * producer, and a trailer of idempotency keys. The resulting state must be encodable and decodable
+ * again. */
 #include "fuzz.h"
 
 #include "base/assert.h"
+#include "partition/producers/key_window.h"
 #include "partition/producers/mirrored_state.h"
 #include "partition/producers/producer_state.h"
 
@@ -34,6 +36,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     const struct esk_entry entry = {.index = UINT64_MAX, .payload = esk_slice(data, size)};
     (void)eski_mirrored_apply_batch(&first, &entry, ESK_BATCH_HEADER_BYTES, NULL);
     (void)eski_mirrored_apply_state(&first, &entry, &(uint64_t){0}, NULL);
+    struct eski_sequenced keyed = {esk_slice(data, size), .index = UINT64_MAX, .record_count = 100};
+    (void)eski_keys_apply(&second, &keyed, NULL);
     eski_producers_fini(&first);
     eski_producers_fini(&second);
     ESK_ASSERT(index.bytes == 0);

@@ -7,8 +7,6 @@
 
 #include <stdlib.h>
 
-#define LOOP_FILTER_BYTES (256u << 10) /* Larger batches are filtered on a helper thread. */
-
 static void copy_record(struct esk_batch_builder *builder, struct esk_record *record) {
     size_t count = (size_t)record->header_count;
     uint32_t position = builder->block->size;
@@ -22,10 +20,9 @@ static void copy_record(struct esk_batch_builder *builder, struct esk_record *re
     free(headers);
 }
 
-/* Replaces submit->block with a batch that omits the duplicate records and has room for the
- * sequence trailer. Any thread may call this. */
-static void filter(struct esk_submit *submit, const struct esk_sequences *sequences) {
-    struct esk_block *block = submit->block;
+struct esk_block *eski_batch_filter(const struct esk_block *block,
+                                    bool (*keeps)(const void *context, uint32_t index),
+                                    const void *context, uint32_t trailer_bytes) {
     struct esk_slice batch = esk_slice(block->data, block->size);
     struct esk_batch_header header;
     /* Stays empty, because batches built by the broker are not compressed. */
@@ -37,16 +34,25 @@ static void filter(struct esk_submit *submit, const struct esk_sequences *sequen
     struct esk_record_iterator iterator = esk_record_iterator(records, header.record_count);
     struct esk_batch_builder builder;
     struct esk_record record;
-    esk_batch_builder_begin(&builder, header.base_timestamp_ms,
-                            block->size + ESK_SEQUENCE_TRAILER_BYTES);
+    esk_batch_builder_begin(&builder, header.base_timestamp_ms, block->size + trailer_bytes);
     for (uint32_t i = 0; esk_record_next(&iterator, &record); i++) {
-        if (!sequences->items[i].duplicate) {
+        if (keeps(context, i)) {
             builder.delta_ms = esk_record_timestamp_ms(&header, &record) - builder.timestamp_ms;
             copy_record(&builder, &record);
         }
     }
-    submit->block = esk_batch_builder_finish(&builder); /* The new batch is never larger. */
     esk_buffer_fini(&scratch);
+    return esk_batch_builder_finish(&builder); /* The new batch is never larger. */
+}
+
+static bool is_new(const void *items, uint32_t index) {
+    return !((const struct esk_sequence *)items)[index].duplicate;
+}
+
+/* Replaces submit->block with a batch that omits the duplicate records. */
+static void filter(struct esk_submit *submit, const struct esk_sequences *sequences) {
+    struct esk_block *block = submit->block;
+    submit->block = eski_batch_filter(block, is_new, sequences->items, ESK_SEQUENCE_TRAILER_BYTES);
     esk_block_release(block);
 }
 
@@ -86,7 +92,7 @@ void eski_sequenced_write_start(struct eski_sequenced_write *write) {
         return;
     }
     if (sequences->new_count < sequences->count) {
-        if (submit->block->size > LOOP_FILTER_BYTES) {
+        if (submit->block->size > ESKI_LOOP_FILTER_BYTES) {
             write->mail.run = filter_on_helper;
             esk_compute_pool_post(write->owner->broker->compute, ESK_WORK_RECORDS, ESK_NO_CLIENT,
                                   &write->mail);

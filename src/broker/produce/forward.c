@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Produce in a cluster. Each partition's batch is sent as an ordered RPC, even if this node is the
  * leader, because leadership may move. The leader validates the sequences. The RPC keeps the batch
- * for retries. A conditional append has its own kind of RPC, which older nodes do not know. */
+ * for retries. A conditional append has its own kind of RPC, which older nodes do not know. So has
+ * a batch with idempotency keys, which takes this path on a single broker too. */
 #include "broker/metadata/split_keys.h"
 #include "broker/produce/produce_private.h"
 #include "broker/rpc/rpc.h"
@@ -14,6 +15,7 @@ struct forwarded_batch {
     struct eski_produce_part *part; /* Set only on the requesting node. */
     struct esk_block *block;
     uint32_t size; /* The batch's original size; a submit may append a trailer to the block. */
+    uint32_t trailer_bytes; /* The room that the block needs for that. */
     uint32_t partition;
     struct esk_sequences sequences; /* sequences.count is 0 if there is no producer id. */
     uint64_t expected_offset;       /* Used only by a conditional append. */
@@ -21,16 +23,18 @@ struct forwarded_batch {
     bool splits_keys; /* It ends the response, and is left out if it is false. */
     struct esk_submit submit;
     struct eski_sequenced_write write;
+    struct eski_keyed_write *keyed; /* NULL without idempotency keys. */
 };
 
 static struct forwarded_batch *batch_of(struct esk_rpc *rpc) {
     return ESK_CONTAINER(rpc, struct forwarded_batch, rpc);
 }
 
-static struct esk_block *copy_with_room(struct esk_slice batch) {
-    struct esk_block *block = esk_block_create((uint32_t)batch.size + ESK_SEQUENCE_TRAILER_BYTES);
-    memcpy(block->data, batch.data, batch.size);
-    block->size = (uint32_t)batch.size;
+static struct esk_block *copy_with_room(const struct forwarded_batch *batch,
+                                        struct esk_slice bytes) {
+    struct esk_block *block = esk_block_create((uint32_t)bytes.size + batch->trailer_bytes);
+    memcpy(block->data, bytes.data, bytes.size);
+    block->size = (uint32_t)bytes.size;
     return block;
 }
 
@@ -53,12 +57,13 @@ static void serde_batch(struct esk_serde *serde, struct esk_rpc *rpc) {
     if (!esk_serde_is_decoding(serde)) {
         return;
     }
-    bool is_sound = bytes.size <= ESK_BATCH_ENTRY_BYTES_MAX - ESK_SEQUENCE_TRAILER_BYTES &&
+    batch->trailer_bytes = ESK_MAX(batch->trailer_bytes, (uint32_t)ESK_SEQUENCE_TRAILER_BYTES);
+    bool is_sound = bytes.size <= ESK_BATCH_ENTRY_BYTES_MAX - batch->trailer_bytes &&
                     esk_batch_parse(bytes, &header, NULL) == ESK_OK &&
                     header.size_bytes == bytes.size && header.record_count > 0 &&
                     (sequences->count == 0 || sequences->count == (uint32_t)header.record_count);
     if (esk_serde_require(serde, is_sound)) {
-        batch->block = copy_with_room(bytes);
+        batch->block = copy_with_room(batch, bytes);
         batch->size = batch->block->size;
     }
 }
@@ -84,7 +89,29 @@ static void serde_offsets(struct esk_serde *serde, struct esk_rpc *rpc) {
     }
 }
 
+static void serde_keyed_batch(struct esk_serde *serde, struct esk_rpc *rpc) {
+    struct forwarded_batch *batch = batch_of(rpc);
+    if (esk_serde_is_decoding(serde)) {
+        batch->keyed = esk_alloc_zeroed(1, sizeof(*batch->keyed));
+    }
+    struct esk_keyed_records *keyed = &batch->keyed->keyed;
+    ESK_SERDE(serde, batch->keyed->submit.owner);
+    ESK_SERDE(serde, batch->keyed->submit.is_conditional);
+    eski_keyed_serde_request(serde, keyed);
+    batch->trailer_bytes = esk_key_trailer_bytes(keyed->new_count);
+    serde_conditional_batch(serde, rpc);
+    esk_serde_require(serde, batch->block != NULL && batch->sequences.count == 0 &&
+                                 esk_load_u32(batch->block->data + ESK_BATCH_AT_RECORD_COUNT) ==
+                                     keyed->count);
+}
+
+static void serde_keyed_offsets(struct esk_serde *serde, struct esk_rpc *rpc) {
+    eski_keyed_serde_answer(serde, &batch_of(rpc)->keyed->keyed);
+    serde_offsets(serde, rpc);
+}
+
 static void release_batch(struct esk_rpc *rpc) {
+    free(batch_of(rpc)->keyed);
     esk_block_release(batch_of(rpc)->block);
 }
 
@@ -97,7 +124,7 @@ static void batch_written(struct esk_submit *submit, enum esk_err err) {
 static struct esk_block *block_to_submit(struct forwarded_batch *batch) {
     bool is_used = batch->was_submitted;
     batch->was_submitted = true;
-    return is_used ? copy_with_room(esk_slice(batch->block->data, batch->size))
+    return is_used ? copy_with_room(batch, esk_slice(batch->block->data, batch->size))
                    : esk_block_retain(batch->block);
 }
 
@@ -173,6 +200,38 @@ static void serve_batch(struct esk_rpc *rpc, struct esk_partition *partition) {
     }
 }
 
+static void keyed_batch_written(struct eski_keyed_write *write, enum esk_err err) {
+    struct forwarded_batch *batch = ESK_CONTAINER(write->error, struct forwarded_batch, rpc.error);
+    batch->submit.base_offset = write->submit.base_offset;
+    esk_rpc_respond(&batch->rpc, err);
+}
+
+static void serve_keyed_batch(struct esk_rpc *rpc, struct esk_partition *partition) {
+    struct forwarded_batch *batch = batch_of(rpc);
+    struct eski_keyed_write *write = batch->keyed;
+    if (batch->part == NULL) {
+        sample_keys(batch);
+    }
+    write->shard = rpc->server;
+    write->group_id = esk_partition_group_id(partition);
+    write->partition = batch->partition;
+    write->whole = block_to_submit(batch);
+    write->submit.expected_offset = batch->expected_offset;
+    write->error = &rpc->error;
+    write->done = keyed_batch_written;
+    eski_keyed_write_start(write);
+}
+
+const struct esk_rpc_kind esk_keyed_produce_rpc = {
+    .number = ESK_RPC_KEYED_PRODUCE,
+    .size = sizeof(struct forwarded_batch),
+    .is_ordered = true,
+    .request = serde_keyed_batch,
+    .answer = serde_keyed_offsets,
+    .serve = serve_keyed_batch,
+    .clean = release_batch,
+};
+
 const struct esk_rpc_kind esk_produce_rpc = {
     .number = ESK_RPC_PRODUCE,
     .size = sizeof(struct forwarded_batch),
@@ -215,6 +274,11 @@ static void on_batch_response(struct esk_rpc *rpc, enum esk_err err) {
         part->job->sequenced->err = err;
         part->job->produce->error = rpc->error;
     }
+    if (batch->keyed != NULL && part->job->keyed_err != ESK_ERR_IDEMPOTENCY_KEY_REUSED &&
+        (err == ESK_ERR_IDEMPOTENCY_KEY_REUSED || err == ESK_ERR_LIMIT)) {
+        part->job->keyed_err = err == ESK_ERR_LIMIT ? ESK_ERR_UNAVAILABLE : err;
+        part->job->produce->error = rpc->error;
+    }
     part->job->produce->splits_keys |= batch->splits_keys;
     part->submit.base_offset = batch->submit.base_offset;
     release_batch(rpc);
@@ -227,7 +291,15 @@ void eski_produce_forward(struct eski_produce_job *job) {
     for (uint32_t i = 0; i < job->part_count; i++) {
         struct eski_produce_part *part = &job->parts[i];
         struct forwarded_batch *batch = esk_alloc_zeroed(1, sizeof(*batch));
-        if (part->submit.is_conditional) {
+        batch->trailer_bytes = ESK_SEQUENCE_TRAILER_BYTES;
+        if (job->has_idempotency_keys) {
+            batch->rpc.kind = &esk_keyed_produce_rpc;
+            batch->trailer_bytes = esk_key_trailer_bytes(part->keyed.new_count);
+            batch->keyed = esk_alloc_zeroed(1, sizeof(*batch->keyed));
+            batch->keyed->keyed = part->keyed;
+            batch->keyed->submit.owner = job->produce->owner;
+            batch->keyed->submit.is_conditional = part->submit.is_conditional;
+        } else if (part->submit.is_conditional) {
             batch->rpc.kind = &esk_conditional_append_rpc;
         } else {
             batch->rpc.kind = job->produce->is_strict ? &esk_strict_produce_rpc : &esk_produce_rpc;

@@ -92,6 +92,7 @@ void esk_produce_end(struct esk_produce *produce) {
     free(job->part_indexes);
     free(job->sequences);
     free(job->sequenced);
+    free(job->keyed_items);
     free(job);
 }
 
@@ -150,6 +151,8 @@ static enum esk_err route(struct eski_produce_job *job, const struct esk_produce
         if (record->key.data != NULL) {
             *partition = (uint32_t)esk_partition_for_key(job->partitioner, record->key,
                                                          (int32_t)job->partition_count);
+        } else if (record->idempotency != NULL) {
+            *partition = (uint32_t)(record->idempotency->low % job->partition_count);
         } else {
             job->routed_count++;
             *partition = atomic_fetch_add_explicit(&job->cursor->next, 1, memory_order_relaxed) %
@@ -300,6 +303,7 @@ enum esk_err esk_produce_put(struct esk_produce *produce, const struct esk_produ
         set_time(job, part, record);
     }
     job->record_count++;
+    job->has_idempotency_keys |= record->idempotency != NULL;
     job->bytes += bytes;
     part->bytes += bytes;
     if (record->value.size == 0 && record->value.data != NULL &&
@@ -329,11 +333,12 @@ enum esk_err esk_produce_seal(struct esk_produce *produce) {
     int64_t now_ms = esk_wall_ms(job->home->broker->options.platform);
     uint32_t trailer = produce->producer_id.data == NULL ? 0 : ESK_SEQUENCE_TRAILER_BYTES;
     produce->record_count = job->record_count;
-    if (produce->producer_id.data != NULL) {
-        enum esk_err err = esk_id_check(produce->producer_id, "producer_id", &produce->error);
-        if (err != ESK_OK) {
-            return err;
-        }
+    enum esk_err err = job->has_idempotency_keys ? eski_keyed_init(job) : ESK_OK;
+    if (err == ESK_OK && produce->producer_id.data != NULL) {
+        err = esk_id_check(produce->producer_id, "producer_id", &produce->error);
+    }
+    if (err != ESK_OK) {
+        return err;
     }
     for (uint32_t i = 0; i < job->part_count; i++) {
         struct eski_produce_part *part = &job->parts[i];
@@ -345,6 +350,8 @@ enum esk_err esk_produce_seal(struct esk_produce *produce) {
         if (!part->has_own_times) {
             part->builder.timestamp_ms = now_ms;
         }
+        trailer =
+            job->has_idempotency_keys ? esk_key_trailer_bytes(part->keyed.new_count) : trailer;
         part->submit.block = finish_batch(&part->builder, trailer);
         part->submit.record_count = part->record_count;
         part->submit.kind = ESK_ENTRY_BATCH;

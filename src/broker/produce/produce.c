@@ -91,6 +91,11 @@ bool esk_produce_next_run(struct esk_produce *produce, struct esk_produce_run *r
         job->reported_count++;
         return true;
     }
+    if (job->has_idempotency_keys) {
+        eski_keyed_next_run(part, run);
+        job->reported_count++;
+        return true;
+    }
     uint32_t end = job->part_indexes == NULL ? job->record_count : first + 1;
     while (end < job->record_count && job->part_indexes[end] == place) {
         end++;
@@ -126,7 +131,8 @@ static void restart_results(struct eski_produce_job *job) {
     job->reported_count = 0;
     for (uint32_t i = 0; i < job->part_count; i++) {
         struct eski_produce_part *part = &job->parts[i];
-        part->next = part->is_back && job->sequenced == NULL ? part->submit.base_offset : 0;
+        bool has_items = job->sequenced != NULL || job->has_idempotency_keys;
+        part->next = part->is_back && !has_items ? part->submit.base_offset : 0;
     }
 }
 
@@ -160,6 +166,9 @@ static void answer(struct eski_produce_job *job) {
     }
     produce->is_written_in_part = err != ESK_OK && in_part;
     if (err != ESK_OK && job->sequenced != NULL && job->sequenced->err == err) {
+        record_part(in_part, "some not", &produce->error);
+    } else if (job->keyed_err != ESK_OK && err != ESK_ERR_OUTCOME_UNKNOWN && err != ESK_ERR_AGAIN) {
+        err = produce->error.code = job->keyed_err;
         record_part(in_part, "some not", &produce->error);
     } else if (err == ESK_ERR_OFFSET_MISMATCH) {
         err = explain_mismatch(job);
@@ -252,7 +261,7 @@ static void submit_parts(struct eski_produce_job *job) {
     }
     job->waiting = job->part_count;
     job->reported_waiting = job->part_count;
-    if (job->home->transport != NULL) {
+    if (job->home->transport != NULL || job->has_idempotency_keys) {
         eski_produce_forward(job);
         return;
     }

@@ -25,6 +25,7 @@
 
 struct esk_broker_shard;
 struct esk_caller;
+struct esk_idempotency_hash;
 
 #define ESK_PARTITION_ANY (-1)
 #define ESK_SEQUENCE_NONE (-1)
@@ -44,6 +45,8 @@ struct esk_produce_record {
     struct esk_slice key;   /* NULL data means no key. */
     struct esk_slice value; /* NULL data means Kafka's null value. */
     const struct esk_produce_header *headers;
+    /* NULL without an idempotency key. Only the records of an array may have one. */
+    const struct esk_idempotency_hash *idempotency;
     uint32_t header_count;
     int32_t partition;    /* ESK_PARTITION_ANY routes by key, or round-robin if there is no key. */
     int64_t sequence;     /* At least 0 with a producer_id; otherwise ESK_SEQUENCE_NONE. */
@@ -51,9 +54,9 @@ struct esk_produce_record {
     bool has_timestamp;   /* If false, the record gets the time at which the broker received it. */
     uint8_t empty_value;  /* An enum esk_empty_value. */
     /* Outputs: */
+    bool duplicate;
     uint32_t written_partition;
     uint64_t written_offset; /* For a duplicate, the offset of the original record. */
-    bool duplicate;
 };
 /* Makes a produce a conditional append: all records go to one partition, and are written only if
  * that partition ends at expected_offset. Otherwise the result is ESK_ERR_OFFSET_MISMATCH. */
@@ -68,7 +71,8 @@ struct esk_produce {
     /* The idempotent producer's name, 1 to 200 bytes, validated by the operation; NULL data if
      * none. */
     struct esk_slice producer_id;
-    /* The owner id of the caller's API key, for producer_id; 0 is the anonymous owner. */
+    /* The owner id of the caller's API key, for producer_id and idempotency keys; 0 is the
+     * anonymous owner. */
     uint64_t owner;
     const struct esk_caller *caller;    /* The caller whose quota is charged; NULL for no quota. */
     struct esk_produce_record *records; /* NULL if the records were added with esk_produce_put. */
@@ -157,9 +161,12 @@ enum esk_err esk_produce_explain(enum esk_err err, bool in_part, struct esk_erro
  * 10,000 ids. In a cluster, each partition checks its sequences independently, so some partitions
  * may be written although others fail.
  *
- * A conditional append with a duplicate writes nothing. If it repeats an earlier append, it
- * succeeds wherever the partition ends. Otherwise it fails with ESK_ERR_OFFSET_MISMATCH or, if its
- * condition holds, with ESK_ERR_INVALID. */
+ * A record whose idempotency key the partition remembers is a duplicate, or fails that partition's
+ * batch with ESK_ERR_IDEMPOTENCY_KEY_REUSED if its key or value differs.
+ *
+ * A conditional append with a duplicate sequence writes nothing. If it repeats an earlier append,
+ * it succeeds wherever the partition ends. Otherwise it fails with ESK_ERR_OFFSET_MISMATCH or, if
+ * its condition holds, with ESK_ERR_INVALID. */
 void esk_broker_produce(struct esk_broker_shard *shard, struct esk_produce *produce);
 
 /* Returns whether a later produce could still overtake this one. Call this directly after
@@ -171,5 +178,6 @@ static inline bool esk_broker_produce_waits(const struct esk_produce *produce) {
 extern const struct esk_rpc_kind esk_produce_rpc;
 extern const struct esk_rpc_kind esk_conditional_append_rpc;
 extern const struct esk_rpc_kind esk_strict_produce_rpc;
+extern const struct esk_rpc_kind esk_keyed_produce_rpc;
 
 #endif

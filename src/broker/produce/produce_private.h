@@ -4,10 +4,14 @@
 #ifndef ESK_BROKER_PRODUCE_PRODUCE_PRIVATE_H
 #define ESK_BROKER_PRODUCE_PRODUCE_PRIVATE_H
 
+#include "base/serde.h"
 #include "broker/core/broker_private.h"
 #include "broker/produce/produce.h"
 #include "broker/produce/producers_private.h"
 #include "model/record_batch.h"
+#include "partition/idempotency.h"
+
+#define ESKI_LOOP_FILTER_BYTES (256u << 10) /* Larger batches are filtered on a helper thread. */
 
 struct eski_produce_job;
 struct eski_sequenced_produce;
@@ -27,8 +31,8 @@ struct eski_produce_part {
     struct esk_record_iterator unchecked; /* The records that await schema validation. */
     struct esk_submit submit;
     struct eski_sequenced_part *sequenced; /* NULL without a producer_id */
-    /* While results are read: the next offset or, with a producer_id, the next sequence item's
-     * index. */
+    struct esk_keyed_records keyed;        /* Empty unless the request has idempotency keys. */
+    /* While results are read: the next offset, or the next index in `sequenced` or `keyed`. */
     uint64_t next;
     enum esk_err err; /* Like `submit`, used only by the owner shard until is_back is set. */
     bool is_back;     /* The home shard has received this part's result. */
@@ -76,6 +80,9 @@ struct eski_produce_job {
     uint32_t reported_count; /* Records that esk_produce_next_run has reported so far. */
     /* Set by esk_produce_seal if there is a producer_id; otherwise NULL. */
     struct eski_sequenced_produce *sequenced;
+    bool has_idempotency_keys;
+    struct esk_keyed_record *keyed_items; /* The memory of the parts' `keyed`. */
+    enum esk_err keyed_err; /* A leader's refusal of keys, whose message is in produce->error. */
 };
 
 static inline uint32_t eski_produce_part_index(const struct eski_produce_job *job,
@@ -153,8 +160,38 @@ void eski_sequenced_next_run(struct eski_produce_part *part, struct esk_produce_
 enum esk_err eski_sequences_validate(struct esk_sequences *sequences, uint32_t partition,
                                      struct esk_error *error);
 
+/* --- A produce with idempotency keys (idempotency.c and keyed_write.c) --- */
+
+/* Validates the keys and sets each part's `keyed`. Called by the seal, on any thread. */
+enum esk_err eski_keyed_init(struct eski_produce_job *job);
+void eski_keyed_next_run(struct eski_produce_part *part, struct esk_produce_run *run);
+
+/* The caller sets all members except `mail`, and keeps the struct until `done`. */
+struct eski_keyed_write {
+    struct esk_broker_shard *shard;
+    uint64_t group_id;
+    uint32_t partition;
+    /* The batch of all records, with room for the trailer of their keys. The write takes it. */
+    struct esk_block *whole;
+    struct esk_keyed_records keyed; /* On success, each item has its offset. */
+    struct esk_submit submit;       /* The caller sets only `owner` and the condition. */
+    /* Gets the message of ESK_ERR_IDEMPOTENCY_KEY_REUSED and ESK_ERR_LIMIT. */
+    struct esk_error *error;
+    void (*done)(struct eski_keyed_write *write, enum esk_err err);
+    struct esk_mail mail;
+};
+/* Writes the records that are no duplicates. Runs in the loop of the partition's shard. */
+void eski_keyed_write_start(struct eski_keyed_write *write);
+void eski_keyed_serde_request(struct esk_serde *serde, struct esk_keyed_records *keyed);
+void eski_keyed_serde_answer(struct esk_serde *serde, struct esk_keyed_records *keyed);
+
 /* --- Writing a batch without its duplicate records (filter.c) --- */
 
+/* Returns a new batch with the records of `block` for which `keeps` returns true, and with room for
+ * a trailer. Any thread may call this. */
+struct esk_block *eski_batch_filter(const struct esk_block *block,
+                                    bool (*keeps)(const void *context, uint32_t index),
+                                    const void *context, uint32_t trailer_bytes);
 /* Submits the new records or, if all records are duplicates, waits for their originals. Runs in the
  * owner's loop with the sequence lock held, and releases the lock. */
 void eski_sequenced_write_start(struct eski_sequenced_write *write);
@@ -163,8 +200,8 @@ void eski_conditional_retry_start(struct eski_sequenced_write *write);
 
 /* --- Forwarding batches to their leaders in a cluster (forward.c) --- */
 
-/* Sends each part to its partition's leader, in a cluster. Each result is reported through
- * eski_produce_part_written. */
+/* Sends each part to its partition's leader, in a cluster or with idempotency keys. Each result is
+ * reported through eski_produce_part_written. */
 void eski_produce_forward(struct eski_produce_job *job);
 
 #endif

@@ -398,11 +398,28 @@ static void warn_of_sequences(const struct topic_job *job) {
     }
 }
 
+static void warn_of_idempotency_keys(const struct topic_job *job) {
+    struct esk_broker *broker = job->home->broker;
+    const struct esk_topic *topic = eski_serving_topic(job->home, job->operation.name);
+    uint64_t bytes = 0;
+    for (struct eski_owned *owned = NULL; (owned = eski_next_owned(broker, owned)) != NULL;) {
+        bytes += esk_counter_get(&esk_log_shard_metrics(owned->log)->idempotency_key_bytes);
+    }
+    if (topic != NULL && bytes > 0) {
+        ESK_LOG(broker->options.log, ESK_LOG_WARN, "idempotency-keys-moved",
+                "partitions were added; within the topic's idempotency_window_ms, the repeat of an "
+                "earlier record can go to another partition and be stored again",
+                esk_field_text("topic", topic->name),
+                esk_field_u64("window_ms", (uint64_t)topic->config.idempotency_window_ms));
+    }
+}
+
 static void answer_job(struct esk_change *change, enum esk_err err) {
     struct topic_job *job = ESK_CONTAINER(change, struct topic_job, change);
     struct esk_topic_operation *operation = job->asked;
     if (err == ESK_OK && job->decide == decide_growth && job->made.count > 0) {
         warn_of_sequences(job);
+        warn_of_idempotency_keys(job);
     }
     *operation = job->operation;
     operation->error = change->error;

@@ -29,6 +29,7 @@
 /* How long a segment stays active unless segment_ms is set: 7 days, as in Kafka. */
 #define OPEN_MS_MAX 604800000
 #define TIMELINES_PER_PASS 200
+#define EXPIRED_KEYS_PER_PASS 200000 /* In one partition. They take a few milliseconds. */
 
 /* The state of the running retention pass. */
 struct eski_retention {
@@ -455,6 +456,7 @@ static bool visit(struct eski_pass *pass, struct esk_partition *partition) {
         eski_submit_roll(partition, begin_entry(retention, partition, ESK_ENTRY_SEGMENT_ROLL));
     }
     expire_idle_producers(retention, partition);
+    (void)eski_partition_expire_keys(partition, EXPIRED_KEYS_PER_PASS);
     eski_segment_writer_mark_clock(partition);
     save_timeline(partition);
     eski_leftovers_retry_partition(partition);

@@ -94,6 +94,16 @@ static enum esk_err apply_idempotent(struct esk_partition *partition, struct esk
     return err;
 }
 
+static enum esk_err apply_keyed(struct esk_partition *partition, struct eski_entry *entry,
+                                struct esk_error *error) {
+    enum esk_err err = eski_keyed_batch_apply(partition, entry, error);
+    if (err == ESK_OK) {
+        apply_batch(partition, entry, 0);
+        eski_claims_update(partition); /* The next snapshot has the keys. */
+    }
+    return err;
+}
+
 static enum esk_err apply_copied(struct esk_partition *partition, struct eski_entry *entry,
                                  struct esk_error *error) {
     enum esk_err err =
@@ -240,6 +250,7 @@ static bool fits(const struct esk_partition *partition, uint8_t kind) {
     case ESK_ENTRY_KEEP_EMPTY_VALUES:
     case ESK_ENTRY_MANIFEST:
     case ESK_ENTRY_MIRRORED_BATCH:
+    case ESK_ENTRY_KEYED_BATCH:
     case ESK_ENTRY_MIRRORED_STATE:
         return partition->machine == NULL;
     default:
@@ -273,6 +284,8 @@ static enum esk_err apply_kind(struct esk_partition *partition, struct eski_entr
         return ESK_OK;
     case ESK_ENTRY_PRODUCER:
         return apply_sequenced(partition, entry, error);
+    case ESK_ENTRY_KEYED_BATCH:
+        return apply_keyed(partition, entry, error);
     case ESK_ENTRY_SEGMENT_ROLL:
         return apply_roll(partition, entry, error);
     case ESK_ENTRY_LOG_START:

@@ -4,6 +4,8 @@
  * or the producer state. The terms are defined in state.h. */
 #include "partition/log/log.h"
 
+#include "partition/producers/key_window.h"
+
 struct esk_raft_group_state eski_first_state(const struct esk_log_shard *shard,
                                              const struct esk_partition_spec *spec) {
     uint64_t replica = spec->replica != 0 ? spec->replica : esk_replica_id(shard->options.node, 0);
@@ -76,10 +78,16 @@ void eski_applied_encode(struct esk_partition *partition, struct esk_buffer *buf
     /* Save the cursors, because a tail flush may be partway through encoding the producers. */
     struct esk_link *cursor = producers->cursor;
     struct esk_link *state_cursor = producers->state_cursor;
+    struct eski_key_window *keys = producers->keys;
+    const struct eski_key_cursor key_cursor =
+        keys != NULL ? keys->cursor : (struct eski_key_cursor){0};
     eski_producers_begin_snapshot(producers, buffer);
     ESK_ASSERT(eski_producers_encode(producers, buffer, SIZE_MAX));
     producers->cursor = cursor;
     producers->state_cursor = state_cursor;
+    if (keys != NULL) {
+        keys->cursor = key_cursor;
+    }
 }
 
 enum esk_err eski_applied_decode(struct esk_partition *partition, uint64_t index,
@@ -94,6 +102,7 @@ enum esk_err eski_applied_decode(struct esk_partition *partition, uint64_t index
         err = reader.failed ? esk_fail(error, ESK_ERR_CORRUPT, "it ends within an entry")
                             : machine->ops->apply(machine, &entry, error);
     }
+    (void)eski_partition_expire_keys(partition, SIZE_MAX); /* A snapshot may be old. */
     if (err != ESK_OK) {
         esk_wrap(error, "snapshot %llu of group %016llx", (unsigned long long)index,
                  (unsigned long long)partition->group_id);

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/min_max.h"
+#include "partition/producers/key_window.h"
 #include "partition/producers/manifest.h"
 #include "partition/producers/mirrored_state.h"
 
@@ -99,6 +100,7 @@ void eski_window_encode(struct esk_buffer *buffer, const struct eski_producer *p
 void eski_producers_begin_snapshot(struct eski_producers *producers, struct esk_buffer *buffer) {
     producers->cursor = producers->list.next;
     producers->state_cursor = producers->states.next;
+    eski_keys_begin_snapshot(producers);
     eski_transactions_encode(&producers->transactions, buffer);
     eski_manifest_encode(producers, buffer);
     eski_mirrored_encode(producers->copy, buffer);
@@ -124,7 +126,8 @@ bool eski_producers_encode(struct eski_producers *producers, struct esk_buffer *
             eski_window_encode(buffer, producer);
         }
     }
-    return eski_producer_state_encode(producers, buffer, size);
+    return eski_keys_encode(producers, buffer, size) &&
+           eski_producer_state_encode(producers, buffer, size);
 }
 
 static enum esk_err malformed(struct esk_error *error, uint64_t id) {
@@ -196,6 +199,9 @@ static enum esk_err part_decode(struct eski_producers *producers, struct esk_sli
     if (bytes.size >= 2 && bytes.data[0] == ESKI_MANIFEST_KIND && bytes.data[1] >= 1 &&
         bytes.data[1] <= ESKI_MANIFEST_VERSION_MAX) {
         return eski_manifest_decode(producers, bytes, error);
+    }
+    if (is_first_version && bytes.data[0] == ESKI_KEYS_KIND) {
+        return eski_keys_decode(producers, bytes, error);
     }
     if (is_first_version && bytes.data[0] == ESKI_COPY_KIND) {
         return eski_mirrored_decode(producers, bytes, error);

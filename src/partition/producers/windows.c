@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/mutation.h"
+#include "partition/producers/key_window.h"
 #include "partition/producers/mirrored_state.h"
 #include "tier/manifest.h"
 
@@ -26,6 +27,8 @@ void eski_producer_index_init(struct eski_producer_index *index, uint64_t bytes_
     *index = (struct eski_producer_index){.bytes_max = bytes_max, .counter = counter};
     esk_u64_map_init(&index->rings);
     esk_u64_map_init(&index->clients);
+    esk_list_init(&index->key_windows);
+    esk_u64_map_init(&index->key_owners);
     for (size_t list = 0; list < ESKI_STATE_LISTS; list++) {
         esk_list_init(&index->states[list]);
     }
@@ -34,6 +37,7 @@ void eski_producer_index_init(struct eski_producer_index *index, uint64_t bytes_
 void eski_producer_index_fini(struct eski_producer_index *index) {
     esk_u64_map_fini(&index->rings);
     esk_u64_map_fini(&index->clients);
+    esk_u64_map_fini(&index->key_owners);
 }
 
 bool eski_producer_index_has_room(const struct eski_producer_index *index) {
@@ -118,6 +122,7 @@ bool eski_producers_reap(struct eski_producers *producers, size_t most) {
 
 void eski_producers_fini(struct eski_producers *producers) {
     eski_producers_reap(producers, SIZE_MAX);
+    eski_keys_clear(producers);
     esk_manifest_destroy(producers->manifest);
     eski_mirrored_destroy(producers->copy);
     esk_u64_map_fini(&producers->by_id);
@@ -163,6 +168,7 @@ void eski_producers_discard(struct eski_producers *producers) {
         eski_producer_release(producer);
     }
     eski_producer_state_discard(producers);
+    eski_keys_discard(producers);
     eski_transactions_discard(&producers->transactions);
 }
 

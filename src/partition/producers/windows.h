@@ -12,6 +12,7 @@
 #include "partition/producers/transactions.h"
 #include "partition/sequences.h"
 
+struct eski_key_window;
 struct eski_producers;
 
 /* The lists of a shard's Kafka producer states (state_memory.c). */
@@ -36,6 +37,12 @@ struct eski_producer_index {
     size_t state_count;
     size_t used_state_count;    /* The states that are not idle. */
     struct esk_u64_map clients; /* Counts those states for each user or client id. */
+    /* The idempotency keys of the shard's partitions (key_window.h). */
+    struct esk_link key_windows;
+    struct esk_u64_map key_owners;
+    uint64_t key_bytes;              /* Their part of `bytes`. */
+    struct esk_counter *key_counter; /* Publishes key_bytes; may be NULL. */
+    uint64_t key_salt;
     /* Returns the partition's clock. If NULL, no state becomes idle. */
     int64_t (*time_ms)(const struct eski_producers *producers);
 };
@@ -49,7 +56,8 @@ struct eski_producers {
     struct esk_u64_map states_by_id;
     struct esk_link states; /* The least recently used state comes first. */
     struct esk_link *state_cursor;
-    struct eski_mirrored *copy; /* NULL unless the partition is or was mirrored (copy.h). */
+    struct eski_mirrored *copy;   /* NULL unless the partition is or was mirrored (copy.h). */
+    struct eski_key_window *keys; /* NULL while the partition has no idempotency keys. */
     struct eski_transactions transactions;
     uint64_t aborted_bytes; /* The memory of the aborted transactions, as counted in `index`. */
     /* The first offset from a writer that distinguishes null from empty values; UINT64_MAX if none.

@@ -8,6 +8,7 @@
 #include "partition/shard/supervisor_private.h"
 
 #include "base/assert.h"
+#include "model/idempotency.h"
 #include "model/option_defaults.h"
 
 #include <stdlib.h>
@@ -49,6 +50,8 @@ static struct esk_log_shard *create(const struct esk_log_shard_options *options)
     eski_producer_index_init(&made->producers, options->producer_bytes_max,
                              &made->metrics.producer_bytes);
     made->producers.time_ms = producers_time_ms;
+    made->producers.key_counter = &made->metrics.idempotency_key_bytes;
+    made->producers.key_salt = esk_idempotency_salt(esk_monotonic_ns(options->platform));
     esk_read_queue_init(&made->reads.queue, options->loop);
     eski_batch_cache_init(&made->batch_cache);
     /* A burst of 128 KiB, with the usual frames, does not make a producer or a topic wait. */

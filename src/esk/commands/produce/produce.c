@@ -7,6 +7,7 @@
 #include "esk/cli/text.h"
 #include "esk/commands/commands.h"
 #include "esk/commands/produce/csv_private.h"
+#include "model/idempotency.h"
 #include "model/limits.h"
 #include "model/names.h"
 
@@ -286,6 +287,22 @@ static int check_partition_options(const struct esk_arguments *arguments) {
     return ESK_EXIT_DONE;
 }
 
+#define LINE_SUFFIX_BYTES 21 /* A colon and a line number. */
+
+static int check_record_options(const struct esk_arguments *arguments) {
+    const char *key = esk_arguments_text(arguments, "idempotency-key");
+    if (key != NULL && (esk_arguments_number(arguments, "binary") || arguments->count > 2)) {
+        return esk_print_error(ESK_EXIT_USAGE,
+                               "--idempotency-key cannot be used with --binary or several files");
+    }
+    if (key != NULL && (*key == '\0' || !esk_utf8_valid(esk_slice_text(key)) ||
+                        strlen(key) > ESK_IDEMPOTENCY_KEY_BYTES_MAX - LINE_SUFFIX_BYTES)) {
+        return esk_print_error(ESK_EXIT_USAGE, "--idempotency-key must be 1 to %d bytes of UTF-8",
+                               ESK_IDEMPOTENCY_KEY_BYTES_MAX - LINE_SUFFIX_BYTES);
+    }
+    return ESK_EXIT_DONE;
+}
+
 static int check_options(const struct esk_arguments *arguments) {
     const struct esk_tool_value *headers = esk_arguments_value(arguments, "header");
     const char *separator = esk_arguments_text(arguments, "key-separator");
@@ -306,7 +323,8 @@ static int check_options(const struct esk_arguments *arguments) {
     if (headers->count && esk_arguments_number(arguments, "binary")) {
         return esk_print_error(ESK_EXIT_USAGE, "--header: the binary protocol has no headers");
     }
-    if (check_partition_options(arguments) != ESK_EXIT_DONE) {
+    if (check_partition_options(arguments) != ESK_EXIT_DONE ||
+        check_record_options(arguments) != ESK_EXIT_DONE) {
         return ESK_EXIT_USAGE;
     }
     if (separator && !*separator) {
@@ -414,6 +432,7 @@ int esk_produce(struct esk_session *session) {
     producer->lines.keeps_bytes = keeps_bytes;
     producer->request.headers = headers->texts;
     producer->request.header_count = headers->count;
+    producer->request.idempotency_key = esk_arguments_text(arguments, "idempotency-key");
     producer->request.encodes = wants_encoding(arguments);
     producer->request.unions = union_forms[esk_arguments_number(arguments, "unions")];
     producer->request.message = esk_arguments_text(arguments, "schema-message");

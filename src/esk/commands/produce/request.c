@@ -5,6 +5,7 @@
 
 #include "wire/json/base64.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 /* If JSON escapes make a body this many bytes larger than its base64 form, base64 is used
@@ -96,6 +97,17 @@ static void write_text_if_given(struct esk_json_writer *writer, const char *name
     }
 }
 
+static void write_options(const struct esk_produce_request *request,
+                          const struct esk_pending_record *collected,
+                          struct esk_json_writer *writer) {
+    if (request->idempotency_key != NULL) {
+        char *key =
+            esk_text_format("%s:%" PRIu64, request->idempotency_key, collected->origin.line);
+        write_text_if_given(writer, "idempotency_key", key);
+        free(key);
+    }
+}
+
 struct esk_slice esk_produce_request_body(struct esk_produce_request *request,
                                           const char *producer_id) {
     request->body.size = 0;
@@ -135,6 +147,7 @@ struct esk_slice esk_produce_request_body(struct esk_produce_request *request,
         write_if_given(&writer, "partition", collected->record.partition);
         write_if_given(&writer, "timestamp_ms", collected->record.timestamp_ms);
         write_if_given(&writer, "sequence", *producer_id ? collected->sequence : -1);
+        write_options(request, collected, &writer);
         esk_json_close_object(&writer);
     }
     esk_json_close_array(&writer);

@@ -89,7 +89,8 @@ int eski_produce_route(struct eski_produce_state *producer) {
                             producer->request.records[0].record.key.data != NULL &&
                             producer->request.records[0].record.partition < 0;
     if (producer->requests == 0 && !producer->producer_id[0] && !producer->is_at_end &&
-        !lacks_partitions && !producer->binary && producer->retry.count_max) {
+        !lacks_partitions && !producer->binary && producer->request.idempotency_key == NULL &&
+        producer->retry.count_max) {
         snprintf(producer->producer_id, sizeof(producer->producer_id), "esk-produce-%016" PRIx64,
                  esk_random_id());
         producer->route.round_robin = (uint32_t)esk_random_id();

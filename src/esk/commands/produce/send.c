@@ -241,7 +241,8 @@ static int count_results(struct eski_produce_state *producer, const struct esk_j
     struct esk_json_iterator each = esk_json_each(&results);
     while (esk_json_next_element(&each, &result)) {
         struct esk_json_value duplicate;
-        if (!producer->retry.is_in_doubt && producer->is_resumable &&
+        if (!producer->retry.is_in_doubt &&
+            (producer->is_resumable || producer->request.idempotency_key != NULL) &&
             esk_json_find(&result, "duplicate", &duplicate)) {
             producer->known++;
             continue;
@@ -251,7 +252,17 @@ static int count_results(struct eski_produce_state *producer, const struct esk_j
     }
     warn_of_split_keys(producer);
     producer->requests++;
+    /* A broker before 0.10 ignores the fields of newer options. */
+    const char *ignored =
+        strstr(producer->session->client.answer.warning, "unknown field records[");
+    if (ignored != NULL && producer->requests == 1) {
+        (void)esk_print_error(0, "warning: %s; upgrade the broker", ignored);
+    }
     return ESK_EXIT_DONE;
+}
+
+static bool is_idempotent(const struct eski_produce_state *producer) {
+    return producer->producer_id[0] != '\0' || producer->request.idempotency_key != NULL;
 }
 
 static int send_http(struct eski_produce_state *producer) {
@@ -272,7 +283,7 @@ static int send_http(struct eski_produce_state *producer) {
             return ESK_EXIT_DONE;
         }
         char *path = esk_path("/topics/", producer->topic, route);
-        producer->retry.is_idempotent = producer->producer_id[0] != '\0';
+        producer->retry.is_idempotent = is_idempotent(producer);
         code =
             esk_retry_exchange(&producer->retry, "POST", path,
                                esk_produce_request_body(&producer->request, producer->producer_id));
@@ -332,7 +343,7 @@ int eski_produce_send(struct eski_produce_state *producer) {
         advise_resuming(producer, producer->first);
         return code;
     }
-    if (producer->retry.is_in_doubt && !producer->producer_id[0] &&
+    if (producer->retry.is_in_doubt && !is_idempotent(producer) &&
         !producer->request.is_conditional) {
         (void)esk_print_error(0, "%s had to be sent again, and may have been written twice", lines);
     }

@@ -251,6 +251,12 @@ static bool try_to_admit(struct esk_submit *submit, bool is_first_in_group) {
     if (!is_first_in_group && enter_group_queue(submit)) {
         return true;
     }
+    /* This precedes the room, so that a full disk does not hide that a record was written. */
+    if (submit->keyed != NULL && !eski_keyed_batch_check(submit)) {
+        leave_queue(submit);
+        eski_keyed_batch_end(submit);
+        return true;
+    }
     err = eski_room_take(submit);
     if (err == ESK_ERR_AGAIN) {
         return false;

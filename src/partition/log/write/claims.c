@@ -11,6 +11,7 @@
 
 #include "base/min_max.h"
 #include "partition/log/tier.h"
+#include "partition/producers/key_window.h"
 #include "storage/space/ballast.h"
 #include "storage/space/disk_full.h"
 
@@ -59,6 +60,7 @@ static struct esk_space files_to_write(const struct esk_partition *partition) {
     if (partition->machine != NULL) {
         return sum(files, (struct esk_space){2 * BLOCK_BYTES, 2}); /* A folder and a snapshot. */
     }
+    files.bytes += eski_keys_count(&partition->producers) * ESKI_KEY_SNAPSHOT_BYTES;
     if (!partition->claims.has_records) {
         return files;
     }

@@ -197,6 +197,7 @@ void esk_log_shard_producer_states(const struct esk_log_shard *shard, size_t mos
 }
 
 struct esk_limit_usage esk_log_shard_producer_usage(const struct esk_log_shard *shard) {
+    eski_shard_expire_keys(shard, 0);
     return (struct esk_limit_usage){shard->producers.bytes, shard->producers.bytes_max};
 }
 

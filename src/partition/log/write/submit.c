@@ -9,6 +9,7 @@
 #include "base/min_max.h"
 #include "model/record_batch.h"
 #include "partition/mirrored.h"
+#include "partition/producers/key_window.h"
 
 static void notify_submitter(struct esk_mail *mail) {
     struct esk_submit *submit = ESK_CONTAINER(mail, struct esk_submit, mail);
@@ -189,6 +190,10 @@ void eski_submit_now(struct esk_submit *submit) {
     if (kind == ESK_ENTRY_MIRRORED_BATCH) {
         trailer_bytes = ESK_MIRRORED_TRAILER_BYTES;
         roll_if_wide(partition, submit);
+    }
+    if (kind == ESK_ENTRY_KEYED_BATCH) {
+        trailer_bytes = eski_keys_submit(&partition->producers, submit, partition->submit.offset,
+                                         esk_partition_time_ms(partition));
     }
     if (batch) {
         roll_if_full(partition, submit->block->size);

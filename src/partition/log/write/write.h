@@ -69,6 +69,20 @@ bool eski_partition_takes_entries(const struct esk_partition *partition);
  * submit's block and producer lock, and calls `done` once that end of the log is confirmed. */
 void eski_condition_refuse(struct esk_submit *submit);
 
+/* --- keyed_batch.c: batches with idempotency keys --- */
+
+/* Returns whether a leader's submit with keys may become an entry now. If not, the caller takes it
+ * out of its queue and passes it to eski_keyed_batch_end, which arranges its completion. */
+bool eski_keyed_batch_check(struct esk_submit *submit);
+void eski_keyed_batch_end(struct esk_submit *submit);
+/* Applies the keys of a committed entry, before its batch is applied. */
+enum esk_err eski_keyed_batch_apply(struct esk_partition *partition, const struct eski_entry *entry,
+                                    struct esk_error *error);
+/* Forgets up to `most` keys whose window has passed, and returns their number. */
+size_t eski_partition_expire_keys(struct esk_partition *partition, size_t most);
+/* Does that in all partitions, for `needed` keys and for about 1 ms more. */
+void eski_shard_expire_keys(const struct esk_log_shard *shard, size_t needed);
+
 /* --- admission.c: the order in which submits become entries --- */
 
 /* A flow that sends no more than allowance_bytes at once does not wait for its turn. */

@@ -5,6 +5,7 @@
 #include "server/http/calls/calls_private.h"
 
 #include "server/http/calls/records/encoding_private.h"
+#include "server/http/calls/records/record_options_private.h"
 #include "wire/json/base64.h"
 #include "wire/json/source.h"
 
@@ -26,6 +27,7 @@ struct location {
     struct esk_slice source; /* With is_json, the source text of the current record. */
     uint32_t record;
     bool has_warned; /* An earlier record already caused a warning about unknown fields. */
+    struct eski_record_options options;
     struct esk_error *error;
 };
 
@@ -201,8 +203,10 @@ static bool is_key(struct esk_slice key, const char *name, size_t size) {
 /* Warns about a record's unknown fields. Only the first such record is reported, because a
  * request's records usually come from the same code. */
 static void warn_of_fields(struct location *location, const struct esk_json_value *object) {
-    static const char *const known[] = {"value",    "key",          "partition", "headers",
-                                        "sequence", "timestamp_ms", "offset",    NULL};
+    static const char *const known[] = {
+        "value",    "key",          "partition", "headers",
+        "sequence", "timestamp_ms", "offset",    ESKI_RECORD_OPTION_NAMES,
+        NULL};
     char where[32];
     (void)snprintf(where, sizeof where, "records[%" PRIu32 "].", location->record);
     esk_body_warn(location->request, where, object, known);
@@ -242,7 +246,8 @@ static enum esk_err read_record(struct location *location, const struct esk_json
             err = read_sequence(location, &value, record);
         } else if (IS_KEY(key, "timestamp_ms")) {
             err = read_timestamp(location, &value, record);
-        } else if (!location->has_warned && !IS_KEY(key, "offset")) {
+        } else if (!eski_record_options_take(&location->options, key, &value) &&
+                   !location->has_warned && !IS_KEY(key, "offset")) {
             /* "offset" causes no warning, because consumed records have that field. */
             warn_of_fields(location, object);
         }
@@ -254,7 +259,10 @@ static enum esk_err read_record(struct location *location, const struct esk_json
         return esk_fail(location->error, ESK_ERR_INVALID, "records[%" PRIu32 "].value is required",
                         location->record);
     }
-    return ESK_OK;
+    return location->options.given == 0
+               ? ESK_OK
+               : eski_record_options_apply(&location->options, location->request, location->record,
+                                           record, location->error);
 }
 
 static enum esk_err read_records(struct location *location, const struct esk_json_value *body,
