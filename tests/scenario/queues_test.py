@@ -272,3 +272,15 @@ def test_mistakes_are_named_and_settle_nothing(jobs):
         assert answer.status == status and word in answer.error, (body, answer)
     assert ack(jobs, taken, records=[]).json == {"acknowledged": 0}
     assert jobs.post("/groups/workers/ack", taken).json == {"acknowledged": 1}
+
+
+def test_a_fetch_does_not_wait_for_a_window_that_its_own_locks_fill(broker, client):
+    """Java's consumer fetches ahead, and acknowledges only after that fetch's response."""
+    client.create_topic("jobs")
+    client.produce("jobs", *"v" * 250)
+    configure(broker, auto_offset_reset="earliest", partition_max_record_locks=100,
+              record_lock_duration_ms=LONG)
+    sharer = Sharer(broker, "m")
+    assert sharer.fetch(2000) == [(0, 99, 1)]
+    assert sharer.fetch(2000, MaxWaitMs=LONG) == []
+    assert sharer.fetch(60, (0, 99, ACCEPT), MaxWaitMs=LONG) == [(100, 159, 1)]

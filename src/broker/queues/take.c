@@ -137,12 +137,24 @@ static void on_memory(struct esk_mail *mail) {
     on_pause_over(&job->pause);
 }
 
+static uint64_t deadline_of(const struct take_job *job) {
+    const struct esk_queue_take *take = job->take;
+    for (size_t i = 0; take->full_deadline_ns > 0 && i < take->count; i++) {
+        if (take->items[i].err == ESK_OK &&
+            job->call.items[i].next_offset < job->call.items[i].log_end) {
+            return ESK_MIN(job->deadline_ns, take->full_deadline_ns);
+        }
+    }
+    return job->deadline_ns;
+}
+
 static void end_round(struct take_job *job) {
     struct esk_queue_take *take = job->take;
     uint64_t now_ns = esk_loop_now_ns(job->shard->loop);
     bool is_over = take->records.size > 0 || job->is_expedited || job->shard->stopping;
     bool has_failed = false;
     bool lacks_start = false;
+    const uint64_t deadline_ns = deadline_of(job);
     for (size_t i = 0; i < take->count; i++) {
         has_failed |= take->items[i].err != ESK_OK;
         lacks_start |=
@@ -158,11 +170,11 @@ static void end_round(struct take_job *job) {
         esk_reservation_wait(&take->memory, &job->shard->loop->executor, on_memory);
     } else if (!is_over && (lacks_start || job->delivery.has_passed_gap)) {
         begin_round(job);
-    } else if (is_over || has_failed || now_ns + ESK_NS_PER_MS > job->deadline_ns ||
+    } else if (is_over || has_failed || now_ns + ESK_NS_PER_MS > deadline_ns ||
                esk_request_memory_is_short(job->shard, ESK_BUDGET_FETCHES)) {
         end_take(job, ESK_OK);
     } else {
-        await_records(job, (job->deadline_ns - now_ns) / ESK_NS_PER_MS);
+        await_records(job, (deadline_ns - now_ns) / ESK_NS_PER_MS);
     }
 }
 

@@ -27,6 +27,9 @@ struct esk_queue_take {
     /* The limit for `records`. The last record, or a sole batch, may exceed it. */
     uint64_t bytes_max;
     uint32_t wait_ms;
+    /* While a partition's window is full, the take waits only until this time; 0 for no limit. The
+     * acknowledgements that would make room may be queued behind the take. */
+    uint64_t full_deadline_ns;
     /* Where to start in a partition that is new to the group, as in share.auto.offset.reset: an
      * ESK_GROUP_START_* value, or a duration in milliseconds. */
     int64_t start;

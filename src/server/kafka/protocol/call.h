@@ -56,6 +56,7 @@ struct esk_kafka_session {
     void (*bare_handler)(struct esk_kafka_call *call);
     /* State of an authentication in progress; one allocation, freed with the connection. */
     void *sasl;
+    uint64_t share_delivery_ns; /* When a ShareFetch last returned records; 0 if none has. */
     struct esk_send_pattern produces;
     /* See records/fetch_order_private.h. */
     struct esk_kafka_fetch_order {

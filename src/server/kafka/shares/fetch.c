@@ -137,6 +137,19 @@ static void authorize_again(struct share_fetch *fetch) {
     }
 }
 
+static uint64_t now_ns(const struct esk_kafka_call *call) {
+    return esk_loop_now_ns(esk_broker_shard_loop(call->broker));
+}
+
+/* Java's consumer fetches again while the application has its last records, and sends their
+ * acknowledgements only after that response. If those records fill the window, the fetch waits for
+ * itself. It therefore waits for a full window only a quarter of the time since the last delivery,
+ * which delays the acknowledgements little, and still lets a slow worker's fetches become rare. */
+static uint64_t full_deadline_ns(const struct esk_kafka_call *call) {
+    const uint64_t delivery_ns = call->session->share_delivery_ns;
+    return delivery_ns > 0 ? now_ns(call) + (now_ns(call) - delivery_ns) / 4 : 0;
+}
+
 static void on_taken(struct esk_group_request *request, enum esk_err err) {
     struct share_fetch *fetch = ESK_CONTAINER(request, struct share_fetch, take.request);
     const struct esk_fetch_yield yield = {.bytes = fetch->take.records.size,
@@ -145,6 +158,9 @@ static void on_taken(struct esk_group_request *request, enum esk_err err) {
                                           .is_acquired = true};
     (void)esk_kafka_settle_fetch(fetch->exchange.call, yield, &fetch->throttle_ms);
     fetch->err = err;
+    if (fetch->take.records.size > 0) {
+        fetch->exchange.call->session->share_delivery_ns = now_ns(fetch->exchange.call);
+    }
     eski_share_exchange_record_acks(&fetch->exchange, &request->error);
     if (fetch->acl_version != esk_caller_acl_version(fetch->exchange.call->caller)) {
         authorize_again(fetch);
@@ -200,6 +216,7 @@ static void acknowledge_and_take(struct share_fetch *fetch) {
         .bytes_max = esk_client_quota_bound_consume(call->broker, call->caller, call->client_id,
                                                     (uint32_t)request->max_bytes),
         .wait_ms = request->max_wait_ms > 0 ? (uint32_t)request->max_wait_ms : 0,
+        .full_deadline_ns = full_deadline_ns(call),
         .start = eski_share_setting(exchange, ESK_GROUP_SHARE_AUTO_OFFSET_RESET),
         .shows_uncommitted = eski_share_setting(exchange, ESK_GROUP_SHARE_ISOLATION_LEVEL) == 0,
     };
