@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "base/min_max.h"
+#include "model/delayed_job.h"
 #include "model/limits.h"
 
 static void read_header(const uint8_t *at, struct esk_batch_header *header) {
@@ -248,11 +249,12 @@ static enum esk_err malformed(int64_t number, const char *reason, struct esk_err
 }
 
 /* Validates all headers of a record, and sets *size to the record's size. */
-static bool headers_valid(const struct esk_record *record, uint64_t *size) {
+static bool headers_valid(const struct esk_record *record, uint64_t *size, bool *is_delayed) {
     struct esk_record copy = *record;
     struct esk_record_header header;
     while (esk_record_header_next(&copy, &header)) {
         *size += (uint64_t)header.name.size + header.value.size;
+        *is_delayed |= esk_is_deliver_at_header(header.name);
     }
     return !copy.headers.failed;
 }
@@ -289,7 +291,7 @@ __attribute__((flatten)) enum esk_err esk_batch_stats(struct esk_slice records,
         uint64_t size = (uint64_t)record.key.size + record.value.size;
         int64_t timestamp;
         bool has_headers = record.header_count > 0;
-        if (has_headers && !headers_valid(&record, &size)) {
+        if (has_headers && !headers_valid(&record, &size, &seen.has_delayed_jobs)) {
             return malformed(number, "malformed headers", error);
         }
         if (size > limits->record_bytes) {

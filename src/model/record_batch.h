@@ -118,6 +118,7 @@ struct esk_batch_stats {
     int64_t oldest_ms; /* The smallest of the records' own timestamps. */
     int64_t newest_ms;
     bool has_keyless;
+    bool has_delayed_jobs; /* See model/delayed_job.h. */
     /* The first five bytes, big-endian, that all values except nulls share. UINT64_MAX if they
      * differ, or if such a record has headers, which may name another schema. */
     uint64_t value_prefix;

@@ -119,6 +119,7 @@ struct esk_submit {
     uint64_t connection_id;
     /* The writer distinguishes null from empty values, so only its null values are tombstones. */
     bool keeps_empty_values;
+    bool lacks_delays; /* It is known that no record of the batch is a delayed job. */
     /* The batch is written only if its first record gets expected_offset, and is then strict.
      * Otherwise the submit fails with ESK_ERR_OFFSET_MISMATCH, and base_offset is the committed end
      * of the log. */
@@ -151,6 +152,10 @@ void esk_partition_submit(struct esk_partition *partition, struct esk_submit *su
  * the log end. Segment files that lie wholly below the new start are deleted. */
 void esk_partition_trim(struct esk_partition *partition, uint64_t offset,
                         struct esk_submit *submit);
+
+/* Returns an offset from which no compressed batch has a delayed job (model/delayed_job.h), or
+ * UINT64_MAX. Only a leader knows one, from the submits of its own period of leadership. */
+uint64_t esk_partition_undelayed_offset(const struct esk_partition *partition);
 
 /* --- Querying leader epochs, which are the Raft terms as stored in batch headers --- */
 

@@ -123,11 +123,11 @@ static void fill(struct replica *replica, uint64_t holders, uint64_t length) {
 
 static void an_operation_on_a_full_window_decodes_a_few_blocks(void **state) {
     static const struct esk_queue_range ranges[] = {
-        {5000, 5001, 0, ESK_ACK_TYPE_ACCEPT},
-        {0, INT64_MAX, 0, ESK_ACK_TYPE_RELEASE}, /* Releases the whole lease. */
-        {0, 0, 0, ESK_ACK_TYPE_NONE},            /* Acquires the released record and a new one. */
-        {0, INT64_MAX, 0, ESK_ACK_TYPE_RENEW},
-        {0, 1, 0, ESK_ACK_TYPE_REJECT},
+        {5000, 5001, .outcome = ESK_ACK_TYPE_ACCEPT},
+        {0, INT64_MAX, .outcome = ESK_ACK_TYPE_RELEASE}, /* Releases the whole lease. */
+        {0, 0, .outcome = ESK_ACK_TYPE_NONE}, /* Acquires the released record and a new one. */
+        {0, INT64_MAX, .outcome = ESK_ACK_TYPE_RENEW},
+        {0, 1, .outcome = ESK_ACK_TYPE_REJECT},
     };
     static const uint64_t holders[] = {5002, 7002, 20000, 20000, 2};
     struct replica replica = {.uses_index = true};

@@ -64,7 +64,7 @@ static void a_patch_is_small_and_restores_the_window(void **state) {
             uint8_t outcome = rand_r(&seed) % 4 == 0 ? ESK_ACK_TYPE_RELEASE : ESK_ACK_TYPE_ACCEPT;
             (void)esk_queue_window_acknowledge(
                 &window, &(struct esk_queue_acquisition){.holder = run.holder},
-                (struct esk_queue_range){first, first + 1, 0, outcome});
+                (struct esk_queue_range){first, first + 1, .outcome = outcome});
         }
         assert_in_range(store(&window, step / 700, &start, &stored), 1, 120);
     }

@@ -277,8 +277,8 @@ void esk_queue_window_list_archiving(struct esk_queue_window *window, uint64_t s
             end = ESK_MIN(end, run->first + span);
             const struct esk_queue_range range = {
                 run->first, ESK_MIN(run->end, end), run->deliveries,
-                run->until_ms == ESK_QUEUE_UNTIL_REJECTED ? ESK_ACK_TYPE_REJECT
-                                                          : ESK_ACK_TYPE_RELEASE};
+                .outcome = run->until_ms == ESK_QUEUE_UNTIL_REJECTED ? ESK_ACK_TYPE_REJECT
+                                                                     : ESK_ACK_TYPE_RELEASE};
             esk_buffer_append(ranges, &range, sizeof range);
         }
     }
@@ -359,6 +359,36 @@ void esk_queue_window_drop_removed(struct esk_queue_window *window, uint64_t hol
         window, &(struct esk_queue_acquisition){.holder = holder},
         (struct esk_queue_range){first, end, .outcome = ESK_ACK_TYPE_GAP});
     window->removed += count + esk_offset_distance_estimate(next_offset, window->next_offset);
+}
+
+void esk_queue_window_defer(struct esk_queue_window *window, uint64_t holder, uint64_t now_ms,
+                            struct esk_queue_range range, uint64_t *room) {
+    struct esk_queue_run delayed = {.until_ms = now_ms + range.delay_ms};
+    decode_range(window, 0, range.first, range.end);
+    size_t at = split_at(window, range.first);
+    for (size_t end = split_at(window, range.end); at < end; at++) {
+        struct esk_queue_run *run = &window->runs[at];
+        /* No worker can have got a job that is not due, so lost takes do not count either. */
+        if (is_acknowledged(run, holder, ESK_ACK_TYPE_GAP)) {
+            delayed.first = run->first;
+            delayed.end = run->end;
+            *run = delayed;
+            window->is_changed = true;
+        }
+    }
+    if (range.first <= window->next_offset && window->next_offset<range.end && * room> 0) {
+        delayed.first = window->next_offset;
+        delayed.end = window->next_offset = ESK_MIN(range.end, delayed.first + *room);
+        insert_run(window, window->count, delayed);
+        *room -= delayed.end - delayed.first;
+        window->is_changed = true;
+    }
+}
+
+bool esk_queue_window_starts_with_retry(struct esk_queue_window *window) {
+    const uint64_t start = esk_queue_window_start(window);
+    decode_range(window, 0, start, start + 1);
+    return window->count > 0 && window->runs[0].holder == 0 && window->runs[0].deliveries > 0;
 }
 
 /* Returns how many records that were never delivered may be acquired. */

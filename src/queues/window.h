@@ -11,6 +11,8 @@
  *           +--> released, or lock expired    |
  *                --> [delayed] --> available -+
  *
+ * A delayed job goes from new or held to delayed without a delivery being counted.
+ *
  * In a group with a dead-letter topic, a record is archiving until its dead letter has committed.
  *
  * A plain value without clock or disk; its bytes are in docs/internals/format-groups.md. */
@@ -58,6 +60,9 @@ enum esk_ack_type {
     /* The log has no records in the range, which may extend beyond what was acquired. */
     ESK_ACK_TYPE_GAP,
     ESK_ACK_TYPE_ARCHIVED, /* The dead letters have committed. Never sent between nodes. */
+    /* The records are delayed jobs that are not due, so they wait, and no delivery is counted. The
+     * range may extend beyond what was acquired. */
+    ESK_ACK_TYPE_NOT_DUE,
 };
 
 struct esk_queue_range {
@@ -65,6 +70,7 @@ struct esk_queue_range {
     uint64_t end;       /* Exclusive. */
     uint8_t deliveries; /* In an acquired range: the delivery count, including this delivery. */
     uint8_t outcome;    /* In an acknowledged range: an enum esk_ack_type. */
+    uint32_t delay_ms;  /* With ESK_ACK_TYPE_NOT_DUE: the time until the records are due. */
 };
 
 /* The value of `deliveries` that marks a run of records as finished, until normalizing the window
@@ -193,6 +199,13 @@ bool esk_queue_window_holds(struct esk_queue_window *window, uint64_t holder, ui
 uint64_t esk_queue_window_acknowledge(struct esk_queue_window *window,
                                       const struct esk_queue_acquisition *acquisition,
                                       struct esk_queue_range range);
+
+/* Applies a range of ESK_ACK_TYPE_NOT_DUE to the holder's records, to records without a holder, and
+ * to those from next_offset on while `room` lasts, which it reduces. */
+void esk_queue_window_defer(struct esk_queue_window *window, uint64_t holder, uint64_t now_ms,
+                            struct esk_queue_range range, uint64_t *room);
+/* Returns whether the first unfinished record waits after a failed delivery. */
+bool esk_queue_window_starts_with_retry(struct esk_queue_window *window);
 
 /* Drops the offsets [first, end), which retention has removed, and counts them as `removed`.
  * Archiving records and the records of other holders stay. `holder` may be 0. */

@@ -174,8 +174,9 @@ static uint32_t take(struct esk_queue_window *window, const struct esk_queue_lim
 
 static void acknowledge_all(struct esk_queue_window *window, const struct esk_queue_limits *rules,
                             uint64_t holder, uint8_t outcome) {
-    esk_queue_window_acknowledge(window, &(struct esk_queue_acquisition){.holder = holder},
-                                 (struct esk_queue_range){0, window->next_offset, 0, outcome});
+    esk_queue_window_acknowledge(
+        window, &(struct esk_queue_acquisition){.holder = holder},
+        (struct esk_queue_range){0, window->next_offset, .outcome = outcome});
     esk_queue_window_normalize(window, rules);
 }
 
@@ -240,9 +241,9 @@ static void only_an_archiving_run_stores_its_reason(void **state) {
     struct esk_buffer bytes = {0};
     esk_queue_window_acquire(&window, &rules, 0, 2, &acquisition, &bytes);
     esk_queue_window_acknowledge(&window, &acquisition,
-                                 (struct esk_queue_range){0, 1, 0, ESK_ACK_TYPE_REJECT});
+                                 (struct esk_queue_range){0, 1, .outcome = ESK_ACK_TYPE_REJECT});
     esk_queue_window_acknowledge(&window, &acquisition,
-                                 (struct esk_queue_range){1, 2, 0, ESK_ACK_TYPE_RELEASE});
+                                 (struct esk_queue_range){1, 2, .outcome = ESK_ACK_TYPE_RELEASE});
     esk_queue_window_normalize(&window, &rules);
     bytes.size = 0;
     esk_queue_window_encode(&window, 7, &bytes);
@@ -259,6 +260,34 @@ static void only_an_archiving_run_stores_its_reason(void **state) {
     esk_buffer_fini(&bytes);
 }
 
+static void jobs_that_are_not_due_wait_without_a_delivery(void **state) {
+    (void)state;
+    struct esk_queue_limits rules = {.now_ms = 100, .pending_max = 50, .deliveries_max = 5};
+    struct esk_queue_window window = {0};
+    struct esk_buffer ranges = {0};
+    for (uint64_t holder = 2; holder <= 4; holder += 2) {
+        struct esk_queue_acquisition acquisition = {holder, 9000, .records_left = 2};
+        esk_queue_window_acquire(&window, &rules, 0, RECORDS, &acquisition, &ranges);
+    }
+    uint64_t room = 3;
+    esk_queue_window_defer(&window, 2, 100, (struct esk_queue_range){1, 9, .delay_ms = 50}, &room);
+    room = 3; /* This range does not continue the window, so offset 7 stays undelivered. */
+    esk_queue_window_defer(&window, 2, 100, (struct esk_queue_range){8, 9, .delay_ms = 50}, &room);
+    esk_queue_window_normalize(&window, &rules);
+    assert_int_equal(window.next_offset, 7);
+    assert_int_equal(esk_queue_window_counts(&window).delayed, 4);
+    assert_true(esk_queue_window_holds(&window, 4, 2, 4));
+    rules.now_ms = 150;
+    ranges.size = 0;
+    esk_queue_window_acquire(&window, &rules, 0, RECORDS,
+                             &(struct esk_queue_acquisition){6, 9000, .records_left = 1}, &ranges);
+    const struct esk_queue_range *due = (const void *)ranges.data;
+    assert_int_equal(due->first, 1);
+    assert_int_equal(due->deliveries, 1);
+    esk_buffer_fini(&ranges);
+    esk_queue_window_fini(&window);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_record_has_one_holder_at_a_time_and_comes_to_an_end),
@@ -266,6 +295,7 @@ int main(void) {
         cmocka_unit_test(the_back_off_grows_to_its_maximum_after_releases_and_expiries),
         cmocka_unit_test(only_its_dead_letter_finishes_an_archiving_record),
         cmocka_unit_test(only_an_archiving_run_stores_its_reason),
+        cmocka_unit_test(jobs_that_are_not_due_wait_without_a_delivery),
         cmocka_unit_test(a_gap_is_skipped_only_if_it_covers_the_next_offset),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -53,6 +53,11 @@ CASES = {
     "lag grows while the coordinator moves": (["GroupFallsBehind"], {
         AGE: "0+30x32 stale", AGE + MOVED: "_x33 990+30x9",
         OFFSET: "0+1x32 stale", OFFSET + MOVED: "_x33 33+1x9"}),
+    "due jobs pile up behind a delayed one": (["GroupFallsBehind"], {
+        AGE: "0+30x40", OFFSET: ONE, 'esker_queue_delayed_records group="g"': ONE}),
+    "jobs wait for their time": ([], {
+        AGE: ZERO, LAG: RISING, OFFSET: ONE, 'esker_queue_delayed_records group="g"': RISING}),
+    "many jobs are delayed": (["QueueNearDelayLimit"], {WARNING("queue_near_delay_limit"): ONE}),
     "a group catches up": ([], {AGE: "9000-30x40", OFFSET: RISING}),
     "a group stays an hour behind": ([], {AGE: "3600+0x40", OFFSET: RISING}),
     "a group reads bursts": ([], {AGE: "0+60x9 " * 5, OFFSET: RISING}),

@@ -5,7 +5,7 @@ import pytest
 from harness.releases import released_broker
 from harness.waiting import until
 
-FIELDS = {"idempotency_key": "a"}
+FIELDS = {"idempotency_key": "a", "delay_ms": 1, "deliver_at_ms": 1}
 
 
 @pytest.mark.slow

@@ -43,6 +43,7 @@ struct job {
     bool is_cancelled;
     bool is_abandoned; /* The consume has no wait_ms and was cancelled. */
     bool is_moved;     /* Output: the offset was beyond the log end, so the read did not wait. */
+    uint64_t undelayed_offset; /* Output, which is not sent to another node. */
     enum { READING, PREPARING, AWAITING_MEMORY } phase;
     /* For a read on another node: */
     bool is_forwarded;
@@ -74,6 +75,7 @@ static void begin_try(struct job *job, struct esk_loop *loop) {
     job->read.wait_ms = (uint32_t)((left_ns + ESK_NS_PER_MS - 1) / ESK_NS_PER_MS);
     job->is_moved = job->is_forwarded = job->skips_wait = false;
     job->unsent_bytes = 0;
+    job->undelayed_offset = UINT64_MAX;
 }
 
 /* Reserves memory for the response of another node, if that needs no wait. */
@@ -216,6 +218,7 @@ static void read_ended(struct esk_read *read, enum esk_err err) {
 
 static void read_or_move(struct job *job, struct esk_partition *partition) {
     struct esk_read *read = &job->read;
+    job->undelayed_offset = esk_partition_undelayed_offset(partition);
     if (read->wait_ms > 0 && read->offset > esk_partition_end_offset(partition)) {
         job->is_moved = true;
         read->wait_ms = 0;
@@ -410,6 +413,7 @@ static void read_back(struct esk_rpc *rpc, enum esk_err err) {
     consume->offset = is_past_gap ? read->next_offset : read->offset;
     consume->start_offset = read->start_offset;
     consume->high_watermark = read->high_watermark;
+    consume->undelayed_offset = job->undelayed_offset;
     consume->is_backlog =
         job->is_forwarded ? read->next_offset < read->high_watermark : read->is_backlog;
     consume->parts = read->parts;

@@ -247,3 +247,14 @@ void esk_group_activity_serde(struct esk_serde *serde, struct esk_group_view *vi
         ESK_SERDE(serde, view->offsets[i].is_unsubscribed);
     }
 }
+
+void esk_group_delays_serde(struct esk_serde *serde, struct esk_group_view *view) {
+    for (size_t i = 0; i < view->offset_count; i++) {
+        struct esk_partition_signs *signs = view->offsets[i].signs;
+        if (signs != NULL && (!esk_serde_is_decoding(serde) || esk_reader_left(&serde->in) > 0)) {
+            ESK_SERDE(serde, signs->has_delays);
+            ESK_SERDE(serde, signs->starts_with_retry);
+            ESK_SERDE(serde, signs->due_age_ms);
+        }
+    }
+}

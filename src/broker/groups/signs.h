@@ -16,6 +16,11 @@ struct esk_partition_signs {
     uint32_t available, held, delayed, archiving;
     bool is_full; /* No new record is delivered until an unfinished one is finished. */
     uint64_t asked_age_ms, delivered_age_ms;
+    /* With delayed jobs, the age of the first unfinished job says nothing about a backlog. These
+     * fields then do. They are zero if the coordinator runs release 0.9. */
+    bool has_delays;
+    bool starts_with_retry; /* The first unfinished job waits after a failed delivery. */
+    uint64_t due_age_ms;    /* About how long the available jobs have waited for a worker. */
 };
 
 struct esk_group_signs {
@@ -48,6 +53,8 @@ struct esk_group_signs esk_group_readers(struct esk_broker_shard *shard,
                                          const struct esk_consumer_group_state *state,
                                          struct esk_arena *arena);
 void esk_group_signs_serde(struct esk_serde *serde, struct esk_group_view *view);
+/* Encodes or decodes the signs of delayed jobs, after the activity of all views. */
+void esk_group_delays_serde(struct esk_serde *serde, struct esk_group_view *view);
 /* Encodes or decodes the activity of the group and its offsets. It must come last in a response,
  * where older nodes ignore it. */
 void esk_group_activity_serde(struct esk_serde *serde, struct esk_group_view *view);

@@ -87,6 +87,7 @@ static void append_run(struct esk_mail *mail) {
         .is_idempotent = (int64_t)esk_load_u64(head + ESK_BATCH_AT_PRODUCER_ID) >= 0,
         .has_predecessor = append->has_predecessor,
         .keeps_empty_values = true,
+        .lacks_delays = append->lacks_delays,
         .owner = append->owner,
         .client_id = append->client_id,
         .connection_id = append->connection_id,

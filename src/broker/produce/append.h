@@ -29,6 +29,7 @@ struct esk_append {
     uint64_t client_id;     /* As in struct esk_submit. */
     uint64_t connection_id; /* As in struct esk_submit. */
     bool has_predecessor;   /* As in struct esk_submit. */
+    bool lacks_delays;      /* As in struct esk_submit. */
     /* Required for a transactional batch (KIP-890). */
     struct esk_verification_guard verification_guard;
     bool needs_min_in_sync; /* Set for acks=all, where the topic's min.insync.replicas applies. */

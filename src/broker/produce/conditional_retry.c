@@ -7,6 +7,8 @@
  * Everything runs in the loop of the partition's leader. */
 #include "broker/produce/produce_private.h"
 
+#include "model/delayed_job.h"
+
 #include <stdlib.h>
 
 struct retry {
@@ -29,8 +31,16 @@ static bool is_same(struct esk_slice one, struct esk_slice other) {
     return (one.data == NULL) == (other.data == NULL) && esk_slice_equal(one, other);
 }
 
-static struct esk_slice headers_of(const struct esk_record *record) {
-    return esk_slice(record->headers.at, esk_reader_left(&record->headers));
+/* The time of a delayed job is ignored, because delay_ms gives each attempt its own. */
+static bool have_same_headers(struct esk_record one, struct esk_record other) {
+    struct esk_record_header left, right;
+    bool are_same = one.header_count == other.header_count;
+    while (are_same && esk_record_header_next(&one, &left) &&
+           esk_record_header_next(&other, &right)) {
+        are_same = esk_slice_equal(left.name, right.name) &&
+                   (is_same(left.value, right.value) || esk_is_deliver_at_header(left.name));
+    }
+    return are_same;
 }
 
 static struct esk_record_iterator records_of(const uint8_t *batch, uint32_t size) {
@@ -53,7 +63,7 @@ static bool matches_batch(struct esk_record_iterator *sent, uint64_t first_offse
         }
         if (is_found &&
             !(is_same(record.key, original.key) && is_same(record.value, original.value) &&
-              esk_slice_equal(headers_of(&record), headers_of(&original)))) {
+              have_same_headers(record, original))) {
             return false;
         }
     }

@@ -153,13 +153,15 @@ struct esk_commit_lag *eski_lag_of_commits(const struct eski_log_bounds *bounds,
         const struct eski_uncommitted *first =
             &baseline->partitions[ends - bounds->queries.items - ends->partition];
         bool is_queue = view->kind == ESK_GROUP_SHARE && commit->signs != NULL;
+        const struct esk_lag undelivered =
+            is_queue ? esk_partition_lag(ends, commit->signs->next_offset, 0) : (struct esk_lag){0};
         lags[i] = (struct esk_commit_lag){
             .is_known = true,
             .has_readable = commit->offset < ends->stable_offset,
             .lag = esk_partition_lag(ends, commit->offset, commit->offsets_per_s),
             .start_offset = ends->start_offset,
-            .undelivered_age_ms =
-                is_queue ? esk_partition_lag(ends, commit->signs->next_offset, 0).age_ms : 0,
+            .undelivered_age_ms = undelivered.age_ms,
+            .undelivered_retention_percent = undelivered.retention_percent,
             .partition_count = first->partition_count,
             .topic_produced_per_s = first->topic.total.produced_per_s,
         };

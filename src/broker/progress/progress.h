@@ -20,7 +20,8 @@ struct esk_commit_lag {
     struct esk_lag lag;
     uint64_t start_offset;
     int64_t undelivered_age_ms; /* The age of the first job that a share group has not delivered. */
-    uint32_t partition_count;   /* The topic's. */
+    uint32_t undelivered_retention_percent; /* That job's. */
+    uint32_t partition_count;               /* The topic's. */
     double topic_produced_per_s;
 };
 

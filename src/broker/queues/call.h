@@ -107,7 +107,12 @@ enum esk_err esk_queues_require_delays(const struct esk_broker_shard *shard, con
 enum esk_err esk_queues_require_reasons(const struct esk_broker_shard *shard,
                                         struct esk_error *error);
 
+/* The same for delayed jobs. Any thread may call it. */
+enum esk_err esk_queues_require_delayed_jobs(const struct esk_broker_shard *shard,
+                                             const char *feature, struct esk_error *error);
+
 struct esk_caller;
+struct esk_partition_signs;
 struct esk_consumer_group_state;
 struct esk_queue_totals {
     uint64_t held, delayed, archiving, dead, removed;
@@ -117,6 +122,11 @@ struct esk_queue_totals {
 struct esk_queue_totals esk_queue_totals_of(const struct esk_broker_shard *shard,
                                             const struct esk_caller *caller,
                                             const struct esk_consumer_group_state *state);
+
+/* Describes a share group's window under the same conditions. Returns false if there is none. */
+bool esk_queue_signs_of(const struct esk_broker_shard *shard,
+                        const struct esk_consumer_group_state *state, uint64_t topic,
+                        uint32_t partition, struct esk_partition_signs *signs);
 
 /* Call the first before the loops run. Call the second in each shard's loop, possibly several
  * times, while the broker stops. */

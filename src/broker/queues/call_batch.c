@@ -111,14 +111,40 @@ static struct esk_partition_note *note_of(const struct call_batch *call_batch,
                                            open->row.topic, open->row.partition);
 }
 
+/* A window does not store when a delayed job became due. So that the age of a backlog is known all
+ * the same, this notes when workers have taken as many jobs as were available at an earlier time.
+ */
+static void note_due_jobs(struct esk_partition_note *note, const struct open_window *open,
+                          uint32_t taken_count, bool is_first) {
+    const uint32_t available =
+        note->has_delays || is_first ? esk_queue_window_counts(&open->window).available : 0;
+    if (available > 0 && !is_first && taken_count < note->due_count) {
+        note->due_count -= taken_count;
+        return;
+    }
+    note->served_ms = available == 0 || is_first ? note->asked_ms : note->counted_ms;
+    note->counted_ms = note->asked_ms;
+    note->due_count = available;
+}
+
+static void note_delays(const struct call_batch *call_batch, const struct open_window *open,
+                        struct esk_queue_counts counts) {
+    struct esk_partition_note *note = open->exists ? note_of(call_batch, open) : NULL;
+    if (note != NULL) {
+        note->has_delays =
+            counts.delayed > 0 || (note->has_delays && esk_queue_counts_sum(counts) > 0);
+    }
+}
+
 static void note_acquisition(const struct call_batch *call_batch, const struct open_window *open,
-                             bool has_delivered) {
+                             uint32_t taken_count) {
     struct esk_partition_note *note = note_of(call_batch, open);
     if (note != NULL) {
         bool is_first = note->asked_ms == 0 || note->epoch != call_batch->rules.epoch;
         note->asked_ms = (int64_t)call_batch->rules.now_ms;
-        note->delivered_ms = has_delivered || is_first ? note->asked_ms : note->delivered_ms;
+        note->delivered_ms = taken_count > 0 || is_first ? note->asked_ms : note->delivered_ms;
         note->epoch = call_batch->rules.epoch;
+        note_due_jobs(note, open, taken_count, is_first);
     }
 }
 
@@ -185,6 +211,15 @@ static void list_archiving(struct call_batch *call_batch, struct esk_queue_call 
     esk_buffer_fini(&ranges);
 }
 
+static uint32_t count_taken(const struct esk_buffer *ranges) {
+    const struct esk_queue_range *all = (const void *)ranges->data;
+    uint64_t count = 0;
+    for (size_t i = 0; i < ranges->size / sizeof *all; i++) {
+        count += all[i].end - all[i].first;
+    }
+    return (uint32_t)count;
+}
+
 /* Acquires records for the call. When group memory is exhausted, in-flight records are still
  * redelivered, and each existing window may still have one record in flight. */
 static void acquire_records(struct call_batch *call_batch, struct esk_queue_call *call) {
@@ -208,7 +243,7 @@ static void acquire_records(struct call_batch *call_batch, struct esk_queue_call
                                      &acquisition, &ranges);
         }
         if (open != NULL && open->exists) {
-            note_acquisition(call_batch, open, ranges.size > 0);
+            note_acquisition(call_batch, open, count_taken(&ranges));
         }
         item->range_count = (uint32_t)(ranges.size / sizeof *item->ranges);
         if (ranges.size > 0) {
@@ -283,6 +318,32 @@ static uint64_t acknowledge_range(struct esk_queue_window *window,
     return esk_queue_window_acknowledge(window, acquisition, range);
 }
 
+/* Returns how many delayed jobs may enter the window without having been acquired. */
+static uint64_t room_for_delayed(const struct call_batch *call_batch,
+                                 const struct esk_queue_window *window) {
+    const uint64_t most = call_batch->rules.pending_max + call_batch->rules.delayed_max;
+    return eski_group_has_room(call_batch->shard, call_batch->state, 0)
+               ? most - ESK_MIN(most, esk_queue_window_pending(window))
+               : 0;
+}
+
+static uint64_t acknowledge_item(const struct call_batch *call_batch,
+                                 struct esk_queue_window *window,
+                                 const struct esk_queue_acquisition *acquisition,
+                                 const struct esk_queue_item *item) {
+    uint64_t count = 0, room = UINT64_MAX;
+    for (uint32_t i = 0; i < item->range_count; i++) {
+        if (item->ranges[i].outcome != ESK_ACK_TYPE_NOT_DUE) {
+            count += acknowledge_range(window, acquisition, item, item->ranges[i]);
+            continue;
+        }
+        room = room == UINT64_MAX ? room_for_delayed(call_batch, window) : room;
+        esk_queue_window_defer(window, acquisition->holder, call_batch->rules.now_ms,
+                               item->ranges[i], &room);
+    }
+    return count;
+}
+
 static void acknowledge_rest(struct open_window *open, struct esk_queue_call *call,
                              const struct esk_queue_acquisition *acquisition) {
     if (open != NULL && call->rest != ESK_ACK_TYPE_NONE) {
@@ -309,8 +370,8 @@ static enum esk_err acknowledge_records(struct call_batch *call_batch,
         struct open_window *open = open_item(call_batch, item);
         const struct esk_queue_acquisition of_item =
             with_failure(call_batch, acquisition, item->delay, item->reason);
-        for (uint32_t r = 0; open != NULL && open->exists && r < item->range_count; r++) {
-            call->acknowledged += acknowledge_range(&open->window, &of_item, item, item->ranges[r]);
+        if (open != NULL && open->exists) {
+            call->acknowledged += acknowledge_item(call_batch, &open->window, &of_item, item);
         }
         acknowledge_rest(open, call, &acquisition);
     }
@@ -401,7 +462,9 @@ static void write_row(struct call_batch *call_batch, struct open_window *open,
         esk_queue_row_encode(&open->row, rows);
     }
     esk_buffer_fini(&rest);
-    call_batch->has_archiving |= esk_queue_window_counts(&open->window).archiving > 0;
+    const struct esk_queue_counts counts = esk_queue_window_counts(&open->window);
+    call_batch->has_archiving |= counts.archiving > 0;
+    note_delays(call_batch, open, counts);
     if (call_batch->writes_patches && open->window.dead + open->window.removed > 0) {
         const struct esk_committed totals = eski_queue_totals_row(
             call_batch->state, open->row.topic, open->row.partition, &open->window);

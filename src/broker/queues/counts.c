@@ -25,6 +25,12 @@ enum esk_err esk_queues_require_reasons(const struct esk_broker_shard *shard,
                              error);
 }
 
+enum esk_err esk_queues_require_delayed_jobs(const struct esk_broker_shard *shard,
+                                             const char *feature, struct esk_error *error) {
+    return esk_require_level(shard->broker, ESK_LEVEL_DELAYED_JOBS, feature, ESK_ERR_CONFLICT,
+                             error);
+}
+
 static uint32_t setting_of(const struct esk_broker_shard *shard, struct esk_slice group,
                            enum esk_group_setting_id id) {
     return (uint32_t)esk_group_setting(&shard->catalogue.group_settings, group, id);
@@ -122,6 +128,44 @@ static uint64_t age_ms(const struct esk_queue_limits *rules, int64_t time_ms) {
 
 /* Until a worker asks this coordinator for records, the last change of a window stands for both the
  * last request and the last delivery. */
+static bool find_signs(const struct esk_consumer_group_state *state, uint64_t topic,
+                       uint32_t partition, const struct esk_queue_limits *rules,
+                       struct esk_partition_signs *signs) {
+    struct esk_queue_window window = {0};
+    if (!eski_queue_window_load(state, topic, partition, rules, &window)) {
+        return false;
+    }
+    const int64_t changed_ms = esk_commits_find(&state->commits, topic, partition)->time_ms;
+    const struct esk_queue_counts counts = esk_queue_window_counts(&window);
+    const struct esk_partition_note *note = esk_partition_note_find(state, topic, partition);
+    bool is_current = note != NULL && note->asked_ms > 0 && note->epoch == rules->epoch;
+    *signs = (struct esk_partition_signs){
+        .next_offset = window.next_offset,
+        .available = counts.available,
+        .held = counts.held,
+        .delayed = counts.delayed,
+        .archiving = counts.archiving,
+        .is_full = counts.available == 0 && esk_queue_window_room(&window, rules) == 0,
+        .asked_age_ms = age_ms(rules, ESK_MAX(is_current ? note->asked_ms : 0, changed_ms)),
+        .delivered_age_ms = age_ms(rules, is_current ? note->delivered_ms : changed_ms),
+        .has_delays = counts.delayed > 0 || (note != NULL && note->has_delays),
+    };
+    if (signs->has_delays) {
+        signs->starts_with_retry = esk_queue_window_starts_with_retry(&window);
+        signs->due_age_ms =
+            counts.available > 0 ? age_ms(rules, is_current ? note->served_ms : changed_ms) : 0;
+    }
+    esk_queue_window_fini(&window);
+    return true;
+}
+
+bool esk_queue_signs_of(const struct esk_broker_shard *shard,
+                        const struct esk_consumer_group_state *state, uint64_t topic,
+                        uint32_t partition, struct esk_partition_signs *signs) {
+    const struct esk_queue_limits rules = eski_queue_rules(shard, esk_consumer_group_name(state));
+    return find_signs(state, topic, partition, &rules, signs);
+}
+
 void eski_queue_add_signs(const struct esk_broker_shard *shard,
                           const struct esk_consumer_group_state *state, struct esk_arena *arena,
                           struct esk_group_view *view) {
@@ -129,27 +173,11 @@ void eski_queue_add_signs(const struct esk_broker_shard *shard,
     for (size_t i = 0; i < view->offset_count; i++) {
         struct esk_offset_view *offset = &view->offsets[i];
         uint64_t topic = esk_topic_or_view_named(shard, esk_slice_text(offset->topic))->topic_id;
-        struct esk_queue_window window = {0};
-        if (!eski_queue_window_load(state, topic, offset->partition, &rules, &window)) {
-            continue;
+        struct esk_partition_signs signs;
+        if (find_signs(state, topic, offset->partition, &rules, &signs)) {
+            offset->signs = esk_arena_alloc(arena, sizeof signs);
+            *offset->signs = signs;
         }
-        const struct esk_queue_counts counts = esk_queue_window_counts(&window);
-        const struct esk_partition_note *note =
-            esk_partition_note_find(state, topic, offset->partition);
-        bool is_current = note != NULL && note->asked_ms > 0 && note->epoch == rules.epoch;
-        offset->signs = esk_arena_alloc(arena, sizeof(*offset->signs));
-        *offset->signs = (struct esk_partition_signs){
-            .next_offset = window.next_offset,
-            .available = counts.available,
-            .held = counts.held,
-            .delayed = counts.delayed,
-            .archiving = counts.archiving,
-            .is_full = counts.available == 0 && esk_queue_window_room(&window, &rules) == 0,
-            .asked_age_ms =
-                age_ms(&rules, ESK_MAX(is_current ? note->asked_ms : 0, offset->time_ms)),
-            .delivered_age_ms = age_ms(&rules, is_current ? note->delivered_ms : offset->time_ms),
-        };
-        esk_queue_window_fini(&window);
     }
     struct esk_queue_call call = {.rpc.arena = arena,
                                   .request.group = esk_consumer_group_name(state)};

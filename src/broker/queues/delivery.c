@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Every acquired offset ends up in exactly one of three states: delivered, a gap in the log, or
- * unsent. */
+/* Every acquired offset ends up in exactly one of four states: delivered, a gap in the log, not
+ * due, or unsent. */
 #include "broker/queues/delivery_private.h"
 
 #include "base/min_max.h"
@@ -11,9 +11,6 @@
 #define READS_MAX 128
 /* Acquired ranges that are at most this many offsets apart are fetched with one read. */
 #define BRIDGED_OFFSETS_MAX 64
-/* Clients limit a batch to about this size by default. A larger batch is not sliced in the event
- * loop, and exceeds the response's limit only for the sake of a single record. */
-#define ORDINARY_BATCH_BYTES_MAX (1u << 20)
 
 static void append_range(struct esk_buffer *ranges, struct esk_queue_range range) {
     struct esk_queue_range *last =
@@ -43,8 +40,8 @@ static uint8_t advance_cursor(struct eski_delivery *delivery, uint64_t end, uint
         delivery->cursor = ESK_MIN(range->end, end);
         delivery->range += range->end <= end;
         if (passed != NULL) {
-            append_range(passed,
-                         (struct esk_queue_range){first, delivery->cursor, deliveries, outcome});
+            append_range(passed, (struct esk_queue_range){first, delivery->cursor, deliveries,
+                                                          .outcome = outcome});
         }
     }
     delivery->cursor = ESK_MAX(delivery->cursor, end);
@@ -112,7 +109,7 @@ static uint64_t count_acquired(const struct eski_delivery *delivery, uint32_t *r
 
 /* Returns how many bytes the response, which is not full, has left for this batch. */
 static uint64_t room_for(const struct esk_queue_take *take, const struct esk_batch_header *head) {
-    uint64_t sole_bytes = ESK_MIN(head->size_bytes, ORDINARY_BATCH_BYTES_MAX);
+    uint64_t sole_bytes = ESK_MIN(head->size_bytes, ESKI_ORDINARY_BATCH_BYTES_MAX);
     return take->records.size > 0 ? take->bytes_max - take->records.size
                                   : ESK_MAX(take->bytes_max, sole_bytes);
 }
@@ -253,7 +250,7 @@ static bool deliver_batch(struct eski_delivery *delivery, const uint8_t *batch,
                can_spare(delivery, head->size_bytes)) {
         deliver_whole(delivery, batch, head);
     } else if (is_in_loop && (esk_batch_codec(head) != ESK_CODEC_NONE ||
-                              head->size_bytes > ORDINARY_BATCH_BYTES_MAX)) {
+                              head->size_bytes > ESKI_ORDINARY_BATCH_BYTES_MAX)) {
         return false;
     } else {
         struct esk_buffer inflated = {0};
@@ -330,6 +327,18 @@ static void end_read(struct eski_delivery *delivery, enum esk_err err) {
     eski_delivery_run(delivery);
 }
 
+/* After ESK_ERR_AGAIN, the caller repeats the call on a helper thread. */
+static enum esk_err deliver_read(struct eski_delivery *delivery, bool is_in_loop) {
+    enum esk_err err = eski_delivery_hold_back(delivery, is_in_loop);
+    return err != ESK_OK ? err : deliver_batches(delivery, is_in_loop);
+}
+
+/* Rendering needs the loop. Its batches are uncompressed, and the walk passes the same records. */
+static enum esk_err render_read(struct eski_delivery *delivery) {
+    (void)eski_delivery_hold_back(delivery, false);
+    return deliver_records(delivery);
+}
+
 static void on_helper_done(struct esk_mail *mail) {
     struct eski_delivery *delivery = ESK_CONTAINER(mail, struct eski_delivery, mail);
     end_read(delivery, delivery->helper_err);
@@ -337,7 +346,7 @@ static void on_helper_done(struct esk_mail *mail) {
 
 static void run_on_helper(struct esk_mail *mail) {
     struct eski_delivery *delivery = ESK_CONTAINER(mail, struct eski_delivery, mail);
-    delivery->helper_err = deliver_batches(delivery, false);
+    delivery->helper_err = deliver_read(delivery, false);
     eski_post(delivery->shard, mail, on_helper_done);
 }
 
@@ -351,7 +360,7 @@ static void on_read(struct esk_consume *consume, enum esk_err err) {
         err = eski_unknown_topic(item->topic, &consume->error);
     } else if (err == ESK_OK) {
         delivery->items[delivery->item].log_start = consume->start_offset;
-        err = take->render != NULL ? deliver_records(delivery) : deliver_batches(delivery, true);
+        err = take->render != NULL ? render_read(delivery) : deliver_read(delivery, true);
         if (err == ESK_ERR_AGAIN) {
             delivery->mail.run = run_on_helper;
             esk_compute_pool_post(delivery->shard->broker->compute, ESK_WORK_RECORDS, ESK_NO_CLIENT,
@@ -373,13 +382,16 @@ static void read_on(struct eski_delivery *delivery) {
     delivery->cursor = ESK_MAX(delivery->cursor, item->ranges[delivery->range].first);
     delivery->read_offset = delivery->cursor;
     delivery->reads++;
+    delivery->is_searched = false;
+    const bool reads_ahead = delivery->reads_ahead && item->ranges[last].end == item->next_offset;
     /* The read reserves the records that will be rendered, and so needs what the take awaited. */
     const bool passes_memory = take->render != NULL && take->records.size == 0;
     delivery->consume = (struct esk_consume){
         .topic = take->items[delivery->item].topic,
         .partition = item->partition,
         .offset = delivery->cursor,
-        .records_max = (uint32_t)(item->ranges[last].end - delivery->cursor),
+        .records_max = (uint32_t)(item->ranges[last].end - delivery->cursor) +
+                       (reads_ahead ? ESKI_READ_AHEAD_RECORDS : 0),
         .bytes_max = take->bytes_max - take->records.size,
         .shows_uncommitted = take->shows_uncommitted,
         .is_response = take->render != NULL,

@@ -2,11 +2,17 @@
 /* Reads the records at the offsets that a take (take.h) has acquired from a share group. The
  * coordinator does not see the log, so some acquired offsets may have no record, and other records
  * may not fit into the response. Both cases produce corrections: acknowledgements that mark those
- * offsets as a gap or as unsent. */
+ * offsets as a gap or as unsent. So do delayed jobs that are not due. */
 #ifndef ESK_BROKER_QUEUES_DELIVERY_PRIVATE_H
 #define ESK_BROKER_QUEUES_DELIVERY_PRIVATE_H
 
 #include "broker/queues/take.h"
+
+/* Clients limit a batch to about this size by default. A larger batch is not sliced in the event
+ * loop, and exceeds the response's limit only for the sake of a single record. */
+#define ESKI_ORDINARY_BATCH_BYTES_MAX (1u << 20)
+/* The most delayed jobs beyond the acquired ones that one read reports. */
+#define ESKI_READ_AHEAD_RECORDS 2000
 
 struct eski_delivery {
     struct esk_broker_shard *shard;
@@ -17,8 +23,10 @@ struct eski_delivery {
     struct esk_arena *arena;
     /* May be called before eski_delivery_run returns. */
     void (*done)(struct eski_delivery *delivery);
-    size_t item; /* The current item. Delivery starts at its initial value and wraps around. */
+    size_t item;      /* The current item. Delivery starts at its initial value and wraps around. */
+    bool reads_ahead; /* Delayed jobs are likely to follow the acquired offsets. */
     bool has_corrections; /* Output. */
+    bool has_held_back;   /* Output: some jobs were not due. */
     bool has_passed_gap;  /* Output. */
     /* Internal state, initially zero. */
     size_t closed_count;
@@ -28,6 +36,7 @@ struct eski_delivery {
     unsigned reads;
     size_t batch_position; /* Where the last batch begins in the take's records. */
     bool lacks_room;       /* The next batch or record does not fit into the response. */
+    bool is_searched;      /* The current read has been searched for delayed jobs. */
     struct esk_buffer corrections;
     struct esk_consume consume;
     /* Lends the delivery and the take's outputs to a helper thread. */
@@ -35,6 +44,10 @@ struct eski_delivery {
     enum esk_err helper_err;
 };
 void eski_delivery_run(struct eski_delivery *delivery);
+
+/* Moves the jobs of the current read that are not due from the item's ranges to the corrections
+ * (delayed_jobs.c). Returns ESK_ERR_AGAIN, and changes nothing, if that needs a helper thread. */
+enum esk_err eski_delivery_hold_back(struct eski_delivery *delivery, bool is_in_loop);
 
 /* Releases the locks of a take that will report an error (failed_take.c). Does nothing for a share
  * session, whose holder id also has the locks of earlier takes. The take is borrowed for the call.

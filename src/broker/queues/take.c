@@ -28,6 +28,9 @@
 /* The most bytes that one take returns. It is limited because records are copied or rendered in the
  * event loop. */
 #define TAKE_BYTES_MAX (4u << 20)
+/* For how long after its deadline a take may go on passing delayed jobs, to find one that is due.
+ */
+#define PASSING_NS ESK_NS_PER_S
 #define ITEM_BYTES                                                                                 \
     (sizeof(struct esk_offset_query) + sizeof(struct esk_queue_item) +                             \
      sizeof(struct esk_fetch_item))
@@ -154,6 +157,8 @@ static void end_round(struct take_job *job) {
     bool is_over = take->records.size > 0 || job->is_expedited || job->shard->stopping;
     bool has_failed = false;
     bool lacks_start = false;
+    const bool passes_delayed =
+        job->delivery.has_held_back && now_ns < job->deadline_ns + PASSING_NS;
     const uint64_t deadline_ns = deadline_of(job);
     for (size_t i = 0; i < take->count; i++) {
         has_failed |= take->items[i].err != ESK_OK;
@@ -168,7 +173,7 @@ static void end_round(struct take_job *job) {
         esk_limit_refuse(ESK_LIMIT_FETCH_MEMORY);
         job->awaits_memory = true; /* The records were released to the group meanwhile. */
         esk_reservation_wait(&take->memory, &job->shard->loop->executor, on_memory);
-    } else if (!is_over && (lacks_start || job->delivery.has_passed_gap)) {
+    } else if (!is_over && (lacks_start || job->delivery.has_passed_gap || passes_delayed)) {
         begin_round(job);
     } else if (is_over || has_failed || now_ns + ESK_NS_PER_MS > deadline_ns ||
                esk_request_memory_is_short(job->shard, ESK_BUDGET_FETCHES)) {
@@ -240,12 +245,14 @@ static void on_acquired(struct esk_rpc *rpc, enum esk_err err) {
             take->items[i].err = eski_explain(acquired[i].err, &take->request.error);
         }
     }
+    const bool has_held_back = job->delivery.has_held_back;
     job->delivery = (struct eski_delivery){
         .shard = job->shard,
         .take = take,
         .items = acquired,
         .arena = &job->arena,
         .done = on_delivered,
+        .reads_ahead = has_held_back,
         /* Start where the coordinator did, so that partitions take turns in a full response. */
         .item = job->call.first_item,
     };

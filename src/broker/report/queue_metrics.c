@@ -2,6 +2,9 @@
 /* The samples of one family must be adjacent in a scrape, so each family has its own buffer. */
 #include "broker/report/queue_metrics_private.h"
 
+#include "base/min_max.h"
+#include "base/time_units.h"
+#include "broker/groups/signs.h"
 #include "broker/queues/call.h"
 #include "observe/exposition.h"
 
@@ -36,4 +39,22 @@ void eski_queue_metrics_finish(struct eski_queue_metrics *metrics, struct esk_bu
         esk_buffer_append(out, metrics->samples[i].data, metrics->samples[i].size);
         esk_buffer_fini(&metrics->samples[i]);
     }
+}
+
+struct eski_queue_backlog eski_queue_backlog_of(const struct esk_broker_shard *shard,
+                                                const struct esk_consumer_group_state *state,
+                                                uint64_t topic, uint32_t partition) {
+    struct esk_partition_signs signs = {0};
+    (void)esk_queue_signs_of(shard, state, topic, partition, &signs);
+    return (struct eski_queue_backlog){signs.has_delays, signs.next_offset, signs.due_age_ms};
+}
+
+uint64_t eski_backlog_age_ns(const struct eski_queue_backlog *backlog,
+                             const struct esk_offset_query *bounds, const struct esk_lag *lag) {
+    uint64_t age_ms = (uint64_t)lag->age_ms;
+    if (backlog->has_delays) {
+        age_ms = ESK_MAX((uint64_t)esk_partition_lag(bounds, backlog->next_offset, 0).age_ms,
+                         ESK_MIN(backlog->due_age_ms, age_ms));
+    }
+    return age_ms * ESK_NS_PER_MS;
 }

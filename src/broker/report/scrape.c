@@ -51,6 +51,7 @@ struct commit_row {
     uint64_t topic;
     uint32_t partition;
     uint64_t offset; /* ESK_NO_COMMIT if the group has committed none in this partition. */
+    struct eski_queue_backlog backlog;
 };
 
 struct job {
@@ -319,7 +320,7 @@ static void write_commit(struct job *job, enum esk_metric metric) {
         value = (uint64_t)ESK_MAX(lag.records, 0);
         has_sample = true;
     } else if (metric == ESK_METRIC_GROUP_LAG_SECONDS) {
-        value = (uint64_t)lag.age_ms * ESK_NS_PER_MS;
+        value = eski_backlog_age_ns(&commit->backlog, &job->backlogs.items[row->query - 1], &lag);
         has_sample = !lag.lacks_times;
     } else if (metric == ESK_METRIC_GROUP_RETENTION_PERCENT) {
         value = lag.retention_percent;
@@ -496,7 +497,11 @@ static size_t add_committed_topic(struct job *job, const struct esk_consumer_gro
     for (uint32_t p = 0; topic != NULL && p < topic->partition_count; p++) {
         const struct esk_committed *commit =
             next < end && commits->items[next].partition == p ? &commits->items[next++] : NULL;
+        const size_t at = job->commit_count;
         add_commit(job, id, p, esk_committed_position(commit));
+        if (state->is_queue && job->commit_count > at) {
+            job->commits[at].backlog = eski_queue_backlog_of(job->shard, state, id, p);
+        }
     }
     return end;
 }

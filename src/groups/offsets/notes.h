@@ -18,6 +18,12 @@ struct esk_partition_note {
      * with this epoch. */
     int64_t asked_ms, delivered_ms;
     uint32_t epoch;
+    /* Delayed jobs have been seen since the share group last had no unfinished job. */
+    bool has_delays;
+    /* Workers have yet to take due_count of the jobs that were available at counted_ms. Those that
+     * were available at served_ms have been taken. */
+    uint32_t due_count;
+    int64_t counted_ms, served_ms;
 };
 
 /* Returns NULL if there is no note. A note stays valid until its topic or group is deleted. */

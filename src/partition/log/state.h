@@ -50,6 +50,7 @@ struct eski_submit_state {
     /* The base offset of the last segment roll submitted in this period of leadership. */
     uint64_t segment_offset;
     uint64_t segment_bytes, segment_limit;
+    uint64_t undelayed_offset; /* See esk_partition_undelayed_offset. */
     /* ESK_ENTRY_KEEP_EMPTY_VALUES was submitted in this period of leadership. */
     bool keeps_empty_values;
 };

@@ -171,7 +171,7 @@ groups:
     annotations:
       summary: "The group {{ $labels.group }} has stopped advancing on {{ $labels.topic }}. esk group describe shows the cause."
   - alert: EskerGroupFallsBehind
-    expr: "max by (job, group, topic) ((min by (job, group, topic, partition) (min_over_time(esker_group_lag_seconds[5m])) > 300) > min by (job, group, topic, partition) (min_over_time(esker_group_lag_seconds[5m] offset 5m)) + 15 and on (job, group, topic, partition) changes(esker_group_committed_offset[10m]) > 0) unless on (job, group, topic) esker_group_silenced"
+    expr: "max by (job, group, topic) ((min by (job, group, topic, partition) (min_over_time(esker_group_lag_seconds[5m])) > 300) > min by (job, group, topic, partition) (min_over_time(esker_group_lag_seconds[5m] offset 5m)) + 15 and on (job, group, topic, partition) (changes(esker_group_committed_offset[10m]) > 0 or (esker_group_committed_offset and on (job, group) esker_queue_delayed_records > 0))) unless on (job, group, topic) esker_group_silenced"
     for: 15m
     labels:
       severity: warning
@@ -198,6 +198,13 @@ groups:
       severity: critical
     annotations:
       summary: "Retention has deleted jobs that the share group {{ $labels.group }} had not finished."
+  - alert: EskerQueueNearDelayLimit
+    expr: "max by (job, group, topic) (esker_group_warning{reason='queue_near_delay_limit'})"
+    for: 2m
+    labels:
+      severity: warning
+    annotations:
+      summary: "Delayed jobs in {{ $labels.topic }} will soon hold up the other jobs of the share group {{ $labels.group }}. Add partitions."
   - alert: EskerDeadLettersBlocked
     expr: "max by (job, group) (esker_group_warning{reason='dead_letters_blocked'})"
     for: 5m

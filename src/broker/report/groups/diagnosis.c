@@ -7,8 +7,10 @@
 #include "broker/queues/redrive.h"
 #include "groups/consumer_protocol.h"
 #include "model/timeline.h"
+#include "queues/window.h"
 
 #define RETENTION_PERCENT_MAX 80
+#define DELAYED_WARNING_MIN (ESK_QUEUE_DELAYED_MAX / 5 * 4)
 #define HOT_LAG_MIN 100 /* A few records say nothing about a partition's traffic. */
 #define REFETCHES_MIN 3
 #define UNCOMMITTED_RESTARTS_MIN 5
@@ -108,6 +110,7 @@ enum esk_reason esk_finding_reason(const struct esk_group_view *view, enum esk_f
         [ESK_FINDING_DEAD_LETTERS_BLOCKED] = ESK_REASON_DEAD_LETTERS_BLOCKED,
         [ESK_FINDING_QUEUE_FULL] = ESK_REASON_QUEUE_STOPPED,
         [ESK_FINDING_WITHOUT_WORKERS] = ESK_REASON_QUEUE_WITHOUT_WORKERS,
+        [ESK_FINDING_MANY_DELAYED] = ESK_REASON_QUEUE_NEAR_DELAY_LIMIT,
         [ESK_FINDING_BEYOND_END] = ESK_REASON_GROUP_BEYOND_END,
     };
     return kind == ESK_FINDING_OVERTAKEN && view->kind == ESK_GROUP_SHARE
@@ -573,6 +576,16 @@ static uint64_t removed_in(const struct esk_group_facts *facts, size_t index) {
     return is_proof ? ESK_MAX(counted, passed) : counted;
 }
 
+/* A delayed job is meant to be old. It counts only if it has failed, or if due jobs wait. */
+static uint32_t retention_percent_of(const struct esk_group_facts *facts, size_t index) {
+    const struct esk_partition_signs *signs = facts->view->offsets[index].signs;
+    const struct esk_commit_lag *own = &facts->lag->commits[index];
+    return signs != NULL && signs->has_delays && !signs->starts_with_retry &&
+                   signs->due_age_ms < facts->stuck_after_ms
+               ? own->undelivered_retention_percent
+               : own->lag.retention_percent;
+}
+
 static void find_losses(const struct esk_group_facts *facts, struct esk_finding *found) {
     struct esk_finding *lost = &found[ESK_FINDING_OVERTAKEN],
                        *near = &found[ESK_FINDING_NEAR_RETENTION];
@@ -591,10 +604,11 @@ static void find_losses(const struct esk_group_facts *facts, struct esk_finding 
             }
         }
         const struct reading reading = reading_at(facts, i, &next);
-        if (lag->records > 0 && lag->retention_percent >= RETENTION_PERCENT_MAX &&
-            lag->retention_percent > near->count && !commits_last_read(facts, i, &reading) &&
+        const uint32_t percent = retention_percent_of(facts, i);
+        if (lag->records > 0 && percent >= RETENTION_PERCENT_MAX && percent > near->count &&
+            !commits_last_read(facts, i, &reading) &&
             !is_silenced(facts, ESK_FINDING_NEAR_RETENTION, commit->topic)) {
-            *near = at_commit(commit, lag->retention_percent, 0);
+            *near = at_commit(commit, percent, 0);
         }
     }
     lost->count = total;
@@ -628,12 +642,18 @@ static void find_waiting_jobs(const struct esk_group_facts *facts, struct esk_fi
                 facts, signs->is_full ? ESK_FINDING_QUEUE_FULL : ESK_FINDING_WITHOUT_WORKERS,
                 at_commit(&view->offsets[i], 0, age_ms), found);
         }
+        if (signs->delayed >= DELAYED_WARNING_MIN &&
+            signs->delayed > found[ESK_FINDING_MANY_DELAYED].count &&
+            !is_silenced(facts, ESK_FINDING_MANY_DELAYED, view->offsets[i].topic)) {
+            found[ESK_FINDING_MANY_DELAYED] = at_commit(&view->offsets[i], signs->delayed, 0);
+        }
     }
     if (archiving > 0 && view->signs.dead_letter_error.size > 0) {
         keep_unless_silenced(facts, ESK_FINDING_DEAD_LETTERS_BLOCKED,
                              (struct esk_finding){.is_found = true, .count = archiving}, found);
         found[ESK_FINDING_QUEUE_FULL].is_found = false;
     }
+    found[ESK_FINDING_MANY_DELAYED].is_found &= !found[ESK_FINDING_QUEUE_FULL].is_found;
     /* Workers that are all busy with long jobs ask for none. */
     found[ESK_FINDING_WITHOUT_WORKERS].is_found &= held == 0 || is_asked;
 }

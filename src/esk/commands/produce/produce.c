@@ -5,6 +5,7 @@
 #include "esk/cli/binary.h"
 #include "esk/cli/json_path.h"
 #include "esk/cli/text.h"
+#include "esk/cli/timestamp.h"
 #include "esk/commands/commands.h"
 #include "esk/commands/produce/csv_private.h"
 #include "model/idempotency.h"
@@ -289,6 +290,23 @@ static int check_partition_options(const struct esk_arguments *arguments) {
 
 #define LINE_SUFFIX_BYTES 21 /* A colon and a line number. */
 
+static int check_delay_options(const struct esk_arguments *arguments) {
+    const char *time = esk_arguments_text(arguments, "deliver-at");
+    int64_t time_ms;
+    if (esk_arguments_given(arguments, "delay") + (time != NULL) +
+            (esk_arguments_number(arguments, "binary") != 0) >
+        1) {
+        return esk_print_error(ESK_EXIT_USAGE,
+                               "--delay, --deliver-at and --binary cannot be used together");
+    }
+    if (time != NULL && !esk_timestamp_read(time, esk_now_ms(), &time_ms)) {
+        return esk_print_error(ESK_EXIT_USAGE,
+                               "--deliver-at '%s': expected a time such as 2026-12-24T08:00%s",
+                               time, esk_timestamp_hint(time));
+    }
+    return ESK_EXIT_DONE;
+}
+
 static int check_record_options(const struct esk_arguments *arguments) {
     const char *key = esk_arguments_text(arguments, "idempotency-key");
     if (key != NULL && (esk_arguments_number(arguments, "binary") || arguments->count > 2)) {
@@ -300,7 +318,18 @@ static int check_record_options(const struct esk_arguments *arguments) {
         return esk_print_error(ESK_EXIT_USAGE, "--idempotency-key must be 1 to %d bytes of UTF-8",
                                ESK_IDEMPOTENCY_KEY_BYTES_MAX - LINE_SUFFIX_BYTES);
     }
-    return ESK_EXIT_DONE;
+    return check_delay_options(arguments);
+}
+
+static void read_record_options(const struct esk_arguments *arguments,
+                                struct esk_produce_request *request) {
+    const char *time = esk_arguments_text(arguments, "deliver-at");
+    request->idempotency_key = esk_arguments_text(arguments, "idempotency-key");
+    if (esk_arguments_given(arguments, "delay")) {
+        request->delay_ms = (int64_t)esk_arguments_number(arguments, "delay");
+    } else if (time != NULL) {
+        (void)esk_timestamp_read(time, esk_now_ms(), &request->deliver_at_ms);
+    }
 }
 
 static int check_options(const struct esk_arguments *arguments) {
@@ -432,7 +461,7 @@ int esk_produce(struct esk_session *session) {
     producer->lines.keeps_bytes = keeps_bytes;
     producer->request.headers = headers->texts;
     producer->request.header_count = headers->count;
-    producer->request.idempotency_key = esk_arguments_text(arguments, "idempotency-key");
+    read_record_options(arguments, &producer->request);
     producer->request.encodes = wants_encoding(arguments);
     producer->request.unions = union_forms[esk_arguments_number(arguments, "unions")];
     producer->request.message = esk_arguments_text(arguments, "schema-message");

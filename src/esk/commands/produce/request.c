@@ -106,6 +106,9 @@ static void write_options(const struct esk_produce_request *request,
         write_text_if_given(writer, "idempotency_key", key);
         free(key);
     }
+    write_if_given(writer, "delay_ms", request->delay_ms > 0 ? request->delay_ms : -1);
+    write_if_given(writer, "deliver_at_ms",
+                   request->deliver_at_ms > 0 ? request->deliver_at_ms : -1);
 }
 
 struct esk_slice esk_produce_request_body(struct esk_produce_request *request,

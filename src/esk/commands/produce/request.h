@@ -32,8 +32,9 @@ struct esk_produce_request {
     bool is_conditional; /* All records have the same partition, and expected_offset applies. */
     uint64_t expected_offset;
     const char *idempotency_key; /* Each record gets this text with its line number; may be NULL. */
-    const char *unions;          /* With `encodes`: the form of Avro unions, or NULL. */
-    const char *message;         /* With `encodes`: the Protobuf message, or NULL. */
+    int64_t delay_ms, deliver_at_ms; /* For every record; 0 for none. */
+    const char *unions;              /* With `encodes`: the form of Avro unions, or NULL. */
+    const char *message;             /* With `encodes`: the Protobuf message, or NULL. */
     const char *key_message;
     struct esk_buffer body;
 };

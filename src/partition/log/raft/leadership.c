@@ -154,6 +154,7 @@ void eski_leadership_begin(struct esk_partition *partition) {
     if (partition->machine == NULL) {
         const struct eski_segment *open = eski_active_segment(partition);
         partition->submit.offset = partition->next_offset;
+        partition->submit.undelayed_offset = partition->next_offset;
         partition->submit.segment_bytes = open->bytes;
         partition->submit.segment_limit = open->limit_bytes;
     }

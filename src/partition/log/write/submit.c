@@ -212,6 +212,11 @@ void eski_submit_now(struct esk_submit *submit) {
         partition->submit.offset += submit->record_count;
         pending->batch_bytes = pending->entry.block->size;
         partition->submit.segment_bytes += pending->batch_bytes;
+        if (!submit->lacks_delays &&
+            (esk_load_u16(pending->entry.block->data + ESK_BATCH_AT_ATTRIBUTES) &
+             ESK_BATCH_CODEC_MASK) != ESK_CODEC_NONE) {
+            partition->submit.undelayed_offset = partition->submit.offset;
+        }
     }
     if (submit->sequences != NULL) {
         const struct esk_sequences *sequences = submit->sequences;
@@ -226,6 +231,10 @@ void eski_submit_now(struct esk_submit *submit) {
         return;
     }
     append(pending, trailer_bytes);
+}
+
+uint64_t esk_partition_undelayed_offset(const struct esk_partition *partition) {
+    return eski_is_leading(partition) ? partition->submit.undelayed_offset : UINT64_MAX;
 }
 
 /* After the promotion, the client retries until the leader has ended the copy. */

@@ -221,6 +221,7 @@ static void append_parts(struct esk_kafka_call *call) {
         part->append.batch = part->validation.batch;
         part->append.owner = call->caller->owner;
         part->append.client_id = client_id;
+        part->append.lacks_delays = part->validation.lacks_delays;
         part->append.connection_id = (uintptr_t)call->session;
         part->append.needs_min_in_sync = produce->acks == ACKS_ALL;
         part->append.may_wait = produce->may_wait;

@@ -2,9 +2,17 @@
 /* Implements record_options_private.h. */
 #include "server/http/calls/records/record_options_private.h"
 
+#include "broker/queues/call.h"
+#include "model/delayed_job.h"
 #include "model/idempotency.h"
 
 #include <inttypes.h>
+#include <stdio.h>
+
+/* Times between these bounds lie before 1974, so they were probably meant as seconds. */
+#define SECONDS_MIN INT64_C(1000000000)
+#define SECONDS_MAX INT64_C(99999999999)
+#define DIGITS_BYTES 21 /* Any int64, with the terminating zero. */
 
 static const char *const names[ESKI_RECORD_OPTIONS] = {ESKI_RECORD_OPTION_NAMES};
 
@@ -40,6 +48,51 @@ static enum esk_err apply_idempotency_key(const struct esk_json_value *value,
     return ESK_OK;
 }
 
+static int64_t wall_ms(struct esk_request *request) {
+    return esk_wall_ms(esk_request_options(request)->platform);
+}
+
+/* Replaces any header with an earlier time, as in a job that a worker sends again. */
+static enum esk_err set_time_header(struct esk_request *request, int64_t time_ms,
+                                    struct esk_produce_record *record, struct esk_error *error) {
+    const size_t size = ((size_t)record->header_count + 1) * sizeof *record->headers;
+    struct esk_produce_header *headers = esk_arena_alloc(&request->arena, size + DIGITS_BYTES);
+    if (headers == NULL) {
+        return esk_request_out_of_memory(error);
+    }
+    char *digits = (char *)headers + size;
+    uint32_t count = 0;
+    (void)snprintf(digits, DIGITS_BYTES, "%" PRId64, time_ms);
+    for (uint32_t i = 0; i < record->header_count; i++) {
+        headers[count] = record->headers[i];
+        count += !esk_is_deliver_at_header(record->headers[i].name);
+    }
+    headers[count] =
+        (struct esk_produce_header){esk_slice_text(ESK_DELIVER_AT_HEADER), esk_slice_text(digits)};
+    record->headers = headers;
+    record->header_count = count + 1;
+    return ESK_OK;
+}
+
+static enum esk_err apply_delay(enum eski_record_option option, const struct esk_json_value *value,
+                                struct esk_request *request, uint32_t index,
+                                struct esk_produce_record *record, struct esk_error *error) {
+    const bool is_relative = option == ESKI_DELAY_MS;
+    int64_t number;
+    if (!esk_json_int64(value, &number) || number < 0 ||
+        number > (is_relative ? ESK_QUEUE_DELAY_MS_MAX : ESK_PRODUCE_TIMESTAMP_MS_MAX) ||
+        (number >= SECONDS_MIN && number <= SECONDS_MAX)) {
+        return esk_fail(error, ESK_ERR_INVALID, "records[%" PRIu32 "].%s must be an integer: %s",
+                        index, names[option],
+                        is_relative ? "milliseconds from 0 to 604800000, which is seven days"
+                                    : "milliseconds since 1970, not seconds");
+    }
+    enum esk_err err = esk_queues_require_delayed_jobs(request->broker, names[option], error);
+    return err ? err
+               : set_time_header(request, number + (is_relative ? wall_ms(request) : 0), record,
+                                 error);
+}
+
 enum esk_err eski_record_options_apply(struct eski_record_options *options,
                                        struct esk_request *request, uint32_t index,
                                        struct esk_produce_record *record, struct esk_error *error) {
@@ -50,5 +103,58 @@ enum esk_err eski_record_options_apply(struct eski_record_options *options,
         err = apply_idempotency_key(&options->values[ESKI_IDEMPOTENCY_KEY], request, index, record,
                                     error);
     }
+    if ((given & 1u << ESKI_DELAY_MS) && (given & 1u << ESKI_DELIVER_AT_MS)) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "records[%" PRIu32 "] has both delay_ms and deliver_at_ms; leave one out",
+                        index);
+    }
+    const enum eski_record_option delay =
+        given & 1u << ESKI_DELAY_MS ? ESKI_DELAY_MS : ESKI_DELIVER_AT_MS;
+    if (err == ESK_OK && (given & 1u << delay)) {
+        err = apply_delay(delay, &options->values[delay], request, index, record, error);
+    }
     return err;
+}
+
+/* Returns the latest time of a delayed job, or 0, and sets *index to that record. */
+static int64_t find_latest_ms(const struct esk_produce *produce, uint32_t *index) {
+    int64_t latest_ms = 0;
+    for (uint32_t i = 0; i < produce->record_count; i++) {
+        const struct esk_produce_record *record = &produce->records[i];
+        int64_t time_ms = 0;
+        for (uint32_t h = 0; h < record->header_count; h++) {
+            esk_deliver_at_read(record->headers[h].name, record->headers[h].value, &time_ms);
+        }
+        if (time_ms > latest_ms) {
+            latest_ms = time_ms;
+            *index = i;
+        }
+    }
+    return latest_ms;
+}
+
+enum esk_err eski_delays_check(struct esk_request *request, struct esk_produce *produce) {
+    struct esk_topic_view topic;
+    uint32_t index = 0;
+    /* An import copies records that a topic has already accepted. */
+    const int64_t latest_ms = produce->has_topic_limit ? 0 : find_latest_ms(produce, &index);
+    if (latest_ms == 0 || !esk_broker_topic_find(request->broker, produce->topic, &topic)) {
+        return ESK_OK;
+    }
+    const int64_t delay_ms = latest_ms - wall_ms(request);
+    if (delay_ms > ESK_QUEUE_DELAY_MS_MAX) {
+        return esk_fail(&produce->error, ESK_ERR_INVALID,
+                        "records[%" PRIu32 "] is due in %" PRId64
+                        " ms, but a delay can be at most %d ms, which is seven days",
+                        index, delay_ms, ESK_QUEUE_DELAY_MS_MAX);
+    }
+    if ((topic.config.cleanup_policy & ESK_CLEANUP_DELETE) && topic.config.retention_ms >= 0 &&
+        delay_ms > topic.config.retention_ms) {
+        return esk_fail(&produce->error, ESK_ERR_INVALID,
+                        "records[%" PRIu32 "] is due in %" PRId64
+                        " ms, but the topic deletes records after %" PRId64
+                        " ms; raise its retention_ms, or shorten the delay",
+                        index, delay_ms, topic.config.retention_ms);
+    }
+    return ESK_OK;
 }

@@ -1,14 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The fields of a produced record that are no part of its contents. The functions run where the
- * request's body is parsed. */
+/* The fields of a produced record that are no part of its contents. Unless stated otherwise, the
+ * functions run where the request's body is parsed. */
 #ifndef ESK_SERVER_HTTP_CALLS_RECORDS_RECORD_OPTIONS_PRIVATE_H
 #define ESK_SERVER_HTTP_CALLS_RECORDS_RECORD_OPTIONS_PRIVATE_H
 
 #include "server/http/calls/calls_private.h"
 
-#define ESKI_RECORD_OPTION_NAMES "idempotency_key"
+#define ESKI_RECORD_OPTION_NAMES "idempotency_key", "delay_ms", "deliver_at_ms"
 
-enum eski_record_option { ESKI_IDEMPOTENCY_KEY, ESKI_RECORD_OPTIONS };
+enum eski_record_option {
+    ESKI_IDEMPOTENCY_KEY,
+    ESKI_DELAY_MS,
+    ESKI_DELIVER_AT_MS,
+    ESKI_RECORD_OPTIONS
+};
 
 /* The options of the record that is being parsed. It starts zeroed. */
 struct eski_record_options {
@@ -24,5 +29,8 @@ bool eski_record_options_take(struct eski_record_options *options, struct esk_sl
 enum esk_err eski_record_options_apply(struct eski_record_options *options,
                                        struct esk_request *request, uint32_t index,
                                        struct esk_produce_record *record, struct esk_error *error);
+/* Refuses a produce with a delayed job that is due too late, for a queue or for the topic's
+ * retention. It runs in the loop. */
+enum esk_err eski_delays_check(struct esk_request *request, struct esk_produce *produce);
 
 #endif

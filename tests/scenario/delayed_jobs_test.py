@@ -1,0 +1,241 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Queues deliver a record with a time in its header only when it is due."""
+import re
+import time
+
+import pytest
+
+from harness import kafka
+from harness.clock import set_clock
+from harness.queues import Sharer, ack, configure, seen, take
+from harness.status import group_warnings
+from harness.transactions import Producer
+from harness.waiting import until
+
+HEADER = "esker-deliver-at-ms"
+HOUR_MS, WEEK_MS = 3600000, 604800000
+GZIP = 1
+
+
+@pytest.fixture
+def client(broker):
+    client = broker.client()
+    client.create_topic("jobs")
+    return client
+
+
+def now_ms():
+    return int(time.time() * 1000)
+
+
+def later(value, delay_ms=HOUR_MS, **fields):
+    return {"value": str(value), "delay_ms": delay_ms} | fields
+
+
+def timed(value, *times):
+    return {"value": value, "headers": [(HEADER.encode(), str(each).encode()) for each in times]}
+
+
+def counts(client):
+    found = client.get("/groups/workers/queue").json
+    return {name: found[name] for name in ("waiting", "in_flight", "delayed") if found[name]}
+
+
+def send(client, *records):
+    return client.post("/topics/jobs/produce", {"records": records})
+
+
+def skip_time(broker, monkeypatch, shift_ms):
+    """It works once in a test, because only the first shifted start looks like a reboot."""
+    broker.stop()
+    set_clock(monkeypatch, time.time() + shift_ms / 1000)
+    return broker.start().client()
+
+
+def lag_seconds(client):
+    text = client.get("/metrics").body.decode()
+    return float(re.search(r'esker_group_lag_seconds\{group="workers".*\} (\S+)', text)[1])
+
+
+def test_a_job_arrives_when_it_is_due_and_costs_no_attempt(client):
+    began_ms = now_ms()
+    client.produce("jobs", later("a"), later("b", 400), later("c", 0),
+                   {"value": "d", "deliver_at_ms": began_ms + 700},
+                   {"value": "e", "deliver_at_ms": 1})
+    assert client.values("jobs") == list("abcde")
+    arrivals = []
+
+    def poll():
+        for job in take(client, wait_ms=1000)["records"]:
+            assert now_ms() >= int(job["headers"][0]["value"])
+            arrivals.append((job["value"], job["delivery_count"]))
+        return len(arrivals) == 4
+
+    until(poll)
+    assert sorted(arrivals) == [(value, 1) for value in "bcde"]
+    assert counts(client) == {"in_flight": 4, "delayed": 1}
+    [first, *_] = client.consume("jobs")["records"]
+    assert began_ms <= int(first["headers"][HEADER]) - HOUR_MS <= now_ms()
+
+
+def test_a_delay_survives_a_kill(broker, client, monkeypatch):
+    client.produce("jobs", later("hour"), later("week", WEEK_MS))
+    assert seen(take(client)) == []
+    broker.kill9()
+    assert seen(take(broker.start().client())) == []
+    client = skip_time(broker, monkeypatch, HOUR_MS + 5000)
+    assert seen(take(client)) == [("hour", 1)]
+    assert counts(client) == {"in_flight": 1, "delayed": 1}
+
+
+@pytest.mark.parametrize("batch", [1, 3000])
+def test_a_worker_that_takes_one_job_passes_many_delayed_ones_in_few_steps(client, batch):
+    def entries():
+        return sum(group["last_index"] for group in client.get("/raft").json["partitions"])
+
+    count = 100 if batch == 1 else 6000
+    for start in range(0, count, batch):
+        client.produce("jobs", *(later(i, HOUR_MS + i) for i in range(start, start + batch)))
+    client.produce("jobs", "due", "next")
+    before = entries()
+    assert until(lambda: seen(take(client, 1))) == [("due", 1)]
+    assert entries() - before < 20
+    assert counts(client) == {"waiting": 1, "in_flight": 1, "delayed": count}
+
+
+def test_transactions_of_delayed_jobs_lose_no_due_job(broker, client):
+    producer, due_ms = Producer(broker.kafka()), now_ms() + HOUR_MS
+    for number in range(12):
+        producer.run(number != 5, "jobs", timed(b"later", due_ms),
+                     b"due" if number in (5, 8) else timed(b"later", due_ms))
+    assert until(lambda: seen(take(client, 1))) == [("due", 1)]
+    until(lambda: not seen(take(client, 1)) and counts(client) == {"in_flight": 1, "delayed": 21})
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.parametrize("attributes", [0, GZIP])
+def test_kafka_clients_set_and_obey_the_header(broker, client, attributes, restarts):
+    configure(broker, auto_offset_reset="earliest")
+    due_ms = now_ms() + HOUR_MS
+    for records in ([b"0"], [b"1", timed(b"2", due_ms), timed(b"3", "soon"), timed(b"4", due_ms, 5),
+                             timed(b"5", 5, due_ms), timed(b"6", 10**17)], [b"7"]):
+        assert broker.kafka().produce(
+            "jobs", kafka.batch(*records, attributes=attributes))["ErrorCode"] == 0
+    if restarts:  # The leader no longer knows which compressed batches have no delays.
+        broker.restart()
+    assert Sharer(broker, "m").fetch() == [(0, 1, 1), (3, 4, 1), (7, 7, 1)]
+    assert counts(broker.client())["delayed"] == 3
+
+
+def test_a_delay_that_cannot_be_kept_is_refused(client):
+    for fields, text in [
+        *(({"delay_ms": wrong}, "from 0 to 604800000") for wrong in (-1, WEEK_MS + 1, "5", 0.5)),
+        ({"deliver_at_ms": now_ms() // 1000 + 60}, "not seconds"),
+        ({"deliver_at_ms": now_ms() + WEEK_MS + HOUR_MS}, "at most 604800000 ms"),
+        ({"headers": {HEADER: str(now_ms() + 2 * WEEK_MS)}}, "at most 604800000 ms"),
+        ({"delay_ms": 5, "deliver_at_ms": 5}, "has both"),
+    ]:
+        answer = send(client, {"value": "fine"}, {"value": "v"} | fields)
+        assert answer.status == 400 and "records[1]" in answer.error and text in answer.error
+    client.put("/topics/jobs/config", {"retention_ms": HOUR_MS})
+    answer = send(client, later("v", 2 * HOUR_MS))
+    assert answer.status == 400 and "raise its retention_ms" in answer.error
+    assert client.values("jobs") == []
+    for config in {"retention_ms": None}, {"retention_ms": HOUR_MS, "cleanup_policy": "compact"}:
+        client.put("/topics/jobs/config", config)
+        assert send(client, later("v", 2 * HOUR_MS, key="k")).status == 200
+
+
+def test_a_retry_may_have_a_later_time(client):
+    once = later("a", idempotency_key="a", headers={HEADER: "5", "other": "kept"})
+    assert [client.produce("jobs", once | {"delay_ms": delay_ms})[0]["offset"]
+            for delay_ms in (HOUR_MS, 2 * HOUR_MS)] == [0, 0]
+    headers = client.consume("jobs")["records"][0]["headers"]
+    assert headers["other"] == "kept" and int(headers[HEADER]) > now_ms()
+    for delay_ms in HOUR_MS, 2 * HOUR_MS:
+        assert client.post("/topics/jobs/partitions/0/append", {
+            "expected_offset": 1, "producer_id": "p",
+            "records": [later("b", delay_ms, sequence=0)]}).status == 200
+
+
+def delay_jobs_for_most_of_the_retention(client):
+    client.put("/topics/jobs/config", {"retention_ms": 10 * HOUR_MS})
+    client.produce("jobs", later("last", 10 * HOUR_MS), "done",
+                   *(later(i, 9 * HOUR_MS) for i in range(3)))
+    assert ack(client, take(client)).json["acknowledged"] == 1
+
+
+def test_delayed_jobs_and_finished_ones_behind_them_raise_no_alert(broker, client, monkeypatch):
+    delay_jobs_for_most_of_the_retention(client)
+    client = skip_time(broker, monkeypatch, 8.5 * HOUR_MS)
+    assert group_warnings(client) == set() and lag_seconds(client) == 0
+
+
+def test_a_backlog_of_due_jobs_raises_an_alert(broker, client, monkeypatch):
+    near_retention = {("workers", "jobs", "group_near_retention")}
+    delay_jobs_for_most_of_the_retention(client)
+    client = skip_time(broker, monkeypatch, 9.5 * HOUR_MS)
+    assert lag_seconds(client) > 1800
+    assert group_warnings(client) == near_retention | {("workers", "jobs", "queue_without_workers")}
+    ack(client, take(client, 1))
+    assert lag_seconds(client) < 600  # A worker has just come, and the jobs' age is no backlog.
+    until(lambda: lag_seconds(client) > 0.1 and near_retention <= group_warnings(client))
+    assert ack(client, take(client)).json["acknowledged"] == 2
+    assert group_warnings(client) == set() and lag_seconds(client) == 0
+
+
+def test_a_job_that_keeps_failing_still_comes_near_retention(broker, client, monkeypatch):
+    client.put("/topics/jobs/config", {"retention_ms": 10 * HOUR_MS})
+    client.produce("jobs", "failing")
+    ack(client, take(client), "release", delay_ms=20 * HOUR_MS)
+    assert group_warnings(skip_time(broker, monkeypatch, 9 * HOUR_MS)) == {
+        ("workers", "jobs", "group_near_retention")}
+
+
+def test_deleted_delayed_jobs_are_reported(broker, client):
+    client.produce("jobs", later("a"), later("b"))
+    take(client)
+    assert client.post("/topics/jobs/trim", {"all": True}).status == 200
+    until(lambda: ("workers", "jobs", "queue_overtaken") in group_warnings(client))
+    take(client)
+    broker.wait_for_event("records-removed-unfinished", count=2)
+
+
+def test_a_warning_precedes_the_limit_of_delayed_jobs(client):
+    def add(count):
+        client.produce("jobs", *(later(i) for i in range(count)), "due")
+        ack(client, until(lambda: (taken := take(client))["records"] and taken))
+        return {reason for _, _, reason in group_warnings(client, 300000)}
+
+    assert add(15999) == set()
+    assert add(1) == add(5999) == {"queue_near_delay_limit"}
+    client.produce("jobs", *(later(i) for i in range(3000)), "held up")
+    assert seen(take(client)) == [] and counts(client) == {"waiting": 3000, "delayed": 22000}
+    until(lambda: group_warnings(client) == {("workers", "jobs", "queue_stopped")})
+
+
+def test_every_node_obeys_delays_through_a_kill(cluster):
+    cluster[1].client().create_topic("jobs", 3)
+    cluster.settle()[1].client().produce("jobs", *(later(i, HOUR_MS + i) for i in range(90)))
+    for node in cluster:
+        assert seen(take(node.client(), 7)) == []
+    until(lambda: not seen(take(cluster[2].client()))
+          and counts(cluster[3].client()) == {"delayed": 90})
+    cluster[1].kill9()
+    client = cluster.settle()[2].client()
+    client.produce("jobs", later("soon", 500))
+    assert until(lambda: seen(take(client, wait_ms=1000))) == [("soon", 1)]
+    for node in cluster.running:
+        assert counts(node.client()) == {"in_flight": 1, "delayed": 90}
+        assert "queue" not in node.esk("status", "--stuck-after", "1ms", check=False).stdout
+
+
+def test_esk_sets_the_time(broker, client):
+    began_ms = now_ms()
+    broker.esk("produce", "jobs", "--delay", "1h", stdin="a\n")
+    broker.esk("produce", "jobs", "--deliver-at", str(began_ms + HOUR_MS), stdin="b\n")
+    first, second = (int(job["headers"][HEADER]) for job in client.consume("jobs")["records"])
+    assert began_ms <= first - HOUR_MS <= now_ms() and second == began_ms + HOUR_MS
+    for wrong in (["--delay", "8d"], ["--deliver-at", "soon"], ["--delay", "1s", "--binary"],
+                  ["--delay", "1s", "--deliver-at", "2030-01-01"]):
+        assert broker.esk("produce", "jobs", *wrong, stdin="c\n", check=False).returncode == 2
