@@ -205,6 +205,13 @@ groups:
       severity: warning
     annotations:
       summary: "Delayed jobs in {{ $labels.topic }} will soon hold up the other jobs of the share group {{ $labels.group }}. Add partitions."
+  - alert: EskerJobsGivenUp
+    expr: "max by (job, group) (esker_group_warning{reason='jobs_given_up'})"
+    for: 1m
+    labels:
+      severity: critical
+    annotations:
+      summary: "The share group {{ $labels.group }} has given up jobs without a dead letter."
   - alert: EskerDeadLettersBlocked
     expr: "max by (job, group) (esker_group_warning{reason='dead_letters_blocked'})"
     for: 5m

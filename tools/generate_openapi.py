@@ -17,6 +17,7 @@ from openapi_types import (
     Field,
     Invalid,
     Table,
+    inline_nullable,
     object_schema,
     parse_field,
     parse_fields,
@@ -27,7 +28,7 @@ from openapi_types import (
 JSON = "application/json"
 SECTIONS = ("operation", "object", "strict", "fields", "type", "path")
 OPERATION_KEYS = {"request", "strict", "example", "response", "status", "empty", "content",
-                  "errors", "query", "header", "path", "about"}
+                  "errors", "query", "header", "path", "about", "id"}
 INTRODUCTION = (
     "The HTTP API of Esker, an event-streaming broker. An API key is needed only if the broker "
     "runs with `--auth required`. Later releases may add fields to responses.")
@@ -55,6 +56,22 @@ def load(files: dict[str, str]) -> dict[str, Table]:
             if section == "operation":
                 merged["tag"] |= dict.fromkeys(entries, file.removesuffix(".toml"))
     return merged
+
+
+def load_folder(root: pathlib.Path) -> dict[str, Table]:
+    return load({path.name: path.read_text("utf-8")
+                 for path in sorted(root.glob("definitions/openapi/*.toml"))})
+
+
+def described_names(definitions: dict[str, Table],
+                    operation: str) -> tuple[list[str], list[str] | None]:
+    """Returns the names of the query parameters, and those of the fields of a lenient body."""
+    entry = definitions["operation"].get(operation, {})
+    includable = definitions["object"] | definitions["strict"] | definitions["fields"]
+    body = None if entry.get("strict") else entry.get("request")
+    body = definitions["object"].get(body) if isinstance(body, str) else body
+    return (list(parse_fields(entry.get("query", {}), includable)),
+            None if body is None else list(parse_fields(body, includable)))
 
 
 def mismatches(routes: list[Table], definitions: dict[str, Table]) -> list[str]:
@@ -144,7 +161,7 @@ class Description:
         if unknown := entry.keys() - OPERATION_KEYS:
             raise Invalid(f"{min(unknown)} is not one of {', '.join(sorted(OPERATION_KEYS))}")
         name = route["operation"].title().replace("_", "")
-        result = {"operationId": route["operation"], "summary": route["summary"],
+        result = {"operationId": entry.get("id", route["operation"]), "summary": route["summary"],
                   "tags": [self.definitions["tag"].get(route["operation"], "common")],
                   "parameters": self.parameters(route, entry)}
         if "about" in entry:  # Its links lead to pages of the manual, so only their text is kept.
@@ -187,15 +204,15 @@ def describe(version: str, routes: list[Table], settings: list[Table],
     used = set(re.findall(REFERENCE + r"(\w+)", json.dumps(document)))
     if undefined := used - description.schemas.keys():
         raise Invalid(f"the type {min(undefined)} is not defined")
-    return document
+    inlined: Table = inline_nullable(document, description.schemas)
+    return inlined
 
 
 def generate(root: pathlib.Path) -> dict[str, str]:
     folder = root / "definitions"
     routes = tomllib.loads((folder / "routes.toml").read_text("utf-8"))["route"]
     settings = tomllib.loads((folder / "topic_settings.toml").read_text("utf-8"))["setting"]
-    definitions = load({path.name: path.read_text("utf-8")
-                        for path in sorted(folder.glob("openapi/*.toml"))})
+    definitions = load_folder(root)
     version = (root / "VERSION").read_text("utf-8").strip()
     text = json.dumps(describe(version, routes, settings, definitions), separators=(",", ":"))
     lines = (literal(text[at:at + 1000].encode("ascii")) for at in range(0, len(text), 1000))

@@ -4,6 +4,8 @@ import re
 import tomllib
 from typing import Any
 
+import generate_openapi
+
 HEADER = """/* SPDX-License-Identifier: Apache-2.0 */
 /* Generated from definitions/routes.toml; do not edit. */
 #ifndef ESK_SERVER_HTTP_PROTOCOL_ROUTE_H
@@ -47,6 +49,9 @@ struct esk_route {{
     enum esk_err (*read)(struct esk_request *request, const struct esk_json_value *body,
                          struct esk_error *error);
     void (*run)(struct esk_request *request);
+    /* The names in the OpenAPI description, up to a NULL. `fields` is NULL if the body may have
+     * any field, or if `read` refuses unknown ones. */
+    const char *const *query, *const *fields;
 }};
 #define ESK_ROUTE_COUNT {count}
 
@@ -162,8 +167,15 @@ def reader(route):
     return "NULL" if route["read"] == NO_READER else f"eski_{route['read']}_read"
 
 
-def render(routes):
-    """Returns {path below the output directory: text}."""
+def name_list(names: list[str] | None) -> str:
+    if names is None:
+        return "NULL"
+    return "(const char *const[]){" + "".join(f'"{name}", ' for name in names) + "NULL}"
+
+
+def render(routes, described=lambda _: ([], None)):
+    """Returns {path below the output directory: text}. `described` returns the names of an
+    operation's query parameters and of its body's fields."""
     rows = ""
     for route in routes:
         operation = route["operation"]
@@ -174,7 +186,8 @@ def render(routes):
             f"{str(route['body']).lower()}, {str(route['audit']).lower()}, "
             f"ESK_ACCESS_{route['access'].upper()},\n"
             f"     {len(segments(route))}, {{{names}}},\n"
-            f"     {reader(route)}, eski_{operation}_run}},\n"
+            f"     {reader(route)}, eski_{operation}_run,\n"
+            f"     {', '.join(map(name_list, described(operation)))}}},\n"
         )
     operations = [route["operation"] for route in routes]
     readers = dict.fromkeys(route["read"] for route in routes if route["read"] != NO_READER)
@@ -197,4 +210,6 @@ def render(routes):
 
 
 def generate(root):
-    return render(load((root / "definitions/routes.toml").read_text("utf-8")))
+    definitions = generate_openapi.load_folder(root)
+    return render(load((root / "definitions/routes.toml").read_text("utf-8")),
+                  lambda operation: generate_openapi.described_names(definitions, operation))

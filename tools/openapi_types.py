@@ -49,9 +49,34 @@ def union(choices: list[Table]) -> Table:
     if len(choices) == 1:
         return choices[0]
     first = choices[0]
-    if choices[1:] == [SIMPLE["null"]] and "type" in first and not words:
-        return {**first, "type": [first["type"], "null"]}
-    return {"anyOf": choices}
+    if choices[1:] == [SIMPLE["null"]] and "type" in first:
+        return {**first, "type": [first["type"], "null"]} | ({"enum": [*words, None]} if words
+                                                             else {})
+    last: Table = choices[-1]
+    if "null" in last.get("items", {}).get("type", []):
+        # This means the same as anyOf, for which openapi-generator writes Go that does not compile.
+        return {"if": {"type": "array"}, "then": last, "else": union(choices[:-1])}
+    # Its Rust has an empty struct for anyOf, but an enumeration for oneOf.
+    kinds = [str(choice.get("type", "")).replace("integer", "number") for choice in choices]
+    is_disjoint = all(kind.isalpha() for kind in kinds) and len(set(kinds)) == len(kinds)
+    return {"oneOf" if is_disjoint else "anyOf": choices}
+
+
+def inline_nullable(part: Any, schemas: dict[str, Table]) -> Any:
+    """Returns a copy in which "a named enumeration or null" is written out. Otherwise the Java of
+    openapi-generator does not compile."""
+    if isinstance(part, list):
+        return [inline_nullable(element, schemas) for element in part]
+    if not isinstance(part, dict):
+        return part
+    part = {name: inline_nullable(value, schemas) for name, value in part.items()}
+    choices = part.get("anyOf", [])
+    if choices[1:] == [SIMPLE["null"]] and "$ref" in choices[0]:
+        named = schemas[choices[0]["$ref"].removeprefix(REFERENCE)]
+        if "enum" in named:
+            del part["anyOf"]
+            return union([named, SIMPLE["null"]]) | part
+    return part
 
 
 def take_atom(tokens: list[str]) -> Table:

@@ -41,6 +41,7 @@
 /* What this node has seen of a topic's keys (broker/metadata/split_keys.h). It is not stored. */
 struct esk_key_samples {
     atomic_uint partition_count; /* At the last sample. */
+    atomic_uint inflated_s;      /* The second in which a compressed batch was last sampled. */
     /* The other members are the minutes of the monotonic clock until which each holds. */
     atomic_uint kafka_elsewhere; /* Kafka clients do not follow the topic's partitioner. */
     atomic_uint by_partitioner;  /* HTTP or ES01 clients follow it. */

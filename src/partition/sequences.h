@@ -81,7 +81,7 @@ bool esk_sequences_are_void(const struct esk_sequences *sequences);
 enum esk_sequence_verdict esk_sequences_validate(struct esk_sequences *sequences);
 /* Releases the lock without writing. After a successful validation, two other calls release it
  * instead: esk_partition_submit of an ESK_ENTRY_PRODUCER whose batch has the new_count new records,
- * or esk_sequences_await if there are no new records. */
+ * or esk_sequences_await if nothing is to be written. */
 void esk_sequences_unlock(struct esk_sequences *sequences);
 /* Releases the lock, and calls submit->done once the originals of all duplicates are applied. The
  * errors are those of a submit. */

@@ -185,7 +185,7 @@ static bool continues_run(const struct esk_queue_run *before, const struct esk_q
            esk_slice_equal(before->reason, run->reason);
 }
 
-static uint64_t backoff_ms(const struct esk_queue_backoff *backoff, uint8_t deliveries) {
+uint64_t esk_queue_backoff_ms(const struct esk_queue_backoff *backoff, uint8_t deliveries) {
     uint64_t delay_us = backoff->initial_ms * UINT64_C(1000);
     for (uint8_t i = 1; i < deliveries && delay_us / 1000 < backoff->max_ms; i++) {
         delay_us = delay_us * backoff->factor_thousandths / 1000;
@@ -198,10 +198,10 @@ static uint64_t backoff_ms(const struct esk_queue_backoff *backoff, uint8_t deli
 static void advance_run(struct esk_queue_window *window, const struct esk_queue_limits *rules,
                         struct esk_queue_run *run) {
     if (run->holder == 0 && run->until_ms == ESK_QUEUE_UNTIL_BACKOFF) {
-        run->until_ms = rules->now_ms + backoff_ms(&rules->backoff, run->deliveries);
+        run->until_ms = rules->now_ms + esk_queue_backoff_ms(&rules->backoff, run->deliveries);
     } else if (run->holder != 0 && run->until_ms <= rules->now_ms) {
         run->holder = 0;
-        run->until_ms += backoff_ms(&rules->backoff, run->deliveries);
+        run->until_ms += esk_queue_backoff_ms(&rules->backoff, run->deliveries);
     } else if (esk_holder_gateway_bit(run->holder) & rules->ended_gateways) {
         run->holder = run->until_ms = 0;
     }
@@ -294,7 +294,8 @@ static void acknowledge_run(struct esk_queue_run *run, uint8_t outcome,
                             const struct esk_queue_acquisition *acquisition) {
     if (outcome == ESK_ACK_TYPE_RENEW) {
         run->holder = acquisition->holder; /* The gateway may have changed. */
-        run->until_ms = acquisition->until_ms;
+        run->until_ms =
+            ESK_MAX(acquisition->until_ms, acquisition->only_extends ? run->until_ms : 0);
         return;
     }
     run->holder = run->until_ms = 0;

@@ -112,6 +112,9 @@ struct esk_queue_backoff {
     uint32_t max_ms;
 };
 
+/* Returns the delay after a record has failed in delivery number `deliveries`. */
+uint64_t esk_queue_backoff_ms(const struct esk_queue_backoff *backoff, uint8_t deliveries);
+
 struct esk_queue_limits {
     uint64_t now_ms;
     uint32_t epoch; /* The coordinator's leader epoch. */
@@ -175,6 +178,7 @@ void esk_queue_window_normalize(struct esk_queue_window *window,
 struct esk_queue_acquisition {
     uint64_t holder;
     uint64_t until_ms;
+    bool only_extends; /* A renewal leaves a lock that ends after until_ms as it is. */
     uint32_t records_left;
     bool has_records;
     /* When released records become available again; 0 applies the group's back-off. */

@@ -236,7 +236,8 @@ static void only_an_archiving_run_stores_its_reason(void **state) {
                                  "\1\0\1\0\0";
     const struct esk_queue_limits rules = {
         .now_ms = 1, .epoch = 7, .pending_max = 9, .deliveries_max = 5, .has_dead_letters = true};
-    struct esk_queue_acquisition acquisition = {2, 1000, 2, .reason = esk_slice_text("bad")};
+    struct esk_queue_acquisition acquisition = {2, 1000, .records_left = 2,
+                                                .reason = esk_slice_text("bad")};
     struct esk_queue_window window = {0};
     struct esk_buffer bytes = {0};
     esk_queue_window_acquire(&window, &rules, 0, 2, &acquisition, &bytes);

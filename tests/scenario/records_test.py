@@ -157,7 +157,7 @@ def test_what_is_wrong_is_named(client):
         ("none/records", 404, "does not exist"),
         ("t/records?partition=2", 404, "no partition 2"),
         ("t/records?order=up", 400, "oldest or newest"),
-        ("t/records?decode=hex", 400, "auto, base64 or schema"),
+        ("t/records?decode=hex", 400, "auto, base64, json or schema"),
         ("t/records?max_records=0", 400, "max_records"),
         ("t/records?offset=1&timestamp_ms=1", 400, "not both"),
         ("t/records/0/x/value", 400, "offset"),

@@ -105,7 +105,8 @@ def test_many_and_large_records_come_whole_and_in_order(client, broker):
     ("/topics/none/tail", 404, "topic 'none' does not exist"),
     ("/topics/t/tail?partition=0&offset=-1", 400,
      "offset must be an integer from 0 to 9223372036854775807"),
-    ("/topics/t/tail?partition=0&encoding=hex", 400, "encoding must be utf8, base64 or schema"),
+    ("/topics/t/tail?partition=0&encoding=hex", 400,
+     "encoding must be utf8, base64, json or schema"),
 ])
 def test_refused_before_it_begins(client, path, status, text):
     client.create_topic("t")
@@ -251,3 +252,35 @@ def test_every_kind_of_tail_waits_at_an_offset_within_an_open_transaction(client
     assert [json.loads(event["data"])["offset"] for event in firsts] == [8] * 6 + [11] * 6
     for tail in tails:
         tail.close()
+
+
+def recreate(client, *values):
+    assert client.delete("/topics/orders").status == 200
+    client.create_topic("orders")
+    client.produce("orders", *values)
+
+
+def test_a_resumed_tail_reads_a_new_topic_of_the_same_name_from_its_start(client, broker):
+    path = "/topics/orders/tail?partition=0"
+    client.create_topic("orders")
+    client.produce("orders", "old", "old")
+    connected, named = Events(broker, path), Events(broker, path + "&with_topic_id=1&offset=1")
+    assert connected.next()["id"] == "2"
+    named.next()
+    named_id = named.next()["id"]
+    assert named_id == f"2@{client.consume('orders', with_topic_id=1)['topic_id']}"
+    client.produce("orders", "third")
+    assert Events(broker, path, Last_Event_ID=named_id).record()[1]["value"] == "third"
+
+    recreate(client, *"abcd")
+    last_id = None
+    while (event := connected.next()).get("event") != "error":
+        last_id = event.get("id", last_id)
+    for resumed_id in last_id, named_id, "5":
+        assert Events(broker, path, Last_Event_ID=resumed_id).record()[1]["value"] == "a"
+
+
+@pytest.mark.parametrize("query", ["", "?partition=0"])
+def test_a_tail_turns_the_buffering_of_nginx_off(client, broker, query):
+    client.create_topic("orders")
+    assert Events(broker, "/topics/orders/tail" + query).answer.headers["x-accel-buffering"] == "no"

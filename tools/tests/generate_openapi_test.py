@@ -59,7 +59,11 @@ def test_a_table_of_fields_becomes_a_named_schema():
     ("1..9", {"type": "integer", "format": "int32", "minimum": 1, "maximum": 9}),
     ("-1..|null", {"type": ["integer", "null"], "format": "int64", "minimum": -1}),
     ("'a'|'b'", {"type": "string", "enum": ["a", "b"]}),
-    ("'a'|null", {"anyOf": [{"type": "string", "enum": ["a"]}, {"type": "null"}]}),
+    ("'a'|null", {"type": ["string", "null"], "enum": ["a", None]}),
+    ("string|boolean", {"oneOf": [{"type": "string"}, {"type": "boolean"}]}),
+    ("number|integer", {"anyOf": [{"type": "number"}, {"type": "integer", "format": "int64"}]}),
+    ("string|[string|null]", {"if": {"type": "array"}, "else": {"type": "string"},
+                              "then": {"type": "array", "items": {"type": ["string", "null"]}}}),
     ("[{any}]", {"type": "array", "items": {"type": "object", "additionalProperties": True}}),
     ("A|null", {"anyOf": [{"$ref": "#/components/schemas/A"}, {"type": "null"}]}),
 ])

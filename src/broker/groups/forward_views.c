@@ -103,6 +103,7 @@ static void serde_additions(struct esk_serde *serde, const struct esk_rpc *rpc,
     }
     for (size_t v = 0; is_present && scope->signs && v < count; v++) {
         esk_group_delays_serde(serde, &views[v]);
+        esk_group_given_up_serde(serde, &views[v]);
     }
 }
 

@@ -258,3 +258,17 @@ void esk_group_delays_serde(struct esk_serde *serde, struct esk_group_view *view
         }
     }
 }
+
+void esk_group_given_up_serde(struct esk_serde *serde, struct esk_group_view *view) {
+    if (esk_serde_is_decoding(serde) && esk_reader_left(&serde->in) == 0) {
+        return;
+    }
+    for (size_t i = 0; i < view->offset_count; i++) {
+        struct esk_partition_signs *signs = view->offsets[i].signs;
+        if (signs != NULL) {
+            ESK_SERDE(serde, signs->given_up_count);
+            ESK_SERDE(serde, signs->given_up_offset);
+            ESK_SERDE(serde, signs->given_up_age_ms);
+        }
+    }
+}

@@ -21,6 +21,9 @@ struct esk_partition_signs {
     bool has_delays;
     bool starts_with_retry; /* The first unfinished job waits after a failed delivery. */
     uint64_t due_age_ms;    /* About how long the available jobs have waited for a worker. */
+    /* The jobs that were lately given up without a dead letter: how many, the lowest offset, and
+     * the time since the last. */
+    uint64_t given_up_count, given_up_offset, given_up_age_ms;
 };
 
 struct esk_group_signs {
@@ -58,5 +61,7 @@ void esk_group_delays_serde(struct esk_serde *serde, struct esk_group_view *view
 /* Encodes or decodes the activity of the group and its offsets. It must come last in a response,
  * where older nodes ignore it. */
 void esk_group_activity_serde(struct esk_serde *serde, struct esk_group_view *view);
+/* The same for the jobs that were given up, after the signs of the view's delayed jobs. */
+void esk_group_given_up_serde(struct esk_serde *serde, struct esk_group_view *view);
 
 #endif

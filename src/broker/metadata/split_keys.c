@@ -7,6 +7,7 @@
 #include "broker/core/broker_private.h"
 #include "model/record_batch.h"
 
+#define SAMPLE_BYTES_MAX (1u << 20) /* The most that the loop decompresses for a sample. */
 #define REMEMBERED_MINUTES 60
 /* Kafka's clients learn of added partitions within metadata.max.age.ms, 5 minutes by default. */
 #define GROWTH_MINUTES 10
@@ -80,6 +81,31 @@ static void record_sample(struct esk_broker_shard *shard, const struct esk_topic
     }
 }
 
+/* Of a topic's compressed batches, at most one in a second is decompressed for a sample. */
+static enum esk_key_routing sample_batch(const struct esk_broker_shard *shard,
+                                         const struct esk_topic *topic, uint32_t partition,
+                                         struct esk_slice batch) {
+    struct esk_slice records =
+        esk_slice(batch.data + ESK_BATCH_HEADER_BYTES, batch.size - ESK_BATCH_HEADER_BYTES);
+    struct esk_buffer inflated = {0};
+    if (esk_load_u16(batch.data + ESK_BATCH_AT_ATTRIBUTES) & ESK_BATCH_CODEC_MASK) {
+        const unsigned now_s = (unsigned)(esk_loop_now_ns(shard->loop) / ESK_NS_PER_S);
+        struct esk_error ignored;
+        if (topic->partition_count == 1 ||
+            atomic_exchange(&topic->cursor->key_samples.inflated_s, now_s) == now_s ||
+            esk_batch_inflate(batch, SAMPLE_BYTES_MAX, &inflated, &ignored) != ESK_OK) {
+            esk_buffer_fini(&inflated);
+            return ESK_KEYS_NOT_SAMPLED;
+        }
+        records = esk_buffer_slice(&inflated);
+    }
+    const enum esk_key_routing routing = esk_key_routing_sample(
+        records, (int32_t)esk_load_u32(batch.data + ESK_BATCH_AT_RECORD_COUNT),
+        topic->config.partitioner, partition, topic->partition_count);
+    esk_buffer_fini(&inflated);
+    return routing;
+}
+
 void esk_split_keys_sample(struct esk_broker_shard *shard, uint64_t group_id, uint32_t partition,
                            struct esk_slice producer, struct esk_slice batch) {
     const struct esk_topic *topic = esk_catalogue_topic_of(&shard->catalogue, group_id);
@@ -89,10 +115,7 @@ void esk_split_keys_sample(struct esk_broker_shard *shard, uint64_t group_id, ui
         return;
     }
     struct esk_key_samples *samples = &topic->cursor->key_samples;
-    const enum esk_key_routing routing = esk_key_routing_sample(
-        esk_slice(batch.data + ESK_BATCH_HEADER_BYTES, batch.size - ESK_BATCH_HEADER_BYTES),
-        (int32_t)esk_load_u32(batch.data + ESK_BATCH_AT_RECORD_COUNT), topic->config.partitioner,
-        partition, topic->partition_count);
+    const enum esk_key_routing routing = sample_batch(shard, topic, partition, batch);
     if (routing != ESK_KEYS_NOT_SAMPLED) {
         record_sample(shard, topic,
                       routing == ESK_KEYS_ELSEWHERE ? &samples->own_elsewhere

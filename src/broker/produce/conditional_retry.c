@@ -4,7 +4,8 @@
  * and the log has the same records there. Records that retention or compaction has removed since
  * cannot be compared, and count as the same. Any other append fails with ESK_ERR_OFFSET_MISMATCH.
  *
- * Everything runs in the loop of the partition's leader. */
+ * Everything runs in the loop of the partition's leader, except that a helper thread compares the
+ * records, which may be compressed. */
 #include "broker/produce/produce_private.h"
 
 #include "model/delayed_job.h"
@@ -19,6 +20,7 @@ struct retry {
     struct esk_read read;
     struct esk_mail mail;
     enum esk_err err;
+    bool differs;
 };
 
 /* Submits a condition that no log meets, so the refusal reports the log's end like any other. */
@@ -43,17 +45,24 @@ static bool have_same_headers(struct esk_record one, struct esk_record other) {
     return are_same;
 }
 
-static struct esk_record_iterator records_of(const uint8_t *batch, uint32_t size) {
-    return esk_record_iterator(
-        esk_slice(batch + ESK_BATCH_HEADER_BYTES, size - ESK_BATCH_HEADER_BYTES),
-        (int32_t)esk_load_u32(batch + ESK_BATCH_AT_RECORD_COUNT));
+/* A batch that cannot be decompressed has no records to compare. */
+static struct esk_record_iterator records_of(const uint8_t *batch, uint32_t size,
+                                             struct esk_buffer *scratch) {
+    struct esk_batch_header header;
+    struct esk_slice records;
+    struct esk_error ignored;
+    return esk_batch_parse(esk_slice(batch, size), &header, NULL) == ESK_OK &&
+                   esk_batch_records(esk_slice(batch, size), &header, ESK_INFLATED_BYTES_MAX,
+                                     scratch, &records, &ignored) == ESK_OK
+               ? esk_record_iterator(records, header.record_count)
+               : esk_record_iterator(esk_slice(batch, 0), 0);
 }
 
 /* Compares a stored batch with the records of the request that have the same offsets. Timestamps
  * are ignored, because the broker gives each attempt its own. */
 static bool matches_batch(struct esk_record_iterator *sent, uint64_t first_offset,
-                          const uint8_t *batch, const struct esk_batch_header *header) {
-    struct esk_record_iterator stored = records_of(batch, header->size_bytes);
+                          struct esk_record_iterator stored,
+                          const struct esk_batch_header *header) {
     struct esk_record original, record;
     while (esk_record_next(&stored, &original)) {
         int64_t delta = header->base_offset + original.offset_delta - (int64_t)first_offset;
@@ -70,22 +79,27 @@ static bool matches_batch(struct esk_record_iterator *sent, uint64_t first_offse
     return true;
 }
 
-static bool matches_log(const struct esk_submit *submit, const struct esk_read *read) {
-    struct esk_record_iterator sent = records_of(submit->block->data, submit->block->size);
+static bool matches_log(const struct eski_sequenced_write *write, const struct esk_read *read) {
+    const struct esk_submit *submit = write->submit;
+    const uint64_t end = submit->expected_offset + write->sequences->count;
+    struct esk_buffer sent_scratch = {0}, scratch = {0};
+    struct esk_record_iterator sent =
+        records_of(submit->block->data, submit->block->size, &sent_scratch);
     struct esk_batch_header header;
+    bool matches = true;
     for (uint32_t i = 0; i < read->part_count; i++) {
         const struct esk_read_part *part = &read->parts[i];
-        for (uint32_t at = 0; at < part->size; at += header.size_bytes) {
+        for (uint32_t at = 0; matches && at < part->size; at += header.size_bytes) {
             const uint8_t *batch = part->block->data + part->position + at;
             ESK_ASSERT(esk_batch_parse_stored(batch, part->size - at, &header) == NULL);
-            /* A compressed batch is another writer's, and lies after the originals. */
-            if (esk_batch_codec(&header) == ESK_CODEC_NONE &&
-                !matches_batch(&sent, submit->expected_offset, batch, &header)) {
-                return false;
-            }
+            matches = (uint64_t)header.base_offset >= end ||
+                      matches_batch(&sent, submit->expected_offset,
+                                    records_of(batch, header.size_bytes, &scratch), &header);
         }
     }
-    return true;
+    esk_buffer_fini(&sent_scratch);
+    esk_buffer_fini(&scratch);
+    return matches;
 }
 
 static void read_originals(struct esk_mail *mail);
@@ -96,7 +110,7 @@ static void decide(struct esk_mail *mail) {
     struct esk_submit *submit = write->submit;
     struct esk_partition *partition = esk_log_shard_find(write->owner->owned->log, retry->group_id);
     enum esk_err err = retry->err;
-    bool differs = err == ESK_OK && !matches_log(submit, &retry->read);
+    bool differs = retry->differs;
     esk_read_release(&retry->read);
     /* A read ends early when memory is short. */
     if (partition != NULL && err == ESK_OK && !differs && retry->read.next_offset > retry->offset &&
@@ -117,10 +131,18 @@ static void decide(struct esk_mail *mail) {
     }
 }
 
+static void compare_on_helper(struct esk_mail *mail) {
+    struct retry *retry = ESK_CONTAINER(mail, struct retry, mail);
+    retry->differs = retry->err == ESK_OK && !matches_log(retry->write, &retry->read);
+    eski_post(retry->write->owner, mail, decide);
+}
+
 static void on_read(struct esk_read *read, enum esk_err err) {
     struct retry *retry = ESK_CONTAINER(read, struct retry, read);
     retry->err = err == ESK_OK ? ESK_OK : ESK_ERR_OUTCOME_UNKNOWN;
-    eski_post(retry->write->owner, &retry->mail, decide);
+    retry->mail.run = compare_on_helper;
+    esk_compute_pool_post(retry->write->owner->broker->compute, ESK_WORK_RECORDS, ESK_NO_CLIENT,
+                          &retry->mail);
 }
 
 static void read_originals(struct esk_mail *mail) {

@@ -7,6 +7,8 @@
 
 #include <stdlib.h>
 
+#define LOOP_FILTER_BYTES (256u << 10)
+
 static void copy_record(struct esk_batch_builder *builder, struct esk_record *record) {
     size_t count = (size_t)record->header_count;
     uint32_t position = builder->block->size;
@@ -25,16 +27,17 @@ struct esk_block *eski_batch_filter(const struct esk_block *block,
                                     const void *context, uint32_t trailer_bytes) {
     struct esk_slice batch = esk_slice(block->data, block->size);
     struct esk_batch_header header;
-    /* Stays empty, because batches built by the broker are not compressed. */
     struct esk_buffer scratch;
     struct esk_slice records;
     esk_buffer_init(&scratch);
     ESK_ASSERT(esk_batch_parse(batch, &header, NULL) == ESK_OK);
-    ESK_ASSERT(esk_batch_records(batch, &header, block->size, &scratch, &records, NULL) == ESK_OK);
+    ESK_ASSERT(esk_batch_records(batch, &header, ESK_INFLATED_BYTES_MAX, &scratch, &records,
+                                 NULL) == ESK_OK);
     struct esk_record_iterator iterator = esk_record_iterator(records, header.record_count);
     struct esk_batch_builder builder;
     struct esk_record record;
-    esk_batch_builder_begin(&builder, header.base_timestamp_ms, block->size + trailer_bytes);
+    esk_batch_builder_begin(&builder, header.base_timestamp_ms,
+                            ESK_BATCH_HEADER_BYTES + records.size + trailer_bytes);
     for (uint32_t i = 0; esk_record_next(&iterator, &record); i++) {
         if (keeps(context, i)) {
             builder.delta_ms = esk_record_timestamp_ms(&header, &record) - builder.timestamp_ms;
@@ -42,7 +45,15 @@ struct esk_block *eski_batch_filter(const struct esk_block *block,
         }
     }
     esk_buffer_fini(&scratch);
-    return esk_batch_builder_finish(&builder); /* The new batch is never larger. */
+    struct esk_block *kept =
+        esk_batch_builder_finish(&builder); /* It has fewer bytes of records. */
+    eski_batch_compress(&kept, esk_batch_codec(&header), trailer_bytes);
+    return kept;
+}
+
+bool eski_batch_filter_needs_helper(const struct esk_block *block) {
+    return block->size > LOOP_FILTER_BYTES ||
+           (esk_load_u16(block->data + ESK_BATCH_AT_ATTRIBUTES) & ESK_BATCH_CODEC_MASK) != 0;
 }
 
 static bool is_new(const void *items, uint32_t index) {
@@ -85,14 +96,14 @@ void eski_sequenced_write_start(struct eski_sequenced_write *write) {
         eski_conditional_retry_start(write);
         return;
     }
-    if (sequences->new_count == 0) {
+    if (sequences->new_count == 0 || write->is_dry_run) {
         esk_block_release(submit->block);
         submit->block = NULL;
         esk_sequences_await(sequences, submit);
         return;
     }
     if (sequences->new_count < sequences->count) {
-        if (submit->block->size > ESKI_LOOP_FILTER_BYTES) {
+        if (eski_batch_filter_needs_helper(submit->block)) {
             write->mail.run = filter_on_helper;
             esk_compute_pool_post(write->owner->broker->compute, ESK_WORK_RECORDS, ESK_NO_CLIENT,
                                   &write->mail);

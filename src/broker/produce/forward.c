@@ -40,12 +40,8 @@ static struct esk_block *copy_with_room(const struct forwarded_batch *batch,
 
 /* --- RPC encoding --- */
 
-static void serde_batch(struct esk_serde *serde, struct esk_rpc *rpc) {
-    struct forwarded_batch *batch = batch_of(rpc);
+static void serde_sequences(struct esk_serde *serde, struct forwarded_batch *batch) {
     struct esk_sequences *sequences = &batch->sequences;
-    struct esk_slice bytes = esk_slice(batch->block ? batch->block->data : NULL, batch->size);
-    struct esk_batch_header header;
-    esk_serde_view(serde, &bytes);
     ESK_SERDE(serde, batch->partition);
     ESK_SERDE(serde, sequences->producer_id);
     ESK_SERDE_ARRAY(serde, sequences->items, sequences->count);
@@ -54,6 +50,20 @@ static void serde_batch(struct esk_serde *serde, struct esk_rpc *rpc) {
         ESK_SERDE(serde, sequences->items[i].record);
         esk_serde_require(serde, sequences->items[i].sequence >= 0);
     }
+}
+
+static void serde_sequence_check(struct esk_serde *serde, struct esk_rpc *rpc) {
+    serde_sequences(serde, batch_of(rpc));
+    esk_serde_require(serde, batch_of(rpc)->sequences.count > 0);
+}
+
+static void serde_batch(struct esk_serde *serde, struct esk_rpc *rpc) {
+    struct forwarded_batch *batch = batch_of(rpc);
+    struct esk_sequences *sequences = &batch->sequences;
+    struct esk_slice bytes = esk_slice(batch->block ? batch->block->data : NULL, batch->size);
+    struct esk_batch_header header;
+    esk_serde_view(serde, &bytes);
+    serde_sequences(serde, batch);
     if (!esk_serde_is_decoding(serde)) {
         return;
     }
@@ -148,12 +158,14 @@ static void on_lock_acquired(struct esk_sequences *sequences, enum esk_err err) 
         esk_sequences_unlock(sequences);
         return;
     }
-    if (sequences->new_count > 0 || batch->submit.is_conditional) {
+    bool is_dry_run = batch->rpc.kind == &esk_sequence_check_rpc;
+    if ((sequences->new_count > 0 && !is_dry_run) || batch->submit.is_conditional) {
         batch->submit.block = block_to_submit(batch);
     }
     batch->write = (struct eski_sequenced_write){.owner = batch->rpc.server,
                                                  .sequences = sequences,
                                                  .submit = &batch->submit,
+                                                 .is_dry_run = is_dry_run,
                                                  .abandoned = batch_abandoned};
     eski_sequenced_write_start(&batch->write);
 }
@@ -177,7 +189,8 @@ static void serve_batch(struct esk_rpc *rpc, struct esk_partition *partition) {
                                         .expected_offset = batch->expected_offset,
                                         .strict = rpc->kind == &esk_strict_produce_rpc,
                                         .done = batch_written};
-    if (batch->part == NULL) { /* The requesting node has taken its own sample. */
+    if (batch->part == NULL &&
+        batch->block != NULL) { /* The requesting node has taken its own sample. */
         sample_keys(batch);
     }
     if (sequences->count == 0) {
@@ -264,6 +277,18 @@ const struct esk_rpc_kind esk_strict_produce_rpc = {
     .clean = release_batch,
 };
 
+/* A dry run. It sends the sequences without their batch. */
+const struct esk_rpc_kind esk_sequence_check_rpc = {
+    .number = ESK_RPC_SEQUENCE_CHECK,
+    .size = sizeof(struct forwarded_batch),
+    .is_idempotent = true,
+    .ignores_catalogue = true,
+    .request = serde_sequence_check,
+    .answer = serde_offsets,
+    .serve = serve_batch,
+    .clean = release_batch,
+};
+
 /* --- In the requesting shard: sending the batches and receiving their results --- */
 
 static void on_batch_response(struct esk_rpc *rpc, enum esk_err err) {
@@ -301,6 +326,8 @@ void eski_produce_forward(struct eski_produce_job *job) {
             batch->keyed->submit.is_conditional = part->submit.is_conditional;
         } else if (part->submit.is_conditional) {
             batch->rpc.kind = &esk_conditional_append_rpc;
+        } else if (job->produce->is_dry_run) {
+            batch->rpc.kind = &esk_sequence_check_rpc;
         } else {
             batch->rpc.kind = job->produce->is_strict ? &esk_strict_produce_rpc : &esk_produce_rpc;
         }

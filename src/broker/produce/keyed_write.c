@@ -116,7 +116,7 @@ static void filter_on_helper(struct esk_mail *mail) {
 static void begin_round(struct eski_keyed_write *write) {
     if (write->submit.record_count == write->keyed.count) {
         write->submit.block = esk_block_retain(write->whole);
-    } else if (write->whole->size <= ESKI_LOOP_FILTER_BYTES) {
+    } else if (!eski_batch_filter_needs_helper(write->whole)) {
         filter(write);
     } else {
         write->mail.run = filter_on_helper;

@@ -54,6 +54,11 @@ enum esk_err esk_produce_open(struct esk_broker_shard *shard, struct esk_produce
     job->partition_count = topic->partition_count;
     job->partitioner = topic->config.partitioner;
     job->is_compacted = (topic->config.cleanup_policy & ESK_CLEANUP_COMPACT) != 0;
+    if (topic->config.compression_type != ESK_COMPRESSION_PRODUCER && !produce->ignores_codec &&
+        !produce->is_dry_run &&
+        esk_broker_has_level(shard->broker, ESK_LEVEL_COMPRESSED_PRODUCES)) {
+        job->codec = (enum esk_codec)topic->config.compression_type;
+    }
     job->record_bytes_max = produce->has_topic_limit
                                 ? esk_topic_record_bytes_max(shard, &topic->config)
                                 : (uint32_t)shard->broker->options.record_bytes_max;
@@ -357,6 +362,9 @@ enum esk_err esk_produce_seal(struct esk_produce *produce) {
         part->submit.kind = ESK_ENTRY_BATCH;
         part->submit.is_conditional = produce->condition.is_set;
         part->submit.expected_offset = produce->condition.expected_offset;
+    }
+    if (!job->checks_payloads) {
+        eski_produce_compress(job);
     }
     if (produce->producer_id.data != NULL && job->part_count > 0) {
         eski_sequenced_init(job);

@@ -25,6 +25,8 @@
 /* A request with more bytes is prepared on a helper thread instead of in the loop. This many take
  * about 0.1 ms to copy and checksum. */
 #define LOOP_BYTES_MAX (256u << 10)
+/* The limit if the batches are compressed. This many take up to 0.5 ms with gzip. */
+#define LOOP_COMPRESSED_BYTES_MAX (16u << 10)
 /* A record's estimated size in a batch, excluding key and value. */
 #define RECORD_OVERHEAD_BYTES 12
 #define OTHERS_SHARE 8 /* Each batch after the first is estimated at 1/8 of the request. */
@@ -161,7 +163,7 @@ static void answer(struct eski_produce_job *job) {
     for (uint32_t i = 0; i < job->part_count; i++) {
         const struct eski_produce_part *part = &job->parts[i];
         accepted_bytes += part->err == ESK_OK ? part->bytes : 0;
-        in_part |= part->err == ESK_OK;
+        in_part |= part->err == ESK_OK && !produce->is_dry_run;
         err = esk_produce_worse_error(err, part->err);
     }
     produce->is_written_in_part = err != ESK_OK && in_part;
@@ -361,6 +363,9 @@ static void validate_run(struct esk_mail *mail) {
     struct preparation *preparation = ESK_CONTAINER(mail, struct preparation, mail);
     if (preparation->err == ESK_OK && preparation->produce->job->checks_payloads) {
         preparation->err = eski_produce_check_payloads(preparation->produce->job);
+        if (preparation->err == ESK_OK) {
+            eski_produce_compress(preparation->produce->job);
+        }
     }
     eski_post(preparation->home, mail,
               preparation->err == ESK_ERR_AGAIN ? continue_validation : prepared);
@@ -408,11 +413,17 @@ static enum esk_err prepare(struct esk_broker_shard *shard, struct esk_produce *
     }
     produce->job->is_array = true;
     /* A large request would block the loop for too long. */
-    if (produce->record_count > LOOP_RECORDS_MAX || bytes > LOOP_BYTES_MAX) {
+    if (produce->record_count > LOOP_RECORDS_MAX ||
+        bytes >
+            (produce->job->codec != ESK_CODEC_NONE ? LOOP_COMPRESSED_BYTES_MAX : LOOP_BYTES_MAX)) {
         run_on_helper(preparation_create(shard, produce), prepare_run);
         return ESK_ERR_AGAIN;
     }
     return eski_produce_put_array(produce);
+}
+
+bool esk_broker_has_dry_produces(const struct esk_broker_shard *shard) {
+    return esk_broker_has_level(shard->broker, ESK_LEVEL_SEQUENCE_CHECKS);
 }
 
 void esk_broker_produce(struct esk_broker_shard *shard, struct esk_produce *produce) {

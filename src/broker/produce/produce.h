@@ -84,6 +84,11 @@ struct esk_produce {
     bool is_strict;
     /* The records are copies of stored ones, so esk_topic_record_bytes_max limits their size. */
     bool has_topic_limit;
+    /* With a producer_id: nothing is written, and only the duplicates get their true offsets. The
+     * offsets of the other records are distinct, and beyond every log. */
+    bool is_dry_run;
+    bool ignores_codec; /* The batches stay uncompressed, whatever the topic's compression_type. */
+    void *context;      /* For the caller. */
     void (*done)(struct esk_produce *produce, enum esk_err err);
     /* An optional progress callback. Runs in the same loop as `done`, and before it, when at least
      * a quarter of the outstanding partitions have finished but others have not. In each call,
@@ -169,6 +174,9 @@ enum esk_err esk_produce_explain(enum esk_err err, bool in_part, struct esk_erro
  * its condition holds, with ESK_ERR_INVALID. */
 void esk_broker_produce(struct esk_broker_shard *shard, struct esk_produce *produce);
 
+/* Returns whether every node of the cluster knows is_dry_run. */
+bool esk_broker_has_dry_produces(const struct esk_broker_shard *shard);
+
 /* Returns whether a later produce could still overtake this one. Call this directly after
  * esk_broker_produce. */
 static inline bool esk_broker_produce_waits(const struct esk_produce *produce) {
@@ -179,5 +187,6 @@ extern const struct esk_rpc_kind esk_produce_rpc;
 extern const struct esk_rpc_kind esk_conditional_append_rpc;
 extern const struct esk_rpc_kind esk_strict_produce_rpc;
 extern const struct esk_rpc_kind esk_keyed_produce_rpc;
+extern const struct esk_rpc_kind esk_sequence_check_rpc;
 
 #endif

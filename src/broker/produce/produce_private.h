@@ -11,8 +11,6 @@
 #include "model/record_batch.h"
 #include "partition/idempotency.h"
 
-#define ESKI_LOOP_FILTER_BYTES (256u << 10) /* Larger batches are filtered on a helper thread. */
-
 struct eski_produce_job;
 struct eski_sequenced_produce;
 
@@ -47,6 +45,7 @@ struct eski_produce_job {
     enum esk_partitioner partitioner;
     uint32_t record_bytes_max;
     bool is_compacted;
+    enum esk_codec codec;                   /* In which the batches are stored. */
     struct esk_schema_validator *validator; /* NULL if schema_validation is off. */
     bool checks_payloads;                   /* The validator needs a helper thread. */
     uint32_t checked_count;                 /* The records that a helper thread has validated. */
@@ -97,6 +96,7 @@ struct eski_sequenced_write {
     struct esk_sequences *sequences;
     /* The caller sets `done`, and `block` if a record is new or the submit is conditional. */
     struct esk_submit *submit;
+    bool is_dry_run; /* Only the originals of the duplicates are awaited. */
     /* Runs instead of submit->done if the partition's sequence lock became void before the batch
      * was submitted. The lock has been released, and submit->block still belongs to the caller. */
     void (*abandoned)(struct eski_sequenced_write *write);
@@ -149,6 +149,14 @@ enum esk_err eski_produce_check_id(const struct eski_produce_job *job,
  * Call it on a helper thread. */
 enum esk_err eski_produce_check_payloads(struct eski_produce_job *job);
 
+/* --- The topic setting compression_type (compression.c) --- */
+
+/* Replaces an uncompressed batch with a compressed one that has room for a trailer, if
+ * that is smaller. Blocks while it computes. Any thread may call this. */
+void eski_batch_compress(struct esk_block **batch, enum esk_codec codec, uint32_t trailer_bytes);
+/* Does that for all parts of a sealed produce, once their payloads have been validated. */
+void eski_produce_compress(struct eski_produce_job *job);
+
 /* --- Sequence checks for a produce with a producer_id (sequences.c) --- */
 
 void eski_sequenced_init(struct eski_produce_job *job); /* Called by the seal, on any thread. */
@@ -192,6 +200,9 @@ void eski_keyed_serde_answer(struct esk_serde *serde, struct esk_keyed_records *
 struct esk_block *eski_batch_filter(const struct esk_block *block,
                                     bool (*keeps)(const void *context, uint32_t index),
                                     const void *context, uint32_t trailer_bytes);
+/* Returns whether a batch is too large to be filtered in an event loop, or is compressed. */
+bool eski_batch_filter_needs_helper(const struct esk_block *block);
+
 /* Submits the new records or, if all records are duplicates, waits for their originals. Runs in the
  * owner's loop with the sequence lock held, and releases the lock. */
 void eski_sequenced_write_start(struct eski_sequenced_write *write);

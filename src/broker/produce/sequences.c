@@ -56,10 +56,10 @@ void eski_sequenced_init(struct eski_produce_job *job) {
 
 void eski_sequenced_next_run(struct eski_produce_part *part, struct esk_produce_run *run) {
     const struct esk_sequence *item = &part->sequenced->sequences.items[part->next++];
+    uint64_t base = part->job->produce->is_dry_run ? INT64_MAX : part->submit.base_offset;
     *run = (struct esk_produce_run){.partition = part->partition,
                                     .count = 1,
-                                    .offset =
-                                        item->offset + (item->here ? part->submit.base_offset : 0),
+                                    .offset = item->offset + (item->here ? base : 0),
                                     .duplicate = item->duplicate};
 }
 
@@ -160,6 +160,7 @@ static void commit_run(struct esk_mail *mail) {
     sequenced->write = (struct eski_sequenced_write){.owner = part->owner,
                                                      .sequences = &sequenced->sequences,
                                                      .submit = &part->submit,
+                                                     .is_dry_run = part->job->produce->is_dry_run,
                                                      .abandoned = part_abandoned};
     eski_sequenced_write_start(&sequenced->write);
 }

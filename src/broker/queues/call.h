@@ -10,6 +10,9 @@
 #include "queues/window.h"
 
 #define ESK_QUEUE_NO_OFFSET UINT64_MAX
+/* A flag in the lock_ms of a renewal that must not shorten a lock. A lock_ms of 0 implies it. The
+ * flag needs ESK_LEVEL_LEASE_DURATIONS. */
+#define ESK_QUEUE_LOCK_AT_LEAST (UINT32_C(1) << 31)
 
 /* These values are sent between nodes. Only the first three actions and ESK_QUEUE_ACK_AND_ACQUIRE
  * create a missing group. */
@@ -110,6 +113,8 @@ enum esk_err esk_queues_require_reasons(const struct esk_broker_shard *shard,
 /* The same for delayed jobs. Any thread may call it. */
 enum esk_err esk_queues_require_delayed_jobs(const struct esk_broker_shard *shard,
                                              const char *feature, struct esk_error *error);
+/* Returns whether the cluster has ESK_LEVEL_LEASE_DURATIONS. */
+bool esk_queues_have_lease_durations(const struct esk_broker_shard *shard);
 
 struct esk_caller;
 struct esk_partition_signs;

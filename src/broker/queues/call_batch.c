@@ -95,11 +95,12 @@ static struct esk_queue_acquisition acquisition_of(const struct call_batch *call
                                                    const struct esk_queue_call *call) {
     int64_t lock_ms =
         call->lock_ms > 0
-            ? call->lock_ms
+            ? call->lock_ms & ~ESK_QUEUE_LOCK_AT_LEAST
             : eski_queue_setting(call_batch->queue, ESK_GROUP_SHARE_RECORD_LOCK_DURATION_MS);
-    return (struct esk_queue_acquisition){call->holder,
-                                          call_batch->rules.now_ms + (uint64_t)lock_ms,
-                                          .records_left = call->records_max};
+    return (struct esk_queue_acquisition){
+        call->holder, call_batch->rules.now_ms + (uint64_t)lock_ms,
+        .only_extends = call->lock_ms == 0 || (call->lock_ms & ESK_QUEUE_LOCK_AT_LEAST),
+        .records_left = call->records_max};
 }
 
 /* Returns NULL if this batch creates the group. */
@@ -473,6 +474,11 @@ static void write_row(struct call_batch *call_batch, struct open_window *open,
     if (open->window.removed > 0 && call_batch->state != NULL) {
         esk_partition_note_removal(note_of(call_batch, open), open->window.removed,
                                    open->row.time_ms);
+    }
+    if (open->window.given_up > 0 && !call_batch->rules.has_dead_letters &&
+        call_batch->state != NULL) {
+        esk_partition_note_given_up(note_of(call_batch, open), open->window.given_up,
+                                    open->window.first_given_up, open->row.time_ms);
     }
     if (open->window.given_up + open->window.removed > 0) {
         log_losses(call_batch, open);

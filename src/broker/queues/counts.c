@@ -31,6 +31,10 @@ enum esk_err esk_queues_require_delayed_jobs(const struct esk_broker_shard *shar
                              error);
 }
 
+bool esk_queues_have_lease_durations(const struct esk_broker_shard *shard) {
+    return esk_broker_has_level(shard->broker, ESK_LEVEL_LEASE_DURATIONS);
+}
+
 static uint32_t setting_of(const struct esk_broker_shard *shard, struct esk_slice group,
                            enum esk_group_setting_id id) {
     return (uint32_t)esk_group_setting(&shard->catalogue.group_settings, group, id);
@@ -126,6 +130,20 @@ static uint64_t age_ms(const struct esk_queue_limits *rules, int64_t time_ms) {
     return rules->now_ms - ESK_MIN(rules->now_ms, (uint64_t)time_ms);
 }
 
+/* A job whose last lease has expired is in the note only after the group's next call. */
+static void add_given_up(struct esk_partition_signs *signs, const struct esk_partition_note *note,
+                         const struct esk_queue_window *window,
+                         const struct esk_queue_limits *rules) {
+    struct esk_partition_note all = note != NULL ? *note : (struct esk_partition_note){0};
+    if (window->given_up > 0 && !rules->has_dead_letters) {
+        esk_partition_note_given_up(&all, window->given_up, window->first_given_up,
+                                    (int64_t)rules->now_ms);
+    }
+    signs->given_up_count = all.given_up_count;
+    signs->given_up_offset = all.given_up_offset;
+    signs->given_up_age_ms = all.given_up_count > 0 ? age_ms(rules, all.given_up_ms) : 0;
+}
+
 /* Until a worker asks this coordinator for records, the last change of a window stands for both the
  * last request and the last delivery. */
 static bool find_signs(const struct esk_consumer_group_state *state, uint64_t topic,
@@ -150,6 +168,7 @@ static bool find_signs(const struct esk_consumer_group_state *state, uint64_t to
         .delivered_age_ms = age_ms(rules, is_current ? note->delivered_ms : changed_ms),
         .has_delays = counts.delayed > 0 || (note != NULL && note->has_delays),
     };
+    add_given_up(signs, note, &window, rules);
     if (signs->has_delays) {
         signs->starts_with_retry = esk_queue_window_starts_with_retry(&window);
         signs->due_age_ms =

@@ -266,6 +266,7 @@ enum esk_err eski_dead_letters_build(struct esk_broker_shard *shard, struct esk_
     produce->topic = esk_arena_copy(arena, esk_broker_dead_letter_topic(shard, group));
     produce->is_strict = true;
     produce->has_topic_limit = true;
+    produce->ignores_codec = true; /* Letters of any size are built in the event loop. */
     letters.target = eski_serving_topic(shard, produce->topic);
     err = esk_produce_open(shard, produce, ESK_KIB, 0);
     if (source != NULL) {

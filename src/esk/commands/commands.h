@@ -24,6 +24,7 @@ esk_command_function esk_group_seek;
 esk_command_function esk_group_list;
 esk_command_function esk_group_delete;
 esk_command_function esk_group_delete_offsets;
+esk_command_function esk_queue_create;
 esk_command_function esk_queue_describe;
 esk_command_function esk_queue_config;
 esk_command_function esk_queue_take;

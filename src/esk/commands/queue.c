@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements `esk queue describe`, `config`, `take` and `ack`. */
+/* Implements `esk queue create`, `describe`, `config`, `take` and `ack`. */
 #include "esk/commands/commands.h"
 #include "esk/output/listing.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 /* Calls a route of the group that the first argument names. `body` may be NULL. */
@@ -22,6 +23,29 @@ static void write_option(struct esk_json_writer *writer, const struct esk_sessio
         esk_json_write_key(writer, field);
         esk_json_write_uint64(writer, esk_arguments_number(session->arguments, option));
     }
+}
+
+int esk_queue_create(struct esk_session *session) {
+    struct esk_buffer body = {0};
+    struct esk_json_writer writer = esk_json_writer(&body);
+    struct esk_json_value root;
+    esk_json_open_object(&writer);
+    esk_json_write_key(&writer, "topic");
+    esk_json_write_text(&writer, session->arguments->arguments[1]);
+    write_option(&writer, session, "partitions", "partitions");
+    esk_json_close_object(&writer);
+    int code = call_group(session, "PUT", "/queue", &body, &root);
+    esk_session_print_warning(session);
+    esk_buffer_fini(&body);
+    if (code != ESK_EXIT_DONE || session->is_json) {
+        return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
+    }
+    struct esk_slice letters = esk_json_field_text(&root, "dead_letter_topic");
+    esk_buffer_format(&session->out,
+                      "failed jobs are retried for %" PRIu64 " minutes, and then go to %.*s\n",
+                      esk_json_field_number(&root, "retry_ms") / 60000, (int)letters.size,
+                      (const char *)letters.data);
+    return esk_session_flush(session);
 }
 
 int esk_queue_describe(struct esk_session *session) {

@@ -4,7 +4,7 @@
 
 #include "base/min_max.h"
 
-#define REMOVAL_PAUSE_MS 900000 /* After this time, a deletion begins a new count. */
+#define REMOVAL_PAUSE_MS 900000 /* After this time, a loss begins a new count. */
 
 const struct esk_partition_note *
 esk_partition_note_find(const struct esk_consumer_group_state *group, uint64_t topic,
@@ -28,6 +28,14 @@ void esk_partition_note_removal(struct esk_partition_note *note, uint64_t count,
     bool continues = now_ms - note->removed_ms <= REMOVAL_PAUSE_MS;
     note->removed_count = (continues ? note->removed_count : 0) + count;
     note->removed_ms = now_ms;
+}
+
+void esk_partition_note_given_up(struct esk_partition_note *note, uint64_t count,
+                                 uint64_t first_offset, int64_t now_ms) {
+    bool continues = note->given_up_count > 0 && now_ms - note->given_up_ms <= REMOVAL_PAUSE_MS;
+    note->given_up_count = (continues ? note->given_up_count : 0) + count;
+    note->given_up_offset = continues ? ESK_MIN(note->given_up_offset, first_offset) : first_offset;
+    note->given_up_ms = now_ms;
 }
 
 void esk_consumer_group_note_committer(struct esk_consumer_group_state *group, uint64_t key) {

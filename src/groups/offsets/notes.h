@@ -14,6 +14,10 @@ struct esk_partition_note {
     /* The unread offsets that were deleted without a long pause, and when the last one was. */
     uint64_t removed_count;
     int64_t removed_ms;
+    /* Likewise for jobs that reached the delivery limit without a dead letter, with the lowest of
+     * their offsets. */
+    uint64_t given_up_count, given_up_offset;
+    int64_t given_up_ms;
     /* When a share group's workers last asked for records and last got some, as of the coordinator
      * with this epoch. */
     int64_t asked_ms, delivered_ms;
@@ -34,6 +38,8 @@ esk_partition_note_find(const struct esk_consumer_group_state *group, uint64_t t
 struct esk_partition_note *esk_partition_note_obtain(struct esk_consumer_group_state *group,
                                                      uint64_t topic, uint32_t partition);
 void esk_partition_note_removal(struct esk_partition_note *note, uint64_t count, int64_t now_ms);
+void esk_partition_note_given_up(struct esk_partition_note *note, uint64_t count,
+                                 uint64_t first_offset, int64_t now_ms);
 
 /* Keeps the esk_client_key of the last clients that committed without being members, newest first.
  * The key 0 stands for any other commit, and ends the list. */

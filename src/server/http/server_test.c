@@ -88,7 +88,8 @@ static const struct {
     {"POST", "/topics/nope/produce", "{\"records\":[{}]}", 400,
      "{\"error\":\"records[0].value is required\"}"},
     {"POST", "/topics/orders/produce", "{\"records\":[{\"value\":1}]}", 400,
-     "{\"error\":\"records[0].value must be a string or null, not integer\"}"},
+     "{\"error\":\"records[0].value must be a string or null, not integer; to store values as "
+     "JSON, add \\\"encoding\\\":\\\"json\\\" to the request\"}"},
     {"POST", "/topics/orders/produce",
      "{\"records\":[{\"value\":\"\"},{\"value\":\"\","
      "\"partition\":-1}]}",
@@ -123,7 +124,7 @@ static const struct {
     {"GET", "/topics/orders/consume?partition=0&offset=0&max_bytes=0", "", 400, NULL},
     {"GET", "/topics/orders/consume?partition=0&offset=0&wait_ms=30001", "", 400, NULL},
     {"GET", "/topics/orders/consume?partition=0&offset=0&encoding=x", "", 400,
-     "{\"error\":\"encoding must be utf8, base64 or schema\"}"},
+     "{\"error\":\"encoding must be utf8, base64, json or schema\"}"},
     {"GET", "/groups/g/consume?partition=0", "", 400, "{\"error\":\"topic is required\"}"},
     {"POST", "/groups/g/commit", "{\"topic\":\"orders\",\"partition\":0}", 400,
      "{\"error\":\"offset is required\"}"},

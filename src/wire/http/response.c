@@ -71,11 +71,13 @@ static uint8_t *put_cors(uint8_t *at, const struct esk_http_response *response) 
     if (!response->is_preflight) {
         at = put(at, "\r\nAccess-Control-Expose-Headers: Retry-After");
         at = response->is_unconfirmed ? put(at, ", X-Es-Unconfirmed") : at;
+        at = response->is_strict ? put(at, ", Preference-Applied") : at;
         return response->warning ? put(at, ", X-Es-Warning") : at;
     }
     at = put(at, "\r\nAccess-Control-Allow-Methods: GET, POST, PUT, DELETE");
     return put(at, "\r\nAccess-Control-Allow-Headers: Content-Type, Authorization, X-Es-Key, "
-                   "Last-Event-ID\r\nAccess-Control-Max-Age: 600");
+                   "Last-Event-ID, Prefer, traceparent, tracestate, baggage"
+                   "\r\nAccess-Control-Max-Age: 600");
 }
 
 /* Basic comes first, because some clients read only the first challenge. */
@@ -141,6 +143,8 @@ size_t esk_http_response_head(const struct esk_http_response *response,
     if (response->is_unconfirmed) {
         at = put(at, "\r\nX-Es-Unconfirmed: true");
     }
+    at = response->is_strict ? put(at, "\r\nPreference-Applied: handling=strict") : at;
+    at = response->is_stream ? put(at, "\r\nX-Accel-Buffering: no") : at;
     if (response->asks_for_key) {
         at = put_challenges(at, response);
     }

@@ -7,7 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define ESK_HTTP_RESPONSE_HEAD_BYTES_MAX 1856
+#define ESK_HTTP_RESPONSE_HEAD_BYTES_MAX 1952
 #define ESK_HTTP_ORIGIN_BYTES_MAX 300
 #define ESK_HTTP_MORE_BYTES_MAX 300
 #define ESK_HTTP_WARNING_BYTES_MAX 400
@@ -24,11 +24,13 @@ struct esk_http_response {
     /* The origin that CORS allows to read the response, at most ESK_HTTP_ORIGIN_BYTES_MAX, or
      * NULL. */
     const char *cors_origin;
-    bool is_preflight;     /* With cors_origin, adds the allowed methods and headers. */
-    bool varies;           /* Adds "Vary: Origin"; set when any CORS origins are allowed. */
-    bool no_store;         /* Adds "Cache-Control: no-store". */
-    bool is_unconfirmed;   /* Adds "X-Es-Unconfirmed: true". */
-    bool asks_for_key;     /* Adds a WWW-Authenticate header for Bearer (RFC 6750). */
+    bool is_preflight;   /* With cors_origin, adds the allowed methods and headers. */
+    bool varies;         /* Adds "Vary: Origin"; set when any CORS origins are allowed. */
+    bool no_store;       /* Adds "Cache-Control: no-store". */
+    bool is_unconfirmed; /* Adds "X-Es-Unconfirmed: true". */
+    bool is_strict;      /* Adds "Preference-Applied: handling=strict" (RFC 7240). */
+    bool is_stream;      /* Adds "X-Accel-Buffering: no", without which nginx holds events back. */
+    bool asks_for_key;   /* Adds a WWW-Authenticate header for Bearer (RFC 6750). */
     bool is_token_invalid; /* With asks_for_key, says that the request's token was refused. */
     bool offers_basic;     /* With asks_for_key, adds such a header for Basic (RFC 7617). */
     /* Adds "Transfer-Encoding: chunked". If neither this nor has_length is set, closing the

@@ -63,7 +63,8 @@ static void cors_headers_are_written(void **state) {
                        "Vary: Origin\r\nAccess-Control-Allow-Origin: https://ui.example\r\n"
                        "Access-Control-Allow-Methods: GET, POST, PUT, DELETE\r\n"
                        "Access-Control-Allow-Headers: Content-Type, Authorization, X-Es-Key, "
-                       "Last-Event-ID\r\nAccess-Control-Max-Age: 600\r\n\r\n")));
+                       "Last-Event-ID, Prefer, traceparent, tracestate, "
+                       "baggage\r\nAccess-Control-Max-Age: 600\r\n\r\n")));
 }
 
 /* Checks that a head with every field at its limit fits the buffer. */
@@ -85,6 +86,8 @@ static void the_longest_head_fits(void **state) {
                                         .asks_for_key = true,
                                         .cors_origin = origin,
                                         .is_preflight = true,
+                                        .is_strict = true,
+                                        .is_stream = true,
                                         .varies = true,
                                         .closes = true};
     uint8_t head[2 * ESK_HTTP_RESPONSE_HEAD_BYTES_MAX];

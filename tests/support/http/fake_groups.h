@@ -136,6 +136,10 @@ enum esk_err esk_queues_require_delays(const struct esk_broker_shard *shard, con
     (void)error;
     return ESK_OK;
 }
+bool esk_queues_have_lease_durations(const struct esk_broker_shard *shard) {
+    (void)shard;
+    return true;
+}
 static inline void queue_call_done(void *context, enum esk_err err) {
     struct esk_rpc *rpc = context;
     rpc->done(rpc, err);

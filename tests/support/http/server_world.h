@@ -65,6 +65,7 @@ static inline void start(uint32_t deadline_ms) {
     memset(&fake, 0, sizeof fake);
     pthread_mutex_init(&fake.mutex, NULL);
     pthread_cond_init(&fake.changed, NULL);
+    fake.options.dead_letter_prefix = "dlq.";
     fake.options.fetch_records_max = ESK_DEFAULT_MAX_FETCH_RECORDS;
     fake.options.fetch_bytes_max = ESK_DEFAULT_MAX_FETCH_BYTES;
     world.platform = esk_runtime_platform_create();

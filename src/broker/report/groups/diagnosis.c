@@ -111,6 +111,7 @@ enum esk_reason esk_finding_reason(const struct esk_group_view *view, enum esk_f
         [ESK_FINDING_QUEUE_FULL] = ESK_REASON_QUEUE_STOPPED,
         [ESK_FINDING_WITHOUT_WORKERS] = ESK_REASON_QUEUE_WITHOUT_WORKERS,
         [ESK_FINDING_MANY_DELAYED] = ESK_REASON_QUEUE_NEAR_DELAY_LIMIT,
+        [ESK_FINDING_GIVEN_UP] = ESK_REASON_JOBS_GIVEN_UP,
         [ESK_FINDING_BEYOND_END] = ESK_REASON_GROUP_BEYOND_END,
     };
     return kind == ESK_FINDING_OVERTAKEN && view->kind == ESK_GROUP_SHARE
@@ -617,6 +618,23 @@ static void find_losses(const struct esk_group_facts *facts, struct esk_finding 
 
 /* --- Share groups: a worker is whoever asks for jobs or holds some, as HTTP has no members --- */
 
+static void find_given_up(const struct esk_group_facts *facts, struct esk_finding *finding) {
+    uint64_t total = 0;
+    for (size_t i = 0; i < facts->view->offset_count; i++) {
+        const struct esk_offset_view *commit = &facts->view->offsets[i];
+        const struct esk_partition_signs *signs = commit->signs;
+        if (signs != NULL && signs->given_up_age_ms / 3 < facts->stuck_after_ms &&
+            !is_silenced(facts, ESK_FINDING_GIVEN_UP, commit->topic)) {
+            total += signs->given_up_count;
+            if (signs->given_up_count > finding->count) {
+                *finding = at_commit(commit, signs->given_up_count, 0);
+                finding->offset = signs->given_up_offset;
+            }
+        }
+    }
+    finding->count = total;
+}
+
 static void find_waiting_jobs(const struct esk_group_facts *facts, struct esk_finding *found) {
     const struct esk_group_view *view = facts->view;
     uint64_t held = 0, archiving = 0;
@@ -723,6 +741,7 @@ static struct esk_group_diagnosis diagnose(const struct esk_group_facts *facts) 
     struct esk_group_diagnosis diagnosis = {0};
     if (facts->view->kind == ESK_GROUP_SHARE) {
         find_losses(facts, diagnosis.findings);
+        find_given_up(facts, &diagnosis.findings[ESK_FINDING_GIVEN_UP]);
         find_waiting_jobs(facts, diagnosis.findings);
     } else if (!is_redrive_progress(facts->view)) {
         find_losses(facts, diagnosis.findings);

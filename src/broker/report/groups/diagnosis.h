@@ -39,6 +39,8 @@ enum esk_finding_kind {
     /* What retention does to the group meanwhile. It has at most one of these. */
     ESK_FINDING_OVERTAKEN,      /* The deleted records. */
     ESK_FINDING_NEAR_RETENTION, /* The percentage of the retention. */
+    /* A share group has given up jobs without a dead letter. */
+    ESK_FINDING_GIVEN_UP, /* The jobs. */
     /* A commit lies beyond the log end. */
     ESK_FINDING_BEYOND_END,
     /* Why a share group's jobs wait. */

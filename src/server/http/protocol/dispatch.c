@@ -7,6 +7,7 @@
 #include "server/http/protocol/decompress_private.h"
 #include "server/http/protocol/reservation_private.h"
 #include "server/http/protocol/rest_proxy_private.h"
+#include "server/http/protocol/strict_private.h"
 
 #include "base/min_max.h"
 #include "broker/core/size_limits.h"
@@ -144,6 +145,11 @@ void eski_request_route(struct esk_request *request, const struct esk_http_head 
     if (request->route && request->route->operation == ESK_OPERATION_CONSOLE) {
         request->accept = esk_arena_copy(&request->arena, esk_http_header_find(head, "accept"));
     }
+    if (request->route && request->route->access == ESK_ACCESS_WRITE) {
+        request->proxy_encoding =
+            eski_rest_proxy_encoding(esk_http_header_find(head, "content-type"));
+    }
+    request->response.is_strict = eski_prefers_strict(head);
     request->accepts_gzip = request->route && request->route->operation == ESK_OPERATION_METRICS &&
                             esk_http_accepts_gzip(head);
     if (eski_path_is_registry(request->path)) {
@@ -217,6 +223,9 @@ static void run(struct esk_request *request, enum esk_err err, const struct esk_
         esk_respond_error(request, err, error);
         return;
     }
+    if (request->mistake != NULL) {
+        esk_request_count_mistake(request, request->mistake);
+    }
     request->state = ESK_REQUEST_RUNNING;
     request->response.is_unconfirmed =
         reads_catalogue(request->route) && esk_broker_is_isolated(request->broker);
@@ -237,7 +246,7 @@ static void on_helper(struct esk_mail *mail) {
     request->read_result =
         esk_json_document_parse(request->document, request->source, &body, &request->error);
     if (request->read_result == ESK_OK) {
-        request->read_result = request->route->read(request, &body, &request->error);
+        request->read_result = eski_request_read(request, &body, &request->error);
     }
     esk_buffer_fini(&request->body);
     esk_buffer_init(&request->body);
@@ -260,7 +269,7 @@ static void read_here(struct esk_request *request, struct esk_slice text) {
     enum esk_err err = esk_json_document_parse(document, text, &body, &error);
     if (err == ESK_OK) {
         request->source = text;
-        err = request->route->read(request, &body, &error);
+        err = eski_request_read(request, &body, &error);
     }
     esk_json_document_trim(document, PARSER_BYTES_KEPT);
     run(request, err, &error);
@@ -269,7 +278,7 @@ static void read_here(struct esk_request *request, struct esk_slice text) {
 static void run_without_body(struct esk_request *request) {
     struct esk_error error;
     error.text[0] = '\0';
-    enum esk_err err = request->route->read ? request->route->read(request, NULL, &error) : ESK_OK;
+    enum esk_err err = eski_request_read(request, NULL, &error);
     run(request, err, &error);
 }
 

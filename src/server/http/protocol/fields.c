@@ -155,8 +155,25 @@ void esk_request_warn(struct esk_request *request, const char *format, ...) {
     request->response.warning = text;
 }
 
+void esk_request_warn_of_ignored(struct esk_request *request, const char *name, const char *why) {
+    request->has_ignored_input = true;
+    esk_request_warn(request, "%s is ignored %s", name, why);
+}
+
+void esk_request_warn_of_mistake(struct esk_request *request, const char *text) {
+    request->mistake = text;
+    esk_request_warn(request, "%s", text);
+}
+
+enum esk_err esk_request_refuse_warned(const struct esk_request *request, struct esk_error *error) {
+    const char *warning = request->response.warning;
+    return esk_fail(error, ESK_ERR_INVALID, "Prefer: handling=strict refuses this warning: %s",
+                    warning != NULL ? warning : "a part of the request is ignored");
+}
+
 static void warn_of_name(struct esk_request *request, const char *kind, const char *where,
                          struct guess guess) {
+    request->has_ignored_input = true;
     esk_request_warn(request, "unknown %s %s%.*s was ignored%s%s%s", kind, where,
                      (int)guess.name.size, guess.name.size ? (const char *)guess.name.data : "",
                      guess.nearest ? ", perhaps " : "", guess.nearest ? guess.nearest : "",
@@ -171,6 +188,16 @@ void esk_body_warn(struct esk_request *request, const char *where,
     while (!is_warning_full(request) && esk_json_next_field(&iterator, &name, &value)) {
         if (!is_among(name, known)) {
             warn_of_name(request, "field", where, guess_among(name, known));
+        }
+    }
+}
+
+void esk_query_warn(struct esk_request *request, const char *const *known) {
+    struct esk_slice query = request->query, name, value;
+    while (!is_warning_full(request) && esk_http_query_next(&query, &name, &value)) {
+        if (esk_http_query_decode(name, &request->arena, &name) && name.size > 0 &&
+            !is_among(name, known)) {
+            warn_of_name(request, "parameter", "", guess_among(name, known));
         }
     }
 }

@@ -26,6 +26,15 @@ void esk_body_warn(struct esk_request *request, const char *where,
  * printable ASCII become '?'. */
 void esk_request_warn(struct esk_request *request, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* The next two functions add a warning for which strict handling refuses the request. Call them in
+ * a route's `read`. The first is for input that has no effect. The second is for a request that
+ * probably loses data against its client's intent, and borrows `text` for the request's life. */
+void esk_request_warn_of_ignored(struct esk_request *request, const char *name, const char *why);
+void esk_request_warn_of_mistake(struct esk_request *request, const char *text);
+/* Warns of each query parameter that is not in the NULL-terminated list `known`. */
+void esk_query_warn(struct esk_request *request, const char *const *known);
+/* Fills in the error with which strict handling refuses a request that has a warning. */
+enum esk_err esk_request_refuse_warned(const struct esk_request *request, struct esk_error *error);
 
 /* A query parameter for esk_query_read to decode. Parameters that the handler does not list cause a
  * warning. */

@@ -250,6 +250,7 @@ static void send_head(struct esk_request *request, bool is_whole, size_t size) {
     response->has_length = is_whole && has_body;
     response->content_type = has_body ? response->content_type : NULL;
     response->content_length = size;
+    response->is_stream = !is_whole && strcmp(response->content_type, "text/event-stream") == 0;
     response->is_chunked = !is_whole && !request->is_http_1_0;
     if (!is_whole && request->is_http_1_0) {
         request->keep_alive = false;

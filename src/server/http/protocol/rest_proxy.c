@@ -2,6 +2,8 @@
 /* The paths of versions 2 and 3 of Confluent's REST Proxy, and Esker's routes for the same jobs. */
 #include "server/http/protocol/rest_proxy_private.h"
 
+#include <strings.h>
+
 #define PRODUCE "POST /topics/TOPIC/produce"
 
 /* A question mark stands for one segment, and a tilde for the rest. The first match counts. */
@@ -43,6 +45,32 @@ const char *eski_rest_proxy_replacement(struct esk_slice path) {
     for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
         if (matches(paths[i].pattern, path)) {
             return paths[i].replacement;
+        }
+    }
+    return NULL;
+}
+
+static bool remove_prefix(struct esk_slice *text, const char *prefix) {
+    size_t size = strlen(prefix);
+    if (text->size < size || strncasecmp((const char *)text->data, prefix, size) != 0) {
+        return false;
+    }
+    *text = esk_slice(text->data + size, text->size - size);
+    return true;
+}
+
+const char *eski_rest_proxy_encoding(struct esk_slice content_type) {
+    static const struct {
+        const char *format, *encoding;
+    } formats[] = {{"binary.", "base64"},
+                   {"json.", "json"},
+                   {"avro.", "schema"},
+                   {"protobuf.", "schema"},
+                   {"jsonschema.", "schema"}};
+    bool is_proxy = remove_prefix(&content_type, "application/vnd.kafka.");
+    for (size_t i = 0; is_proxy && i < sizeof formats / sizeof *formats; i++) {
+        if (remove_prefix(&content_type, formats[i].format)) {
+            return formats[i].encoding;
         }
     }
     return NULL;

@@ -19,26 +19,38 @@ struct ack_call {
     struct esk_request *request;
     struct esk_queue_call queue_call;
     struct named_record *records; /* Parallel to queue_call.items; NULL for the whole lease. */
+    uint32_t taken_ms;            /* The duration that the lease names, or 0. */
     bool has_delay, has_reason, has_cut_reason;
+    bool renews;
+    bool accepts_by_default; /* Some records are accepted because they have no action. */
+    bool has_taken_records;  /* The records are those of a take's response. */
     struct eski_lease_access access;
 };
 
-static uint64_t read_lease(struct eski_body_reader *reader) {
+static void read_lease(struct ack_call *call, struct eski_body_reader *reader) {
     struct esk_slice text = eski_body_reader_text(reader, "lease");
-    char digits[LEASE_DIGITS + 1] = "";
+    char digits[LEASE_DIGITS + sizeof "_3600000"] = "";
     if (reader->err != ESK_OK) {
-        return 0;
+        return;
     }
-    if (text.size == 2 + LEASE_DIGITS && memcmp(text.data, "l_", 2) == 0) {
-        memcpy(digits, text.data + 2, LEASE_DIGITS);
+    if (text.size > 2 && text.size - 2 < sizeof digits && memcmp(text.data, "l_", 2) == 0) {
+        memcpy(digits, text.data + 2, text.size - 2);
     }
     uint64_t holder =
         strspn(digits, "0123456789abcdef") == LEASE_DIGITS ? strtoull(digits, NULL, 16) : 0;
-    if (holder == 0 || (holder & ESK_HOLDER_IS_SESSION)) {
+    size_t size = LEASE_DIGITS;
+    if (digits[size] == '_') {
+        uint64_t taken_ms = strtoull(digits + size + 1, NULL, 10);
+        if (taken_ms >= ESKI_LEASE_MS_MIN && taken_ms <= ESKI_LEASE_MS_MAX) {
+            call->taken_ms = (uint32_t)taken_ms;
+            size += 1 + strspn(digits + size + 1, "0123456789");
+        }
+    }
+    if (holder == 0 || (holder & ESK_HOLDER_IS_SESSION) || text.size != 2 + size) {
         reader->err = esk_fail(reader->error, ESK_ERR_INVALID,
                                "lease must be a value from the response to a take request");
     }
-    return holder;
+    call->queue_call.holder = holder;
 }
 
 /* Reads delay_ms, which is allowed only with the action release, or returns `absent`. */
@@ -61,8 +73,7 @@ static struct esk_queue_delay read_delay(struct ack_call *call, struct eski_body
 static struct esk_slice read_reason(struct ack_call *call, struct eski_body_reader *reader,
                                     unsigned action, struct esk_slice absent) {
     struct esk_json_value value;
-    if (reader->err != ESK_OK || !esk_json_find(reader->object, "reason", &value) ||
-        value.type == ESK_JSON_NULL) {
+    if (!eski_body_reader_find(reader, "reason", false, &value)) {
         return absent;
     }
     struct esk_slice reason = eski_body_reader_text(reader, "reason");
@@ -83,13 +94,32 @@ static struct esk_slice read_reason(struct ack_call *call, struct eski_body_read
 static enum esk_err read_record(struct ack_call *call, const struct esk_json_value *value,
                                 struct esk_error *error) {
     /* Allow every field that take returns, so that a client can send a record back unchanged. */
-    static const char *const known[] = {
-        "topic",           "partition",        "offset",         "action",
-        "delivery_count",  "timestamp_ms",     "size_bytes",     "key",
-        "key_encoding",    "key_bytes",        "value",          "value_encoding",
-        "value_bytes",     "header_count",     "headers",        "delay_ms",
-        "reason",          "key_schema_id",    "key_text_bytes", "key_error",
-        "value_schema_id", "value_text_bytes", "value_error",    NULL};
+    static const char *const known[] = {"topic",
+                                        "partition",
+                                        "offset",
+                                        "action",
+                                        "delivery_count",
+                                        "timestamp_ms",
+                                        "size_bytes",
+                                        "key",
+                                        "key_encoding",
+                                        "key_bytes",
+                                        "value",
+                                        "value_encoding",
+                                        "value_bytes",
+                                        "header_count",
+                                        "headers",
+                                        "delay_ms",
+                                        "reason",
+                                        "key_schema_id",
+                                        "key_text_bytes",
+                                        "key_error",
+                                        "value_schema_id",
+                                        "value_text_bytes",
+                                        "value_error",
+                                        "key_schema_message",
+                                        "value_schema_message",
+                                        NULL};
     struct eski_body_reader reader = {call->request, value, error, ESK_OK};
     struct named_record *record = &call->records[call->queue_call.item_count];
     struct esk_queue_item *item = &call->queue_call.items[call->queue_call.item_count];
@@ -107,6 +137,10 @@ static enum esk_err read_record(struct ack_call *call, const struct esk_json_val
     unsigned action = eski_body_reader_choice(&reader, "action", ACTIONS);
     record->range = (struct esk_queue_range){
         offset, offset + 1, .outcome = (uint8_t)(action != 0 ? action : call->queue_call.rest)};
+    call->has_taken_records |=
+        eski_body_reader_number(&reader, "delivery_count", 0, INT64_MAX, 0) > 0;
+    call->accepts_by_default |= action == 0;
+    call->renews |= record->range.outcome == ESK_ACK_TYPE_RENEW;
     item->delay = read_delay(call, &reader, record->range.outcome, call->queue_call.rest_delay);
     item->reason = read_reason(call, &reader, record->range.outcome, call->queue_call.rest_reason);
     return reader.err;
@@ -138,6 +172,24 @@ static enum esk_err read_records(struct ack_call *call, const struct esk_json_va
     return ESK_OK;
 }
 
+/* Workers that know SQS or Pub/Sub extend a lease by sending only its new duration. The response of
+ * a take has a lease_ms too, and may be sent back. */
+static void check_duration(struct ack_call *call) {
+    uint32_t lease_ms = call->queue_call.lock_ms;
+    bool is_response =
+        call->has_taken_records && (call->taken_ms == 0 || call->taken_ms == lease_ms);
+    if (lease_ms == 0 || is_response || call->renews) {
+        return;
+    }
+    if (call->accepts_by_default) {
+        esk_request_warn_of_mistake(call->request,
+                                    "lease_ms without an action accepts the records; to extend the "
+                                    "lease, add \"action\":\"renew\"");
+    } else {
+        esk_request_warn_of_ignored(call->request, "lease_ms", "without the action renew");
+    }
+}
+
 enum esk_err eski_ack_read(struct esk_request *request, const struct esk_json_value *body,
                            struct esk_error *error) {
     static const char *const known[] = {"lease",  "action",  "lease_ms", "delay_ms",
@@ -146,16 +198,24 @@ enum esk_err eski_ack_read(struct esk_request *request, const struct esk_json_va
     struct eski_body_reader reader = {request, body, error, esk_request_group(request, error)};
     struct esk_json_value list;
     eski_body_reader_check(&reader, known);
-    call->queue_call.holder = read_lease(&reader);
+    read_lease(call, &reader);
     call->queue_call.lock_ms = (uint32_t)eski_body_reader_number(
         &reader, "lease_ms", ESKI_LEASE_MS_MIN, ESKI_LEASE_MS_MAX, 0);
     unsigned action = eski_body_reader_choice(&reader, "action", ACTIONS);
     call->queue_call.rest = action != 0 ? (enum esk_ack_type)action : ESK_ACK_TYPE_ACCEPT;
     call->queue_call.rest_delay = read_delay(call, &reader, action, (struct esk_queue_delay){0});
     call->queue_call.rest_reason = read_reason(call, &reader, action, esk_slice(NULL, 0));
-    return reader.err == ESK_OK && esk_json_find(body, "records", &list)
-               ? read_records(call, &list, error)
-               : reader.err;
+    if (eski_body_reader_find(&reader, "records", false, &list)) {
+        reader.err = read_records(call, &list, error);
+        call->accepts_by_default &= action == 0;
+    } else {
+        call->accepts_by_default = action == 0;
+        call->renews = action == ESK_ACK_TYPE_RENEW;
+    }
+    if (reader.err == ESK_OK) {
+        check_duration(call);
+    }
+    return reader.err;
 }
 
 static void on_acknowledged(struct esk_rpc *rpc, enum esk_err err) {
@@ -182,9 +242,7 @@ static void on_acknowledged(struct esk_rpc *rpc, enum esk_err err) {
 void eski_ack_run(struct esk_request *request) {
     struct ack_call *call = esk_request_call(request, sizeof *call);
     struct esk_queue_call *queue_call = &call->queue_call;
-    bool renews = queue_call->rest == ESK_ACK_TYPE_RENEW;
     for (size_t i = 0; i < queue_call->item_count; i++) {
-        renews |= call->records[i].range.outcome == ESK_ACK_TYPE_RENEW;
         struct esk_topic_view topic;
         if (!eski_queue_topic(request, call->records[i].topic, &topic)) {
             return;
@@ -197,7 +255,7 @@ void eski_ack_run(struct esk_request *request) {
         }
         queue_call->items[i].topic = esk_partition_group(&topic.groups, 0);
     }
-    if (renews &&
+    if (call->renews &&
         !esk_group_setting(esk_broker_group_settings(request->broker), request->parameters[0],
                            ESK_GROUP_SHARE_RENEW_ACKNOWLEDGE_ENABLE)) {
         esk_respond_error_text(request, ESK_ERR_INVALID,
@@ -215,6 +273,10 @@ void eski_ack_run(struct esk_request *request) {
     }
     if (call->has_cut_reason) {
         esk_request_warn(request, "reason was cut to %d bytes", ESK_QUEUE_REASON_BYTES_MAX);
+    }
+    if (queue_call->lock_ms == 0 && call->taken_ms > 0) {
+        bool has_flag = esk_queues_have_lease_durations(request->broker);
+        queue_call->lock_ms = call->taken_ms | (has_flag ? ESK_QUEUE_LOCK_AT_LEAST : 0);
     }
     queue_call->rpc.done = on_acknowledged;
     queue_call->request = (struct esk_group_request){

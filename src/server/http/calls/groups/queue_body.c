@@ -6,13 +6,13 @@
 #include "broker/queues/call.h"
 #include "model/names.h"
 
-static bool find_field(struct eski_body_reader *reader, const char *name, bool is_required,
-                       struct esk_json_value *value) {
+bool eski_body_reader_find(struct eski_body_reader *reader, const char *name, bool is_required,
+                           struct esk_json_value *value) {
     bool is_found = reader->err == ESK_OK && esk_json_find(reader->object, name, value);
     if (reader->err == ESK_OK && !is_found && is_required) {
         reader->err = esk_body_missing(name, reader->error);
     }
-    return is_found;
+    return is_found && (is_required || value->type != ESK_JSON_NULL);
 }
 
 void eski_body_reader_check(struct eski_body_reader *reader, const char *const *known) {
@@ -25,7 +25,7 @@ int64_t eski_body_reader_number(struct eski_body_reader *reader, const char *nam
                                 int64_t high, int64_t absent) {
     struct esk_json_value value;
     int64_t number = absent;
-    if (find_field(reader, name, absent == ESKI_REQUIRED, &value)) {
+    if (eski_body_reader_find(reader, name, absent == ESKI_REQUIRED, &value)) {
         reader->err = esk_body_integer(name, &value, low, high, &number, reader->error);
     }
     return number;
@@ -33,7 +33,7 @@ int64_t eski_body_reader_number(struct eski_body_reader *reader, const char *nam
 
 bool eski_body_reader_flag(struct eski_body_reader *reader, const char *name) {
     struct esk_json_value value;
-    if (!find_field(reader, name, false, &value)) {
+    if (!eski_body_reader_find(reader, name, false, &value)) {
         return false;
     }
     if (value.type != ESK_JSON_BOOL) {
@@ -45,7 +45,7 @@ bool eski_body_reader_flag(struct eski_body_reader *reader, const char *name) {
 struct esk_slice eski_body_reader_text(struct eski_body_reader *reader, const char *name) {
     struct esk_json_value value;
     struct esk_slice text = {0};
-    if (find_field(reader, name, true, &value)) {
+    if (eski_body_reader_find(reader, name, true, &value)) {
         reader->err = esk_body_text(name, &value, &text, reader->error);
         reader->err =
             reader->err ? reader->err : esk_request_keep(reader->request, &text, reader->error);
@@ -56,7 +56,7 @@ struct esk_slice eski_body_reader_text(struct eski_body_reader *reader, const ch
 unsigned eski_body_reader_choice(struct eski_body_reader *reader, const char *name,
                                  const char *choices) {
     struct esk_json_value value;
-    if (!find_field(reader, name, false, &value)) {
+    if (!eski_body_reader_find(reader, name, false, &value)) {
         return 0;
     }
     const char *word = choices;

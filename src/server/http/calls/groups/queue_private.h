@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Code shared by the take and ack routes of share groups. A lease is a worker's temporary lock on
  * the records of one take. It is identified by a random holder id, written as "l_" and 16
- * hexadecimal digits. */
+ * hexadecimal digits. If the take gave a lease_ms, "_" and that number follow, so that any node
+ * knows for how long to renew the lease. */
 #ifndef ESK_SERVER_HTTP_CALLS_GROUPS_QUEUE_PRIVATE_H
 #define ESK_SERVER_HTTP_CALLS_GROUPS_QUEUE_PRIVATE_H
 
@@ -35,6 +36,9 @@ struct eski_body_reader {
 };
 #define ESKI_REQUIRED (-1) /* Pass this as `absent` to make the field required. */
 
+/* Finds a field. An optional field that is null counts as absent. */
+bool eski_body_reader_find(struct eski_body_reader *reader, const char *name, bool is_required,
+                           struct esk_json_value *value);
 /* Fails if the object has a field that is not in the NULL-terminated list `known`. */
 void eski_body_reader_check(struct eski_body_reader *reader, const char *const *known);
 int64_t eski_body_reader_number(struct eski_body_reader *reader, const char *name, int64_t low,

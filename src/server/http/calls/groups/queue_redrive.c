@@ -40,11 +40,11 @@ enum esk_err eski_redrive_read(struct esk_request *request, const struct esk_jso
     redrive->discards = eski_body_reader_flag(&reader, "discard");
     redrive->letters_max = (uint32_t)eski_body_reader_number(
         &reader, "max_letters", 1, ESK_REDRIVE_LETTERS_MAX, ESK_REDRIVE_LETTERS_MAX);
-    if (reader.err == ESK_OK && esk_json_find(body, "from", &value)) {
+    if (eski_body_reader_find(&reader, "from", false, &value)) {
         redrive->from = eski_body_reader_text(&reader, "from");
         reader.err = reader.err ? reader.err : esk_topic_name_check(redrive->from, error);
     }
-    if (reader.err == ESK_OK && esk_json_find(body, "cursor", &value)) {
+    if (eski_body_reader_find(&reader, "cursor", false, &value)) {
         const struct esk_slice text = eski_body_reader_text(&reader, "cursor");
         reader.err = reader.err ? reader.err : read_cursor(text, &redrive->cursor, error);
     }

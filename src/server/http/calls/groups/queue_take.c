@@ -18,6 +18,7 @@ struct take_call {
     struct esk_request *request;
     struct esk_slice topic;
     unsigned from;
+    bool names_duration; /* The lease ends with its duration. */
     struct eski_record_view view;
     struct esk_queue_take take;
     uint64_t record_bytes; /* The size of the records, as quotas count it. */
@@ -41,9 +42,10 @@ enum esk_err eski_take_read(struct esk_request *request, const struct esk_json_v
     take->lock_ms = (uint32_t)eski_body_reader_number(&reader, "lease_ms", ESKI_LEASE_MS_MIN,
                                                       ESKI_LEASE_MS_MAX, 0);
     call->from = eski_body_reader_choice(&reader, "from", "earliest, latest");
-    unsigned encoding = eski_body_reader_choice(&reader, "encoding", "base64, utf8, schema");
+    unsigned encoding = eski_body_reader_choice(&reader, "encoding", "base64, utf8, schema, json");
     call->view.is_base64 = encoding == 1;
-    call->view.decodes = encoding == 3;
+    call->view.decodes = encoding >= 3;
+    call->view.decoder.is_plain_json = encoding == 4;
     if (eski_body_reader_choice(&reader, "unions", "plain, named") == 2) {
         call->view.decoder.schemas.workspace.unions = ESK_UNIONS_NAMED;
     }
@@ -73,8 +75,11 @@ static bool fill_taken(struct esk_request *request, struct esk_buffer *out) {
         return true;
     }
     if (request->position == 0) {
-        esk_buffer_format(out, "{\"lease\":\"l_%016" PRIx64 "\",\"lease_ms\":%u,\"records\":[",
-                          take->holder, take->lock_ms);
+        esk_buffer_format(out, "{\"lease\":\"l_%016" PRIx64, take->holder);
+        if (call->names_duration) {
+            esk_buffer_format(out, "_%u", take->lock_ms);
+        }
+        esk_buffer_format(out, "\",\"lease_ms\":%u,\"records\":[", take->lock_ms);
     }
     size_t left = take->records.size - request->position;
     size_t size = ESK_MIN(left, ESK_FILL_BYTES / 2);
@@ -178,6 +183,7 @@ void eski_take_run(struct esk_request *request) {
                          sizeof take->holder);
         take->holder &= ~ESK_HOLDER_IS_SESSION;
     }
+    call->names_duration = take->lock_ms > 0 && esk_queues_have_lease_durations(request->broker);
     apply_settings(call);
     take->count = topic.partition_count;
     take->items = esk_alloc(take->count * sizeof *take->items);

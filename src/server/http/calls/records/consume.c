@@ -83,11 +83,10 @@ static enum esk_err read_parameters(struct esk_request *request,
         return esk_body_missing("partition", error);
     }
     call->has_topic_id = given[WITH_TOPIC_ID].number == 1;
-    call->is_base64 = esk_slice_equal(given[ENCODING].text, esk_slice_text("base64"));
-    call->decodes = esk_slice_equal(given[ENCODING].text, esk_slice_text("schema"));
-    if (!call->is_base64 && !call->decodes &&
-        !esk_slice_equal(given[ENCODING].text, esk_slice_text("utf8"))) {
-        return esk_fail(error, ESK_ERR_INVALID, "encoding must be utf8, base64 or schema");
+    err = eski_decoder_read_encoding(&call->decoder, given[ENCODING].text, &call->is_base64,
+                                     &call->decodes, error);
+    if (err) {
+        return err;
     }
     const struct esk_broker_options *limits = esk_broker_shard_options(request->broker);
     struct esk_consume *consume = &call->consume;

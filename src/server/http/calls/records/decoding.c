@@ -7,6 +7,8 @@
 #include "model/names.h"
 #include "server/http/calls/calls_private.h"
 #include "server/http/calls/records/consume_encoder_private.h"
+#include "wire/json/source.h"
+#include "wire/json/validate.h"
 
 void eski_decoder_init(struct eski_decoder *decoder, struct esk_request *request,
                        struct esk_slice topic) {
@@ -23,6 +25,16 @@ enum esk_err eski_decoder_read_unions(struct eski_decoder *decoder,
     return is_named || !given->is_given || esk_slice_equal(given->text, esk_slice_text("plain"))
                ? ESK_OK
                : esk_fail(error, ESK_ERR_INVALID, "unions must be plain or named");
+}
+
+enum esk_err eski_decoder_read_encoding(struct eski_decoder *decoder, struct esk_slice name,
+                                        bool *is_base64, bool *decodes, struct esk_error *error) {
+    decoder->is_plain_json = esk_slice_equal(name, esk_slice_text("json"));
+    *is_base64 = esk_slice_equal(name, esk_slice_text("base64"));
+    *decodes = decoder->is_plain_json || esk_slice_equal(name, esk_slice_text("schema"));
+    return *is_base64 || *decodes || esk_slice_equal(name, esk_slice_text("utf8"))
+               ? ESK_OK
+               : esk_fail(error, ESK_ERR_INVALID, "encoding must be utf8, base64, json or schema");
 }
 
 void eski_decoder_clear(struct eski_decoder *decoder) {
@@ -60,8 +72,44 @@ static struct esk_slice text_preview(struct esk_slice whole, uint64_t preview_by
     return preview;
 }
 
+/* A key is always shown as text or base64, as a producer with the encoding json gives it. */
+static void write_plain_json(struct eski_decoder *decoder, struct esk_json_writer *writer,
+                             struct esk_schema_part part, uint64_t preview_bytes) {
+    const struct esk_slice bytes = part.bytes;
+    const bool is_parsed = !part.is_key && bytes.data != NULL;
+    struct esk_json_fault fault;
+    const bool is_json = is_parsed && esk_json_validate(bytes, &fault);
+    const char *encoding = "utf8";
+    esk_json_write_key(writer, part.is_key ? "key" : "value");
+    if (is_json && bytes.size <= preview_bytes) {
+        size_t mark = esk_text_bom_size(bytes);
+        decoder->json.size = 0;
+        uint8_t *text = esk_buffer_grow(&decoder->json, bytes.size);
+        size_t size =
+            esk_json_source_compact(esk_slice(bytes.data + mark, bytes.size - mark), text);
+        esk_json_write_raw(writer, esk_slice(text, size));
+        encoding = "json";
+    } else if (bytes.size == 0 || esk_utf8_valid(bytes)) {
+        esk_json_write_string(writer, text_preview(bytes, preview_bytes));
+    } else {
+        esk_json_write_base64(writer, binary_preview(bytes, preview_bytes));
+        encoding = "base64";
+    }
+    esk_json_add_text(writer, part.is_key ? "key_encoding" : "value_encoding", encoding);
+    if (is_parsed && !is_json) {
+        struct esk_error error;
+        (void)esk_fail(&error, ESK_ERR_INVALID, "invalid JSON at byte %zu: %s", fault.position,
+                       fault.reason);
+        esk_json_add_text(writer, "value_error", error.text);
+    }
+}
+
 void eski_decoder_write(struct eski_decoder *decoder, struct esk_json_writer *writer,
                         struct esk_schema_part part, uint64_t preview_bytes) {
+    if (decoder->is_plain_json) {
+        write_plain_json(decoder, writer, part, preview_bytes);
+        return;
+    }
     const bool is_key = part.is_key;
     const struct esk_slice bytes = part.bytes;
     const char *encoding = is_key ? "key_encoding" : "value_encoding";

@@ -19,6 +19,7 @@ struct esk_query_parameter;
 
 struct eski_decoder {
     struct esk_schema_set schemas;
+    bool is_plain_json;     /* For encoding=json: no schema is used, and a value is a JSON text. */
     bool prefers_text;      /* Decoded JSON is always written as a string. */
     struct esk_buffer json; /* The key or value that was decoded last. */
     /* For a consume: what its encoder writes for each record; see consume_encoder_private.h. */
@@ -31,6 +32,9 @@ void eski_decoder_init(struct eski_decoder *decoder, struct esk_request *request
 enum esk_err eski_decoder_read_unions(struct eski_decoder *decoder,
                                       const struct esk_query_parameter *given,
                                       struct esk_error *error);
+/* Applies the query parameter `encoding` of a consume or of a partition's tail. */
+enum esk_err eski_decoder_read_encoding(struct eski_decoder *decoder, struct esk_slice name,
+                                        bool *is_base64, bool *decodes, struct esk_error *error);
 /* Frees the decoder's memory. It can be used again, and may be all zeros. */
 void eski_decoder_clear(struct eski_decoder *decoder);
 

@@ -4,6 +4,7 @@
 #include "broker/metadata/split_keys.h"
 #include "server/http/calls/calls_private.h"
 
+#include "server/http/calls/records/duplicates_private.h"
 #include "server/http/calls/records/encoding_private.h"
 #include "server/http/calls/records/record_options_private.h"
 #include "wire/json/base64.h"
@@ -66,6 +67,12 @@ static enum esk_err read_nullable(const struct location *location, const char *f
     if (value->type == ESK_JSON_NULL) {
         *bytes = esk_slice(NULL, 0);
         return ESK_OK;
+    }
+    if (value->type != ESK_JSON_STRING && !location->is_json && strcmp(field, ".value") == 0) {
+        return esk_fail(location->error, ESK_ERR_INVALID,
+                        "records[%" PRIu32 "].value must be a string or null, not %s; to store "
+                        "values as JSON, add \"encoding\":\"json\" to the request",
+                        location->record, esk_json_type_name(value->type));
     }
     if (value->type != ESK_JSON_STRING) {
         return refuse_field(location, field, "a string or null", value->type);
@@ -340,13 +347,14 @@ static bool find_given(const struct esk_json_value *body, const char *name,
 }
 
 static void warn_of_schema_fields(struct esk_request *request, const struct esk_json_value *body) {
-    static const char *const names[] = {"schema_id", "key_encoding", "value_encoding",
-                                        "headers_encoding", "unions"};
+    static const char *const names[] = {
+        "schema_id", "key_encoding",  "value_encoding", "headers_encoding",
+        "unions",    "key_schema_id", "schema_message", "key_schema_message"};
     struct esk_json_value value;
     /* Most requests have only their records. */
     for (size_t i = 0; i < sizeof names / sizeof *names && esk_json_count(body) > 1; i++) {
         if (find_given(body, names[i], &value)) {
-            esk_request_warn(request, "%s is ignored without the encoding schema", names[i]);
+            esk_request_warn_of_ignored(request, names[i], "without the encoding schema");
         }
     }
 }
@@ -365,6 +373,21 @@ static enum esk_err read_query(struct esk_request *request, struct esk_error *er
     }
     call->produce.has_topic_limit = request->caller.admin && IS_KEY(import.text, "true");
     return err;
+}
+
+/* The Content-Type has never chosen the encoding, so a client of a REST Proxy only gets advice. */
+static enum esk_err warn_of_proxy(struct esk_request *request, struct esk_error *error) {
+    const size_t room = 200;
+    char *text = esk_arena_alloc(&request->arena, room);
+    if (text == NULL) {
+        return esk_request_out_of_memory(error);
+    }
+    (void)snprintf(text, room,
+                   "the Content-Type of a REST Proxy has no effect, so keys and values are stored "
+                   "as the text that was sent; add \"encoding\":\"%s\"",
+                   request->proxy_encoding);
+    esk_request_warn_of_mistake(request, text);
+    return ESK_OK;
 }
 
 #define PRODUCE_FIELDS                                                                             \
@@ -389,6 +412,8 @@ static enum esk_err read_body(struct esk_request *request, const struct esk_json
     }
     if (err == ESK_OK && find_given(body, "encoding", &value)) {
         err = read_encoding(&value, &location, error);
+    } else if (err == ESK_OK && request->proxy_encoding != NULL) {
+        err = warn_of_proxy(request, error);
     }
     if (err == ESK_OK && location.is_schema) {
         struct produce_call *call = esk_request_call(request, sizeof *call);
@@ -409,6 +434,12 @@ static enum esk_err read_body(struct esk_request *request, const struct esk_json
 enum esk_err eski_produce_read(struct esk_request *request, const struct esk_json_value *body,
                                struct esk_error *error) {
     static const char *const known[] = {PRODUCE_FIELDS, NULL};
+    struct esk_json_value value;
+    if (body->type == ESK_JSON_OBJECT && find_given(body, "expected_offset", &value)) {
+        esk_request_warn_of_mistake(
+            request, "a produce writes its records whatever expected_offset says; for a condition, "
+                     "use POST /topics/TOPIC/partitions/PARTITION/append");
+    }
     return read_body(request, body, known, error);
 }
 
@@ -543,6 +574,10 @@ void eski_produce_run(struct esk_request *request) {
     produce->is_unordered = true;
     produce->done = on_produced;
     produce->is_abandoned = is_abandoned;
+    if (produce->producer_id.data != NULL && !produce->condition.is_set) {
+        eski_produce_and_compare(request, produce);
+        return;
+    }
     esk_broker_produce(request->broker, produce);
 }
 

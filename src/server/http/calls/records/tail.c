@@ -7,6 +7,10 @@
  * offset to read: its record's offset plus 1. The stream starts with an `id` that is the start
  * offset, so that a client that is disconnected before its first event resumes at the same offset.
  *
+ * A topic that is created anew starts at offset 0 again, and so must the tail. With with_topic_id,
+ * an `id` ends with "@" and the topic's id. Otherwise the tail sees the change only if it is
+ * connected at the time, or if it resumes beyond the end of the log.
+ *
  * If the first record cannot be encoded, the response is an ordinary HTTP error, because a browser
  * reconnects after a stream ends but not after an error status. A later failure or a revoked key
  * ends the stream with an `error` event, or aborts the connection if a record is partly written.
@@ -39,6 +43,9 @@ struct tail_call {
     struct esk_timer timer;
     uint64_t offset; /* The offset of the first record to send, unless is_at_end. */
     bool is_at_end;
+    bool is_resumed;      /* `offset` comes from Last-Event-ID. */
+    bool has_topic_id;    /* The events' ids name the topic. */
+    uint64_t topic_id;    /* Of the topic to which the offsets belong; 0 if it is unknown. */
     int64_t timestamp_ms; /* The timestamp to start at; -1 if none. */
     bool is_base64;
     bool decodes;
@@ -58,7 +65,7 @@ static struct esk_loop *loop_of(const struct esk_request *request) {
 
 /* --- Query parameters of a tail --- */
 
-enum { PARTITION, OFFSET, TIME, ENCODING, UNIONS, ISOLATION, PARAMETER_COUNT };
+enum { PARTITION, OFFSET, TIME, ENCODING, UNIONS, ISOLATION, WITH_TOPIC_ID, PARAMETER_COUNT };
 
 /* Applies Last-Event-ID, in which a reconnecting browser sends the `id` of its last event. An
  * event's id is the next offset to read (its record's offset plus 1), so the tail resumes exactly
@@ -66,21 +73,23 @@ enum { PARTITION, OFFSET, TIME, ENCODING, UNIONS, ISOLATION, PARAMETER_COUNT };
 static enum esk_err read_last_event(struct esk_request *request, struct esk_error *error) {
     struct tail_call *call = esk_request_call(request, sizeof *call);
     struct esk_slice text = request->last_event_id;
-    uint64_t value = 0;
-    bool is_number = true;
-    for (size_t i = 0; i < text.size; i++) {
-        is_number = is_number && text.data[i] >= '0' && text.data[i] <= '9' &&
-                    value <= (uint64_t)INT64_MAX / 10 - 1;
-        value = value * 10 + (uint64_t)(text.data[i] - '0');
+    struct esk_query_parameter offset = {.name = "offset", .high = INT64_MAX - 10};
+    struct esk_query_parameter topic_id = {.name = "topic id", .high = INT64_MAX};
+    if (text.size == 0) {
+        return ESK_OK;
     }
-    if (!is_number) {
+    const uint8_t *at = memchr(text.data, '@', text.size);
+    size_t size = at != NULL ? (size_t)(at - text.data) : text.size;
+    if (esk_parameter_read(&offset, esk_slice(text.data, size), error) != ESK_OK ||
+        (at != NULL &&
+         esk_parameter_read(&topic_id, esk_slice(at + 1, text.size - size - 1), error) != ESK_OK)) {
         return esk_fail(error, ESK_ERR_INVALID, "Last-Event-ID must be an offset");
     }
-    if (text.size > 0) {
-        call->consume.offset = value;
-        call->is_at_end = false;
-        call->timestamp_ms = -1;
-    }
+    call->consume.offset = (uint64_t)offset.number;
+    call->topic_id = (uint64_t)topic_id.number;
+    call->is_resumed = true;
+    call->is_at_end = false;
+    call->timestamp_ms = -1;
     return ESK_OK;
 }
 
@@ -92,6 +101,7 @@ enum esk_err eski_partition_tail_read(struct esk_request *request, struct esk_er
         [TIME] = {.name = "timestamp_ms", .high = INT64_MAX},
         [UNIONS] = {.name = "unions", .is_text = true},
         [ISOLATION] = {.name = "isolation", .is_text = true},
+        [WITH_TOPIC_ID] = {.name = "with_topic_id", .high = 1},
         [ENCODING] = {.name = "encoding", .is_text = true, .text = esk_slice_text("utf8")},
     };
     enum esk_err err = esk_request_topic(request, error);
@@ -108,12 +118,12 @@ enum esk_err eski_partition_tail_read(struct esk_request *request, struct esk_er
     if (err) {
         return err;
     }
-    call->is_base64 = esk_slice_equal(given[ENCODING].text, esk_slice_text("base64"));
-    call->decodes = esk_slice_equal(given[ENCODING].text, esk_slice_text("schema"));
-    if (!call->is_base64 && !call->decodes &&
-        !esk_slice_equal(given[ENCODING].text, esk_slice_text("utf8"))) {
-        return esk_fail(error, ESK_ERR_INVALID, "encoding must be utf8, base64 or schema");
+    err = eski_decoder_read_encoding(&call->decoder, given[ENCODING].text, &call->is_base64,
+                                     &call->decodes, error);
+    if (err) {
+        return err;
     }
+    call->has_topic_id = given[WITH_TOPIC_ID].number == 1;
     call->consume.topic = request->parameters[0];
     call->consume.partition = (uint32_t)given[PARTITION].number;
     call->consume.offset = (uint64_t)given[OFFSET].number;
@@ -185,12 +195,20 @@ static void keep(struct esk_request *request) {
         eski_consume_encoder_use(&call->encoder, &call->decoder.rendered);
     }
     call->encoder.is_stream = true;
+    call->encoder.has_topic_id = call->has_topic_id;
     call->has_records = true;
 }
 
 static void consumed(struct esk_consume *consume, enum esk_err err) {
     struct esk_request *request = request_of(consume);
     struct tail_call *call = esk_request_call(request, sizeof *call);
+    if (err == ESK_OK && consume->topic_id != call->topic_id) {
+        call->topic_id = consume->topic_id;
+        drop(request);
+        consume->offset = 0;
+        (void)end_wait(request);
+        return;
+    }
     if (err == ESK_OK && starts_decoding(call)) {
         return;
     }
@@ -280,7 +298,11 @@ static bool encode(struct esk_request *request, struct esk_buffer *out) {
  * should continue in the same call. */
 static bool begin_events(struct esk_request *request, struct esk_buffer *out) {
     struct tail_call *call = esk_request_call(request, sizeof *call);
-    esk_buffer_format(out, ": tail\nid: %" PRIu64 "\n\n", call->consume.offset);
+    esk_buffer_format(out, ": tail\nid: %" PRIu64, call->consume.offset);
+    if (call->has_topic_id) {
+        esk_buffer_format(out, "@%" PRIu64, call->topic_id);
+    }
+    esk_buffer_append_text(out, "\n\n");
     if (!call->has_records) {
         return call->err != ESK_OK;
     }
@@ -314,6 +336,14 @@ static bool fill_tail(struct esk_request *request, struct esk_buffer *out) {
         drop(request);
     }
     if (call->err) {
+        /* A browser that reconnects after the topic is back must read the new one from its start.
+         */
+        struct esk_topic_view topic;
+        if (call->err == ESK_ERR_NOT_FOUND &&
+            (!esk_broker_topic_find(request->broker, call->consume.topic, &topic) ||
+             topic.groups.first != call->topic_id)) {
+            esk_buffer_append_text(out, "id: 0\n\n");
+        }
         eski_tail_write_error(request, call->err, out);
         return true;
     }
@@ -372,6 +402,7 @@ static void found(struct esk_consume *consume, enum esk_err err) {
     struct esk_request *request = request_of(consume);
     struct tail_call *call = esk_request_call(request, sizeof *call);
     uint64_t end = consume->high_watermark;
+    uint64_t topic_id = consume->topic_id;
     esk_consume_fini(consume);
     if (err) {
         fail(request, err, consume);
@@ -385,6 +416,14 @@ static void found(struct esk_consume *consume, enum esk_err err) {
         esk_broker_consume(request->broker, consume);
         return;
     }
+    /* A replica without a leader may merely lack the last records. */
+    bool is_beyond =
+        call->is_resumed && call->offset > end &&
+        !esk_broker_topic_is_unconfirmed(request->broker, consume->topic, consume->partition);
+    if (call->topic_id != 0 ? call->topic_id != topic_id : is_beyond) {
+        call->offset = 0;
+    }
+    call->topic_id = topic_id;
     bool is_within = !call->is_at_end && call->offset < end;
     consume->offset = is_within ? call->offset : end;
     if (is_within) {

@@ -47,9 +47,13 @@ static bool is_plain_partition(struct esk_request *request) {
         {.name = "where", .is_text = true},      {.name = "header", .is_text = true},
         {.name = "integer_key", .is_text = true}};
     struct esk_error ignored; /* Both kinds of tail parse the query again and report the error. */
+    const char *warning = request->response.warning;
+    const bool has_ignored_input = request->has_ignored_input;
+    request->response.warning = NULL;
     enum esk_err err = esk_query_read(request, given, 7, &ignored);
     /* Discard the warning about parameters that this probe does not list. */
-    request->response.warning = NULL;
+    request->response.warning = warning;
+    request->has_ignored_input = has_ignored_input;
     return err == ESK_OK && given[0].is_given && !given[1].is_given && !given[2].is_given &&
            !given[3].is_given && !given[4].is_given && !given[5].is_given && !given[6].is_given;
 }

@@ -57,12 +57,13 @@ static enum esk_err read_encoding(const struct esk_query_parameter *given, const
     }
     view->is_base64 = esk_slice_equal(given->text, esk_slice_text("base64"));
     view->decoder.prefers_text = esk_slice_equal(given->text, esk_slice_text("schema_text"));
-    view->decodes =
-        view->decoder.prefers_text || esk_slice_equal(given->text, esk_slice_text("schema"));
+    view->decoder.is_plain_json = esk_slice_equal(given->text, esk_slice_text("json"));
+    view->decodes = view->decoder.prefers_text || view->decoder.is_plain_json ||
+                    esk_slice_equal(given->text, esk_slice_text("schema"));
     return view->is_base64 || view->decodes || esk_slice_equal(given->text, esk_slice_text(plain))
                ? ESK_OK
-               : esk_fail(error, ESK_ERR_INVALID, "%s must be %s, base64 or schema", given->name,
-                          plain);
+               : esk_fail(error, ESK_ERR_INVALID, "%s must be %s, base64, json or schema",
+                          given->name, plain);
 }
 
 /* Reads the parameters whose values are words from a fixed list. */

@@ -1,0 +1,219 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* PUT /groups/:group/queue sets up a queue that loses no job. The callbacks stand for:
+ *
+ *   check the caller's rights
+ *   create the share group, which fails for a consumer group or for another key's group
+ *   create the topic and then the dead-letter topic, unless they exist
+ *   give the group those of the safe settings that it lacks
+ *
+ * No step changes what exists, so a request that has failed halfway can be repeated. */
+#include "server/http/calls/groups/queue_private.h"
+
+#include "base/min_max.h"
+#include "model/limits.h"
+#include "model/names.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define LETTER_TOPIC ESK_GROUP_ERRORS_DEADLETTERQUEUE_TOPIC_NAME
+#define LETTER_RETENTION_MS (INT64_C(30) * 24 * 3600 * 1000)
+#define LETTER_HEADER_BYTES (256 * 1024) /* A letter may be this much larger than its job. */
+#define OUTAGE_MS 3600000
+
+/* The delays double from 1 s to 5 minutes, and add up to 83 minutes. */
+static const char *const safe_settings[ESK_GROUP_SETTING_COUNT] = {
+    [ESK_GROUP_SHARE_AUTO_OFFSET_RESET] = "earliest",
+    [ESK_GROUP_SHARE_DELIVERY_COUNT_LIMIT] = "25",
+    [ESK_GROUP_SHARE_RETRY_BACKOFF_MS] = "1000",
+    [ESK_GROUP_SHARE_RETRY_BACKOFF_MAX_MS] = "300000",
+    [ESK_GROUP_ERRORS_DEADLETTERQUEUE_COPY_RECORD_ENABLE] = "true",
+};
+
+struct create_call {
+    struct esk_request *request;
+    struct esk_slice topic, letter_topic;
+    uint32_t partition_count;
+    struct esk_queue_call queue_call;
+    struct esk_topic_operation operation;
+    struct esk_topic_config_change change;
+    struct esk_consumer_group_configuration configuration;
+};
+
+enum esk_err eski_queue_create_read(struct esk_request *request, const struct esk_json_value *body,
+                                    struct esk_error *error) {
+    static const char *const known[] = {"topic", "partitions", NULL};
+    struct create_call *call = esk_request_call(request, sizeof *call);
+    struct eski_body_reader reader = {request, body, error, esk_request_group(request, error)};
+    eski_body_reader_check(&reader, known);
+    call->topic = eski_body_reader_text(&reader, "topic");
+    call->partition_count =
+        (uint32_t)eski_body_reader_number(&reader, "partitions", 1, ESK_TOPIC_PARTITIONS_MAX, 1);
+    return reader.err ? reader.err : esk_topic_name_check(call->topic, error);
+}
+
+static int64_t setting_of(const struct esk_request *request, enum esk_group_setting_id id) {
+    return esk_group_setting(esk_broker_group_settings(request->broker), request->parameters[0],
+                             id);
+}
+
+/* Returns the sum of the delays between the deliveries of a job that always fails at once. */
+static uint64_t retry_ms_of(const struct esk_request *request) {
+    const struct esk_queue_backoff backoff = {
+        (uint32_t)setting_of(request, ESK_GROUP_SHARE_RETRY_BACKOFF_MS),
+        (uint32_t)setting_of(request, ESK_GROUP_SHARE_RETRY_BACKOFF_FACTOR),
+        (uint32_t)setting_of(request, ESK_GROUP_SHARE_RETRY_BACKOFF_MAX_MS)};
+    uint64_t total_ms = 0;
+    for (int64_t i = setting_of(request, ESK_GROUP_SHARE_DELIVERY_COUNT_LIMIT) - 1; i > 0; i--) {
+        total_ms += esk_queue_backoff_ms(&backoff, (uint8_t)i);
+    }
+    return total_ms;
+}
+
+static void on_configured(struct esk_group_request *asked, enum esk_err err) {
+    struct create_call *call = ESK_CONTAINER(asked, struct create_call, configuration.request);
+    struct esk_request *request = call->request;
+    if (err != ESK_OK) {
+        esk_respond_error(request, err, &asked->error);
+        return;
+    }
+    uint64_t retry_ms = retry_ms_of(request);
+    if (retry_ms < OUTAGE_MS) {
+        esk_request_warn(request,
+                         "with the group's own settings, retries end after %" PRIu64
+                         " s; raise share.delivery.count.limit or share.retry.backoff.ms",
+                         retry_ms / 1000);
+    }
+    if (!setting_of(request, ESK_GROUP_ERRORS_DEADLETTERQUEUE_COPY_RECORD_ENABLE)) {
+        esk_request_warn(request, "dead letters have no copy of their job; set "
+                                  "errors.deadletterqueue.copy.record.enable to true");
+    }
+    struct esk_json_writer writer = esk_respond_begin(request);
+    esk_json_open_object(&writer);
+    esk_json_add_string_or_null(&writer, "group", asked->group);
+    esk_json_add_string_or_null(&writer, "topic", call->topic);
+    esk_json_add_string_or_null(&writer, "dead_letter_topic", call->letter_topic);
+    esk_json_add_uint64(&writer, "retry_ms", retry_ms);
+    esk_json_close_object(&writer);
+    esk_respond(request, 200);
+}
+
+/* Returns false, after responding, if the last creation has failed. */
+static bool is_created(struct create_call *call, enum esk_err err) {
+    if (err == ESK_OK || (err == ESK_ERR_CONFLICT && call->operation.is_taken)) {
+        return true;
+    }
+    esk_respond_error(call->request, err, &call->operation.error);
+    return false;
+}
+
+static void on_letter_topic(struct esk_topic_operation *operation, enum esk_err err) {
+    struct create_call *call = ESK_CONTAINER(operation, struct create_call, operation);
+    struct esk_request *request = call->request;
+    struct esk_consumer_group_configuration *asked = &call->configuration;
+    if (!is_created(call, err)) {
+        return;
+    }
+    const struct esk_group_settings *settings = esk_broker_group_settings(request->broker);
+    for (enum esk_group_setting_id id = 0; id < ESK_GROUP_SETTING_COUNT; id++) {
+        if (safe_settings[id] != NULL &&
+            esk_group_setting_text(settings, request->parameters[0], id).data == NULL) {
+            asked->is_named[id] = true;
+            asked->values[id] = esk_slice_text(safe_settings[id]);
+        }
+    }
+    asked->is_named[LETTER_TOPIC] = true;
+    asked->values[LETTER_TOPIC] = call->letter_topic;
+    asked->request = (struct esk_group_request){request->parameters[0], request->group_access.owner,
+                                                request->group_access.admin, .done = on_configured};
+    asked->caller = &request->caller;
+    asked->checks_dead_letter_topic = true;
+    esk_broker_group_configure(request->broker, asked);
+}
+
+static void create_topic(struct create_call *call, struct esk_slice name, uint32_t partition_count,
+                         void (*done)(struct esk_topic_operation *operation, enum esk_err err)) {
+    call->operation = (struct esk_topic_operation){
+        .name = name, .partition_count = partition_count, .config = &call->change, .done = done};
+    esk_broker_topic_create(call->request->broker, &call->operation);
+}
+
+/* The dead-letter topic overrides every default of the cluster that could refuse or drop a letter.
+ */
+static void on_topic(struct esk_topic_operation *operation, enum esk_err err) {
+    struct create_call *call = ESK_CONTAINER(operation, struct create_call, operation);
+    struct esk_setting_values *values = &call->change.values;
+    struct esk_topic_view jobs;
+    if (!is_created(call, err) || !eski_topic_find_or_refuse(call->request, call->topic, &jobs)) {
+        return;
+    }
+    /* Over HTTP, a job can exceed its topic's max_message_bytes. */
+    int64_t job_bytes =
+        ESK_MAX((int64_t)jobs.config.max_message_bytes,
+                (int64_t)esk_broker_shard_options(call->request->broker)->record_bytes_max);
+    esk_setting_give(values, ESK_SETTING_MAX_MESSAGE_BYTES,
+                     ESK_MIN(job_bytes + LETTER_HEADER_BYTES, (int64_t)INT32_MAX));
+    esk_setting_give(values, ESK_SETTING_ERRORS_DEADLETTERQUEUE_GROUP_ENABLE, true);
+    esk_setting_give(values, ESK_SETTING_RETENTION_MS, LETTER_RETENTION_MS);
+    esk_setting_give(values, ESK_SETTING_RETENTION_BYTES, ESK_UNLIMITED);
+    esk_setting_give(values, ESK_SETTING_CLEANUP_POLICY, ESK_CLEANUP_DELETE);
+    esk_setting_give(values, ESK_SETTING_SCHEMA_VALIDATION, 0);
+    esk_setting_give(values, ESK_SETTING_KEY_SCHEMA_VALIDATION, 0);
+    create_topic(call, call->letter_topic, 1, on_letter_topic);
+}
+
+static void on_group(struct esk_rpc *rpc, enum esk_err err) {
+    struct create_call *call = ESK_CONTAINER(rpc, struct create_call, queue_call.rpc);
+    if (err != ESK_OK) {
+        esk_respond_error(call->request, err, &rpc->error);
+        return;
+    }
+    create_topic(call, call->topic, call->partition_count, on_topic);
+}
+
+/* Keeps the group's dead-letter topic, or else names one after the topic of the jobs. */
+static enum esk_err choose_letter_topic(struct create_call *call, struct esk_error *error) {
+    struct esk_request *request = call->request;
+    struct esk_slice name = esk_group_setting_text(esk_broker_group_settings(request->broker),
+                                                   request->parameters[0], LETTER_TOPIC);
+    const char *prefix = esk_broker_shard_options(request->broker)->dead_letter_prefix;
+    char *derived = esk_text_format("%s%.*s", strcmp(prefix, "*") == 0 ? "dlq." : prefix,
+                                    (int)call->topic.size, (const char *)call->topic.data);
+    call->letter_topic =
+        esk_arena_copy(&request->arena, name.size > 0 ? name : esk_slice_text(derived));
+    free(derived);
+    enum esk_err err = esk_topic_name_check(call->letter_topic, error);
+    if (err != ESK_OK) {
+        esk_wrap(error, "the dead-letter topic");
+    }
+    return err;
+}
+
+void eski_queue_create_run(struct esk_request *request) {
+    struct create_call *call = esk_request_call(request, sizeof *call);
+    const struct esk_group_access *access = &request->group_access;
+    struct esk_error error;
+    if (choose_letter_topic(call, &error) != ESK_OK) {
+        esk_respond_error(request, error.code, &error);
+        return;
+    }
+    if (!esk_request_authorize(request, call->letter_topic) ||
+        !esk_request_authorize(request, call->topic) ||
+        !eski_queue_require_level(request, "this route")) {
+        return;
+    }
+    if (!esk_caller_may(&request->caller, ESK_ACTION_READ, call->topic) ||
+        !esk_caller_may(&request->caller, ESK_ACTION_WRITE, call->letter_topic)) {
+        esk_respond_error_text(
+            request, ESK_ERR_FORBIDDEN,
+            "dead letters are written with the caller's rights, so it needs Read "
+            "on the topic and Write on the dead-letter topic");
+        return;
+    }
+    /* An admin does not become the owner, so that the workers' key can. */
+    call->queue_call = (struct esk_queue_call){
+        .rpc.done = on_group,
+        .request = {request->parameters[0], access->admin ? 0 : access->owner, access->admin},
+        .action = ESK_QUEUE_CREATE};
+    esk_broker_queue_call(request->broker, &call->queue_call);
+}

@@ -1,0 +1,141 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A queue loses no job in silence: its set-up, the warning of given-up jobs, and renewals."""
+import re
+
+import pytest
+
+from harness import dead_letters
+from harness.access import Admin
+from harness.queues import ack, seen, take
+from harness.status import group_warnings, problems_in
+from harness.waiting import until
+
+QUEUE, CONFIG = "/groups/workers/queue", "/groups/workers/config"
+GIVEN_UP = {("workers", "jobs", "jobs_given_up")}
+MINUTES_5 = 300000
+
+
+def given_up(client):
+    health = client.get(f"/status?stuck_after_ms={MINUTES_5}").json["health"]
+    return [each["cause"] + " " + each["effect"] for each in problems_in(health)
+            if each["reason"] == "jobs_given_up"]
+
+
+def test_a_safe_queue_retries_for_an_hour_and_then_keeps_a_copy(client):
+    hostile = {"retention_bytes": 1, "cleanup_policy": "compact", "max_message_bytes": 1000}
+    assert client.put("/cluster/defaults", {"config": hostile}).status == 200
+    answer = client.put(QUEUE, {"topic": "jobs", "partitions": 2})
+    assert "x-es-warning" not in answer.headers
+    assert answer.json["retry_ms"] == 511000 + 15 * MINUTES_5
+    assert len(client.get("/topics/jobs").json["partitions"]) == 2
+    config = client.get("/topics/dlq.jobs/config").json
+    assert (config["retention_bytes"], config["cleanup_policy"]) == (None, "delete")
+    assert dead_letters.counts(client) == {}
+
+    job = "x" * 2_000_000
+    client.produce("jobs", {"key": "k", "value": job})
+    for count in range(1, 26):
+        taken = take(client, wait_ms=30000)
+        assert seen(taken) == [(job, count)]
+        assert ack(client, taken, "release", delay_ms=None if count == 1 else 0).status == 200
+    dead_letters.wait_for_dead(client, 1)
+    assert client.values("dlq.jobs") == [job]
+    assert not given_up(client)
+
+
+def test_a_set_up_changes_nothing_that_exists(broker, client):
+    client.create_topic("jobs", 3)
+    client.create_topic("dlq.all", errors_deadletterqueue_group_enable=True, retention_ms=5000)
+    own = {"share.delivery.count.limit": "3", dead_letters.NAME: "dlq.all",
+           dead_letters.COPY: "false"}
+    assert client.put(CONFIG, own).status == 200
+    for _ in range(2):
+        done = broker.esk("queue", "create", "workers", "jobs", "-p", "1")
+        assert done.stdout.endswith("go to dlq.all\n")
+        assert re.search("retries end after 3 s.*have no copy", done.stderr)
+    assert client.get(CONFIG).json.items() > own.items()
+    assert client.get("/topics").json["topics"] == [{"name": "dlq.all", "partitions": 1},
+                                                    {"name": "jobs", "partitions": 3}]
+    assert client.get("/topics/dlq.all/config").json["retention_ms"] == 5000
+
+    broker.esk("queue", "create", "others", "mails", "-p", "4")
+    assert len(client.get("/topics/mails").json["partitions"]) == 4
+    assert client.post("/groups/readers/join", {"topics": ["jobs"]}).status == 200
+    assert client.put("/groups/readers/queue", {"topic": "new"}).status == 409
+    assert client.put("/groups/long/queue", {"topic": "x" * 249}).status == 400
+    assert client.get("/topics/new").status == 404
+
+
+def test_a_set_up_needs_the_rights_of_its_steps(make_broker):
+    broker = make_broker("--auth", "required")
+    admin = Admin(broker)
+    worker, owner = admin.add_user("worker", "write:jobs"), admin.add_user("owner")
+    assert worker.http.put(QUEUE, {"topic": "jobs"}).status == 403
+    for operation, topic in ("Create", "mails"), ("Create", "dlq.mails"), ("Read", "mails"), (
+            "Write", "dlq.mails"):
+        assert owner.http.put("/groups/mailer/queue", {"topic": "mails"}).status == 403
+        assert admin.http.get("/topics").json["topics"] == []
+        assert admin.http.post("/admin/acls", {"acls": [{
+            "permission": "allow", "principal": "User:owner", "operation": operation.lower(),
+            "resource_type": "topic", "resource_name": topic}]}).status == 200
+    answer = owner.http.put("/groups/mailer/queue", {"topic": "mails"})
+    assert answer.status == 200, answer
+
+    assert admin.http.put(QUEUE, {"topic": "jobs"}).status == 200
+    worker.http.produce("jobs", "a")
+    assert ack(worker.http, take(worker.http), "reject").status == 200
+    dead_letters.wait_for_dead(admin.http, 1)
+
+
+def test_every_node_warns_of_jobs_that_are_given_up_without_a_letter(make_cluster):
+    clients = [node.client() for node in make_cluster(3)]
+    client = clients[0]
+    client.create_topic("jobs")
+    client.produce("jobs", "rejected", "a", "b")
+    assert ack(client, take(client, 1), "reject").status == 200
+    assert not given_up(client)
+    while (taken := take(client))["lease"]:
+        assert ack(client, taken, "release").status == 200
+    for each in clients:
+        assert re.match("The queue workers has given up 2 jobs .* the offset 1", *given_up(each))
+    assert set().union(*(group_warnings(each, MINUTES_5) for each in clients)) == GIVEN_UP
+    until(lambda: not set().union(*map(group_warnings, clients)))
+
+
+def test_only_a_silence_with_its_reason_hides_given_up_jobs(broker, client):
+    client.create_topic("jobs")
+    client.produce("jobs", "a")
+    client.put(CONFIG, {"share.delivery.count.limit": 1})
+    ack(client, take(client), "release")
+    broker.esk("silence", "set", "all", "--group", "workers")
+    assert given_up(client)
+    broker.esk("silence", "set", "lossy", "--group", "workers", "--reason", "jobs_given_up")
+    assert not given_up(client)
+
+
+@pytest.mark.parametrize("level", ["9", pytest.param("8", marks=pytest.mark.hooks)])
+def test_a_renewal_without_a_duration_never_cuts_a_lease(make_broker, level):
+    client = make_broker(environment={"ESKER_PREVIOUS_RELEASE": level}).client()
+    client.create_topic("jobs")
+    client.produce("jobs", "long", "extended", "shortened")
+    client.put(CONFIG, {"share.record.lock.duration.ms": 100})
+    long, extended, shortened = (take(client, 1, lease_ms=600000) for _ in range(3))
+    assert ack(client, extended, "renew", lease_ms=3600000).status == 200
+    for taken in long, extended:
+        assert ack(client, taken, "renew").status == 200
+    assert ack(client, shortened, "renew", lease_ms=100).status == 200
+    assert seen(take(client, wait_ms=30000)) == [("shortened", 2)]
+
+
+def test_a_renewal_without_a_duration_gives_that_of_the_take(client):
+    client.create_topic("jobs")
+    client.produce("jobs", "renewed", "clock")
+    client.put(CONFIG, {"share.record.lock.duration.ms": 100})
+    taken = take(client, 1, lease_ms=600000)
+    assert ack(client, taken, "renew", lease_ms=3000).status == 200
+    assert ack(client, taken, "renew").status == 200
+    take(client, lease_ms=3000)
+    assert seen(take(client, wait_ms=30000)) == [("clock", 2)]
+    for end in "_", "_99", "_3600001", "_-600", "_600x", "0":
+        answer = client.post("/groups/workers/ack", {"lease": taken["lease"][:18] + end})
+        assert answer.status == 400, end
