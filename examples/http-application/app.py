@@ -1,0 +1,66 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A producer, a worker and a group member over HTTP. See docs/guides/http-application.md."""
+import contextlib
+import os
+import time
+import uuid
+from collections.abc import Callable
+from typing import Any
+
+import requests
+
+SERVER = os.environ.get("ESK_SERVER", "http://localhost:9000")
+HEADERS = {"Prefer": "handling=strict", "X-Es-Key": os.environ.get("ESK_KEY", "none")}
+
+
+def call(path: str, body: object = None, method: str = "POST") -> Any:
+    # All attempts end within the ten minutes for which a topic remembers an idempotency key.
+    for pause_s in 0, 1, 2, 4, 8, 15, 30, 30, 30:
+        time.sleep(pause_s)
+        with contextlib.suppress(requests.RequestException):
+            reply = requests.request(method, SERVER + path, json=body, headers=HEADERS, timeout=40)
+            # NOT_HELD: an earlier attempt has acknowledged the job, or it will be delivered again.
+            if reply.ok or '"code":"NOT_HELD"' in reply.text:
+                return reply.json()
+            if reply.status_code < 500 and reply.status_code not in (408, 429):
+                raise RuntimeError(reply.text)
+    raise TimeoutError(f"{path} has failed nine times, and may have taken effect")
+
+
+def produce(topic: str, value: object, **fields: object) -> Any:
+    record = {"value": value, "idempotency_key": str(uuid.uuid4()), **fields}
+    return call(f"/topics/{topic}/produce", {"encoding": "json", "records": [record]})["results"][0]
+
+
+def work(group: str, topic: str, handle: Callable[[Any], object]) -> None:
+    while True:
+        got = call(f"/groups/{group}/take", {"topic": topic, "wait_ms": 20000, "encoding": "json"})
+        for job in got["records"]:
+            ack = {"lease": got["lease"]}
+            try:
+                handle(job["value"])
+            except Exception as error:  # noqa: BLE001 (Every failure of a job is retried.)
+                ack |= {"action": "release", "reason": repr(error)}
+            call(f"/groups/{group}/ack", ack)
+
+
+# --- A member of a consumer group ---
+
+
+def consume(group: str, topic: str, handle: Callable[[Any], object]) -> None:
+    member = call(f"/groups/{group}/join", {"topics": [topic]})
+    while True:
+        identity = {"member_id": member["member_id"]}
+        beat = call(f"/groups/{group}/heartbeat", identity | {"generation": member["generation"]})
+        if beat["status"] != "ok":  # The group has rebalanced, or has removed this member.
+            member = call(f"/groups/{group}/join", identity | {"topics": [topic]})
+        is_idle = True
+        for place in member["assignment"]:
+            query = f"topic={topic}&partition={place['partition']}&encoding=json"
+            page = call(f"/groups/{group}/consume?{query}", method="GET")
+            for record in page["records"]:
+                handle(record["value"])
+            if page["records"]:
+                call(f"/groups/{group}/commit", place | {"offset": page["next_offset"]})
+                is_idle = False
+        time.sleep(0.5 if is_idle else 0)
