@@ -20,6 +20,7 @@ PARTITION = {"topic": "orders", "partition": 0}
 BODIES = {"commit": PARTITION | {"offset": 0}, "take": {"topic": "orders"},
           "ack": {"lease": "l_0000000000000002"}, "group_join": {"topics": ["orders"]},
           "group_heartbeat": {"member_id": "m", "generation": 1}, "group_leave": {"member_id": "m"},
+          "queue_create": {"topic": "orders"},
           "group_seek": {"to": "end"}, "subject_register": INT, "subject_look_up": INT}
 QUERIES = {"group_consume": "?topic=orders&partition=0", "group_assignment": "?member_id=m"}
 

@@ -13,8 +13,9 @@ def test_the_description_needs_no_key_and_lists_every_route(make_broker):
     assert description["openapi"] == "3.1.0"
     assert description["info"]["version"] == broker.admin().get("/status").json["version"]
     routes = tomllib.loads((ROOT / "definitions/routes.toml").read_text(encoding="utf-8"))["route"]
+    names = {route["operation"] for route in routes} - {"move"} | {"partition_move"}
     assert {operation["operationId"] for methods in description["paths"].values()
-            for operation in methods.values()} == {route["operation"] for route in routes}
+            for operation in methods.values()} == names
 
 
 def test_the_method_query_is_not_allowed_like_any_other_method_without_a_route(client):

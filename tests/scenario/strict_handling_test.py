@@ -121,7 +121,7 @@ def test_a_mistaken_produce_is_written_with_a_warning_or_refused(broker, client,
     [cause] = mistakes(client)
     assert cause.startswith("shop ")
     assert remedy in cause
-    assert re.search("warned +shop", broker.esk("client", "list").stdout)
+    assert re.search("warned +shop", broker.esk("client", "describe", "shop").stdout)
     broker.esk("silence", "set", "known", "--topic", "jobs")
     assert not mistakes(client)
     if headers:

@@ -25,8 +25,7 @@ public class Session {
 
         var take = new TakeRequest().topic("jobs");
         var taken = groups.take("workers", take);
-        var acked = groups.ack("workers",
-            new AckRequest().lease(taken.getLease()).action(AckRequest.ActionEnum.ACCEPT));
+        var acked = groups.ack("workers", new AckRequest().lease(taken.getLease()));
         var empty = groups.take("workers", take);
 
         System.out.println(client.getObjectMapper().writeValueAsString(Arrays.asList(

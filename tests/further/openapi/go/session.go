@@ -39,7 +39,6 @@ func main() {
 	take := *esker.NewTakeRequest("jobs")
 	taken := must(groups.Take(ctx, "workers").TakeRequest(take).Execute())
 	ack := esker.NewAckRequest(taken.GetLease())
-	ack.SetAction("accept")
 	acked := must(groups.Ack(ctx, "workers").AckRequest(*ack).Execute())
 	empty := must(groups.Take(ctx, "workers").TakeRequest(take).Execute())
 

@@ -53,6 +53,17 @@ static void read_lease(struct ack_call *call, struct eski_body_reader *reader) {
     call->queue_call.holder = holder;
 }
 
+/* Unlike other fields, `action` and `records` may not be null. Their absence accepts all records,
+ * which an unset variable must not cause. */
+static unsigned read_action(struct eski_body_reader *reader) {
+    struct esk_json_value value;
+    if (reader->err == ESK_OK && esk_json_find(reader->object, "action", &value) &&
+        value.type == ESK_JSON_NULL) {
+        reader->err = esk_fail(reader->error, ESK_ERR_INVALID, "action must be one of " ACTIONS);
+    }
+    return eski_body_reader_choice(reader, "action", ACTIONS);
+}
+
 /* Reads delay_ms, which is allowed only with the action release, or returns `absent`. */
 static struct esk_queue_delay read_delay(struct ack_call *call, struct eski_body_reader *reader,
                                          unsigned action, struct esk_queue_delay absent) {
@@ -134,7 +145,7 @@ static enum esk_err read_record(struct ack_call *call, const struct esk_json_val
         (uint32_t)eski_body_reader_number(&reader, "partition", 0, INT32_MAX, ESKI_REQUIRED);
     uint64_t offset =
         (uint64_t)eski_body_reader_number(&reader, "offset", 0, INT64_MAX - 1, ESKI_REQUIRED);
-    unsigned action = eski_body_reader_choice(&reader, "action", ACTIONS);
+    unsigned action = read_action(&reader);
     record->range = (struct esk_queue_range){
         offset, offset + 1, .outcome = (uint8_t)(action != 0 ? action : call->queue_call.rest)};
     call->has_taken_records |=
@@ -201,11 +212,11 @@ enum esk_err eski_ack_read(struct esk_request *request, const struct esk_json_va
     read_lease(call, &reader);
     call->queue_call.lock_ms = (uint32_t)eski_body_reader_number(
         &reader, "lease_ms", ESKI_LEASE_MS_MIN, ESKI_LEASE_MS_MAX, 0);
-    unsigned action = eski_body_reader_choice(&reader, "action", ACTIONS);
+    unsigned action = read_action(&reader);
     call->queue_call.rest = action != 0 ? (enum esk_ack_type)action : ESK_ACK_TYPE_ACCEPT;
     call->queue_call.rest_delay = read_delay(call, &reader, action, (struct esk_queue_delay){0});
     call->queue_call.rest_reason = read_reason(call, &reader, action, esk_slice(NULL, 0));
-    if (eski_body_reader_find(&reader, "records", false, &list)) {
+    if (reader.err == ESK_OK && esk_json_find(body, "records", &list)) {
         reader.err = read_records(call, &list, error);
         call->accepts_by_default &= action == 0;
     } else {
