@@ -114,14 +114,26 @@ static enum esk_err report_difference(const struct comparison *comparison) {
     return esk_request_refuse_warned(request, &produce->error);
 }
 
+/* The reads of the originals may have taken long, so the caller is authorized again. */
+static void write_records(struct comparison *comparison) {
+    struct esk_request *request = comparison->request;
+    struct esk_produce *produce = comparison->produce;
+    enum esk_err err = esk_request_authorize_again(request, &produce->error);
+    if (err != ESK_OK) {
+        finish(comparison, err);
+        return;
+    }
+    produce->is_dry_run = false;
+    produce->caller = &request->caller;
+    esk_broker_produce(request->broker, produce);
+}
+
 static void on_compared(struct comparison *comparison) {
     struct esk_produce *produce = comparison->produce;
     if (comparison->different != NULL) {
         finish(comparison, report_difference(comparison));
     } else if (produce->is_dry_run) {
-        produce->is_dry_run = false;
-        produce->caller = &comparison->request->caller;
-        esk_broker_produce(comparison->request->broker, produce);
+        write_records(comparison);
     } else {
         finish(comparison, ESK_OK);
     }
