@@ -25,15 +25,17 @@ import itertools, json, os, threading, app
 threading.excepthook = lambda failure: (print(failure, file=os.sys.stderr), os._exit(1))
 def log(role):
     return lambda value: os.write(1, json.dumps([role, value["number"]]).encode() + b"\\n")
-failed = set()
+failed, room = set(), threading.Semaphore(20)  # The producer must not outrun the worker.
 def handle(value):
     if value["number"] % 10 == 0 and value["number"] not in failed:
         failed.add(value["number"])
         raise OSError("the mail server is down")
     log("worker")(value)
+    room.release()
 threading.Thread(target=app.work, args=("mailer", "emails", handle)).start()
 threading.Thread(target=app.consume, args=("statistics", "emails", log("member"))).start()
 for number in itertools.takewhile(lambda _: not os.path.exists("stop"), itertools.count()):
+    room.acquire()
     app.produce("emails", {"number": number})
     log("producer")({"number": number})
 log("end")({"number": number + 1})
