@@ -1,8 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Every Kafka client reads across gaps in the offsets, without skipping or repeating a record."""
+import subprocess
+import sys
+
 import pytest
 
 from harness.recovery import GAP, commit_of, restored
+from harness.registries import PIP, installed
 from harness.waiting import until
 from interop.clients import CONSUMERS, FURTHER, QUICK
 from interop.trials import OPTIONS, Member
@@ -49,17 +53,40 @@ def test_a_client_crosses_the_gaps_of_two_restores(make_broker, name):
         assert sum(" marker " in line for line in member.lines) == (name == "kafka-go")
 
 
-@pytest.mark.parametrize("name", ["kafka-go", "kafkajs"])
-def test_a_client_passes_the_empty_batch_that_compaction_leaves(make_broker, name):
-    broker = make_broker(*OPTIONS)
+def end_in_a_tombstone(broker):
+    """Leaves the offsets 0 to 2 with values, and 4 with a tombstone that has expired."""
     client = broker.client()
     client.create_topic("orders", cleanup_policy="compact", tombstone_retention_ms=0, segment_ms=0,
                         max_compaction_lag_ms=1)
     produce(broker, 0, *"012")
     produce(broker, 0, "x", size=0)
-    until(lambda: client.post("/admin/run-compaction") and len(client.values("orders")) == 3)
+    produce(broker, 0, "y", size=0)
+    until(lambda: client.post("/admin/run-compaction") and len(client.values("orders")) <= 4)
+
+
+@pytest.mark.parametrize("name", [*QUICK, *FURTHER, *CONSUMERS])
+def test_a_client_reaches_the_end_of_a_compacted_log_without_a_marker(make_broker, name):
+    broker = make_broker(*OPTIONS)
+    end_in_a_tombstone(broker)
     with Member(name, broker, "g") as member:
         kafka = broker.kafka()
-        member.wait_until(lambda: commit_of(kafka, "g", "orders")[0] >= 3 + (name == "kafka-go"))
+        member.wait_until(lambda: commit_of(kafka, "g", "orders")[0] == 5)
         produce(broker, 0, *"ab", size=LARGE_BYTES)
-        expect(member, "012ab")
+        expect(member, "012yab")
+        assert not any(" marker " in line for line in member.lines)
+
+
+def test_the_kafka_python_of_debian_12_gets_only_written_records(broker):
+    """Release 2.0.2 gives the program every record of a response, even a marker."""
+    folder = installed("kafka-python-2.0.2", [*PIP, "kafka-python==2.0.2"])
+    end_in_a_tombstone(broker)
+    program = f"""
+import kafka
+consumer = kafka.KafkaConsumer(bootstrap_servers="{broker.door("kafka")}", api_version=(2, 5))
+consumer.assign([partition := kafka.TopicPartition("orders", 0)])
+consumer.seek(partition, 3)
+while consumer.position(partition) < 5:
+    print(*(each.key for each in consumer.poll(100).get(partition, [])))"""
+    result = subprocess.run(["env", f"PYTHONPATH={folder}", sys.executable, "-c", program],
+                            capture_output=True, text=True, timeout=120, check=False)
+    assert result.stdout.split() == ["b'y'"], result.stderr

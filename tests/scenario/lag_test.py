@@ -206,14 +206,17 @@ def test_among_many_transactions_the_lag_stays_within_its_bounds(broker, client)
     until(lambda: (lags(client), describe(client)["lag_ms"]) == ({0}, 0))
 
 
-def test_removed_tombstones_at_the_end_are_no_lag(make_broker):
+def test_a_final_tombstone_is_lag_until_it_is_read(make_broker):
     broker = make_broker("--compaction-interval", "10ms", "--retention-interval", "10ms")
     client = broker.client()
     client.create_topic("t", cleanup_policy="compact", tombstone_retention_ms=0,
                         max_compaction_lag_ms=1)
     client.produce("t", {"key": "kept", "value": "v"})
-    client.produce("t", {"key": "gone", "value": ""})
-    commit(client, 1)
+    client.produce("t", {"key": "gone", "value": ""}, {"key": "last", "value": ""})
+    until(lambda: client.values("t") == ["v", ""])
+    commit(client, 2)
+    until(lambda: lags(client) == {1})
+    commit(client, 3)
     until(lambda: lags(client) == {0})
 
 

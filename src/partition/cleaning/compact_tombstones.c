@@ -18,18 +18,16 @@ static uint64_t others_cleaned_offset(const struct esk_partition *partition) {
     return waits_for_replicas ? partition->replica->all_cleaned_offset : UINT64_MAX;
 }
 
-/* Returns the offset of the last committed record while that record must stay, or else UINT64_MAX.
- * Clients such as Faust read until they get it. Kafka keeps it in the active segment, which only a
- * write or max.compaction.lag.ms seals. */
-static uint64_t kept_last_offset(struct esk_partition *partition, int64_t now_ms) {
+/* Returns the offset of the last committed record, which must stay, or UINT64_MAX if there is none.
+ * Clients such as Faust read until they get it. Without it, a fetch would also need a marker to
+ * reach the log end (broker/consume/fetch_item.c), which some clients show as a record. An erasure
+ * needs no exception, because a tombstone has no value, and trimmed records are always removed. */
+static uint64_t kept_last_offset(struct esk_partition *partition) {
     eski_timeline_update(partition);
     uint64_t end = esk_timeline_records_end(&partition->times.timeline,
                                             esk_partition_stable_offset(partition));
-    if (end <= partition->segments[0]->base_offset || ESK_MUTATED(LAST_BATCH_GOES)) {
-        return UINT64_MAX;
-    }
-    int64_t age_ms = now_ms - eski_segment_at(partition, end - 1)->timestamp_ms;
-    return age_ms > partition->settings.max_compaction_lag_ms ? UINT64_MAX : end - 1;
+    bool has_none = end <= partition->segments[0]->base_offset || ESK_MUTATED(LAST_BATCH_GOES);
+    return has_none ? UINT64_MAX : end - 1;
 }
 
 static bool has_tombstones_in(const struct eski_compaction *compaction, uint64_t from,
@@ -67,7 +65,7 @@ void eski_tombstones_plan(struct eski_compaction *compaction, int64_t now_ms) {
     struct eski_cleaned_state *cleaned = &compaction->partition->cleaned;
     int64_t retention_ms = compaction->partition->settings.tombstone_retention_ms;
     uint64_t others = others_cleaned_offset(compaction->partition);
-    uint64_t last = kept_last_offset(compaction->partition, now_ms);
+    uint64_t last = kept_last_offset(compaction->partition);
     request_compaction_of_replicas(compaction, now_ms);
     compaction->tombstones_stay_from = ESK_MIN(others, last);
     if (retention_ms == 0) {

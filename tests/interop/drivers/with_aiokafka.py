@@ -46,7 +46,7 @@ async def consume(group):
         async for record in consumer:
             ((name, value),) = record.headers
             print(record.partition, record.offset, record.timestamp, record.key.decode(),
-                  record.value.decode(), f"{name}={value.decode()}", flush=True)
+                  (record.value or b"null").decode(), f"{name}={value.decode()}", flush=True)
 
 
 asyncio.run({"produce": produce, "trickle": trickle, "consume": consume}[action](argument))

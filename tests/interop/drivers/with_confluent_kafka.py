@@ -42,4 +42,4 @@ else:
         assert record.error() is None, record.error()
         ((name, value),) = record.headers()
         print(record.partition(), record.offset(), record.timestamp()[1], record.key().decode(),
-              record.value().decode(), f"{name}={value.decode()}", flush=True)
+              (record.value() or b"null").decode(), f"{name}={value.decode()}", flush=True)

@@ -38,4 +38,4 @@ else:
                                 auto_commit_interval_ms=200):
         ((name, value),) = record.headers
         print(record.partition, record.offset, record.timestamp, record.key.decode(),
-              record.value.decode(), f"{name}={value.decode()}", flush=True)
+              (record.value or b"null").decode(), f"{name}={value.decode()}", flush=True)
