@@ -105,7 +105,7 @@ struct esk_submit {
      * to an earlier transaction) or ESK_ERR_LIMIT (no memory for a new producer). */
     bool is_idempotent;
     /* The producer has sent an earlier batch that may have been refused. If the partition does not
-     * know the producer, the submit fails with ESK_ERR_AGAIN. */
+     * know the producer, the submit fails with ESK_ERR_EARLIER_BATCH_REFUSED. */
     bool has_predecessor;
     /* For a transactional batch, the coordinator's proof that the partition is in the transaction
      * (KIP-890). If it does not hold, the submit fails with ESK_ERR_TRANSACTION_STATE. */
@@ -127,7 +127,7 @@ struct esk_submit {
     uint64_t expected_offset;
     /* Called once in the shard's loop, never inside the submit call. Errors include
      * ESK_ERR_UNAVAILABLE, ESK_ERR_NO_SPACE and ESK_ERR_NOT_FOUND (the partition was deleted).
-     * ESK_ERR_AGAIN means that the disk became full during the write, and that the entry may still
+     * ESK_ERR_AGAIN is no refusal: the disk became full during the write, and the entry may still
      * be written once there is space. */
     void (*done)(struct esk_submit *submit, enum esk_err err);
     /* If not NULL, this callback replaces the call of `done` with ESK_ERR_AGAIN. `done` is then

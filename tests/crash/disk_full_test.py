@@ -14,6 +14,8 @@ import pytest
 from harness.bucket import COLD, QUICK
 
 from harness.broker import esk_binary
+from harness.kafka import batch
+from harness.kafka_errors import Errors
 from harness.maintenance import await_ready
 from harness.queues import ack, seen, take
 from harness.waiting import until
@@ -346,6 +348,25 @@ def test_a_journal_without_room_refuses_and_goes_on_where_it_was(make_broker, da
     stalled.writer.check(broker.client())
     names = [topic["name"] for topic in broker.client().get("/topics").json["topics"]]
     assert names == ["back", "topic-0", "topic-1", "topic-2"]
+
+
+@pytest.mark.hooks
+def test_a_write_that_waits_for_room_is_not_reported_as_refused(make_broker, data_root):
+    full = data_root / "full"
+    broker = make_broker(environment={"ESKER_FAULTS": f"write:@{full}:ENOSPC:*/journal/*"})
+    client, kafka = broker.client(), broker.kafka()
+    client.create_topic("t")
+    for number in range(20):  # A write of the journal's own may find the disk full first.
+        until(lambda: kafka.produce("t", batch("room"))["ErrorCode"] == Errors.NONE)
+        full.touch()
+        answer = kafka.produce("t", batch(str(number)))
+        full.unlink()
+        if answer["ErrorCode"] != Errors.KAFKA_STORAGE_ERROR:
+            break
+    assert answer["ErrorCode"] == Errors.REQUEST_TIMED_OUT
+    assert "may be written" in answer["ErrorMessage"]
+    until(lambda: str(number) in client.values("t"))
+    assert set(client.values("t")) == {"room", str(number)}
 
 
 @pytest.mark.hooks

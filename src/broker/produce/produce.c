@@ -62,7 +62,8 @@ enum esk_err esk_produce_explain(enum esk_err err, bool in_part, struct esk_erro
     } else {
         eski_explain(err, error);
     }
-    record_part(in_part, err == ESK_ERR_OUTCOME_UNKNOWN ? "the others perhaps" : "some not", error);
+    record_part(in_part, esk_produce_may_be_written(err) ? "the others perhaps" : "some not",
+                error);
     return error->code;
 }
 

@@ -143,12 +143,16 @@ struct esk_produce_run {
  * `advanced` or after `done`, but not for a failed request with a producer_id. Returns false after
  * the last run, or if nothing was written. */
 bool esk_produce_next_run(struct esk_produce *produce, struct esk_produce_run *run);
-/* Returns the error to report for two runs together. ESK_ERR_OUTCOME_UNKNOWN always wins. Any other
+/* Returns whether a run that failed with `err` may be stored nevertheless. */
+static inline bool esk_produce_may_be_written(enum esk_err err) {
+    return err == ESK_ERR_OUTCOME_UNKNOWN || err == ESK_ERR_AGAIN;
+}
+/* Returns the error to report for two runs together. An unknown outcome always wins. Any other
  * error overrides a sequence gap, because a gap implies that no earlier attempt wrote the
  * records. */
 static inline enum esk_err esk_produce_worse_error(enum esk_err first, enum esk_err second) {
     bool yields = first == ESK_OK || (first == ESK_ERR_SEQUENCE_GAP && second != ESK_OK);
-    return yields || second == ESK_ERR_OUTCOME_UNKNOWN ? second : first;
+    return yields || esk_produce_may_be_written(second) ? second : first;
 }
 /* Fills in the client's error for a failed run and returns its code. `in_part` means that other
  * records of the request were written. */

@@ -209,7 +209,7 @@ enum esk_err eski_batch_verdict_err(enum eski_batch_verdict verdict) {
     case ESKI_BATCH_NO_MEMORY:
         return ESK_ERR_LIMIT;
     case ESKI_BATCH_OVERTAKES:
-        return ESK_ERR_AGAIN;
+        return ESK_ERR_EARLIER_BATCH_REFUSED;
     case ESKI_BATCH_MARKED_ALREADY:
         return ESK_OK;
     default:

@@ -196,7 +196,7 @@ static void io_done(struct eski_job *job) {
     esk_timer_stop(io->shard->loop, &io->timer);
     if (read == NULL) {
         eski_segment_read_destroy(io);
-    } else if (io->err == ESK_ERR_AGAIN && io->needed_bytes > io->block_bytes_max) {
+    } else if (io->err == ESK_ERR_TOO_LARGE && io->needed_bytes > io->block_bytes_max) {
         to_helper(io);
     } else if (take_result(io)) {
         eski_read_later(&read->partition->shard->reads.queue, read);
@@ -338,9 +338,8 @@ bool eski_read_copy(struct esk_read *read) {
         uint64_t asked = io->size;
         io->err = reserve_block(io) ? eski_segment_read_bytes(io, io->flags | ESK_READ_NOWAIT)
                                     : ESK_ERR_AGAIN;
-        if (io->err == ESK_ERR_AGAIN && io->needed_bytes > io->block_bytes_max &&
-            reserve_block(io)) {
-            continue; /* The next batch is larger than the index showed. */
+        if (io->err == ESK_ERR_TOO_LARGE) {
+            continue; /* The next batch is larger than the index showed, so more is reserved. */
         }
         if (io->err != ESK_OK || io->to == io->from) {
             /* If a batch was only partly cached, the helper must not read that batch alone. */

@@ -73,8 +73,8 @@ static const char *take_batch(struct eski_segment_read *io, struct esk_batch_cur
     return fault;
 }
 
-/* Scans the bytes that were read. Returns ESK_ERR_AGAIN if they hold no complete wanted batch;
- * io->position and io->size are then set for the next read. */
+/* Scans the bytes that were read. If they hold no complete wanted batch, io->to stays equal to
+ * io->from, and io->position and io->size are set for the next read. */
 static enum esk_err take_batches(struct eski_segment_read *io, uint64_t got) {
     struct esk_batch_cursor cursor = eski_segment_read_cursor(io);
     const char *fault = NULL;
@@ -96,7 +96,7 @@ static enum esk_err take_batches(struct eski_segment_read *io, uint64_t got) {
         return ESK_OK; /* The next read reports any damage after these batches. */
     }
     io->position = cursor.position;
-    return fault == NULL ? ESK_ERR_AGAIN : damaged(io, io->position, fault);
+    return fault == NULL ? ESK_OK : damaged(io, io->position, fault);
 }
 
 /* Returns the position after the batches of an entry of the read's index. */
@@ -225,7 +225,7 @@ static enum esk_err read_batches(struct eski_segment_read *io, unsigned flags) {
         }
         if (size > io->block_bytes_max) {
             io->needed_bytes = size;
-            return ESK_ERR_AGAIN;
+            return ESK_ERR_TOO_LARGE;
         }
         if (io->block == NULL || io->block->capacity < size) {
             esk_block_release(io->block);
@@ -241,7 +241,7 @@ static enum esk_err read_batches(struct eski_segment_read *io, unsigned flags) {
         io->block->size = (uint32_t)got;
         err = io->index.head_count > 0 ? check_heads(io, &got) : ESK_OK;
         err = err == ESK_OK ? take_batches(io, got) : err;
-        if (err != ESK_ERR_AGAIN) {
+        if (err != ESK_OK || io->to > io->from) {
             return err;
         }
         if (io->position == before && io->size <= asked) {

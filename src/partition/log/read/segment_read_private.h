@@ -46,7 +46,7 @@ struct eski_segment_read {
     uint64_t bytes_end; /* The position after the segment's last written batch. */
     uint64_t size;      /* The number of bytes to read. */
     /* The largest block that may be allocated, and the pool in which it is reserved. A read that
-     * needs more ends with ESK_ERR_AGAIN, and sets needed_bytes. */
+     * needs more ends with ESK_ERR_TOO_LARGE, and sets needed_bytes. */
     uint64_t block_bytes_max;
     enum esk_read_pool pool;
     uint64_t needed_bytes;

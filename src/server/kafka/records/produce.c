@@ -130,9 +130,8 @@ static void log_refused_producer(struct esk_kafka_call *call) {
     }
 }
 
-/* Sets the error of a batch that the partition refused because of its producer. */
-static void explain_producer_error(const struct eski_batch_validation *validation,
-                                   enum esk_err err) {
+/* Sets the error of a batch where the general code or text would mislead. */
+static void explain_error(const struct eski_batch_validation *validation, enum esk_err err) {
     if (err == ESK_ERR_FORBIDDEN) {
         validation->result->error_message =
             esk_slice_text("this producer id belongs to another key");
@@ -142,10 +141,8 @@ static void explain_producer_error(const struct eski_batch_validation *validatio
         validation->result->error_message =
             esk_slice_text("an earlier transaction has used this sequence; abort the transaction");
     } else if (err == ESK_ERR_AGAIN) {
-        /* Clients retry after this error, and know that the batch was not written. */
-        validation->result->error_code = eski_kafka_partition_code(validation->call, ESK_ERR_LIMIT);
         validation->result->error_message =
-            esk_slice_text("an earlier batch of this producer was refused; send that batch first");
+            esk_slice_text("the disk is full: this may be written when there is room");
     } else if (err == ESK_ERR_LIMIT) {
         validation->result->error_message =
             esk_slice_text("the memory for producers is full; reuse producers, or raise --memory");
@@ -168,7 +165,7 @@ static void on_appended(struct esk_append *append, enum esk_err err) {
     } else {
         validation->result->error_code = eski_kafka_partition_code(validation->call, err);
         validation->result->error_message = esk_slice_text(esk_err_meaning(err));
-        explain_producer_error(validation, err);
+        explain_error(validation, err);
         if (validation->result->error_code == ESK_KAFKA_ERR_NOT_ENOUGH_REPLICAS &&
             !esk_broker_has_majority(validation->call->broker, append->group_id)) {
             /* Another node may be the leader by now, and only NOT_LEADER_OR_FOLLOWER makes the Java
