@@ -301,3 +301,16 @@ def test_an_ordinary_topic_of_that_name_takes_precedence(make_broker):
     assert (topic["IsInternal"], len(topic["Partitions"])) == (False, 1)
     admin.http.delete(f"/topics/{VIEW}")
     assert metadata(admin.kafka)[VIEW]["IsInternal"]
+
+
+def test_the_end_minus_the_start_counts_the_records_after_a_restart(broker, client):
+    client.create_topic("orders", partitions=2)
+    commit(broker.kafka(), FIRST, {0: 1, 1: 2})
+    kafka = broker.restart().kafka()
+    until(lambda: listed(kafka, LATEST)["ErrorCode"] == Errors.NONE)
+    start, end = (listed(kafka, time)["Offset"] for time in (EARLIEST, LATEST))
+    for offset in 0, start - 1, start:
+        answer = kafka.fetch(VIEW, offset)
+        assert (answer["ErrorCode"], answer["LogStartOffset"]) == (Errors.NONE, start)
+        assert [each["offset"] for each in records_of(answer["Records"])] == [*range(start, end)]
+    assert end - start == 3

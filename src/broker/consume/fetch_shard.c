@@ -216,12 +216,13 @@ static enum esk_err read_offsets_view(struct esk_fetch_item *item,
     if (log == NULL) {
         return ESK_ERR_NOT_LEADER;
     }
+    item->start_offset = log->start_offset;
     item->high_watermark = item->stable_offset = log->end_offset;
     if (is_readable(item)) {
         uint32_t room = ESK_MIN(eski_fetch_room(item), VIEW_BYTES_MAX);
         (void)eski_fetch_take_built(item, esk_commit_log_read(log, item->offset, room));
     }
-    return check_offset(item);
+    return item->offset < item->start_offset ? ESK_OK : check_offset(item);
 }
 
 static void read_item(struct esk_fetch_item *item) {

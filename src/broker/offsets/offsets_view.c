@@ -210,12 +210,12 @@ enum esk_err esk_offsets_view_query(struct esk_broker_shard *shard,
     if (log == NULL) {
         return ESK_ERR_NOT_LEADER;
     }
-    query->start_offset = 0;
+    query->start_offset = log->start_offset;
     query->offset = query->high_watermark = query->stable_offset = log->end_offset;
     query->leader_epoch = log->leader_epoch;
     query->is_found = query->kind < ESK_OFFSET_REMOTE_LAST;
     if (query->kind == ESK_OFFSET_START || query->kind == ESK_OFFSET_LOCAL_START) {
-        query->offset = 0;
+        query->offset = log->start_offset;
     } else if (query->kind == ESK_OFFSET_EPOCH_END) {
         query->is_found = query->value <= log->leader_epoch;
         if (query->value != 0 && query->value < log->leader_epoch) {

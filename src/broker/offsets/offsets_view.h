@@ -6,7 +6,9 @@
  * At the first read in a leader epoch, the leader copies the partition's commits and tombstones
  * into a compacted log in memory, and then appends each change. Every epoch has its own range of
  * offsets, above the ranges of all earlier epochs. A consumer that follows a new leader therefore
- * receives them all again, and can miss none. No function blocks. */
+ * receives them all again, and can miss none. The reported log start is that of the epoch's range,
+ * because monitors count the end minus the start as records. A fetch below it is served too, since
+ * a consumer that reset to the end would miss commits. No function blocks. */
 #ifndef ESK_BROKER_OFFSETS_OFFSETS_VIEW_H
 #define ESK_BROKER_OFFSETS_OFFSETS_VIEW_H
 
@@ -40,7 +42,7 @@ struct esk_topic *esk_topic_or_view_named(const struct esk_broker_shard *shard,
                                           struct esk_slice name);
 
 /* Returns the log of a partition that this shard owns, or NULL unless the shard is its coordinator.
- * The log starts at offset 0, and is borrowed for this loop iteration. */
+ * The log is borrowed for this loop iteration. */
 const struct esk_commit_log *esk_offsets_view_open(struct esk_broker_shard *shard,
                                                    uint64_t group_id);
 /* Fills in the outputs of a query in the shard that owns its partition. Returns ESK_OK,

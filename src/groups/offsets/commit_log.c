@@ -148,7 +148,8 @@ static struct esk_buffer group_key(struct esk_slice group) {
 
 void esk_commit_log_init(struct esk_commit_log *log, uint64_t first_offset, int32_t leader_epoch,
                          int64_t time_ms) {
-    *log = (struct esk_commit_log){.end_offset = first_offset, .leader_epoch = leader_epoch};
+    *log = (struct esk_commit_log){
+        .start_offset = first_offset, .end_offset = first_offset, .leader_epoch = leader_epoch};
     esk_map_init(&log->by_key);
     esk_commit_log_remove_group(log, esk_slice_text(""), time_ms);
 }

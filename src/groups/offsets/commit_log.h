@@ -10,7 +10,7 @@
 #include "groups/offsets/tombstones.h"
 
 struct esk_commit_log {
-    uint64_t end_offset;
+    uint64_t start_offset, end_offset;
     int32_t leader_epoch;
     /* Internal state: */
     struct esk_map by_key;
