@@ -85,13 +85,29 @@ def test_a_silenced_client_does_not_hide_another(broker, client):
     until(lambda: state() == ({"shop"}, 1, False), state)
     broker.esk("silence", "set", "others", "--address", "127.0.0.1")
     until(lambda: state() == (set(), 2, True), state)
+    for option, other, own in [("--user", "User:ann", "User:ANONYMOUS"),
+                               ("--user", "User:a*", "User:*"),
+                               ("--address", "10.0.0.0/8", "127.0.0.0/8"),
+                               ("--address", "::1", "::FFFF:7F00:1"),
+                               ("--address", "128.*", "127.0.*")]:
+        broker.esk("silence", "set", "others", option, other)
+        until(lambda: state() == ({"shop"}, 1, False), state)
+        broker.esk("silence", "set", "others", option, own)
+        until(lambda: state() == (set(), 2, True), state)
 
 
 def test_a_wrong_silence_is_refused_with_the_cause(client):
     for body, words in (({}, "needs a group"), ({"reason": "group_stuck"}, "needs a group"),
                         ({"group": "", "topic": "t"}, "group must have 1 to 255"),
                         ({"group": "*-test"}, "only at its end"), ({"grup": "g"}, "group"),
-                        ({"topic": 1}, "topic"),
+                        ({"topic": 1}, "topic"), ({"topic": "a,b"}, "topic"),
+                        ({"topic": "a b*"}, "topic"), ({"client_id": "c" * 160}, "use a prefix"),
+                        *(({"address": address}, "matches no client") for address in (
+                            "127.0.0.1:50000", "127.0.0.1:*", "localhost", "web-*", "[::1]",
+                            "10.0.0.0/33", "FE80:*")),
+                        ({"user": "ann", "reason": "group_stuck"}, "names no user"),
+                        ({"group": "g", "reason": "keys_split"}, "names no group"),
+                        ({"topic": "t", "reason": "client_throttled"}, "names no topic"),
                         *(({"topic": "t", "reason": reason}, "no warning that can be silenced")
                           for reason in ("no_majority", "damaged_files", "stuck"))):
         answer = client.put("/admin/silences/s", body)

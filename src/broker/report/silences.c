@@ -3,9 +3,13 @@
 #include "broker/report/silences.h"
 
 #include "broker/core/broker_private.h"
+#include "broker/report/clients/table_private.h"
 #include "broker/report/health.h"
 #include "model/names.h"
 #include "observe/limits.h"
+#include "security/acl.h"
+
+#include <stdlib.h>
 
 const struct esk_silences *esk_broker_silences(const struct esk_broker_shard *shard) {
     return &shard->catalogue.silences;
@@ -18,6 +22,86 @@ static bool can_be_silenced(struct esk_slice reason) {
         }
     }
     return false;
+}
+
+/* Returns an option of the silence about which its reason's warnings say nothing, or NULL. */
+static const char *find_unused_option(const struct esk_catalogue_silence_set *values) {
+    enum { GROUP = 1, TOPIC = 2, CLIENT_ID = 4, USER = 8, ADDRESS = 16 };
+    static const struct {
+        const char *prefix; /* Of the reason. Reasons that are not listed have all options. */
+        unsigned options;
+    } reasons[] = {
+        {"group_", GROUP | TOPIC},
+        {"queue_", GROUP | TOPIC},
+        {"dead_letters_blocked", GROUP | TOPIC},
+        {"partition_hot", GROUP | TOPIC},
+        {"keys_split", TOPIC},
+        {"client_throttled", CLIENT_ID | USER | ADDRESS},
+        {"kafka_address_unreached", CLIENT_ID | ADDRESS},
+    };
+    static const char *const names[] = {"group", "topic", "client id", "user", "address"};
+    const struct esk_slice given[] = {values->group, values->topic, values->client_id, values->user,
+                                      values->address};
+    for (size_t i = 0; i < sizeof reasons / sizeof reasons[0]; i++) {
+        const size_t size = strlen(reasons[i].prefix);
+        if (values->reason.size < size ||
+            memcmp(values->reason.data, reasons[i].prefix, size) != 0) {
+            continue;
+        }
+        for (size_t option = 0; option < sizeof given / sizeof given[0]; option++) {
+            if (given[option].size > 0 && (reasons[i].options & 1u << option) == 0) {
+                return names[option];
+            }
+        }
+    }
+    return NULL;
+}
+
+static bool is_prefix(struct esk_slice pattern) {
+    return pattern.size > 0 && pattern.data[pattern.size - 1] == '*';
+}
+
+/* A prefix is compared with the address as inet_ntop writes it. */
+static bool can_match_address(struct esk_slice pattern) {
+    if (!is_prefix(pattern)) {
+        return esk_acl_network_parse(pattern).is_valid;
+    }
+    const bool is_ipv4 = memchr(pattern.data, '.', pattern.size) != NULL;
+    for (size_t i = 0; i + 1 < pattern.size; i++) {
+        if (strchr(is_ipv4 ? "0123456789." : "0123456789abcdef:", pattern.data[i]) == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Refuses a silence that no warning can match. */
+static enum esk_err check_patterns(const struct esk_catalogue_silence_set *values,
+                                   struct esk_error *error) {
+    const char *unused = find_unused_option(values);
+    if (unused != NULL) {
+        return esk_fail(
+            error, ESK_ERR_INVALID, "the warning %.*s names no %s; leave out the %s or the reason",
+            (int)values->reason.size, (const char *)values->reason.data, unused, unused);
+    }
+    if (values->address.size > 0 && !can_match_address(values->address)) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "address: '%.*s' matches no client; give an IP address without a port, or "
+                        "a network such as 10.1.0.0/16",
+                        (int)values->address.size, (const char *)values->address.data);
+    }
+    if (values->client_id.size - is_prefix(values->client_id) >= ESKI_CLIENT_ID_BYTES) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "client_id: warnings have only the first %d bytes of an id; use a prefix",
+                        ESKI_CLIENT_ID_BYTES - 1);
+    }
+    /* A prefix is valid if some name begins with it. */
+    char *topic = esk_text_format("%.*s%s", (int)(values->topic.size - is_prefix(values->topic)),
+                                  values->topic.size > 0 ? (const char *)values->topic.data : "",
+                                  values->topic.size == 0 || is_prefix(values->topic) ? "a" : "");
+    enum esk_err err = esk_topic_name_check(esk_slice_text(topic), error);
+    free(topic);
+    return err;
 }
 
 static enum esk_err check_silence(const struct esk_silences *silences,
@@ -39,7 +123,7 @@ static enum esk_err check_silence(const struct esk_silences *silences,
                         "the limit of %d silences is reached; delete one, or use a prefix",
                         ESK_SILENCES_MAX);
     }
-    return ESK_OK;
+    return check_patterns(values, error);
 }
 
 static enum esk_err decide_silence(struct esk_change *change, const struct esk_catalogue *catalogue,

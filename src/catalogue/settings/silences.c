@@ -3,6 +3,7 @@
 #include "catalogue/settings/silences.h"
 
 #include "base/assert.h"
+#include "security/acl.h"
 
 #include <stdlib.h>
 
@@ -46,6 +47,22 @@ static bool matches(struct esk_slice pattern, const char *name) {
     return esk_slice_equal(pattern, esk_slice_text(name));
 }
 
+/* A user can also be written as the principal of an ACL. */
+static bool matches_user(struct esk_slice pattern, const char *user) {
+    static const char type[] = "User:";
+    const size_t size = sizeof type - 1;
+    return matches(pattern, user) ||
+           (pattern.size > size && memcmp(pattern.data, type, size) == 0 &&
+            matches(esk_slice(pattern.data + size, pattern.size - size), user));
+}
+
+static bool matches_address(struct esk_slice pattern, const char *address) {
+    const struct esk_acl_network network = esk_acl_network_parse(pattern);
+    const struct esk_acl_network client = esk_acl_network_parse(esk_slice_text(address ?: ""));
+    return matches(pattern, address) ||
+           (client.is_valid && esk_acl_network_contains(&network, client.address));
+}
+
 bool esk_silences_match(const struct esk_silences *silences, const char *reason,
                         const struct esk_problem_objects *about) {
     const struct esk_slice wanted = esk_slice_text(reason);
@@ -53,7 +70,8 @@ bool esk_silences_match(const struct esk_silences *silences, const char *reason,
         const struct esk_catalogue_silence_set *each = &silences->items[i].values;
         if (esk_slice_equal(each->reason, wanted) && matches(each->group, about->group) &&
             matches(each->topic, about->topic) && matches(each->client_id, about->client_id) &&
-            matches(each->user, about->user) && matches(each->address, about->address)) {
+            matches_user(each->user, about->user) &&
+            matches_address(each->address, about->address)) {
             return true;
         }
     }
