@@ -11,7 +11,19 @@ const WRITERS = [
   ['kafka_original-', 'Spring'], // with retry topics
   ['x-original-', 'Spring'], // Spring Cloud Stream
   ['__connect.errors.', 'Kafka Connect'],
+  ['__streams.errors.', 'Kafka Streams'],
 ];
+
+/** How the headers begin in which the frameworks record a letter's origin, failure and attempts.
+ * `esk produce` has the same list. */
+const FAILURE_HEADERS = [
+  'kafka_dlt-', 'kafka_original-', 'kafka_exception-', 'kafka_key-exception-',
+  'kafka_deliveryAttempt', 'retry_topic-', 'springDeserializerException',
+  'x-original-topic', 'x-original-partition', 'x-original-offset', 'x-original-timestamp',
+  'x-exception-', '__connect.errors.', '__streams.errors.',
+];
+
+export const isFailureHeader = ({ name }) => FAILURE_HEADERS.some(each => name?.startsWith(each));
 
 /** A share group's letter has the record's headers, and sometimes its key, under other names. */
 function unwrapped(letter) {
@@ -25,7 +37,7 @@ function unwrapped(letter) {
   };
 }
 
-/** Returns {writer, topic, partition, record}, or null. A record that was sent back keeps the
+/** Returns {writer, topic, partition, record}, or null. A record that was sent back may keep the
  * headers of its earlier failures, so the last ones count. */
 export function originOf(letter) {
   const headers = [...letter.headers].reverse();

@@ -6,7 +6,7 @@ import { fill, h, update } from './dom.js';
 import { size } from './format.js';
 import { actionDialog, dialog, rowList } from './forms.js';
 import { indent } from './json.js';
-import { originOf } from './letters.js';
+import { isFailureHeader, originOf } from './letters.js';
 import { announce, field, input, link, select } from './widgets.js';
 
 const EDITED_BYTES_MAX = 64 * 1024;
@@ -160,7 +160,13 @@ export async function produceDialog(shownTopic, produced, stored, decoded) {
   const key = editor('Key', NULL, input('key'));
   const value =
     editor('Value', EMPTY, h('textarea', { name: 'value', rows: 8, spellcheck: 'false' }));
-  const headers = rowList('header', like?.headers ?? [], headerEditor);
+  const failure = origin ? like.headers.filter(isFailureHeader) : [];
+  const headers = rowList('header',
+    like?.headers.filter(each => !failure.includes(each)) ?? [], headerEditor);
+  const failureChoice = select('failure_headers',
+    [['drop', 'Leave out'], ['keep', 'Keep']]);
+  const readHeaders = () => [...headers.read(),
+    ...failureChoice.value === 'keep' ? failure.map(each => headerEditor(each).read()) : []];
   const partitionField = field('Partition', input('partition',
     { type: 'number', min: 0, placeholder: 'by key', value: (origin ?? like)?.partition }),
   like && 'This is the original’s partition. Empty the field for another key or topic.');
@@ -187,6 +193,8 @@ export async function produceDialog(shownTopic, produced, stored, decoded) {
       h('div.fields', key.node), key.below,
       h('div.fields.top', value.node), value.below,
       headers.node,
+      failure.length > 0 && field('Headers about the failure', failureChoice,
+        'Spring does not retry a record that keeps the count of its attempts.'),
       !like && partitionField,
     ],
     label: 'Send',
@@ -195,7 +203,7 @@ export async function produceDialog(shownTopic, produced, stored, decoded) {
       return {
         method: 'POST',
         path: path`/topics/${name()}/produce`,
-        body: bodyOf(key.read(), value.read(), headers.read(),
+        body: bodyOf(key.read(), value.read(), readHeaders(),
           partition ? Number(partition) : undefined),
       };
     },

@@ -1,6 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """The console in Chromium: dead letters, integer keys, split keys, and the scope of the charts."""
-from harness.framework_letters import TRACE, connect_letter, spring_letter, write_letter
+from harness.framework_letters import (
+    OWN_HEADERS,
+    TRACE,
+    connect_letter,
+    letter_with_all_headers,
+    spring_letter,
+    write_letter,
+)
 from harness.waiting import until
 
 pytest_plugins = ["console_fixtures"]
@@ -32,9 +39,22 @@ def test_a_letter_of_spring_is_readable_and_returns_to_its_origin(broker, client
     tab.click("Produce again…")
     tab.see("Produce to orders")
     assert [field(tab, name) for name in ("topic", "partition", "key")] == ["orders", "2", "4711"]
+    tab.fill(failure_headers="keep")
     tab.click("Send")
     tab.see("Written to orders, partition 2")
     assert parts(client, "orders", 2) == parts(client, "dlt")[:1]
+
+
+def test_a_letter_of_kafka_streams_returns_without_its_failure(broker, client, visit):
+    client.create_topic("dlq")
+    client.create_topic("clicks", 3)
+    write_letter(broker, "dlq", letter_with_all_headers(2))
+    tab = visit(broker, "/topics/dlq/0/0")
+    tab.click("Produce again…")
+    tab.see("a dead letter of Kafka Streams")
+    tab.click("Send")
+    tab.see("Written to clicks, partition 2")
+    assert client.consume("clicks", 2)["records"][0]["headers"].keys() == {*OWN_HEADERS}
 
 
 def test_other_letters_name_their_origin_and_any_topic_can_be_chosen(broker, client, visit):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Dead letters with the headers that Spring and Kafka Connect write."""
+"""Dead letters with the headers that Spring, Kafka Connect and Kafka Streams write."""
 from harness.kafka import batch
 from harness.kafka_errors import Errors
 
@@ -19,6 +19,27 @@ def spring_letter(key, value, partition):
 def connect_letter(value, partition, topic="payments"):
     return {"key": "k", "value": value, "headers": [
         ("__connect.errors.topic", topic), ("__connect.errors.partition", str(partition))]}
+
+
+def streams_letter(value, partition):
+    return {"key": "k", "value": value, "headers": [
+        ("__streams.errors.topic", "clicks"), ("__streams.errors.partition", str(partition))]}
+
+
+# The first are the application's own, and the others record a failure.
+OWN_HEADERS = ["traceparent", "__TypeId__", "kafka_correlationId", "x-original-url"]
+FAILURE_HEADERS = [
+    "retry_topic-attempts", "retry_topic-backoff-timestamp", "retry_topic-original-timestamp",
+    "kafka_original-offset", "kafka_exception-message", "kafka_key-exception-fqcn",
+    "kafka_dlt-exception-fqcn", "kafka_deliveryAttempt", "springDeserializerExceptionValue",
+    "x-original-topic", "x-original-partition", "x-original-offset", "x-original-timestamp-type",
+    "x-exception-message", "__connect.errors.stage", "__streams.errors.stacktrace"]
+
+
+def letter_with_all_headers(partition):
+    letter = streams_letter("v", partition)
+    letter["headers"][:0] = [(name, "1") for name in sorted(OWN_HEADERS + FAILURE_HEADERS)]
+    return letter
 
 
 def write_letter(broker, topic, letter, partition=0):

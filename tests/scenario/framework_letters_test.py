@@ -8,7 +8,14 @@ import subprocess
 import pytest
 
 from harness.broker import esk_binary
-from harness.framework_letters import connect_letter, spring_letter, write_letter
+from harness.framework_letters import (
+    FAILURE_HEADERS,
+    OWN_HEADERS,
+    connect_letter,
+    letter_with_all_headers,
+    spring_letter,
+    write_letter,
+)
 from harness.guides import check_guide
 from harness.kafka import batch
 
@@ -82,7 +89,7 @@ def test_keys_are_shown_found_and_copied_as_integers(broker, client, letters):
     assert client.get("/topics/orders/records?integer_key=1x").status == 400
 
 
-def test_the_guide_s_pipes_keep_keys_headers_and_partitions(broker, client, tmp_path):
+def test_the_guide_s_pipes_keep_keys_and_partitions(broker, client, tmp_path):
     origins = {"orders-dlt": "orders", "sink-dlq": "payments"}
     for source, topic in origins.items():
         client.create_topic(source)
@@ -95,8 +102,22 @@ def test_the_guide_s_pipes_keep_keys_headers_and_partitions(broker, client, tmp_
     for source, topic in origins.items():
         assert [json.loads(line)["partition"] for line in broker.esk(
             "consume", topic, "--json", "-e", "base64").stdout.splitlines()] == [1, 2]
-        assert stored(broker, topic, "partition", "offset") == stored(
-            broker, source, "partition", "offset")[:2]
+        assert stored(broker, topic, "partition", "offset", "headers") == stored(
+            broker, source, "partition", "offset", "headers")[:2]
+
+
+def test_a_letter_returns_with_or_without_the_headers_of_its_failure(broker, client):
+    client.create_topic("dlq")
+    client.create_topic("clicks", 3)
+    write_letter(broker, "dlq", letter_with_all_headers(2))
+    line = broker.esk("consume", "dlq", "--json", "-e", "base64").stdout
+    command = ["produce", "clicks", "--records", "--partition-header", "__streams.errors.partition"]
+    assert broker.esk(*command, stdin=line).stderr.count("--drop-failure-headers") == 1
+    assert "Spring" not in broker.esk(*command, "--drop-failure-headers", stdin=line).stderr
+    kept, dropped = (each["headers"].keys() for each in client.consume("clicks", 2)["records"])
+    assert kept > {*OWN_HEADERS, *FAILURE_HEADERS} and dropped == {*OWN_HEADERS}
+    assert "needs --records" in broker.esk("produce", "clicks", "--drop-failure-headers",
+                                           stdin=line, check=False).stderr
 
 
 def test_a_record_without_a_partition_in_its_header_is_not_sent(broker, client):

@@ -29,6 +29,7 @@ struct command {
     const char *key_field;
     bool takes_records;
     bool keeps_partitions;
+    bool drops_failure_headers;
     const char *partition_header; /* NULL without --partition-header */
     bool is_undecided;            /* The first non-blank line will decide takes_records. */
     int64_t partition;            /* -1 without --partition */
@@ -38,6 +39,7 @@ struct command {
     bool takes_plain_lines; /* No option specifies the line format. */
     bool has_warned_text;
     bool has_warned_bytes;
+    bool has_warned_attempts;
 };
 
 /* Warns once that byte order marks and CRs are removed, and once that invalid UTF-8 is sent
@@ -174,6 +176,54 @@ static enum esk_err read_partition_header(struct command *command, struct esk_to
     return ESK_OK;
 }
 
+/* Returns whether a framework keeps its account of a dead letter in this header. console/letters.js
+ * has the same list. */
+static bool is_failure_header(struct esk_slice name) {
+    static const char *const prefixes[] = {
+        "kafka_dlt-",
+        "kafka_original-",
+        "kafka_exception-",
+        "kafka_key-exception-",
+        "kafka_deliveryAttempt",
+        "retry_topic-",
+        "springDeserializerException",
+        "x-original-topic",
+        "x-original-partition",
+        "x-original-offset",
+        "x-original-timestamp",
+        "x-exception-",
+        "__connect.errors.",
+        "__streams.errors.",
+    };
+    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
+        const size_t size = strlen(prefixes[i]);
+        if (name.size >= size && memcmp(name.data, prefixes[i], size) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Applies --drop-failure-headers, or else suggests it once if a letter returns with its attempts.
+ */
+static void drop_failure_headers(struct command *command, struct esk_tool_record *record) {
+    size_t kept = 0;
+    for (size_t i = 0; i < record->header_count; i++) {
+        const struct esk_slice name = record->headers[i].name;
+        if (command->drops_failure_headers && is_failure_header(name)) {
+            continue;
+        }
+        if (command->partition_header != NULL && !command->has_warned_attempts &&
+            esk_slice_equal(name, esk_slice_text("retry_topic-attempts"))) {
+            command->has_warned_attempts = true;
+            (void)esk_print_error(0, "Spring will not retry records that keep the header "
+                                     "retry_topic-attempts; --drop-failure-headers removes it");
+        }
+        record->headers[kept++] = record->headers[i];
+    }
+    record->header_count = kept;
+}
+
 /* Adds the record of a line or of a row of CSV, or reports why it has none. */
 static int take_record(struct eski_produce_state *producer, struct esk_slice line,
                        const char *fault) {
@@ -184,6 +234,9 @@ static int take_record(struct eski_produce_state *producer, struct esk_slice lin
     if (has_text && read_line(command, line, &record, &error) == ESK_OK &&
         read_partition_header(command, &record, &error) == ESK_OK &&
         check_for_encoding(producer, &record, &error) == ESK_OK) {
+        if (command->takes_records) {
+            drop_failure_headers(command, &record);
+        }
         if (command->partition >= 0) {
             record.partition = command->partition;
             record.offset = -1;
@@ -284,6 +337,10 @@ static int check_partition_options(const struct esk_arguments *arguments) {
          esk_arguments_given(arguments, "keep-partitions"))) {
         return esk_print_error(ESK_EXIT_USAGE, "--partition-header needs --records, and cannot be "
                                                "used with --partition or --keep-partitions");
+    }
+    if (esk_arguments_given(arguments, "drop-failure-headers") &&
+        !esk_arguments_given(arguments, "records")) {
+        return esk_print_error(ESK_EXIT_USAGE, "--drop-failure-headers needs --records");
     }
     return ESK_EXIT_DONE;
 }
@@ -443,6 +500,7 @@ int esk_produce(struct esk_session *session) {
         .key_field = esk_arguments_text(arguments, "key-field"),
         .takes_records = esk_arguments_given(arguments, "records"),
         .keeps_partitions = esk_arguments_given(arguments, "keep-partitions"),
+        .drops_failure_headers = esk_arguments_given(arguments, "drop-failure-headers"),
         .partition_header = esk_arguments_text(arguments, "partition-header"),
         .partition = partition->count ? (int64_t)partition->number : -1,
         .from_line = esk_arguments_number(arguments, "from-line"),
