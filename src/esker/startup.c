@@ -465,6 +465,8 @@ static void make_http(struct startup *startup) {
     esk_limit_set(ESK_LIMIT_REQUEST_SIZE, 0, options.body_bytes_max);
     read_origins(startup, &options);
     options.allowed_hosts = startup->options->values[ESK_OPTION_ALLOWED_HOSTS].text;
+    options.limits_registry_fields =
+        strcmp(startup->options->values[ESK_OPTION_REGISTRY_FIELDS].text, "confluent-7") == 0;
     if (startup->network != NULL) {
         uint64_t challenge;
         esk_random_bytes(startup->platform, &challenge, sizeof challenge);

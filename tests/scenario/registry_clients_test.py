@@ -287,3 +287,37 @@ def test_an_alias_neither_opens_a_schema_through_a_topic_nor_escapes_a_deny(make
 def test_an_alias_waits_for_feature_level_4(make_cluster):
     client = make_cluster(0).add(environment={"ESKER_PREVIOUS_RELEASE": "3"}).client()
     assert "feature level 4" in client.put("/config/a", {"alias": "b"}).error
+
+
+def test_confluents_routes_can_be_limited_to_the_fields_of_confluent_7(make_broker):
+    broker = make_broker("--registry-fields", "confluent-7")
+    client = broker.client()
+    text, other = {"schema": json.dumps(ADDRESS)}, {"schema": '"int"'}
+    version = {"subject", "version", "id", "schema"}
+    assert register(client, "address", ADDRESS).json == {"id": 1}
+    register(client, "order", order("Address"), references=TO_ADDRESS)
+    register(client, "json", {}, "JSON")
+    client.delete("/subjects/json")
+    check = "/compatibility/subjects/address/versions/latest"
+    for method, path, body, fields in [
+            ("GET", "/schemas/ids/1?fetchMaxId=false", None, {"schema"}),
+            ("GET", "/schemas/ids/1?subject=address", None, {"schema"}),
+            ("GET", "/schemas/ids/2?fetchMaxId=true", None, {"schema", "references", "maxId"}),
+            ("POST", "/subjects/address", text, version),
+            ("GET", "/subjects/address/versions/latest", None, version),
+            ("GET", "/subjects/json/versions/1?deleted=true", None, version | {"schemaType"}),
+            ("POST", check, other, {"is_compatible"}),
+            ("POST", check + "?verbose=true", other, {"is_compatible", "messages"}),
+            ("GET", "/config", None, {"compatibilityLevel"}),
+            *((*request, {"error_code", "message"}) for request in [
+                ("GET", "/subjects/absent/versions/latest", None), ("GET", "/schemas/ids/9", None),
+                ("POST", "/subjects/address/versions", other), ("PUT", "/subjects", {}),
+                ("POST", "/subjects/address/versions", b"{"), ("GET", "/schemas/tags/1", None)])]:
+        for headers in {"Accept": TYPE}, {}:
+            assert client.request(method, path, body, headers).json.keys() == fields, path
+    assert call(client, "GET", "/schemas").json[0].keys() == version
+    assert "type" in client.get("/schemas/1").json and "error" in client.get("/schemas/9").json
+    for header in {"Confluent-Accept-Unknown-Properties": "true"}, {"X-Requested-With": "console"}:
+        assert client.get("/schemas/ids/1", headers=header).json.keys() > {"guid", "type"}
+    assert json.loads(broker.esk("schema", "latest", "address", "--json").stdout)["type"] == "avro"
+    assert "does not exist" in broker.esk("schema", "latest", "absent", check=False).stderr

@@ -52,6 +52,21 @@ void eski_registry_identify_client(struct esk_request *request, const struct esk
     }
     struct esk_slice agent = esk_http_header_find(head, "user-agent");
     request->is_from_broker = agent.size > 6 && memcmp(agent.data, "esker/", 6) == 0;
+    request->accepts_all_fields =
+        request->is_from_broker || (agent.size > 4 && memcmp(agent.data, "esk/", 4) == 0) ||
+        contains(esk_http_header_find(head, "x-requested-with"), "console") ||
+        contains(esk_http_header_find(head, "confluent-accept-unknown-properties"), "true");
+}
+
+bool esk_registry_limits_fields(const struct esk_request *request) {
+    const struct esk_route *route = request->route;
+    if (!request->shard->http->options.limits_registry_fields || request->accepts_all_fields) {
+        return false;
+    }
+    return route == NULL
+               ? eski_path_is_registry(request->path)
+               : esk_route_is_registry(route) ||
+                     (request->is_registry_client && route->operation == ESK_OPERATION_SCHEMA_LIST);
 }
 
 void esk_registry_write_error(struct esk_json_writer *writer, int code, const char *text) {

@@ -59,6 +59,7 @@ struct esk_request {
     bool is_head;
     bool is_registry_client; /* Accept or Content-Type names the schema registry's media type. */
     bool is_from_broker;     /* The User-Agent is that of a mirror. */
+    bool accepts_all_fields; /* The registry's client is known to accept unknown fields. */
     bool accepts_gzip;       /* Set only for /metrics. */
     bool is_http_1_0;
     bool has_ignored_input; /* A warning says that a part of the request has no effect. */

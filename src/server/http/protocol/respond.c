@@ -12,6 +12,7 @@
 #include "base/time_units.h"
 #include "model/refused_record.h"
 #include "server/connection/account.h"
+#include "wire/json/members.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -171,10 +172,11 @@ static void fail(struct esk_request *request, enum esk_err err, const char *text
     request->response.content_type = JSON;
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "error");
     text = text && *text ? text : esk_err_meaning(err);
-    esk_json_write_text(&writer, text);
-    esk_error_write_code(&writer, request, err);
+    if (!esk_registry_limits_fields(request)) {
+        esk_json_add_text(&writer, "error", text);
+        esk_error_write_code(&writer, request, err);
+    }
     if (operation == ESK_OPERATION_PRODUCE || operation == ESK_OPERATION_APPEND) {
         const struct esk_refused_record record = esk_refused_record_of(text);
         write_if_known(&writer, "record", record.index);

@@ -29,6 +29,8 @@ void esk_request_log_internal(struct esk_request *request, enum esk_err err, con
 /* Returns whether the route belongs to Confluent's schema registry API, whose errors also have
  * error_code and message. */
 bool esk_route_is_registry(const struct esk_route *route);
+/* Returns whether the response may have only the fields that Confluent 7 sends. */
+bool esk_registry_limits_fields(const struct esk_request *request);
 void esk_registry_write_error(struct esk_json_writer *writer, int code, const char *text);
 
 #endif

@@ -34,9 +34,10 @@ struct esk_http_options {
      * ESK_HTTP_ORIGIN_BYTES_MAX bytes. Borrowed. */
     const char *const *cors_origins;
     size_t cors_origin_count;
-    const char *allowed_hosts; /* The value of --allowed-hosts, or NULL; borrowed. */
-    struct esk_rescue *rescue; /* Borrowed; NULL without a cluster key. */
-    const char *hosts_path;    /* The path of the hosts file; borrowed. */
+    const char *allowed_hosts;   /* The value of --allowed-hosts, or NULL; borrowed. */
+    bool limits_registry_fields; /* --registry-fields is confluent-7. */
+    struct esk_rescue *rescue;   /* Borrowed; NULL without a cluster key. */
+    const char *hosts_path;      /* The path of the hosts file; borrowed. */
 #ifdef ESK_TEST_HOOKS
     /* Only in builds with test hooks: the operation that is made to fail with an internal error,
      * "all" for every operation, or NULL. */

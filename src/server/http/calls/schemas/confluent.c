@@ -207,7 +207,8 @@ static void checked(struct esk_schema_operation *operation, enum esk_err err) {
     esk_json_open_object(&writer);
     esk_json_write_key(&writer, "is_compatible");
     esk_json_write_bool(&writer, err == ESK_OK);
-    if (err || ESK_CONTAINER(operation, struct eski_schema_call, operation)->query.is_verbose) {
+    if ((err && !esk_registry_limits_fields(request)) ||
+        ESK_CONTAINER(operation, struct eski_schema_call, operation)->query.is_verbose) {
         esk_json_write_key(&writer, "messages");
         esk_json_open_array(&writer);
         if (err) {

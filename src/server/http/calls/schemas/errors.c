@@ -70,12 +70,13 @@ void eski_registry_fail(struct esk_request *request, int status, int code, const
     va_end(arguments);
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "error");
-    esk_json_write_text(&writer, text);
     enum esk_err err = status == 404   ? ESK_ERR_NOT_FOUND
                        : status == 409 ? ESK_ERR_CONFLICT
                                        : ESK_ERR_INVALID;
-    esk_error_write_code(&writer, request, err);
+    if (!esk_registry_limits_fields(request)) {
+        esk_json_add_text(&writer, "error", text);
+        esk_error_write_code(&writer, request, err);
+    }
     /* Unlike other conflicts, an incompatible schema stops a producer until somebody acts. */
     esk_request_count_error(request, err == ESK_ERR_CONFLICT ? ESK_ERR_INVALID : err, text);
     if (request->is_registry_client) {

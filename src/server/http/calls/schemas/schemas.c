@@ -80,7 +80,7 @@ void eski_respond_id(struct esk_request *request) {
     esk_json_open_object(&writer);
     esk_json_write_key(&writer, "id");
     esk_json_write_uint64(&writer, call->operation.id);
-    if (esk_route_is_registry(request->route) &&
+    if (esk_route_is_registry(request->route) && !esk_registry_limits_fields(request) &&
         esk_broker_schema_version_any(request->broker, call->operation.subject,
                                       call->operation.version, &call->view) &&
         call->view.id == call->operation.id) {
@@ -92,15 +92,13 @@ void eski_respond_id(struct esk_request *request) {
 
 /* --- Listing schemas --- */
 
-static void write_labels(struct esk_json_writer *writer, const struct esk_schema_view *view) {
+static void write_version(struct esk_json_writer *writer, const struct esk_schema_view *view) {
     esk_json_write_key(writer, "id");
     esk_json_write_uint64(writer, view->id);
     esk_json_write_key(writer, "subject");
     esk_json_write_string(writer, view->subject);
     esk_json_write_key(writer, "version");
     esk_json_write_uint64(writer, view->version);
-    esk_json_write_key(writer, "type");
-    esk_json_write_text(writer, esk_schema_type_name(view->type));
 }
 
 bool eski_schema_is_listed(struct esk_request *request, const struct esk_schema_view *view) {
@@ -132,7 +130,8 @@ static void list_id(struct esk_request *request, struct esk_json_writer *writer,
         if (eski_schema_is_listed(request, view)) {
             call->shown++;
             esk_json_open_object(writer);
-            write_labels(writer, view);
+            write_version(writer, view);
+            esk_json_add_text(writer, "type", esk_schema_type_name(view->type));
             esk_json_close_object(writer);
         }
     } while (esk_broker_schema_next(view));
@@ -180,6 +179,30 @@ void eski_schema_list_run(struct esk_request *request) {
 
 /* --- Reading one schema --- */
 
+/* Writes the fields that precede the text. Confluent 7 omits the type AVRO, and says nothing about
+ * versions when it is asked for an id. */
+static void write_description(struct esk_json_writer *writer, struct esk_request *request,
+                              const struct esk_schema_view *view) {
+    const struct eski_schema_call *call = esk_request_call(request, sizeof *call);
+    const bool is_limited = esk_registry_limits_fields(request);
+    const bool is_version = call->operation.subject.size + call->listed.size > 0;
+    if (is_version || !is_limited) {
+        write_version(writer, view);
+    }
+    if (!is_limited) {
+        esk_json_add_text(writer, "type", esk_schema_type_name(view->type));
+        write_guid(writer, view);
+    }
+    if (!is_limited || view->type != ESK_SCHEMA_AVRO) {
+        esk_json_add_text(writer, "schemaType", esk_schema_type_label(view->type));
+    }
+    eski_schema_references_write(writer, view->links);
+    if (view->is_deleted && is_version && !is_limited) {
+        esk_json_write_key(writer, "deleted"); /* An id is never deleted, only a version. */
+        esk_json_write_bool(writer, true);
+    }
+}
+
 bool eski_schema_fill(struct esk_request *request, struct esk_buffer *out) {
     struct eski_schema_call *call = esk_request_call(request, sizeof *call);
     const struct esk_schema_view *view = &call->view;
@@ -187,15 +210,7 @@ bool eski_schema_fill(struct esk_request *request, struct esk_buffer *out) {
     if (!call->has_begun) {
         call->has_begun = true;
         esk_json_open_object(&writer);
-        write_labels(&writer, view);
-        write_guid(&writer, view);
-        esk_json_write_key(&writer, "schemaType");
-        esk_json_write_text(&writer, esk_schema_type_label(view->type));
-        eski_schema_references_write(&writer, view->links);
-        if (view->is_deleted && call->operation.subject.size + call->listed.size > 0) {
-            esk_json_write_key(&writer, "deleted"); /* An id is never deleted, only a version. */
-            esk_json_write_bool(&writer, true);
-        }
+        write_description(&writer, request, view);
         if (call->max_id > 0) {
             esk_json_add_uint64(&writer, "maxId", call->max_id);
         }
