@@ -85,6 +85,9 @@ enum esk_err esk_schema_avro_resolved(struct esk_schema_source source, struct es
 enum esk_err esk_schema_descriptor(struct esk_schema_source source, struct esk_buffer *out,
                                    struct esk_error *error);
 
+/* Begins the comment in which a text has the options of a descriptor that nothing defines. */
+#define ESK_SCHEMA_UNSHOWN_OPTIONS "/* options that cannot be shown:"
+
 /* Appends a protobuf schema as .proto text. A descriptor is converted and a text is copied. */
 enum esk_err esk_schema_proto_text(struct esk_schema_source source, struct esk_buffer *out,
                                    struct esk_error *error);

@@ -37,6 +37,7 @@ static inline bool check_one(enum esk_schema_type type, struct esk_slice text, b
     if (type == ESK_SCHEMA_PROTOBUF) { /* Every accepted schema must be printable. */
         ESK_ASSERT(esk_schema_proto_text(esk_schema_standalone(text), &again, &error) == ESK_OK ||
                    err != ESK_OK);
+        (void)esk_schema_descriptor(esk_schema_standalone(text), &again, &error);
     }
     struct esk_schema_identity identity = {0};
     again.size = 0;

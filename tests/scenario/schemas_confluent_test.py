@@ -217,7 +217,7 @@ def test_a_descriptor_is_shown_as_text(broker, client):
     shown = broker.esk("schema", "show", "2").stdout
     assert 'option java_package = "com.\\033";' in shown
     assert ('optional int32 size = 1 [deprecated = true, (p.unit) = "kg"] '
-            "/* options that cannot be shown: #5001 */;") in shown
+            "/* options that cannot be shown: #5001, encoded c8b80201 */;") in shown
     assert register(client, "again", shown, schemaType="PROTOBUF").status == 200
 
 

@@ -6,6 +6,7 @@
 #include "broker/registry/schemas_private.h"
 
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "broker/registry/denials.h"
 
 #include <stdlib.h>
@@ -142,6 +143,21 @@ static bool may_be_inlined(const struct esk_schema_operation *operation,
                                          NULL) == ESK_OK;
 }
 
+/* Returns whether the new text may be a conversion of a stored descriptor that is not the same
+ * schema. A single file lacks the imports of a FileDescriptorSet, and a text cannot name options
+ * that nothing defines. A registration without signs of either saves the conversions. */
+static bool may_be_incomplete_form(const struct esk_schema_operation *operation) {
+    return operation->type == ESK_SCHEMA_PROTOBUF && !is_import(operation) &&
+           operation->wanted_version == 0 &&
+           (operation->act == ESK_SCHEMA_LOOK_UP || operation->work->flaw.code != ESK_OK ||
+            operation->work->has_unshown_options);
+}
+
+static bool is_descriptor(const struct esk_schema *schema) {
+    return schema->type == ESK_SCHEMA_PROTOBUF &&
+           esk_schema_is_descriptor(esk_slice(schema->text->data, schema->text->size));
+}
+
 /* Collects the subject's versions that may equal the new schema, newest first. A look-up skips
  * those that the caller may not read, because they would hide a readable match. */
 static void collect_own(struct esk_schema_operation *operation, const struct esk_subject *subject) {
@@ -160,11 +176,19 @@ static void collect_own(struct esk_schema_operation *operation, const struct esk
             (is_import(operation) && !is_as_wanted(operation, schema))) {
             continue;
         }
-        bool is_inlined = may_be_inlined(operation, schema);
-        if ((is_inlined || may_be_same(operation, schema)) &&
+        const bool is_inlined = may_be_inlined(operation, schema);
+        const bool is_own = !is_inlined && may_be_same(operation, schema);
+        const bool is_converted =
+            is_inlined || (may_be_incomplete_form(operation) && is_descriptor(schema));
+        const bool is_readable =
+            (is_own || is_converted) &&
             (operation->act != ESK_SCHEMA_LOOK_UP ||
-             eski_schema_is_readable(schemas, operation->caller, schema, &known))) {
-            add(is_inlined ? &operation->work->inlined : &operation->work->own, schemas, schema);
+             eski_schema_is_readable(schemas, operation->caller, schema, &known));
+        if (is_readable && is_own) {
+            add(&operation->work->own, schemas, schema);
+        }
+        if (is_readable && is_converted) {
+            add(&operation->work->converted, schemas, schema);
         }
         if (newest_only) {
             break;
@@ -179,7 +203,7 @@ enum esk_err eski_schema_collect(struct esk_schema_operation *operation) {
     const struct esk_schema *newest = esk_subject_version(subject, 0, false);
     struct eski_schema_work *work = operation->work;
     eski_schema_candidates_clear(&work->own);
-    eski_schema_candidates_clear(&work->inlined);
+    eski_schema_candidates_clear(&work->converted);
     eski_schema_candidates_clear(&work->others);
     eski_schema_candidates_clear(&work->older);
     work->settings = eski_schema_settings_for(operation, schemas, subject);
@@ -210,8 +234,9 @@ uint64_t eski_schema_fingerprint(const struct esk_schema_identity *identity) {
 }
 
 /* See struct esk_schema_identity. SAME_TEXT means that only the subjects or versions of references
- * differ, and not their contents. */
-enum likeness { DIFFERENT, EQUIVALENT, SAME_TEXT, SAME };
+ * differ, and not their contents. IDENTICAL means the same bytes. An older release may have given
+ * different ids to spellings that are the same now, and each must keep finding its own. */
+enum likeness { DIFFERENT, EQUIVALENT, SAME_TEXT, SAME, IDENTICAL };
 
 /* Returns whether the references of the same name have the same subject and version. Their order
  * does not matter, and the first of a name counts, as in esk_schemas_resolve. */
@@ -240,6 +265,11 @@ static bool is_equal(const struct esk_buffer *one, const struct esk_buffer *othe
     return esk_slice_equal(esk_buffer_slice(one), esk_buffer_slice(other));
 }
 
+static bool has_same_bytes(const struct esk_schema_operation *operation,
+                           const struct esk_schema *schema) {
+    return esk_slice_equal(operation->text, esk_slice(schema->text->data, schema->text->size));
+}
+
 static enum likeness likeness_of(const struct esk_schema_operation *operation,
                                  const struct eski_schema_candidate *candidate) {
     const struct eski_schema_work *work = operation->work;
@@ -262,7 +292,7 @@ static enum likeness likeness_of(const struct esk_schema_operation *operation,
         !have_same_targets(operation->links, schema->links)) {
         return SAME_TEXT;
     }
-    return likeness;
+    return likeness == SAME && has_same_bytes(operation, schema) ? IDENTICAL : likeness;
 }
 
 /* Returns the candidate that is most like the new schema, and at least as much as `least`, or NULL.
@@ -277,9 +307,13 @@ static const struct esk_schema *find_like(const struct esk_schema_operation *ope
         const struct esk_schema *schema = candidates->list[i].schema;
         bool is_preferred =
             found != NULL && schema->id == operation->wanted_id && found->id != schema->id;
-        enum likeness likeness =
-            best < SAME || is_preferred ? likeness_of(operation, &candidates->list[i]) : DIFFERENT;
-        if (likeness >= least && (likeness > best || (likeness == best && is_preferred))) {
+        bool may_be_better = best < SAME || (best == SAME && has_same_bytes(operation, schema) &&
+                                             found->id != operation->wanted_id);
+        enum likeness likeness = may_be_better || is_preferred
+                                     ? likeness_of(operation, &candidates->list[i])
+                                     : DIFFERENT;
+        if (likeness >= least &&
+            (likeness > best || (is_preferred && likeness >= ESK_MIN(best, SAME)))) {
             found = schema;
             best = likeness;
         }
@@ -287,27 +321,49 @@ static const struct esk_schema *find_like(const struct esk_schema_operation *ope
     return found;
 }
 
-/* Returns the newest candidate whose resolved form is the new schema, or NULL. */
-static const struct esk_schema *find_inlined(const struct eski_schema_work *work,
-                                             enum likeness least) {
-    const struct esk_schema *found = NULL;
+/* Returns whether the new schema is the candidate after a conversion. */
+static bool is_form_of(const struct esk_schema_operation *operation,
+                       const struct eski_schema_candidate *candidate, enum likeness least,
+                       enum esk_err (*convert)(struct esk_schema_source, struct esk_buffer *,
+                                               struct esk_error *)) {
+    const struct eski_schema_work *work = operation->work;
+    const bool is_avro = operation->type == ESK_SCHEMA_AVRO;
+    struct esk_schema_source form = source_of(candidate);
     struct esk_schema_identity identity = {0};
     struct esk_buffer text = {0};
     struct esk_error ignored;
-    for (size_t i = 0; i < work->inlined.count && found == NULL; i++) {
-        text.size = 0;
-        if (esk_schema_avro_resolved(source_of(&work->inlined.list[i]), &text, &ignored) ==
-                ESK_OK &&
-            esk_schema_identify(ESK_SCHEMA_AVRO, esk_schema_standalone(esk_buffer_slice(&text)),
-                                true, &identity, &ignored) == ESK_OK &&
-            is_equal(&identity.canonical, &work->identity.canonical) &&
-            (least < SAME || is_equal(&identity.details, &work->identity.details))) {
-            found = work->inlined.list[i].schema;
-        }
+    bool is_form = convert(form, &text, &ignored) == ESK_OK;
+    form.text = esk_buffer_slice(&text);
+    form.reference_count = is_avro ? 0 : form.reference_count;
+    if (least >= SAME && !is_avro) { /* A text without the comment removes those options. */
+        is_form = is_form && esk_slice_equal(form.text, operation->text) &&
+                  esk_slice_equal(candidate->schema->links, operation->links);
+    } else {
+        is_form = is_form &&
+                  esk_schema_identify(operation->type, form, true, &identity, &ignored) == ESK_OK &&
+                  is_equal(&identity.canonical, &work->identity.canonical) &&
+                  (least < SAME || is_equal(&identity.details, &work->identity.details));
     }
     esk_schema_identity_fini(&identity);
     esk_buffer_fini(&text);
-    return found;
+    return is_form;
+}
+
+/* Returns the newest version of which the registry returns the new schema as a form, or NULL. */
+static const struct esk_schema *find_converted(const struct esk_schema_operation *operation,
+                                               enum likeness least) {
+    const struct eski_schema_candidates *all = &operation->work->converted;
+    for (size_t i = 0; i < all->count; i++) {
+        const struct eski_schema_candidate *candidate = &all->list[i];
+        if (is_form_of(operation, candidate, least,
+                       operation->type == ESK_SCHEMA_AVRO ? esk_schema_avro_resolved
+                       : esk_schema_is_descriptor(operation->text)
+                           ? esk_schema_descriptor
+                           : esk_schema_proto_client_text)) {
+            return candidate->schema;
+        }
+    }
+    return NULL;
 }
 
 static enum esk_err backward(const struct esk_schema_operation *operation,
@@ -385,7 +441,7 @@ void eski_schema_compare(struct esk_schema_operation *operation) {
         operation->act == ESK_SCHEMA_LOOK_UP || esk_schema_mode_is_read_only(work->settings.mode);
     enum likeness least = only_finds ? EQUIVALENT : SAME;
     work->match = find_like(operation, &work->own, least);
-    work->match = work->match != NULL ? work->match : find_inlined(work, least);
+    work->match = work->match != NULL ? work->match : find_converted(operation, least);
     if (work->match == NULL && work->flaw.code != ESK_OK && !is_import(operation)) {
         operation->error = work->flaw;
         work->err = work->flaw.code;

@@ -9,7 +9,7 @@ void eski_schema_finish(struct esk_schema_operation *operation, enum esk_err err
     struct esk_schemas_readers *readers = &operation->shard->catalogue.schemas.readers;
     eski_schema_dequeue_retry(operation);
     eski_schema_candidates_clear(&work->own);
-    eski_schema_candidates_clear(&work->inlined);
+    eski_schema_candidates_clear(&work->converted);
     eski_schema_candidates_clear(&work->others);
     eski_schema_candidates_clear(&work->older);
     esk_buffer_fini(&work->rewritten);

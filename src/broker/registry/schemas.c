@@ -306,6 +306,10 @@ static enum esk_err identify(struct esk_schema_operation *operation) {
                        "add it to the references",
                        missing->size > 200 ? 200 : (int)missing->size, (const char *)missing->data);
     }
+    work->has_unshown_options =
+        source.text.size > 0 &&
+        memmem(source.text.data, source.text.size, ESK_SCHEMA_UNSHOWN_OPTIONS,
+               strlen(ESK_SCHEMA_UNSHOWN_OPTIONS)) != NULL;
     work->fingerprint = eski_schema_fingerprint(&work->identity);
     return err ? err : check_size(operation);
 }

@@ -86,8 +86,9 @@ struct eski_schema_work {
     /* If its code is not ESK_OK, why the schema can only be imported or looked up. */
     struct esk_error flaw;
     struct eski_schema_candidates own; /* Versions of this subject that may equal the new schema. */
-    /* Versions of this subject that may equal it once their references are inlined. */
-    struct eski_schema_candidates inlined;
+    /* Versions of this subject that may equal it only in a form that the registry returns. */
+    struct eski_schema_candidates converted;
+    bool has_unshown_options; /* The text has ESK_SCHEMA_UNSHOWN_OPTIONS. */
     /* Versions of any subject that may equal the new schema. */
     struct eski_schema_candidates others;
     /* Versions with which the new schema must be compatible. */

@@ -65,7 +65,8 @@ static uint32_t form_of_this_program(void) {
          "\"precision\":4,\"scale\":2}],\"default\":null}]}"},
         {ESK_SCHEMA_PROTOBUF,
          "syntax = \"proto3\"; package p; message M { reserved 9; optional E e = 1 "
-         "[deprecated = true]; map<string, M> m = 2; enum E { A = 0; } "
+         "[deprecated = true, (confluent.field_meta).doc = 'd']; "
+         "map<string, M> m = 2; enum E { A = 0; } "
          "message NEntry { option map_entry = true; } }"},
     };
     struct esk_buffer forms;

@@ -210,6 +210,22 @@ struct esk_slice eski_proto_option(const struct eski_proto_option *list, const c
     return esk_slice("", 0);
 }
 
+struct esk_buffer eski_proto_options_in_order(const struct eski_proto_option *list) {
+    struct esk_buffer all = {0};
+    size_t count = 0;
+    for (const struct eski_proto_option *option = list; option != NULL; option = option->next) {
+        count++;
+    }
+    if (count > 0) {
+        struct eski_proto_option *copies = (void *)esk_buffer_grow(&all, count * sizeof *list);
+        all.size = count * sizeof *list;
+        for (; list != NULL; list = list->next) {
+            copies[--count] = *list;
+        }
+    }
+    return all;
+}
+
 void eski_proto_quote(struct esk_buffer *out, struct esk_slice bytes) {
     esk_buffer_u8(out, '"');
     for (size_t i = 0; i < bytes.size; i++) {
@@ -221,4 +237,13 @@ void eski_proto_quote(struct esk_buffer *out, struct esk_slice bytes) {
         }
     }
     esk_buffer_u8(out, '"');
+}
+
+size_t eski_proto_fixed_size(enum eski_proto_kind kind) {
+    if (kind == ESKI_PROTO_DOUBLE || kind == ESKI_PROTO_FIXED64 || kind == ESKI_PROTO_SFIXED64) {
+        return 8;
+    }
+    return kind == ESKI_PROTO_FLOAT || kind == ESKI_PROTO_FIXED32 || kind == ESKI_PROTO_SFIXED32
+               ? 4
+               : 0;
 }

@@ -8,6 +8,7 @@
 
 /* Returns a name such as "double", or NULL for an invalid kind. */
 const char *eski_proto_kind_name(enum eski_proto_kind kind);
+size_t eski_proto_fixed_size(enum eski_proto_kind kind); /* In bytes; 0 for variable sizes. */
 /* Looks up a scalar type by name. Returns false if the name is not a scalar type. */
 bool eski_proto_scalar(struct esk_slice name, enum eski_proto_kind *kind);
 /* Returns ESK_ERR_INVALID with the text "schema: WHAT 'NAME'". */
@@ -46,6 +47,10 @@ enum esk_err eski_proto_add_option(struct eski_proto_set *set, struct eski_proto
 /* Returns an option's value, or an empty slice if the option is absent. */
 struct esk_slice eski_proto_option(const struct eski_proto_option *list, const char *name);
 
+/* Returns an array with copies of the options, in the order of their source. The caller frees it.
+ */
+struct esk_buffer eski_proto_options_in_order(const struct eski_proto_option *list);
+
 /* Appends the bytes as a quoted string with canonical escapes. */
 void eski_proto_quote(struct esk_buffer *out, struct esk_slice bytes);
 /* Appends the unescaped bytes of a string literal, which is given without its quotes. */
@@ -82,33 +87,19 @@ enum eski_proto_options {
     ESKI_PROTO_OF_VALUE,
     ESKI_PROTO_OF_SERVICE,
     ESKI_PROTO_OF_METHOD,
+    ESKI_PROTO_OF_RANGE,
+    ESKI_PROTO_OF_FEATURES,
 };
 enum esk_err eski_proto_read_options(struct eski_proto_set *set, enum eski_proto_options of,
                                      struct esk_slice bytes, struct eski_proto_option **list);
 /* Returns whether `name` is a feature of a supported edition, such as "features.enum_type". */
 bool eski_proto_is_feature(struct esk_slice name);
 
-/* Returns whether an option can be omitted without changing the schema. `field` is NULL unless the
- * option belongs to a field. */
-bool eski_proto_option_is_implied(const struct eski_proto_option *option,
-                                  const struct eski_proto_field *field,
-                                  enum eski_proto_edition edition);
-/* Appends `name = value` for an option from a descriptor. `owner` is the options message, such as
- * "FieldOptions". Returns false if the option's definition is unknown; the appended text must then
- * be discarded. */
-bool eski_proto_print_option(struct eski_proto_set *set, const char *owner,
-                             const struct eski_proto_option *option, struct esk_buffer *out);
+/* Returns whether a compiler adds the option by itself. `field` is NULL unless the option belongs
+ * to a field. */
+bool eski_proto_option_is_generated(const struct eski_proto_option *option,
+                                    const struct eski_proto_field *field);
 
-/* The limit on definitions examined while decoding custom options, which takes about a second.
- * After the limit, options are treated as unknown. */
-#define ESKI_PROTO_STEPS_MAX 100000000
-const struct eski_proto_field *eski_proto_field_by_number(struct eski_proto_set *set,
-                                                          const struct eski_proto_message *message,
-                                                          uint64_t number);
-size_t eski_proto_fixed_size(enum eski_proto_kind kind); /* In bytes; 0 for variable sizes. */
-bool eski_proto_write_fixed(struct esk_buffer *out, enum eski_proto_kind kind,
-                            const uint8_t *bytes);
-void eski_proto_write_varint(struct esk_buffer *out, enum eski_proto_kind kind, uint64_t value);
 /* Returns whether a text has only base64 characters and is therefore parsed as a descriptor. */
 bool eski_proto_is_base64(struct esk_slice text);
 
@@ -116,11 +107,13 @@ bool eski_proto_is_base64(struct esk_slice text);
 enum esk_err eski_proto_name_all(struct eski_proto_set *set);
 enum esk_err eski_proto_resolve_all(struct eski_proto_set *set);
 enum esk_err eski_proto_check_all(struct eski_proto_set *set);
-/* Rewrites custom options so that text and descriptors yield the same canonical form. */
+/* Rewrites options so that they are the same in a text and in its descriptor. */
 enum esk_err eski_proto_normalize_all(struct eski_proto_set *set);
 
 /* Returns whether Confluent's registry knows the type even without an import (builtin_types.c). */
 bool eski_proto_is_builtin_type(struct esk_slice full_name);
+/* Returns the built-in types together with the built-in definitions of options. */
+struct esk_schema_source eski_proto_builtin_options(void);
 /* Returns whether the name may be that of a type in descriptor.proto. */
 bool eski_proto_is_descriptor_type(struct esk_slice full_name);
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The field names and numbers of the types that a schema may import without a reference. The record
  * codec links them by their full names. */
+#include "schema/protobuf/build_private.h"
 #include "schema/protobuf/codec_private.h"
 
 #include <stdio.h>
@@ -88,7 +89,15 @@ static const struct esk_schema_reference common_types[] = {
           "  }"
           "message Option { string name = 1; google.protobuf.Any value = 2; }"
           "enum Syntax { SYNTAX_PROTO2 = 0; SYNTAX_PROTO3 = 1; SYNTAX_EDITIONS = 2; }")},
-    {TEXT("google/protobuf/descriptor"), TEXT(descriptor_types)}, /* This must be the last. */
+    /* These two must be the last, because records seldom need the first and never the second. */
+    {TEXT("google/protobuf/descriptor"), TEXT(descriptor_types)},
+    {TEXT("confluent/meta"),
+     TEXT("syntax = 'proto3'; package confluent;"
+          "extend google.protobuf.FileOptions { Meta file_meta = 1088; }"
+          "extend google.protobuf.MessageOptions { Meta message_meta = 1088; }"
+          "extend google.protobuf.FieldOptions { Meta field_meta = 1088; }"
+          "extend google.protobuf.EnumOptions { Meta enum_meta = 1088; }"
+          "extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }")},
 };
 static const char well_known[] =
     "syntax = 'proto3'; package google.protobuf;"
@@ -110,10 +119,15 @@ static const char well_known[] =
     "message BoolValue { bool value = 1; } message StringValue { string value = 1; }"
     "message BytesValue { bytes value = 1; }";
 
-struct esk_schema_source eski_proto_builtin_types(bool with_descriptor) {
+struct esk_schema_source eski_proto_builtin_options(void) {
     return (struct esk_schema_source){TEXT(well_known), common_types,
-                                      sizeof common_types / sizeof common_types[0] -
-                                          !with_descriptor};
+                                      sizeof common_types / sizeof common_types[0]};
+}
+
+struct esk_schema_source eski_proto_builtin_types(bool with_descriptor) {
+    struct esk_schema_source source = eski_proto_builtin_options();
+    source.reference_count -= with_descriptor ? 1 : 2;
+    return source;
 }
 
 bool eski_proto_is_descriptor_type(struct esk_slice full_name) {

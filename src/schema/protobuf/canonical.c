@@ -36,21 +36,40 @@ static bool is_usual_json_name(struct esk_slice name, struct esk_slice quoted) {
     return at + 1 == quoted.size;
 }
 
-bool eski_proto_option_is_implied(const struct eski_proto_option *option,
-                                  const struct eski_proto_field *field,
-                                  enum eski_proto_edition edition) {
-    static const char *const of_the_text[] = {"features.enforce_naming_style",
-                                              "features.default_symbol_visibility"};
+bool eski_proto_option_is_generated(const struct eski_proto_option *option,
+                                    const struct eski_proto_field *field) {
     if (field != NULL && esk_slice_equal(option->name, esk_slice_text("json_name"))) {
         return is_usual_json_name(field->name, option->value);
     }
+    return esk_slice_equal(option->name, esk_slice_text("map_entry"));
+}
+
+/* Returns whether an option can be omitted without changing the schema. */
+static bool is_implied(const struct eski_proto_option *option, const struct eski_proto_field *field,
+                       enum eski_proto_edition edition) {
+    static const char *const of_the_text[] = {"features.enforce_naming_style",
+                                              "features.default_symbol_visibility"};
     if (field != NULL && esk_slice_equal(option->name, esk_slice_text("packed"))) {
         return esk_slice_equal(option->value,
                                esk_slice_text(edition == ESKI_PROTO_3 ? "true" : "false"));
     }
     return esk_slice_equal(option->name, esk_slice_text(of_the_text[0])) ||
            esk_slice_equal(option->name, esk_slice_text(of_the_text[1])) ||
-           esk_slice_equal(option->name, esk_slice_text("map_entry"));
+           eski_proto_option_is_generated(option, field);
+}
+
+/* Writes a message's value without the optional separators, which each printer sets differently. */
+static void write_braces(struct esk_buffer *out, struct esk_slice value) {
+    bool is_quoted = false;
+    for (size_t i = 0; i < value.size; i++) {
+        const uint8_t c = value.data[i];
+        is_quoted ^= c == '"';
+        if (is_quoted || strchr(" ,;:", c) == NULL) {
+            esk_buffer_u8(out, c);
+        } else if (out->data[out->size - 1] != ' ') {
+            esk_buffer_u8(out, ' ');
+        }
+    }
 }
 
 /* Writes an option's value. Floating-point defaults are normalized, so "1e3" equals "1000". */
@@ -60,6 +79,10 @@ static void write_value(struct esk_buffer *out, const struct eski_proto_option *
     char *end;
     bool is_real = field != NULL &&
                    (field->type.kind == ESKI_PROTO_FLOAT || field->type.kind == ESKI_PROTO_DOUBLE);
+    if (option->value.size > 0 && option->value.data[0] == '{') {
+        write_braces(out, option->value);
+        return;
+    }
     if (!is_real || option->value.size >= sizeof text ||
         !esk_slice_equal(option->name, esk_slice_text("default"))) {
         write_slice(out, "=", option->value);
@@ -79,7 +102,7 @@ static void write_options(struct esk_buffer *out, const struct eski_proto_option
     }
     struct eski_lines lines = eski_lines_begin();
     for (; options != NULL; options = options->next) {
-        if (!eski_proto_option_is_implied(options, field, edition)) {
+        if (!is_implied(options, field, edition)) {
             write_slice(&lines.text, " [", options->name);
             write_value(&lines.text, options, field);
             esk_buffer_u8(&lines.text, ']');

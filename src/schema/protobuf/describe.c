@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Encodes a .proto file as a FileDescriptorProto, for clients that cannot parse .proto text. Types
- * are written as full names. Only the options that affect how data is read are included. */
-#include "schema/protobuf/build_private.h"
+ * are written as full names. */
+#include "schema/protobuf/options_private.h"
 #include "wire/json/base64.h"
 
 #define SYNTAX_EDITIONS 14 /* FileDescriptorProto.edition */
@@ -9,21 +9,12 @@
 /* --- Writing protobuf's wire encoding --- */
 
 static void put_number(struct esk_buffer *out, unsigned number, uint64_t value) {
-    esk_buffer_uvarint(out, (uint64_t)number << 3);
-    esk_buffer_uvarint(out, value);
-}
-
-static void put_bytes(struct esk_buffer *out, unsigned number, struct esk_slice bytes) {
-    esk_buffer_uvarint(out, (uint64_t)number << 3 | 2);
-    esk_buffer_uvarint(out, bytes.size);
-    if (bytes.size > 0) {
-        esk_buffer_append(out, bytes.data, bytes.size);
-    }
+    eski_proto_put_number(out, number, ESKI_WIRE_VARINT, value);
 }
 
 /* Appends `part` as a length-delimited field and frees `part`. */
 static void put_part(struct esk_buffer *out, unsigned number, struct esk_buffer *part) {
-    put_bytes(out, number, esk_buffer_slice(part));
+    eski_proto_put_bytes(out, number, esk_buffer_slice(part));
     esk_buffer_fini(part);
 }
 
@@ -42,59 +33,42 @@ static void put_full_name(struct esk_buffer *out, unsigned number, struct esk_sl
 
 /* --- Encoding options --- */
 
-static const struct {
-    const char *name;
-    unsigned number;
-    const char *words[3]; /* The names of the values, starting at 1. */
-} features[] = {
-    {"features.field_presence", 1, {"EXPLICIT", "IMPLICIT", "LEGACY_REQUIRED"}},
-    {"features.enum_type", 2, {"OPEN", "CLOSED"}},
-    {"features.repeated_field_encoding", 3, {"PACKED", "EXPANDED"}},
-    {"features.utf8_validation", 4, {"", "VERIFY", "NONE"}},
-    {"features.message_encoding", 5, {"LENGTH_PREFIXED", "DELIMITED"}},
-    {"features.json_format", 6, {"ALLOW", "LEGACY_BEST_EFFORT"}},
-};
-
-/* Appends an options message with the features and at most one boolean option. `truth` is that
- * option's name, or NULL, and truth_number is its field number. */
+/* Appends the options of a definition in `scope` as the field `number`. */
 static void put_options(struct esk_buffer *out, unsigned number,
-                        const struct eski_proto_option *options, const char *truth,
-                        unsigned truth_number, unsigned features_number) {
-    struct esk_buffer set = begin_part();
-    struct esk_buffer own = begin_part();
-    struct esk_slice value = truth != NULL ? eski_proto_option(options, truth) : esk_slice("", 0);
-    if (value.size > 0) {
-        put_number(&own, truth_number, esk_slice_equal(value, esk_slice_text("true")));
-    }
-    for (size_t i = 0; i < sizeof features / sizeof features[0]; i++) {
-        value = eski_proto_option(options, features[i].name);
-        for (unsigned word = 0; word < 3 && value.size > 0; word++) {
-            if (features[i].words[word] != NULL &&
-                esk_slice_equal(value, esk_slice_text(features[i].words[word]))) {
-                put_number(&set, features[i].number, word + 1);
-            }
+                        const struct eski_proto_message *scope, enum eski_proto_options of,
+                        const struct eski_proto_option *list) {
+    struct esk_buffer all = eski_proto_options_in_order(list), part = begin_part();
+    const struct eski_proto_option *options = (const void *)all.data;
+    for (size_t i = 0; i < all.size / sizeof *options; i++) {
+        if (!eski_proto_option_is_pseudo(of, &options[i]) &&
+            !eski_proto_encode_option(scope, of, &options[i], &part)) {
+            eski_proto_encode_uninterpreted(&options[i], &part);
         }
     }
-    if (set.size > 0) {
-        put_bytes(&own, features_number, esk_buffer_slice(&set));
+    if (part.size > 0) {
+        eski_proto_put_bytes(out, number, esk_buffer_slice(&part));
     }
-    if (own.size > 0) {
-        put_bytes(out, number, esk_buffer_slice(&own));
-    }
-    esk_buffer_fini(&set);
-    esk_buffer_fini(&own);
+    esk_buffer_fini(&part);
+    esk_buffer_fini(&all);
 }
 
-static void put_reserved(struct esk_buffer *out, const struct eski_proto_reserved *reserved,
-                         bool is_enum) {
+static void put_visibility(struct esk_buffer *out, unsigned number, struct esk_slice visibility) {
+    if (visibility.size > 0) {
+        put_number(out, number, esk_slice_equal(visibility, esk_slice_text("local")) ? 1 : 2);
+    }
+}
+
+static void put_reserved(struct esk_buffer *out, const struct eski_proto_message *scope,
+                         const struct eski_proto_reserved *reserved, bool is_enum) {
     for (; reserved != NULL; reserved = reserved->next) {
         if (reserved->name.size > 0) {
-            put_bytes(out, is_enum ? 5 : 10, reserved->name);
+            eski_proto_put_bytes(out, is_enum ? 5 : 10, reserved->name);
             continue;
         }
         struct esk_buffer range = begin_part();
         put_number(&range, 1, (uint64_t)reserved->first);
         put_number(&range, 2, (uint64_t)(reserved->last + (is_enum ? 0 : 1)));
+        put_options(&range, 3, scope, ESKI_PROTO_OF_RANGE, reserved->options);
         put_part(out, is_enum ? 4 : reserved->is_for_extensions ? 5 : 9, &range);
     }
 }
@@ -133,7 +107,7 @@ static void put_type(struct esk_buffer *out, const struct eski_proto_type *type,
 static void put_text_option(struct esk_buffer *out, unsigned number, struct esk_slice value,
                             bool is_escaped) {
     if (value.size < 2 || (value.data[0] != '"' && value.data[0] != '\'')) {
-        put_bytes(out, number, value);
+        eski_proto_put_bytes(out, number, value);
         return;
     }
     struct esk_buffer text = begin_part();
@@ -149,7 +123,7 @@ static void put_text_option(struct esk_buffer *out, unsigned number, struct esk_
 static void put_names(struct esk_buffer *out, const struct eski_proto_field *field) {
     struct esk_slice json_name = eski_proto_option(field->options, "json_name");
     struct esk_slice value = eski_proto_option(field->options, "default");
-    put_bytes(out, 1, field->name);
+    eski_proto_put_bytes(out, 1, field->name);
     if (value.size > 0) {
         put_text_option(out, 7, value, field->type.kind == ESKI_PROTO_BYTES);
     }
@@ -176,14 +150,14 @@ static void put_map_entry(struct esk_buffer *out, const struct eski_proto_messag
     static const char *const names[] = {"key", "value"};
     const struct eski_proto_type *const types[] = {&field->key, &field->value};
     struct esk_buffer entry = begin_part();
-    put_bytes(&entry, 1, name);
+    eski_proto_put_bytes(&entry, 1, name);
     for (unsigned i = 0; i < 2; i++) {
         struct esk_buffer part = begin_part();
-        put_bytes(&part, 1, esk_slice_text(names[i]));
+        eski_proto_put_bytes(&part, 1, esk_slice_text(names[i]));
         put_number(&part, 3, i + 1);
         put_number(&part, 4, ESKI_PROTO_SINGULAR);
         put_type(&part, types[i], scope->file->edition);
-        put_bytes(&part, 10, esk_slice_text(names[i]));
+        eski_proto_put_bytes(&part, 10, esk_slice_text(names[i]));
         put_part(&entry, 2, &part);
     }
     struct esk_buffer options = begin_part();
@@ -237,44 +211,52 @@ static void put_field(struct esk_buffer *out, unsigned number,
     if (field->oneof != NULL) {
         put_number(&part, 9, index_of(scope, field->oneof));
     } else if (field->is_optional && edition == ESKI_PROTO_3) {
-        put_number(&part, 9, index_of(scope, NULL) + (*optionals)++);
+        if (field->extendee.name.size == 0) {
+            put_number(&part, 9, index_of(scope, NULL) + (*optionals)++);
+        }
         put_number(&part, 17, true);
     }
-    put_options(&part, 8, field->options, "packed", 2, 21);
+    put_options(&part, 8, scope, ESKI_PROTO_OF_FIELD, field->options);
     put_part(out, number, &part);
 }
 
 /* --- Encoding enums, messages and the file --- */
 
-static void put_enums(struct esk_buffer *out, unsigned number, const struct eski_proto_enum *type) {
-    for (; type != NULL; type = type->next) {
+static void put_enums(struct esk_buffer *out, unsigned number,
+                      const struct eski_proto_message *scope) {
+    for (const struct eski_proto_enum *type = scope->enums; type != NULL; type = type->next) {
         struct esk_buffer part = begin_part();
-        put_bytes(&part, 1, type->name);
+        eski_proto_put_bytes(&part, 1, type->name);
         for (const struct eski_proto_value *at = type->values; at != NULL; at = at->next) {
             struct esk_buffer value = begin_part();
-            put_bytes(&value, 1, at->name);
+            eski_proto_put_bytes(&value, 1, at->name);
             put_number(&value, 2, (uint64_t)at->number);
+            put_options(&value, 3, scope, ESKI_PROTO_OF_VALUE, at->options);
             put_part(&part, 2, &value);
         }
-        put_options(&part, 3, type->options, "allow_alias", 2, 7);
-        put_reserved(&part, type->reserved, true);
+        put_options(&part, 3, scope, ESKI_PROTO_OF_ENUM, type->options);
+        put_reserved(&part, scope, type->reserved, true);
+        put_visibility(&part, 6, type->visibility);
         put_part(out, number, &part);
     }
 }
 
-static void put_services(struct esk_buffer *out, const struct eski_proto_enum *service) {
-    for (; service != NULL; service = service->next) {
+static void put_services(struct esk_buffer *out, const struct eski_proto_file *file) {
+    for (const struct eski_proto_enum *service = file->services; service != NULL;
+         service = service->next) {
         struct esk_buffer part = begin_part();
-        put_bytes(&part, 1, service->name);
+        eski_proto_put_bytes(&part, 1, service->name);
         for (const struct eski_proto_value *at = service->values; at != NULL; at = at->next) {
             struct esk_buffer method = begin_part();
-            put_bytes(&method, 1, at->name);
+            eski_proto_put_bytes(&method, 1, at->name);
             put_full_name(&method, 2, at->input);
             put_full_name(&method, 3, at->output);
+            put_options(&method, 4, &file->top, ESKI_PROTO_OF_METHOD, at->options);
             put_number(&method, 5, at->streams_in);
             put_number(&method, 6, at->streams_out);
             put_part(&part, 2, &method);
         }
+        put_options(&part, 3, &file->top, ESKI_PROTO_OF_SERVICE, service->options);
         put_part(out, 6, &part);
     }
 }
@@ -316,7 +298,7 @@ static void put_message(struct esk_buffer *out, unsigned number,
                         const struct eski_proto_message *message) {
     struct esk_buffer part = begin_part();
     unsigned optionals = 0;
-    put_bytes(&part, 1, message->name);
+    eski_proto_put_bytes(&part, 1, message->name);
     for (const struct eski_proto_field *at = message->fields; at != NULL; at = at->next) {
         put_field(&part, 2, message, at, &optionals);
     }
@@ -328,8 +310,8 @@ static void put_message(struct esk_buffer *out, unsigned number,
             continue; /* It is written below. */
         }
         struct esk_buffer oneof = begin_part();
-        put_bytes(&oneof, 1, at->name);
-        put_options(&oneof, 2, at->options, NULL, 0, 1);
+        eski_proto_put_bytes(&oneof, 1, at->name);
+        put_options(&oneof, 2, message, ESKI_PROTO_OF_ONEOF, at->options);
         put_part(&part, 8, &oneof);
     }
     for (const struct eski_proto_field *at = message->fields; at != NULL && optionals > 0;
@@ -344,9 +326,10 @@ static void put_message(struct esk_buffer *out, unsigned number,
         }
     }
     put_nested(&part, message);
-    put_enums(&part, 4, message->enums);
-    put_options(&part, 7, message->options, "message_set_wire_format", 1, 12);
-    put_reserved(&part, message->reserved, false);
+    put_enums(&part, 4, message);
+    put_options(&part, 7, message, ESKI_PROTO_OF_MESSAGE, message->options);
+    put_reserved(&part, message, message->reserved, false);
+    put_visibility(&part, 11, message->visibility);
     put_part(out, number, &part);
 }
 
@@ -354,9 +337,9 @@ static void put_imports(struct esk_buffer *out, const struct eski_proto_import *
     unsigned index = 0;
     for (; import != NULL; import = import->next) {
         if (esk_slice_equal(import->modifier, esk_slice_text("option"))) {
-            continue; /* Such an import serves only custom options, which are not written. */
+            continue; /* It is written last, because it has no index. */
         }
-        put_bytes(out, 3, import->path);
+        eski_proto_put_bytes(out, 3, import->path);
         if (import->modifier.size > 0) {
             bool is_public = esk_slice_equal(import->modifier, esk_slice_text("public"));
             put_number(out, is_public ? 10 : 11, index);
@@ -367,25 +350,30 @@ static void put_imports(struct esk_buffer *out, const struct eski_proto_import *
 
 static void put_file(struct esk_buffer *out, const struct eski_proto_file *file) {
     unsigned optionals = 0;
-    put_bytes(out, 1, file->name.size > 0 ? file->name : esk_slice_text("default"));
+    eski_proto_put_bytes(out, 1, file->name.size > 0 ? file->name : esk_slice_text("default"));
     if (file->package.size > 0) {
-        put_bytes(out, 2, file->package);
+        eski_proto_put_bytes(out, 2, file->package);
     }
     put_imports(out, file->imports);
     for (const struct eski_proto_message *at = file->top.messages; at != NULL; at = at->next) {
         put_message(out, 4, at);
     }
-    put_enums(out, 5, file->top.enums);
-    put_services(out, file->services);
+    put_enums(out, 5, &file->top);
+    put_services(out, file);
     for (const struct eski_proto_field *at = file->top.extensions; at != NULL; at = at->next) {
         put_field(out, 7, &file->top, at, &optionals);
     }
-    put_options(out, 8, file->top.options, NULL, 0, 50);
+    put_options(out, 8, &file->top, ESKI_PROTO_OF_FILE, file->top.options);
     if (file->edition == ESKI_PROTO_3) {
-        put_bytes(out, 12, esk_slice_text("proto3"));
+        eski_proto_put_bytes(out, 12, esk_slice_text("proto3"));
     } else if (file->edition >= ESKI_PROTO_2023) {
-        put_bytes(out, 12, esk_slice_text("editions"));
+        eski_proto_put_bytes(out, 12, esk_slice_text("editions"));
         put_number(out, SYNTAX_EDITIONS, file->edition);
+    }
+    for (const struct eski_proto_import *at = file->imports; at != NULL; at = at->next) {
+        if (esk_slice_equal(at->modifier, esk_slice_text("option"))) {
+            eski_proto_put_bytes(out, 15, at->path);
+        }
     }
 }
 

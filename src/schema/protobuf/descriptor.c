@@ -45,7 +45,7 @@ bool eski_proto_next_item(struct esk_reader *reader, struct eski_proto_item *ite
         return false;
     }
     uint64_t tag = esk_read_uvarint(reader);
-    *item = (struct eski_proto_item){.number = tag >> 3};
+    *item = (struct eski_proto_item){.number = tag >> 3, .wire = tag & 7};
     switch (tag & 7) {
     case 0:
         item->value = esk_read_uvarint(reader);
@@ -237,13 +237,17 @@ static enum esk_err parse_field(struct eski_proto_message *message, struct eski_
 /* --- Parsing enums, services and messages --- */
 
 /* Parses a range. Its `end` is exclusive for a message and inclusive for an enum. */
-static enum esk_err parse_range(const struct eski_proto_set *set, struct esk_slice bytes,
-                                bool is_enum, struct eski_proto_reserved *reserved) {
+static enum esk_err parse_range(struct eski_proto_set *set, struct esk_slice bytes, bool is_enum,
+                                struct eski_proto_reserved *reserved) {
     struct esk_reader reader = esk_reader(bytes);
     struct eski_proto_item item;
     while (eski_proto_next_item(&reader, &item)) {
         if (item.number <= 2) {
             *(item.number == 1 ? &reserved->first : &reserved->last) = (int32_t)item.value;
+        } else if (item.number == 3 && reserved->is_for_extensions &&
+                   eski_proto_read_options(set, ESKI_PROTO_OF_RANGE, item.bytes,
+                                           &reserved->options) != ESK_OK) {
+            return ESK_ERR_TOO_LARGE;
         }
     }
     reserved->last -= !is_enum;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Decodes the options in descriptors, using the field numbers of descriptor.proto, into the form
- * that they have in .proto text. Any other field is an extension and is kept as its number and
- * bytes. */
-#include "schema/protobuf/build_private.h"
+ * that they have in .proto text. Any other field is named by its number, until normalize.c finds
+ * its definition. */
+#include "schema/protobuf/options_private.h"
 
 #include <inttypes.h>
 
@@ -112,6 +112,7 @@ static const struct row of_method[] = {{33, TRUTH, "deprecated"},
                                        {34, EFFECTS, "idempotency_level"},
                                        {35, FEATURES, "features"},
                                        {0, 0, NULL}};
+static const struct row of_range[] = {{50, FEATURES, "features"}, {0, 0, NULL}};
 static const struct row features[] = {
     {1, CARDINALITIES, "features.field_presence"},
     {2, ENUMS, "features.enum_type"},
@@ -128,6 +129,7 @@ static const struct row *const tables[] = {
     [ESKI_PROTO_OF_FIELD] = of_field,     [ESKI_PROTO_OF_ONEOF] = of_oneof,
     [ESKI_PROTO_OF_ENUM] = of_enum,       [ESKI_PROTO_OF_VALUE] = of_value,
     [ESKI_PROTO_OF_SERVICE] = of_service, [ESKI_PROTO_OF_METHOD] = of_method,
+    [ESKI_PROTO_OF_RANGE] = of_range,     [ESKI_PROTO_OF_FEATURES] = features,
 };
 
 bool eski_proto_is_feature(struct esk_slice name) {
@@ -161,53 +163,66 @@ static void write_value(struct esk_buffer *value, enum form form,
     }
 }
 
+/* Adds the option of one field. `encoded` is that field as the options message has it. */
+static enum esk_err add_option(struct eski_proto_set *set, const struct row *row, bool is_feature,
+                               const struct eski_proto_item *item, struct esk_slice encoded,
+                               struct eski_proto_option **list) {
+    struct esk_buffer text = {0};
+    if (row->name != NULL) {
+        esk_buffer_append_text(&text, row->name);
+    } else {
+        esk_buffer_format(&text, "%s#%" PRIu64, is_feature ? "features." : "", item->number);
+    }
+    size_t size = text.size;
+    if (row->name != NULL) {
+        write_value(&text, row->form, item);
+    } else {
+        write_unknown(&text, item);
+    }
+    struct esk_slice copy = eski_proto_copy(set, esk_buffer_slice(&text));
+    esk_buffer_fini(&text);
+    enum esk_err err = copy.data != NULL && encoded.data != NULL
+                           ? eski_proto_add_option(set, list, esk_slice(copy.data, size),
+                                                   esk_slice(copy.data + size, copy.size - size))
+                           : ESK_ERR_TOO_LARGE;
+    if (err == ESK_OK) {
+        (*list)->encoded = encoded;
+    }
+    return err;
+}
+
+/* `outer` is the field that holds these features, or NULL if `bytes` is an options message. */
 static enum esk_err read_rows(struct eski_proto_set *set, const struct row *rows,
-                              struct esk_slice bytes, struct eski_proto_option **list) {
+                              const struct row *outer, struct esk_slice bytes,
+                              struct eski_proto_option **list) {
     struct esk_reader reader = esk_reader(bytes);
     struct eski_proto_item item;
+    struct esk_buffer wrapped = {0};
     enum esk_err err = ESK_OK;
-    while (err == ESK_OK && eski_proto_next_item(&reader, &item)) {
+    for (const uint8_t *start = reader.at; err == ESK_OK && eski_proto_next_item(&reader, &item);
+         start = reader.at) {
+        struct esk_slice encoded = esk_slice(start, (size_t)(reader.at - start));
         const struct row *row = rows;
         while (row->name != NULL && row->number != item.number) {
             row++;
         }
+        if (outer != NULL) {
+            wrapped.size = 0;
+            eski_proto_put_bytes(&wrapped, outer->number, encoded);
+            encoded = eski_proto_copy(set, esk_buffer_slice(&wrapped));
+        }
         if (row->name != NULL && row->form == FEATURES) {
-            err = read_rows(set, features, item.bytes, list);
-            continue;
-        }
-        struct esk_buffer text;
-        esk_buffer_init(&text);
-        if (row->name != NULL) {
-            esk_buffer_append_text(&text, row->name);
-        } else {
-            esk_buffer_format(&text, "%s#%" PRIu64, rows == features ? "features." : "",
-                              item.number);
-        }
-        size_t size = text.size;
-        if (row->name != NULL) {
-            write_value(&text, row->form, &item);
-        } else {
-            write_unknown(&text, &item);
-        }
-        struct esk_slice copy = eski_proto_copy(set, esk_buffer_slice(&text));
-        esk_buffer_fini(&text);
-        err = copy.data != NULL
-                  ? eski_proto_add_option(set, list, esk_slice(copy.data, size),
-                                          esk_slice(copy.data + size, copy.size - size))
-                  : ESK_ERR_TOO_LARGE;
-        if (err == ESK_OK && row->name == NULL && rows != features) {
-            struct eski_proto_item *kept = eski_proto_alloc(set, sizeof *kept);
-            err = kept != NULL ? ESK_OK : ESK_ERR_TOO_LARGE;
-            (*list)->item = kept;
-            if (kept != NULL) {
-                *kept = item;
-            }
+            err = read_rows(set, features, row, item.bytes, list);
+        } else if (outer != NULL || item.number != ESKI_UNINTERPRETED_OPTION ||
+                   !eski_proto_read_uninterpreted(set, item.bytes, list)) {
+            err = add_option(set, row, outer != NULL, &item, encoded, list);
         }
     }
+    esk_buffer_fini(&wrapped);
     return err;
 }
 
 enum esk_err eski_proto_read_options(struct eski_proto_set *set, enum eski_proto_options of,
                                      struct esk_slice bytes, struct eski_proto_option **list) {
-    return read_rows(set, tables[of], bytes, list);
+    return read_rows(set, tables[of], NULL, bytes, list);
 }

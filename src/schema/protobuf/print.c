@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Prints a descriptor as readable .proto text. The text is the same schema, except that a custom
- * option whose definition was not supplied is only mentioned in a comment. */
-#include "schema/protobuf/build_private.h"
+ * option whose definition was not supplied stays encoded, in a comment. */
+#include "schema/protobuf/options_private.h"
 
 #include "base/min_max.h"
+#include "model/names.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -110,40 +111,54 @@ static void print_type(const struct printer *printer, const struct eski_proto_me
 
 /* --- Printing options --- */
 
-/* Prints options as statements or, for a field or enum value, in brackets. `owner` is the name of
- * the options message in descriptor.proto. The list is in reverse order. */
-static void print_options(const struct printer *printer, const struct eski_proto_option *options,
-                          const char *owner, const struct eski_proto_field *field,
-                          bool in_brackets) {
-    struct esk_buffer list = {0}, text = {0}, unknown = {0};
-    size_t printed_count = 0;
-    for (; options != NULL; options = options->next) {
-        esk_buffer_append(&list, options, sizeof *options);
+/* `field` is NULL unless the option belongs to a field. */
+static void print_option(struct esk_buffer *out, const struct eski_proto_option *option,
+                         const struct eski_proto_field *field) {
+    const struct esk_slice value = option->value;
+    esk_buffer_format(out, "%.*s = ", TEXT(option->name));
+    if (field != NULL && field->type.kind != ESKI_PROTO_BYTES && value.size >= 2 &&
+        value.data[0] == '"' && eski_proto_option_is_pseudo(ESKI_PROTO_OF_FIELD, option)) {
+        struct esk_buffer text = {0};
+        eski_proto_unescape(&text, esk_slice(value.data + 1, value.size - 2));
+        eski_proto_quote_text(out, esk_buffer_slice(&text));
+        esk_buffer_fini(&text);
+    } else {
+        eski_append(out, value);
     }
-    for (size_t i = list.size / sizeof *options; i-- > 0;) {
+}
+
+/* Prints options as statements or, for a field, an enum value or a range, in brackets. */
+static void print_options(const struct printer *printer, const struct eski_proto_option *options,
+                          const struct eski_proto_field *field, bool in_brackets) {
+    struct esk_buffer list = eski_proto_options_in_order(options), unknown = {0};
+    size_t printed_count = 0;
+    for (size_t i = 0; i < list.size / sizeof *options; i++) {
         const struct eski_proto_option *option = (const struct eski_proto_option *)list.data + i;
-        text.size = 0;
-        if (eski_proto_option_is_implied(option, field, printer->set->main->edition)) {
+        if (eski_proto_option_is_generated(option, field)) {
             continue;
         }
-        if (!eski_proto_print_option(printer->set, owner, option, &text)) {
-            esk_buffer_format(&unknown, " %.*s", TEXT(option->name));
+        if (option->value.size == 0 || option->value.data[0] == '#') { /* An unknown value. */
+            esk_buffer_format(&unknown, " %.*s, encoded ", TEXT(option->name));
+            for (size_t at = 0; at < option->encoded.size; at++) {
+                esk_buffer_format(&unknown, "%02x", option->encoded.data[at]);
+            }
         } else if (in_brackets) {
-            esk_buffer_format(printer->out, "%s%.*s", printed_count++ > 0 ? ", " : " [",
-                              TEXT(text));
+            esk_buffer_append_text(printer->out, printed_count++ > 0 ? ", " : " [");
+            print_option(printer->out, option, field);
         } else {
             begin_line(printer);
-            esk_buffer_format(printer->out, "option %.*s;\n", TEXT(text));
+            esk_buffer_append_text(printer->out, "option ");
+            print_option(printer->out, option, field);
+            esk_buffer_append_text(printer->out, ";\n");
         }
     }
     esk_buffer_append_text(printer->out, printed_count > 0 ? "]" : "");
     if (unknown.size > 0) {
-        esk_buffer_format(printer->out, "%*s/* options that cannot be shown:%.*s */%s",
+        esk_buffer_format(printer->out, "%*s" ESK_SCHEMA_UNSHOWN_OPTIONS "%.*s */%s",
                           in_brackets ? 1 : 2 * (int)printer->depth, "", TEXT(unknown),
                           in_brackets ? "" : "\n");
     }
     esk_buffer_fini(&list);
-    esk_buffer_fini(&text);
     esk_buffer_fini(&unknown);
 }
 
@@ -195,7 +210,7 @@ static void print_field(struct printer *printer, const struct eski_proto_message
     }
     const struct esk_slice name = has_body ? field->type.message->name : field->name;
     esk_buffer_format(out, " %.*s = %" PRIu32, TEXT(name), field->number);
-    print_options(printer, field->options, "FieldOptions", field, true);
+    print_options(printer, field->options, field, true);
     esk_buffer_append_text(out, has_body ? " {\n" : ";\n");
     if (has_body) {
         printer->depth++;
@@ -212,7 +227,7 @@ static void print_fields(struct printer *printer, const struct eski_proto_messag
             print_field(printer, scope, field, printed);
         } else if (esk_u64_map_put(printed, (uintptr_t)field->oneof, printed) == NULL) {
             open_block(printer, esk_slice("", 0), "oneof", field->oneof->name);
-            print_options(printer, field->oneof->options, "OneofOptions", NULL, false);
+            print_options(printer, field->oneof->options, NULL, false);
             for (const struct eski_proto_field *member = field; member; member = member->next) {
                 if (member->oneof == field->oneof) {
                     print_field(printer, scope, member, printed);
@@ -254,6 +269,7 @@ static void print_reserved(const struct printer *printer, const struct eski_prot
         } else {
             esk_buffer_format(out, "%" PRId64 " to %" PRId64, range->first, range->last);
         }
+        print_options(printer, range->options, NULL, true);
         esk_buffer_append_text(out, ";\n");
     }
     esk_buffer_fini(&list);
@@ -261,11 +277,11 @@ static void print_reserved(const struct printer *printer, const struct eski_prot
 
 static void print_enum(struct printer *printer, const struct eski_proto_enum *type) {
     open_block(printer, type->visibility, "enum", type->name);
-    print_options(printer, type->options, "EnumOptions", NULL, false);
+    print_options(printer, type->options, NULL, false);
     for (const struct eski_proto_value *value = type->values; value != NULL; value = value->next) {
         begin_line(printer);
         esk_buffer_format(printer->out, "%.*s = %" PRId64, TEXT(value->name), value->number);
-        print_options(printer, value->options, "EnumValueOptions", NULL, true);
+        print_options(printer, value->options, NULL, true);
         esk_buffer_append_text(printer->out, ";\n");
     }
     print_reserved(printer, type->reserved, INT32_MAX);
@@ -275,8 +291,7 @@ static void print_enum(struct printer *printer, const struct eski_proto_enum *ty
 static void print_members(struct printer *printer, const struct eski_proto_message *scope) {
     struct esk_u64_map printed; /* The oneofs and group messages already printed. */
     esk_u64_map_init(&printed);
-    print_options(printer, scope->options, scope->parent ? "MessageOptions" : "FileOptions", NULL,
-                  false);
+    print_options(printer, scope->options, NULL, false);
     print_fields(printer, scope, &printed);
     print_reserved(printer, scope->reserved, ESKI_PROTO_NUMBER_MAX);
     for (const struct eski_proto_message *inner = scope->messages; inner; inner = inner->next) {
@@ -300,7 +315,7 @@ static void print_members(struct printer *printer, const struct eski_proto_messa
 static void print_service(struct printer *printer, const struct eski_proto_enum *service) {
     struct esk_buffer *out = printer->out;
     open_block(printer, esk_slice("", 0), "service", service->name);
-    print_options(printer, service->options, "ServiceOptions", NULL, false);
+    print_options(printer, service->options, NULL, false);
     for (const struct eski_proto_value *method = service->values; method; method = method->next) {
         begin_line(printer);
         esk_buffer_format(out, "rpc %.*s(%s", TEXT(method->name),
@@ -311,7 +326,7 @@ static void print_service(struct printer *printer, const struct eski_proto_enum 
         esk_buffer_append_text(out, method->options != NULL ? ") {\n" : ");\n");
         if (method->options != NULL) {
             printer->depth++;
-            print_options(printer, method->options, "MethodOptions", NULL, false);
+            print_options(printer, method->options, NULL, false);
             close_block(printer);
         }
     }
@@ -339,8 +354,10 @@ static void print_file(struct printer *printer, const struct eski_proto_file *fi
     for (const struct eski_proto_enum *service = file->services; service; service = service->next) {
         print_service(printer, service);
     }
+    const bool is_utf8 = esk_utf8_valid(esk_slice(out->data + start, out->size - start));
     for (size_t i = start; i < out->size; i++) { /* Names in a descriptor may contain any bytes. */
-        bool is_printable = out->data[i] == '\n' || (out->data[i] >= ' ' && out->data[i] <= '~');
+        const uint8_t c = out->data[i];
+        bool is_printable = c == '\n' || (c >= ' ' && c <= '~') || (c > 0x7f && is_utf8);
         out->data[i] = is_printable ? out->data[i] : '?';
     }
 }
@@ -355,6 +372,7 @@ static enum esk_err print_source(struct esk_schema_source source, bool keeps_ind
         return ESK_OK;
     }
     enum esk_err err = eski_proto_init(&set, &source, true, error != NULL ? error : &own);
+    err = err ? err : eski_proto_normalize_all(&set);
     if (err == ESK_OK) {
         eski_proto_write_shifted(&set.main->top, &shifted);
         struct printer printer = {

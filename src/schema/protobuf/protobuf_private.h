@@ -53,6 +53,7 @@ enum eski_proto_label { ESKI_PROTO_SINGULAR = 1, ESKI_PROTO_REQUIRED, ESKI_PROTO
 /* One field of a message in protobuf's wire format. */
 struct eski_proto_item {
     uint64_t number;
+    unsigned wire;          /* The wire type. */
     uint64_t value;         /* The value of a varint. */
     struct esk_slice bytes; /* The content of any other wire type. */
 };
@@ -62,7 +63,7 @@ struct eski_proto_item {
 struct eski_proto_option {
     struct eski_proto_option *next;
     struct esk_slice name, value;
-    const struct eski_proto_item *item; /* A descriptor's encoded custom option, or NULL. */
+    struct esk_slice encoded; /* The field of the options message, if it came from a descriptor. */
 };
 
 struct eski_proto_type {
@@ -101,6 +102,8 @@ struct eski_proto_reserved {
     struct esk_slice name;
     int64_t first, last;
     bool is_for_extensions;
+    /* Not part of the schema's identity, because generated code omits them. */
+    struct eski_proto_option *options;
 };
 
 struct eski_proto_value { /* An enum value, or a service method. */
@@ -175,9 +178,10 @@ struct eski_proto_set {
     struct esk_map extension_names; /* full name -> field */
     /* The pairs of files in which the first file can use the definitions of the second. */
     struct esk_u64_map visibility_map;
-    struct esk_buffer scratch; /* Holds lookup keys. */
+    struct eski_proto_set *known; /* The built-in types, once an option has needed them. Owned. */
+    struct esk_buffer scratch;    /* Holds lookup keys. */
     uint64_t work;         /* The bytes of names built for lookups, counted to limit the work. */
-    uint64_t option_steps; /* The number of definitions examined for custom options. */
+    uint64_t option_steps; /* The work for options; see eski_proto_spend. */
     struct esk_slice missing_type; /* A type of the main file that no supplied file defines. */
     bool is_lenient;       /* See esk_schema_identify. Unknown types are compared by name. */
     bool needs_descriptor; /* The types of descriptor.proto are large, and few schemas use them. */
@@ -193,6 +197,9 @@ void eski_proto_fini(struct eski_proto_set *set);
 const struct eski_proto_message *eski_proto_message_of(const struct eski_proto_set *set,
                                                        struct esk_slice package,
                                                        struct esk_slice path);
+/* Resolves the type by its full name, whichever file defines it. Leaves an unknown type as it is.
+ */
+void eski_proto_find_type(const struct eski_proto_set *set, struct eski_proto_type *type);
 /* Returns the extension of the message `full_name` with this field number, or NULL. */
 const struct eski_proto_field *eski_proto_extension(const struct eski_proto_set *set,
                                                     struct esk_slice full_name, uint32_t number);

@@ -371,9 +371,11 @@ enum esk_err eski_proto_resolve_all(struct eski_proto_set *set) {
     for (struct eski_proto_file *file = set->files; err == ESK_OK && file != NULL;
          file = file->next) {
         err = make_visible(file, file, 0);
-        err = err ? err
-                  : resolve_members(&file->top,
-                                    (struct features){.is_closed = file->edition == ESKI_PROTO_2});
+        err =
+            err ? err
+                : resolve_members(&file->top,
+                                  (struct features){.is_closed = file->edition == ESKI_PROTO_2,
+                                                    .is_implicit = file->edition == ESKI_PROTO_3});
         for (struct eski_proto_enum *service = file->services; err == ESK_OK && service != NULL;
              service = service->next) {
             for (struct eski_proto_value *method = service->values; err == ESK_OK && method != NULL;
@@ -427,6 +429,15 @@ const struct eski_proto_field *eski_proto_extension_called(const struct eski_pro
     }
     esk_buffer_fini(&key);
     return found;
+}
+
+void eski_proto_find_type(const struct eski_proto_set *set, struct eski_proto_type *type) {
+    const struct symbol *symbol = esk_map_get(&set->symbols, type->name);
+    if (is_type(symbol)) {
+        type->kind = symbol->kind == ENUM ? ESKI_PROTO_ENUM : ESKI_PROTO_MESSAGE;
+        type->message = symbol->message;
+        type->enumeration = symbol->enumeration;
+    }
 }
 
 const struct eski_proto_message *eski_proto_message_of(const struct eski_proto_set *set,

@@ -7,6 +7,8 @@
 #include "schema/protobuf/build_private.h"
 #include "wire/json/base64.h"
 
+#include <stdlib.h>
+
 #define ARENA_BYTES_MIN ((size_t)1 << 20)
 /* The arena's limit allows this many bytes for each byte of schema text; a 10-byte field needs a
  * few hundred. */
@@ -200,6 +202,10 @@ enum esk_err eski_proto_init(struct eski_proto_set *set, const struct esk_schema
 }
 
 void eski_proto_fini(struct eski_proto_set *set) {
+    if (set->known != NULL) {
+        eski_proto_fini(set->known);
+        free(set->known);
+    }
     esk_map_fini(&set->by_name);
     esk_map_fini(&set->symbols);
     esk_map_fini(&set->extensions);

@@ -189,7 +189,7 @@ static enum esk_err parse_reserved(struct eski_proto_parser *parser,
                                    struct eski_proto_message *message,
                                    struct eski_proto_enum *type) {
     bool is_for_extensions = eski_token_is(parser, "extensions");
-    /* Extension declarations are parsed but not kept in the model. */
+    const struct eski_proto_reserved *earlier = message != NULL ? message->reserved : NULL;
     struct eski_proto_option *options = NULL;
     int64_t min = message != NULL ? 1 : INT32_MIN;
     int64_t max = message != NULL ? ESKI_PROTO_NUMBER_MAX : INT32_MAX;
@@ -218,7 +218,15 @@ static enum esk_err parse_reserved(struct eski_proto_parser *parser,
                                   : eski_proto_reserve(set_of(parser), &type->reserved, reserved);
         }
     } while (err == ESK_OK && eski_token_is(parser, ","));
+    /* Each range of the statement gets its own copy of the options, which the arena bounds. */
+    const struct eski_proto_parser at_options = *parser;
     err = err ? err : eski_token_take_options(parser, &options);
+    for (struct eski_proto_reserved *range = message != NULL ? message->reserved : NULL;
+         err == ESK_OK && is_for_extensions && options != NULL && range != earlier;
+         range = range->next) {
+        struct eski_proto_parser again = at_options;
+        err = eski_token_take_options(&again, &range->options);
+    }
     return err ? err : eski_token_expect(parser, ";");
 }
 

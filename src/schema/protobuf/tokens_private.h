@@ -44,7 +44,8 @@ enum esk_err eski_token_take_number(struct eski_proto_parser *parser, uint64_t *
 /* Reads and concatenates adjacent string literals. The unescaped bytes are stored in the arena. */
 enum esk_err eski_token_take_text(struct eski_proto_parser *parser, struct esk_slice *bytes);
 /* Reads an option's `name = value` and adds it to the list. A value in braces is stored as its
- * sequence of tokens, except that each entry of `features` becomes a separate option. */
+ * sequence of tokens, except that each entry of `features` or of a list becomes a separate option.
+ */
 enum esk_err eski_token_take_option(struct eski_proto_parser *parser,
                                     struct eski_proto_option **list);
 /* Reads an optional list such as `[a = 1, b = "c"]`. */

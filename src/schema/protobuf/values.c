@@ -162,6 +162,19 @@ static enum esk_err take_braces(struct eski_proto_parser *parser, struct esk_buf
     return err;
 }
 
+/* Reads "[a.b]", and appends it as the name of an option spells it, "(a.b)". */
+static enum esk_err take_extension_name(struct eski_proto_parser *parser, struct esk_buffer *name) {
+    size_t size = name->size;
+    enum esk_err err = take_braces(parser, name);
+    for (size_t i = size; i < name->size; i++) {
+        const uint8_t c = name->data[i];
+        name->data[size] = c == '[' ? '(' : c == ']' ? ')' : c;
+        size += c != ' ';
+    }
+    name->size = size;
+    return err;
+}
+
 /* Parses the braces of `features = { field_presence: IMPLICIT }` into one option for each
  * feature. */
 static enum esk_err take_features(struct eski_proto_parser *parser,
@@ -175,7 +188,7 @@ static enum esk_err take_features(struct eski_proto_parser *parser,
         esk_buffer_init(&text);
         esk_buffer_append_text(&text, "features.");
         if (is_extension) {
-            err = take_braces(parser, &text);
+            err = take_extension_name(parser, &text);
         } else {
             eski_append(&text, parser->token);
             err = eski_token_advance(parser);
@@ -229,11 +242,42 @@ static enum esk_err take_value(struct eski_proto_parser *parser, struct esk_buff
     return eski_token_advance(parser);
 }
 
+static enum esk_err add_value(struct eski_proto_parser *parser, struct esk_slice name,
+                              struct eski_proto_option **list) {
+    struct esk_buffer text = {0};
+    struct esk_slice value;
+    enum esk_err err = take_value(parser, &text);
+    enum esk_err keep_err = keep_text(parser, &text, &value);
+    err = err ? err : keep_err;
+    return err ? err : eski_proto_add_option(parser->file->set, list, name, value);
+}
+
+/* Adds an option for each value of a list, as protoc requires a repeated option to be written.
+ * Returns false and changes nothing unless a list of values follows. */
+static bool take_list(struct eski_proto_parser *parser, struct esk_slice name,
+                      struct eski_proto_option **list) {
+    struct eski_proto_parser ahead = *parser;
+    struct eski_proto_option *longer = *list;
+    if (!eski_token_is(&ahead, "[") || eski_token_advance(&ahead) != ESK_OK) {
+        return false;
+    }
+    while (!eski_token_is(&ahead, "]")) {
+        /* The arena bounds the printed size only if each option has its own copy of the name. */
+        const struct esk_slice own = eski_proto_copy(parser->file->set, name);
+        if (own.data == NULL || eski_token_is(&ahead, "[") ||
+            add_value(&ahead, own, &longer) != ESK_OK ||
+            (eski_token_is(&ahead, ",") && eski_token_advance(&ahead) != ESK_OK)) {
+            return false;
+        }
+    }
+    *parser = ahead;
+    *list = longer;
+    return true;
+}
+
 enum esk_err eski_token_take_option(struct eski_proto_parser *parser,
                                     struct eski_proto_option **list) {
     struct esk_slice name;
-    struct esk_slice value;
-    struct esk_buffer text;
     enum esk_err err = take_option_name(parser, &name);
     if (err == ESK_OK) {
         err = eski_token_expect(parser, "=");
@@ -244,11 +288,8 @@ enum esk_err eski_token_take_option(struct eski_proto_parser *parser,
     if (esk_slice_equal(name, esk_slice_text("features"))) {
         return take_features(parser, list);
     }
-    esk_buffer_init(&text);
-    err = take_value(parser, &text);
-    enum esk_err keep_err = keep_text(parser, &text, &value);
-    err = err ? err : keep_err;
-    return err ? err : eski_proto_add_option(parser->file->set, list, name, value);
+    return take_list(parser, name, list) ? eski_token_advance(parser)
+                                         : add_value(parser, name, list);
 }
 
 enum esk_err eski_token_take_options(struct eski_proto_parser *parser,
