@@ -11,7 +11,7 @@ import pytest
 from harness.kafka_errors import Errors
 from harness.registries import installed, required
 from harness.transactions import stable_offset_of
-from interop.clients import DRIVERS, JAVA, python
+from interop.clients import DRIVERS, JAVA, driver, python
 
 PATIENCE_S = 180
 
@@ -73,10 +73,13 @@ def test_counts_are_right_after_kills(broker, client, tmp_path):
     assert counts == {word: list(range(1, count + 1)) for word, count in said.items()}
 
 
-@pytest.mark.parametrize("name", ["confluent-kafka", "kafka-python", "aiokafka"])
+@pytest.mark.parametrize("name", ["confluent-kafka", "kafka-python", "aiokafka", "sarama",
+                                  "franz-go"])
 def test_a_client_aborts_and_commits(broker, client, name):
     client.create_topic("t")
-    subprocess.run([*python("transact.py"), broker.door("kafka"), name], check=True,
-                   timeout=PATIENCE_S)
+    address = broker.door("kafka")
+    command = ([*driver(name), address, "transact", "t", "g"] if name in ("sarama", "franz-go")
+               else [*python("transact.py"), address, name])
+    subprocess.run(command, check=True, timeout=PATIENCE_S)
     assert client.values("t") == ["committed"]
     assert stable_offset_of(broker.kafka(), "g", "t") == (Errors.NONE, 2)

@@ -3,8 +3,8 @@ module peerload
 go 1.26.0
 
 require (
-	github.com/twmb/franz-go v1.22.4
-	github.com/twmb/franz-go/pkg/kmsg v1.15.2
+	github.com/twmb/franz-go v1.22.5
+	github.com/twmb/franz-go/pkg/kmsg v1.15.3
 )
 
 require (

@@ -72,5 +72,9 @@ func main() {
 		map[string]func(job){"franz-go": runFranzApplications, "sarama": runSaramaApplications}[os.Args[1]](j)
 		return
 	}
+	if j.action == "transact" {
+		map[string]func(job){"franz-go": transactWithFranz, "sarama": transactWithSarama}[os.Args[1]](j)
+		return
+	}
 	map[string]func(job){"franz-go": runFranz, "sarama": runSarama, "kafka-go": runKafkaGo}[os.Args[1]](j)
 }
