@@ -7,6 +7,7 @@ import pytest
 
 from harness.recovery import GAP, commit_of, restored
 from harness.registries import PIP, installed
+from harness.releases import released_broker
 from harness.waiting import until
 from interop.clients import CONSUMERS, FURTHER, QUICK
 from interop.trials import OPTIONS, Member
@@ -74,6 +75,23 @@ def test_a_client_reaches_the_end_of_a_compacted_log_without_a_marker(make_broke
         produce(broker, 0, *"ab", size=LARGE_BYTES)
         expect(member, "012yab")
         assert not any(" marker " in line for line in member.lines)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["kafka-go", "kafkajs"])
+def test_a_client_passes_the_empty_batch_that_release_0_9_leaves(make_broker, name):
+    broker = make_broker(*OPTIONS, start=False)
+    broker.program = released_broker("f057438d")
+    end_in_a_tombstone(broker.start())
+    client = broker.client()
+    until(lambda: client.post("/admin/run-compaction") and len(client.values("orders")) == 3)
+    broker.stop()
+    broker.program = None
+    with Member(name, broker.start(), "g") as member:
+        kafka = broker.kafka()
+        member.wait_until(lambda: commit_of(kafka, "g", "orders")[0] >= 3 + (name == "kafka-go"))
+        produce(broker, 0, *"ab", size=LARGE_BYTES)
+        expect(member, "012ab")
 
 
 def test_the_kafka_python_of_debian_12_gets_only_written_records(broker):

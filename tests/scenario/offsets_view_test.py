@@ -309,8 +309,8 @@ def test_the_end_minus_the_start_counts_the_records_after_a_restart(broker, clie
     kafka = broker.restart().kafka()
     until(lambda: listed(kafka, LATEST)["ErrorCode"] == Errors.NONE)
     start, end = (listed(kafka, time)["Offset"] for time in (EARLIEST, LATEST))
+    assert end - start == 3
     for offset in 0, start - 1, start:
         answer = kafka.fetch(VIEW, offset)
         assert (answer["ErrorCode"], answer["LogStartOffset"]) == (Errors.NONE, start)
         assert [each["offset"] for each in records_of(answer["Records"])] == [*range(start, end)]
-    assert end - start == 3
