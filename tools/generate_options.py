@@ -105,6 +105,7 @@ The file has one option per line, without the leading dashes. Blank lines and li
 
 If a value is invalid, the broker prints the option's name, the problem and the allowed values, and
 exits with code 2. The exit code is 0 after a clean shutdown and 1 after any other failure.
+[Under systemd](../guides/install.md#restarts), a missing file or address gives the code 75.
 """
 
 GROUP = """

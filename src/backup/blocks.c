@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/min_max.h"
+#include "runtime/data_directory.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -46,7 +47,7 @@ static void drop_entry(const struct eski_image *image, struct eski_image_entry *
     pthread_mutex_lock(&entry->lock);
     for (size_t i = 0; i < 2 && !entry->is_folder && !entry->is_read; i++) {
         char *path = eski_image_path(image, entry, endings[i]);
-        (void)unlink(path);
+        (void)esk_path_unlink(path);
         free(path);
     }
     entry->is_read = true;
@@ -57,7 +58,8 @@ static void drop_entry(const struct eski_image *image, struct eski_image_entry *
 static bool occupies_space(const struct eski_image *image, const struct eski_image_entry *entry) {
     char *link = eski_image_path(image, entry, ""), *old = eski_image_path(image, entry, ".old");
     struct stat status;
-    bool occupies = (stat(link, &status) == 0 && status.st_nlink == 1) || stat(old, &status) == 0;
+    bool occupies = (esk_path_stat(link, &status) == 0 && status.st_nlink == 1) ||
+                    esk_path_stat(old, &status) == 0;
     free(link);
     free(old);
     return occupies;
@@ -95,7 +97,7 @@ static bool is_within(const struct eski_image_entry *entry, const struct eski_im
 void eski_image_keep(struct eski_image *image, const char *path) {
     struct esk_error error;
     struct stat status;
-    if (stat(path, &status) != 0) {
+    if (esk_path_stat(path, &status) != 0) {
         return; /* If a needed file vanishes all the same, reading it fails the backup. */
     }
     struct eski_image_entry *top = eski_image_find(image, status.st_ino);
@@ -118,8 +120,9 @@ static enum esk_err capture_size(const struct eski_image *image, struct eski_ima
     }
     char *path = live_path(image, entry);
     struct stat status = {0};
-    enum esk_err err =
-        stat(path, &status) == 0 ? ESK_OK : esk_fail_errno(error, ESK_ERR_IO, errno, "%s", path);
+    enum esk_err err = esk_path_stat(path, &status) == 0
+                           ? ESK_OK
+                           : esk_fail_errno(error, ESK_ERR_IO, errno, "%s", path);
     if (err == ESK_OK && status.st_ino != entry->inode) {
         err = esk_fail(error, ESK_ERR_CONFLICT,
                        "another program has replaced %s during the backup; run the backup again",

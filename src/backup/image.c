@@ -4,18 +4,17 @@
 #include "backup/image_private.h"
 
 #include "base/min_max.h"
+#include "runtime/data_directory.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
-#include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define DESCRIPTORS_MAX 4 /* The descriptors that nftw may use. */
 #define GROUP_ID_DIGITS 16
 /* This many inode numbers from folders are compared with the files' own, because some file systems
  * report other numbers there. */
@@ -83,7 +82,8 @@ static enum esk_err add_entry(struct walk *walk, char *name, const struct dirent
 
 static enum esk_err add_contents(struct walk *walk, const char *below, const char *path) {
     struct dirent **found = NULL;
-    int count = scandir(path, &found, is_wanted, compare_names);
+    const struct esk_path_at at = esk_path_at(path);
+    int count = scandirat(at.folder, at.name, &found, is_wanted, compare_names);
     enum esk_err err =
         count >= 0 ? ESK_OK : esk_fail_errno(walk->error, ESK_ERR_IO, errno, "list %s", path);
     for (int i = 0; i < count; i++) {
@@ -113,7 +113,7 @@ static enum esk_err add_entry(struct walk *walk, char *name, const struct dirent
     char *path = esk_text_format("%s/%s", image->data_folder, name);
     struct stat status;
     enum esk_err err = ESK_OK;
-    if (stat(path, &status) != 0) { /* Follows symbolic links. */
+    if (esk_path_stat(path, &status) != 0) { /* Follows symbolic links. */
         err = esk_fail_errno(walk->error, ESK_ERR_IO, errno, "%s", path);
     } else if (S_ISDIR(status.st_mode) && status.st_dev != walk->device) {
         err = refuse_link(EXDEV, name, walk->error);
@@ -130,7 +130,7 @@ static enum esk_err add_entry(struct walk *walk, char *name, const struct dirent
 
 static enum esk_err add_all(struct walk *walk) {
     struct stat status;
-    if (stat(walk->image->data_folder, &status) != 0) {
+    if (esk_path_stat(walk->image->data_folder, &status) != 0) {
         return esk_fail_errno(walk->error, ESK_ERR_IO, errno, "%s", walk->image->data_folder);
     }
     walk->device = status.st_dev;
@@ -145,7 +145,7 @@ static enum esk_err add_all(struct walk *walk) {
 static uint64_t file_bytes(const struct eski_image *image, const struct eski_image_entry *entry) {
     char *path = esk_text_format("%s/%s", image->data_folder, entry->name);
     struct stat status;
-    bool is_file = !entry->is_folder && stat(path, &status) == 0;
+    bool is_file = !entry->is_folder && esk_path_stat(path, &status) == 0;
     free(path);
     return is_file ? (uint64_t)status.st_size : 0;
 }
@@ -184,7 +184,8 @@ enum esk_err eski_image_link(const struct eski_image *image, struct eski_image_e
                              struct esk_error *error) {
     char *path = esk_text_format("%s/%s", image->data_folder, entry->name);
     char *link_path = eski_image_path(image, entry, "");
-    entry->is_linked = linkat(AT_FDCWD, path, AT_FDCWD, link_path, AT_SYMLINK_FOLLOW) == 0;
+    const struct esk_path_at from = esk_path_at(path), to = esk_path_at(link_path);
+    entry->is_linked = linkat(from.folder, from.name, to.folder, to.name, AT_SYMLINK_FOLLOW) == 0;
     enum esk_err err = entry->is_linked ? ESK_OK : refuse_link(errno, entry->name, error);
     free(link_path);
     free(path);
@@ -225,14 +226,29 @@ enum esk_err eski_image_create(struct esk_platform *platform, const char *data_f
     return err;
 }
 
-static int remove_one(const char *path, const struct stat *status, int kind, struct FTW *place) {
-    (void)status, (void)kind, (void)place;
-    (void)remove(path);
-    return 0;
+/* Follows no symbolic link. */
+static void remove_below(int parent, const char *name) {
+    if (unlinkat(parent, name, 0) == 0) {
+        return;
+    }
+    int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    DIR *folder = fd >= 0 ? fdopendir(fd) : NULL;
+    for (const struct dirent *found; folder != NULL && (found = readdir(folder)) != NULL;) {
+        if (strcmp(found->d_name, ".") != 0 && strcmp(found->d_name, "..") != 0) {
+            remove_below(fd, found->d_name);
+        }
+    }
+    if (folder != NULL) {
+        closedir(folder);
+    } else if (fd >= 0) {
+        close(fd);
+    }
+    (void)unlinkat(parent, name, AT_REMOVEDIR);
 }
 
 void eski_tree_remove(const char *path) {
-    (void)nftw(path, remove_one, DESCRIPTORS_MAX, FTW_DEPTH | FTW_PHYS);
+    const struct esk_path_at at = esk_path_at(path);
+    remove_below(at.folder, at.name);
 }
 
 void eski_image_destroy(struct eski_image *image) {

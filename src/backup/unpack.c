@@ -5,9 +5,9 @@
 #include "backup/cluster.h"
 #include "backup/image_private.h"
 #include "base/list.h"
+#include "runtime/data_directory.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -28,7 +28,8 @@ struct unpacking {
 enum esk_err esk_backup_check_unpacked(const char *data_folder, struct esk_error *error) {
     char *stage = esk_text_format("%s/" STAGE, data_folder);
     char *parts = esk_text_format("%s/" ESK_BACKUP_PARTS_FOLDER, data_folder);
-    bool is_there = access(stage, F_OK) == 0 || access(parts, F_OK) == 0;
+    struct stat status;
+    bool is_there = esk_path_stat(stage, &status) == 0 || esk_path_stat(parts, &status) == 0;
     free(parts);
     free(stage);
     return is_there ? esk_fail(error, ESK_ERR_CONFLICT,
@@ -65,7 +66,8 @@ static enum esk_err make_stage(struct unpacking *unpacking) {
     enum esk_err err = esk_folder_make(platform, unpacking->data_folder, error);
     err = err ? err
               : esk_folder_list(platform, unpacking->data_folder, refuse_entry, unpacking, error);
-    if (err == ESK_OK && mkdir(unpacking->stage, 0700) != 0) { /* Excludes a concurrent restore. */
+    /* An existing folder is an error, which excludes a concurrent restore. */
+    if (err == ESK_OK && esk_path_mkdir(unpacking->stage, 0700) != 0) {
         err = esk_fail_errno(error, ESK_ERR_IO, errno, "%s", unpacking->stage);
     }
     return err ? err : esk_folder_sync(platform, unpacking->data_folder, error);
@@ -142,13 +144,9 @@ static enum esk_err unpack_and_move(struct unpacking *unpacking, int fd) {
     return err ? err : esk_path_sync_all(platform, unpacking->data_folder, error);
 }
 
-enum esk_err esk_backup_unpack(struct esk_platform *platform, const char *path,
-                               const char *data_folder, int64_t *time_ms,
-                               struct esk_buffer *missing, struct esk_error *error) {
-    int fd = strcmp(path, "-") == 0 ? dup(STDIN_FILENO) : open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
-        return esk_fail_errno(error, ESK_ERR_IO, errno, "open");
-    }
+enum esk_err esk_backup_unpack(struct esk_platform *platform, int fd, const char *data_folder,
+                               int64_t *time_ms, struct esk_buffer *missing,
+                               struct esk_error *error) {
     struct unpacking unpacking = {
         .platform = platform,
         .data_folder = data_folder,
@@ -163,6 +161,5 @@ enum esk_err esk_backup_unpack(struct esk_platform *platform, const char *path,
     *time_ms = unpacking.reader.time_ms;
     esk_archive_reader_fini(&unpacking.reader);
     free(unpacking.stage);
-    close(fd);
     return err;
 }

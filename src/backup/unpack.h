@@ -9,13 +9,13 @@
 #include "base/memory.h"
 #include "platform/platform.h"
 
-/* Unpacks the archive at `path`, which may be a pipe or "-" for standard input. Returns
+/* Unpacks the archive that it reads from `fd`, which may be a pipe and stays open. Returns
  * ESK_ERR_CONFLICT unless the folder is empty or missing. A rejected archive leaves the folder
  * empty. Sets *time_ms to the backup's time, and appends the lines that name a partial backup's
  * missing partitions to `missing`. */
-enum esk_err esk_backup_unpack(struct esk_platform *platform, const char *path,
-                               const char *data_folder, int64_t *time_ms,
-                               struct esk_buffer *missing, struct esk_error *error);
+enum esk_err esk_backup_unpack(struct esk_platform *platform, int fd, const char *data_folder,
+                               int64_t *time_ms, struct esk_buffer *missing,
+                               struct esk_error *error);
 /* Removes restore.parts and restore.tmp, which completes the restore. The broker must have opened
  * the folder, and durably requested the reconciliation that creates the offset gap. */
 enum esk_err esk_backup_finish_restore(struct esk_platform *platform, const char *data_folder,

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "broker/lifecycle/copies/declare.h"
 #include "broker/tier/place.h"
+#include "runtime/data_directory.h"
 
 #include <limits.h>
 #include <stdlib.h>
@@ -18,7 +19,7 @@ static struct esk_tier_place locate(struct esk_platform *platform, const char *f
     struct stat status = {0};
     char host[256] = "", path[PATH_MAX] = "";
     (void)!realpath(folder, path);
-    (void)stat(folder, &status);
+    (void)esk_path_stat(folder, &status);
     (void)gethostname(host, sizeof(host) - 1);
     uint64_t node = address != NULL ? esk_hash64(address, strlen(address)) : 0;
     const uint64_t in_boot[] = {node, status.st_ino, status.st_dev, esk_boot_id(platform)};

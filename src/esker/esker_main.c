@@ -11,6 +11,7 @@
 #include "esker/options.h"
 #include "esker/startup.h"
 #include "esker/stop.h"
+#include "esker/systemd.h"
 #include "esker/tls.h"
 #include "esker/user_files.h"
 #include "observe/log_repeats.h"
@@ -25,12 +26,13 @@ static int print(struct esk_buffer *out) {
     return written ? ESK_EXIT_CLEAN : ESK_EXIT_FAILURE;
 }
 
-/* Prints an error before the logger exists, and returns `code`. */
+/* Prints an error before the logger exists, and returns the exit code, usually `code`. */
 static int print_failure(const struct esk_error *error, int code) {
     char line[ESK_ERROR_TEXT_BYTES + 16];
     int size = snprintf(line, sizeof(line), "esker: %s\n", error->text);
     esk_log_output_write(line, (size_t)size);
-    return code;
+    esk_systemd_failed(error);
+    return esk_systemd_exit_code(error, false, code);
 }
 
 static int serve(struct esk_options *options, const struct esk_listener_plans *listeners,
@@ -117,6 +119,7 @@ static int run(int argc, char **argv) {
 
 int main(int argc, char **argv) {
     esk_standard_files_open();
+    esk_systemd_begin();
     esk_crash_install(esk_log_output_crash);
     struct esk_error error;
     int code;

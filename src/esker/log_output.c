@@ -11,7 +11,10 @@
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -38,6 +41,30 @@ static struct {
 
 static uint64_t
     unreported_drops; /* Dropped lines not yet reported. Only the writer thread uses this. */
+
+static bool is_journal; /* Set before the first line. */
+
+/* A child of a service inherits JOURNAL_STREAM even if its stderr is redirected. */
+static bool is_stderr_journal(void) {
+    const char *stream = getenv("JOURNAL_STREAM");
+    struct stat status;
+    if (stream == NULL || fstat(STDERR_FILENO, &status) != 0) {
+        return false;
+    }
+    char own[48];
+    snprintf(own, sizeof own, "%llu:%llu", (unsigned long long)status.st_dev,
+             (unsigned long long)status.st_ino);
+    return strcmp(stream, own) == 0;
+}
+
+/* Returns the prefix from which the journal takes a line's priority; see sd-daemon(3). */
+static const char *prefix_of(enum esk_log_level level) {
+    static const char *const prefixes[] = {[ESK_LOG_ERROR] = "<3>",
+                                           [ESK_LOG_WARN] = "<4>",
+                                           [ESK_LOG_INFO] = "<6>",
+                                           [ESK_LOG_DEBUG] = "<7>"};
+    return is_journal ? prefixes[level] : "";
+}
 
 static int64_t wall_ms(void *context) {
     (void)context;
@@ -66,10 +93,13 @@ static bool write_whole(const char *line, size_t size) {
     return true;
 }
 
+static bool write_with_prefix(enum esk_log_level level, const char *line, size_t size) {
+    return write_whole(prefix_of(level), strlen(prefix_of(level))) && write_whole(line, size);
+}
+
 static void write_notice(void *context, enum esk_log_level level, const char *line, size_t size) {
-    (void)level;
     (void)context;
-    if (write_whole(line, size)) {
+    if (write_with_prefix(level, line, size)) {
         unreported_drops = 0;
     }
 }
@@ -135,12 +165,13 @@ static void write_line(void *context, enum esk_log_level level, const char *line
     (void)context;
     pthread_mutex_lock(&output.mutex);
     struct buffer *buffer = output.filling;
-    bool fits = level <= ESK_LOG_WARN
-                    ? buffer->size + size <= BUFFER_BYTES
-                    : buffer->dropped == 0 && buffer->size + size <= BUFFER_BYTES - WARNING_BYTES;
+    const size_t prefix_bytes = strlen(prefix_of(level)), end = buffer->size + prefix_bytes + size;
+    bool fits = level <= ESK_LOG_WARN ? end <= BUFFER_BYTES
+                                      : buffer->dropped == 0 && end <= BUFFER_BYTES - WARNING_BYTES;
     if (fits) {
-        memcpy(buffer->bytes + buffer->size, line, size);
-        buffer->size += size;
+        memcpy(buffer->bytes + buffer->size, prefix_of(level), prefix_bytes);
+        memcpy(buffer->bytes + buffer->size + prefix_bytes, line, size);
+        buffer->size = end;
         output.taken++;
     } else {
         buffer->dropped++;
@@ -151,7 +182,13 @@ static void write_line(void *context, enum esk_log_level level, const char *line
 }
 
 void esk_log_output_write(const char *line, size_t size) {
-    write_line(NULL, ESK_LOG_ERROR, line, size);
+    while (size > 0) {
+        const char *end = memchr(line, '\n', size);
+        size_t part = end != NULL ? (size_t)(end - line) + 1 : size;
+        write_line(NULL, ESK_LOG_ERROR, line, part);
+        line += part;
+        size -= part;
+    }
 }
 
 void esk_log_output_flush(void) {
@@ -173,9 +210,8 @@ static void write_abort_message(const char *line, size_t size) {
 }
 
 static void write_unqueued(void *context, enum esk_log_level level, const char *line, size_t size) {
-    (void)level;
     (void)context;
-    write_whole(line, size);
+    write_with_prefix(level, line, size);
 }
 
 void esk_log_output_crash(const struct esk_crash *crash) {
@@ -189,6 +225,7 @@ void esk_log_output_crash(const struct esk_crash *crash) {
 }
 
 enum esk_err esk_log_output_begin(struct esk_error *error) {
+    is_journal = is_stderr_journal();
     pthread_condattr_t monotonic;
     pthread_condattr_init(&monotonic);
     pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);

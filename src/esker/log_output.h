@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Writes the broker's log to stderr, one write per line, with wall-clock timestamps.
+/* Writes the broker's log to stderr, one write per line, with wall-clock timestamps. If stderr is
+ * systemd's journal, each line begins with its priority, such as <3> for an error.
  *
  * A dedicated thread does the writing, so a stalled reader (a stuck log driver, a paused pager, a
  * terminal after Ctrl-S) blocks no other thread. Unwritten lines wait in two buffers of 512 KiB,
@@ -24,7 +25,7 @@ enum esk_err esk_log_output_begin(struct esk_error *error);
 /* Returns a logger that writes through the writer thread. */
 struct esk_log esk_log_to_stderr(enum esk_log_level level, bool json);
 
-/* Queues a raw line, such as a usage error. The line includes its newline. Any thread may call
+/* Queues raw lines as errors, such as a usage error. Each includes its newline. Any thread may call
  * this. */
 void esk_log_output_write(const char *line, size_t size);
 

@@ -14,7 +14,7 @@ static bool is_any_address(const char *address) {
            strncmp(address, "[::]:", 5) == 0;
 }
 
-static bool is_data_folder(const char *folder) {
+bool esk_node_has_data(const char *folder) {
     char *meta = esk_text_format("%s/esker.meta", folder);
     bool is_there = access(meta, F_OK) == 0;
     free(meta);
@@ -28,7 +28,7 @@ static enum esk_err check_survivor(const struct esk_option_value *values, struct
             error, ESK_ERR_INVALID,
             "--new-cluster-from cannot be used with --restore, which already starts a new cluster");
     }
-    return is_data_folder(folder)
+    return esk_node_has_data(folder)
                ? ESK_OK
                : esk_fail(error, ESK_ERR_INVALID,
                           "--new-cluster-from %.300s: no data directory can be read there", folder);
@@ -133,7 +133,7 @@ static enum esk_err probe_listeners(const struct esk_options *options, struct es
 enum esk_err esk_node_join_check(const struct esk_options *options, const char *node_address,
                                  struct esk_error *error) {
     const char *join = options->values[ESK_OPTION_JOIN].text;
-    if (join == NULL || is_data_folder(options->values[ESK_OPTION_DATA_DIR].text)) {
+    if (join == NULL || esk_node_has_data(options->values[ESK_OPTION_DATA_DIR].text)) {
         return ESK_OK;
     }
     if (strcmp(join, node_address) == 0) {

@@ -9,6 +9,9 @@
 /* Returns ESK_ERR_INVALID if the cluster and recovery options are inconsistent. */
 enum esk_err esk_node_options_check(const struct esk_options *options, struct esk_error *error);
 
+/* Returns whether a broker has run on this data directory. */
+bool esk_node_has_data(const char *folder);
+
 /* Copies the options about membership to `broker`, which borrows the texts. */
 void esk_node_options_apply(const struct esk_options *options, struct esk_broker_options *broker);
 

@@ -12,6 +12,8 @@
 #include "broker/broker.h"
 #include "broker/cluster/health/conditions.h"
 #include "esker/copies.h"
+#include "esker/data_folder.h"
+#include "esker/host_names.h"
 #include "esker/initial_topics.h"
 #include "esker/kafka/config.h"
 #include "esker/listeners.h"
@@ -21,10 +23,13 @@
 #include "esker/node_report.h"
 #include "esker/oidc.h"
 #include "esker/ready_file.h"
+#include "esker/restore.h"
 #include "esker/security_settings.h"
 #include "esker/stop.h"
+#include "esker/systemd.h"
 #include "esker/tls.h"
 #include "esker/topic_defaults.h"
+#include "esker/watch.h"
 #include "observe/limits.h"
 #include "platform/descriptors.h"
 #include "runtime/faults.h"
@@ -46,6 +51,7 @@
 #include "tier/store/store.h"
 #include "tier/tier.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -66,6 +72,7 @@
 
 struct startup {
     bool restores_partial_backup;
+    bool has_read_certificates;
     const struct esk_options *options;
     const struct esk_log *log;
     struct esk_disk_scheduler *scheduler;
@@ -210,54 +217,9 @@ static void on_broker_failed(void *context, const struct esk_error *error) {
     esk_stop_fail(error);
 }
 
-/* Checks that the data path, if it exists, is a folder and holds no incompletely unpacked backup. A
- * missing folder is created later. */
-static enum esk_err check_data_folder(const struct startup *startup, struct esk_error *error) {
-    const char *path = data_folder(startup);
-    struct stat status;
-    if (stat(path, &status) == 0 && !S_ISDIR(status.st_mode)) {
-        return esk_fail(error, ESK_ERR_INVALID, "--data-dir %.300s: it is not a directory", path);
-    }
-    return esk_backup_check_unpacked(path, error);
-}
-
 /* Returns the backup that --restore names, or NULL. */
 static const char *backup_to_restore(const struct startup *startup) {
     return startup->options->values[ESK_OPTION_RESTORE].text;
-}
-
-/* Logs the partitions that a restored backup lacks. `lines` has one partition name per line. */
-static void log_missing_partitions(const struct startup *startup, struct esk_slice lines) {
-    for (size_t at = 0; at < lines.size;) {
-        const uint8_t *end = memchr(lines.data + at, '\n', lines.size - at);
-        size_t size = end != NULL ? (size_t)(end - lines.data) - at : lines.size - at;
-        char *name = esk_text_format("%.*s", (int)size, (const char *)lines.data + at);
-        ESK_LOG(startup->log, ESK_LOG_WARN, "backup-partial",
-                "the backup is partial: this partition is missing or may be incomplete",
-                esk_field_text("partition", name));
-        free(name);
-        at += size + 1;
-    }
-}
-
-static enum esk_err restore(struct startup *startup, struct esk_error *error) {
-    struct esk_buffer missing = {0};
-    const char *folder = data_folder(startup);
-    int64_t time_ms;
-    enum esk_err err = esk_backup_unpack(startup->platform, backup_to_restore(startup), folder,
-                                         &time_ms, &missing, error);
-    startup->restores_partial_backup = err == ESK_OK && missing.size > 0;
-    if (startup->restores_partial_backup) {
-        log_missing_partitions(startup, esk_buffer_slice(&missing));
-    }
-    esk_buffer_fini(&missing);
-    if (err != ESK_OK) {
-        esk_wrap(error, "--restore %s", backup_to_restore(startup));
-        return err;
-    }
-    ESK_LOG(startup->log, ESK_LOG_INFO, "unpacked", "the backup matches its checksums; opening it",
-            esk_field_u64("time_ms", (uint64_t)time_ms));
-    return ESK_OK;
 }
 
 static enum esk_err open_store(struct startup *startup, struct esk_error *error) {
@@ -314,7 +276,11 @@ static enum esk_err open_network(struct startup *startup, struct esk_error *erro
 static enum esk_err make_dialer(struct startup *startup, struct esk_error *error) {
     const char *path = startup->options->values[ESK_OPTION_MIRROR_CREDENTIALS].text;
     struct stat status;
-    if (path != NULL && (stat(path, &status) != 0 || !S_ISDIR(status.st_mode))) {
+    if (path != NULL && stat(path, &status) != 0) {
+        return esk_fail_errno(error, ESK_ERR_INVALID, errno,
+                              "--mirror-credentials %.300s: it is not a directory", path);
+    }
+    if (path != NULL && !S_ISDIR(status.st_mode)) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "--mirror-credentials %.300s: it is not a directory", path);
     }
@@ -624,6 +590,28 @@ static void record_expiry(struct startup *startup) {
     }
 }
 
+/* Opens the data directory, and all else that the broker needs for its start. */
+static enum esk_err prepare_broker(struct startup *startup, struct esk_error *error) {
+    /* A run that only restores a backup must not open the object store, because that would mark the
+     * data there as this broker's own. */
+    if (backup_to_restore(startup)) {
+        return esk_restore_unpack(startup->platform, backup_to_restore(startup),
+                                  data_folder(startup), startup->log,
+                                  &startup->restores_partial_backup, error);
+    }
+    enum esk_err err = esk_data_folder_open(startup->platform, data_folder(startup),
+                                            is_offline(startup), startup->log, error);
+    if (err == ESK_OK && !is_offline(startup)) {
+        err = esk_host_names_check(startup->options, startup->listeners, startup->log, error);
+        err = err == ESK_OK ? esk_oidc_start(startup->options, startup->platform, startup->log,
+                                             &startup->oidc, error)
+                            : err;
+        err = err == ESK_OK ? open_network(startup, error) : err;
+        err = err == ESK_OK ? make_dialer(startup, error) : err;
+    }
+    return err == ESK_OK ? open_store(startup, error) : err;
+}
+
 static enum esk_err start_program(struct startup *startup, struct esk_error *error) {
     enum esk_err err = esk_ready_file_remove(ready_file(startup), error);
     err = err == ESK_OK ? make_platform(startup, error) : err;
@@ -636,27 +624,17 @@ static enum esk_err start_program(struct startup *startup, struct esk_error *err
             esk_field_u64("shards", startup->shard_count),
             esk_field_u64("memory_bytes", startup->memory_bytes));
     uint64_t began_ns = esk_monotonic_ns(startup->platform);
-    err = start_loops(startup, error);
+    err = esk_watch_begin(startup->log, error);
+    err = err == ESK_OK ? start_loops(startup, error) : err;
     if (err == ESK_OK) {
         err = esk_tls_init(&startup->tls, startup->listeners, startup->log, error);
+        startup->has_read_certificates = err == ESK_OK;
     }
     record_expiry(startup);
-    if (err == ESK_OK) {
-        err = check_data_folder(startup, error);
-    }
     if (is_offline(startup)) {
         esk_stop_task_begin();
-    } else if (err == ESK_OK) {
-        err = esk_oidc_start(startup->options, startup->platform, startup->log, &startup->oidc,
-                             error);
-        err = err == ESK_OK ? open_network(startup, error) : err;
-        err = err == ESK_OK ? make_dialer(startup, error) : err;
     }
-    /* A run that only restores a backup must not open the object store, because that would mark the
-     * data there as this broker's own. */
-    if (err == ESK_OK) {
-        err = backup_to_restore(startup) ? restore(startup, error) : open_store(startup, error);
-    }
+    err = err == ESK_OK ? prepare_broker(startup, error) : err;
     if (err == ESK_OK) {
         err = start_broker(startup, error);
         err = startup->journals_kept > 0 ? start_with_kept_journals(startup, error) : err;
@@ -684,20 +662,22 @@ static enum esk_err start_program(struct startup *startup, struct esk_error *err
                 esk_field_u64("milliseconds",
                               (esk_monotonic_ns(startup->platform) - began_ns) / ESK_NS_PER_MS));
         esk_kafka_announce(startup->log);
+        esk_systemd_serving(NULL);
     }
     return err;
 }
 
 /* Exits without cleanup. A failed broker keeps its threads and memory and completes no request in
  * flight, so there is nothing to wait for or to tear down. */
-static _Noreturn void end_at_once(void) {
+static _Noreturn void end_at_once(int code) {
     esk_log_output_flush();
-    _exit(ESK_EXIT_FAILURE);
+    _exit(code);
 }
 
 static void on_hangup(void *context) {
     struct startup *startup = context;
     esk_tls_reload(&startup->tls, startup->server);
+    esk_tls_report(&startup->tls, startup->broker);
     record_expiry(startup);
 }
 
@@ -705,6 +685,7 @@ static void on_second(void *context) {
     struct startup *startup = context;
     esk_logins_tick(startup->logins);
     esk_tls_tick(&startup->tls, startup->server);
+    esk_tls_report(&startup->tls, startup->broker);
     record_expiry(startup);
 }
 
@@ -743,7 +724,7 @@ static void stop_components(struct startup *startup) {
     free(startup->origins_text);
     if (startup->broker && esk_broker_stop(startup->broker, &error) != ESK_OK) {
         esk_stop_fail(&error);
-        end_at_once();
+        end_at_once(ESK_EXIT_FAILURE);
     }
     if (startup->tier.store) {
         startup->tier.store->destroy(startup->tier.store);
@@ -769,25 +750,29 @@ int esk_startup_run(const struct esk_options *options, const struct esk_listener
     esk_limits_set_log(log);
     esk_node_report_init(&startup.report, options, log);
     enum esk_err err = start_program(&startup, &error);
+    int failure_code = ESK_EXIT_FAILURE;
     if (startup.server) {
         esk_stop_on_hangup(on_hangup, &startup);
         esk_stop_on_second(startup.logins || startup.tls.count > 0 ? on_second : NULL, &startup);
     }
     if (err != ESK_OK) {
         esk_stop_fail(&error); /* Logs the error and bounds the time for the shutdown. */
+        /* A certificate that is invalid may be half installed, and so is worth another start. */
+        failure_code = esk_systemd_exit_code(
+            &error, err == ESK_ERR_INVALID && startup.has_read_certificates, ESK_EXIT_FAILURE);
         if (!startup.broker) {
-            end_at_once();
+            end_at_once(failure_code);
         }
     } else {
         bool has_failed = esk_stop_wait();
         (void)esk_ready_file_remove(ready_file(&startup), NULL);
         if (has_failed) {
-            end_at_once();
+            end_at_once(ESK_EXIT_FAILURE);
         }
     }
     stop_components(&startup);
     if (esk_stop_wait()) {
-        return ESK_EXIT_FAILURE;
+        return failure_code;
     }
     esk_log_line(log, ESK_LOG_INFO, "stopped", "all data is written to disk", NULL, 0);
     return ESK_EXIT_CLEAN;

@@ -4,6 +4,7 @@
 #include "esker/stop.h"
 
 #include "esker/log_output.h"
+#include "esker/systemd.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -214,6 +215,7 @@ void esk_stop_task_end(void) {
 void esk_stop_fail(const struct esk_error *error) {
     ESK_LOG(stop.log, ESK_LOG_ERROR, "failed", error->text,
             esk_field_text("code", esk_err_name(error->code)));
+    esk_systemd_failed(error);
     request_stop(true);
     pthread_kill(stop.thread, SIGUSR1);
 }

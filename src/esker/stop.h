@@ -17,6 +17,7 @@
 #define ESK_EXIT_CLEAN 0
 #define ESK_EXIT_FAILURE 1
 #define ESK_EXIT_USAGE 2
+#define ESK_EXIT_MISSING 75 /* EX_TEMPFAIL. Only under systemd; see esk_systemd_exit_code. */
 
 /* After a failure, the process has this many milliseconds to complete the requests in flight and
  * stop. Then the signal thread ends the process. */

@@ -5,6 +5,8 @@
 
 #include "base/hash.h"
 #include "base/min_max.h"
+#include "broker/cluster/health/conditions.h"
+#include "esker/systemd.h"
 
 #include <string.h>
 #include <sys/stat.h>
@@ -204,6 +206,20 @@ int64_t esk_tls_authority_until_ms(const struct esk_tls *tls) {
     return first_ms;
 }
 
+void esk_tls_report(struct esk_tls *tls, struct esk_broker *broker) {
+    struct esk_error failure = {0};
+    for (uint32_t i = 0; i < tls->count && failure.code == ESK_OK; i++) {
+        failure = tls->items[i].failure;
+    }
+    bool has_failed = failure.code != ESK_OK;
+    if (has_failed || tls->has_reported_failure) {
+        tls->has_reported_failure = has_failed;
+        esk_wrap(&failure, "a certificate could not be reloaded");
+        esk_broker_set_condition(broker, ESK_CONDITION_RELOAD_FAILED, has_failed);
+        esk_systemd_serving(has_failed ? failure.text : NULL);
+    }
+}
+
 static void reload(const struct esk_log *log, struct esk_server *server, struct esk_tls_item *item,
                    bool is_retry) {
     struct esk_certificates *certificates;
@@ -218,7 +234,7 @@ static void reload(const struct esk_log *log, struct esk_server *server, struct 
                        item->files.certificate);
         esk_certificates_release(certificates);
     }
-    item->has_failed = err != ESK_OK;
+    item->failure = err != ESK_OK ? error : (struct esk_error){0};
     if (err != ESK_OK) {
         ESK_LOG(
             log, is_retry ? ESK_LOG_DEBUG : ESK_LOG_ERROR, "certificate-reload-failed",
@@ -254,7 +270,7 @@ void esk_tls_tick(struct esk_tls *tls, struct esk_server *server) {
         bool is_new = item->seen != item->tried;
         /* Files that have changed within the last second may still be incomplete. */
         if (item->seen == before &&
-            (is_new || (item->has_failed && tls->ticks % RETRY_TICKS == 0))) {
+            (is_new || (item->failure.code != ESK_OK && tls->ticks % RETRY_TICKS == 0))) {
             reload(tls->log, server, item, !is_new);
         }
         if (tls->ticks % REMINDER_TICKS == 0) {

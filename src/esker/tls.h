@@ -9,6 +9,8 @@
 #include "security/certificates.h"
 #include "server/connection/server.h"
 
+struct esk_broker;
+
 /* Returns ESK_ERR_INVALID if a TLS option is given without the options that it requires. */
 enum esk_err esk_tls_check(const struct esk_options *options, struct esk_error *error);
 
@@ -19,10 +21,11 @@ struct esk_tls {
         struct esk_certificates *certificates;
         /* The files' fingerprints at the last attempt to load them, and at the last tick. */
         uint64_t tried, seen;
-        bool has_failed; /* The last attempt has failed. */
+        struct esk_error failure; /* Of the last attempt. The code is ESK_OK after a success. */
     } items[ESK_LISTENERS_MAX];
     uint32_t count;
     uint64_t ticks;
+    bool has_reported_failure;
     const struct esk_log *log;
 };
 
@@ -40,6 +43,10 @@ struct esk_certificates *esk_tls_find(const struct esk_tls *tls,
 int64_t esk_tls_until_ms(const struct esk_tls *tls);
 /* The same for intermediate certificates and the authorities of client certificates. */
 int64_t esk_tls_authority_until_ms(const struct esk_tls *tls);
+
+/* Shows in the broker's status and in systemd's whether a reload has failed. Call it after the two
+ * functions below. */
+void esk_tls_report(struct esk_tls *tls, struct esk_broker *broker);
 
 /* Reloads the certificates for future connections. A failure is logged, and keeps the certificate
  * in question. A certificate outside its validity period is rejected in the same way if the current

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements folder and path operations with system calls. The functions keep no state. */
 #include "base/memory.h"
+#include "observe/start_progress.h"
+#include "runtime/data_directory.h"
 #include "runtime/runtime_private.h"
 
 #include <dirent.h>
@@ -19,12 +21,12 @@ static enum esk_err fail(const char *what, const char *path, int number, struct 
 enum esk_err eski_runtime_folder_make(struct esk_platform *platform, const char *path,
                                       struct esk_error *error) {
     (void)platform;
-    if (mkdir(path, 0750) == 0) {
+    if (esk_path_mkdir(path, 0750) == 0) {
         return ESK_OK;
     }
     int number = errno;
     struct stat status;
-    if (number == EEXIST && stat(path, &status) == 0 && S_ISDIR(status.st_mode)) {
+    if (number == EEXIST && esk_path_stat(path, &status) == 0 && S_ISDIR(status.st_mode)) {
         return ESK_OK;
     }
     return fail("make folder", path, number, error);
@@ -39,7 +41,7 @@ enum esk_err eski_sync_code(int number) {
  * case no sync has started. */
 static enum esk_err sync_path(const char *what, const char *path, int flags, int call(int fd),
                               struct esk_error *error) {
-    int fd = open(path, O_RDONLY | O_CLOEXEC | flags);
+    int fd = esk_path_open(path, O_RDONLY | O_CLOEXEC | flags, 0);
     if (fd < 0) {
         return fail(what, path, errno, error);
     }
@@ -110,7 +112,7 @@ static void add_entry(struct entries *entries, DIR *folder, const struct dirent 
 /* Reads all names in advance, so that the visitor may change the folder. */
 static enum esk_err read_entries(const char *path, struct entries *entries,
                                  struct esk_error *error) {
-    DIR *folder = opendir(path);
+    DIR *folder = esk_path_opendir(path);
     if (!folder) {
         return fail("list", path, errno, error);
     }
@@ -146,7 +148,9 @@ enum esk_err eski_runtime_folder_list(struct esk_platform *platform, const char 
 enum esk_err eski_runtime_path_rename(struct esk_platform *platform, const char *from,
                                       const char *to, struct esk_error *error) {
     (void)platform;
-    if (rename(from, to) == 0) {
+    const struct esk_path_at old = esk_path_at(from), new = esk_path_at(to);
+    if (renameat(old.folder, old.name, new.folder, new.name) == 0) {
+        esk_start_progress_add(0);
         return ESK_OK;
     }
     int number = errno;
@@ -156,7 +160,11 @@ enum esk_err eski_runtime_path_rename(struct esk_platform *platform, const char 
 enum esk_err eski_runtime_path_remove(struct esk_platform *platform, const char *path,
                                       struct esk_error *error) {
     (void)platform;
-    return remove(path) == 0 ? ESK_OK : fail("remove", path, errno, error);
+    if (esk_path_unlink(path) != 0) {
+        return fail("remove", path, errno, error);
+    }
+    esk_start_progress_add(0);
+    return ESK_OK;
 }
 
 enum esk_err eski_runtime_path_space(struct esk_platform *platform, const char *path,
@@ -166,7 +174,7 @@ enum esk_err eski_runtime_path_space(struct esk_platform *platform, const char *
     struct statvfs status;
     int failed;
     do {
-        failed = statvfs(path, &status);
+        failed = esk_path_statvfs(path, &status);
     } while (failed && errno == EINTR);
     if (failed) {
         return fail("space of", path, errno, error);

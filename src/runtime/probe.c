@@ -4,6 +4,7 @@
 #include "runtime/probe.h"
 #include "base/memory.h"
 #include "base/time_units.h"
+#include "runtime/data_directory.h"
 #include "runtime/loop.h"
 
 #include <dirent.h>
@@ -50,15 +51,16 @@ static uint64_t bytes_below(int parent, const char *name, unsigned depth) {
 }
 
 static uint64_t path_bytes(const char *path) {
-    return bytes_below(AT_FDCWD, path, 0);
+    const struct esk_path_at at = esk_path_at(path);
+    return bytes_below(at.folder, at.name, 0);
 }
 
 static bool can_create_file(const char *folder) {
     char *path = esk_text_format("%s/inode.tmp", folder);
-    int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    int fd = esk_path_open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     if (fd >= 0) {
         close(fd);
-        unlink(path);
+        esk_path_unlink(path);
     }
     free(path);
     return fd >= 0;
@@ -67,7 +69,7 @@ static bool can_create_file(const char *folder) {
 /* Some FUSE file systems create inodes on demand, and always report none as free. */
 static uint64_t free_inodes(const char *path) {
     struct statvfs status;
-    bool is_limited = statvfs(path, &status) == 0 && status.f_files > 0 &&
+    bool is_limited = esk_path_statvfs(path, &status) == 0 && status.f_files > 0 &&
                       (status.f_favail > 0 || !can_create_file(path));
     return is_limited ? status.f_favail : UINT64_MAX;
 }

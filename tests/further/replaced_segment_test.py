@@ -20,5 +20,6 @@ def test_the_directory_is_synced_before_the_replaced_segment_goes(broker, make_b
     trace = tmp_path / "trace"
     make_broker(data_dir=broker.data_dir, wrapper=[
         "strace", "-Dfyo", str(trace), "-e", "trace=/^(fsync|fdatasync|unlink|rename)"])
-    until(lambda: str(replaced) in trace.read_text())
-    assert f"<{replaced.parent}>" in trace.read_text().partition(str(replaced))[0]
+    name = str(replaced.relative_to(broker.data_dir))
+    until(lambda: f'"{name}"' in trace.read_text())
+    assert f"<{replaced.parent}>" in trace.read_text().partition(f'"{name}"')[0]

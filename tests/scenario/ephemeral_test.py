@@ -72,7 +72,7 @@ def test_it_never_waits_for_the_disk(data_root, tmp_path):
                    "-e", calls) as (_, client):
         client.produce("orders", "book", "x" * 200_000)
     trace = (tmp_path / "calls").read_text()
-    assert "/journal" in trace
+    assert '"journal/' in trace
     assert not re.findall(r"sync\w*\(|io_submit|O_DIRECT\b|O_D?SYNC", trace)
 
 

@@ -22,13 +22,13 @@ NO_FREE_INODES = """
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <sys/statvfs.h>
-#define REPLACE(name) int name(const char *path, struct name *status) { \
-    int result = ((__typeof__(&name))dlsym(RTLD_NEXT, #name))(path, status); \
+#define REPLACE(name, type) int name(int fd, struct type *status) { \
+    int result = ((__typeof__(&name))dlsym(RTLD_NEXT, #name))(fd, status); \
     status->f_files = 1000; \
     status->f_ffree = status->f_favail = 0; \
     return result; }
-REPLACE(statvfs)
-REPLACE(statvfs64)
+REPLACE(fstatvfs, statvfs)
+REPLACE(fstatvfs64, statvfs64)
 """
 
 

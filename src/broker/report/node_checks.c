@@ -4,6 +4,7 @@
 #include "broker/report/node_checks_private.h"
 
 #include "base/time_units.h"
+#include "broker/cluster/health/conditions.h"
 #include "broker/core/visits_private.h"
 #include "broker/mirror/control/leader.h"
 #include "broker/report/health_private.h"
@@ -173,6 +174,9 @@ static void check_flushes(const struct job *job) {
 }
 
 static void check_certificate(const struct job *job) {
+    if (esk_broker_conditions(job->shard->broker) & ESK_CONDITION_RELOAD_FAILED) {
+        warn(job, ESK_REASON_CERTIFICATE_NOT_RELOADED, 0, (struct esk_problem_values){0});
+    }
     int64_t left_ms =
         atomic_load(&job->shard->broker->certificate_until_ms) - job->node_stats.time_ms;
     if (left_ms > 0 && left_ms < (int64_t)CERTIFICATE_MS_MIN) {

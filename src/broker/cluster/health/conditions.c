@@ -68,7 +68,8 @@ uint32_t esk_broker_shard_conditions(const struct esk_broker_shard *shard) {
 uint32_t esk_broker_sent_conditions(const struct esk_broker_shard *shard) {
     const uint32_t newest = ESK_CONDITION_CERTIFICATE_EXPIRED | ESK_CONDITION_STORE_FAILING |
                             ESK_CONDITION_KEYS_SPLIT | ESK_CONDITION_JOURNALS_BUSY;
-    uint32_t conditions = esk_broker_shard_conditions(shard);
+    uint32_t conditions =
+        esk_broker_shard_conditions(shard) & ~(uint32_t)ESK_CONDITION_RELOAD_FAILED;
     return esk_broker_has_level(shard->broker, ESK_LEVEL_SERVICE_HEALTH) ? conditions
                                                                          : conditions & ~newest;
 }

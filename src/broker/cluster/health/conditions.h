@@ -22,6 +22,7 @@ enum esk_node_condition {
     ESK_CONDITION_REPLICAS_LOST = 1 << 8,
     ESK_CONDITION_REPLICAS_CONTRADICTED = 1 << 9,
     ESK_CONDITION_MIRROR_FAILED = 1 << 13,
+    ESK_CONDITION_RELOAD_FAILED = 1 << 15, /* Not sent: the node's own checks warn of it. */
     ESK_CONDITION_DISK_STALLED = 1 << 16,
     ESK_CONDITION_DISK_SLOW = 1 << 17,
     ESK_CONDITION_LINK_SLOW = 1 << 18,
