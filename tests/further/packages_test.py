@@ -74,7 +74,7 @@ def test_the_deb_from_installation_to_purge(packages, system):
     enabled = root / "etc/systemd/system/multi-user.target.wants/esker.service"
     assert enabled.is_symlink()
 
-    unit = configparser.ConfigParser()
+    unit = configparser.ConfigParser(strict=False, interpolation=None)
     unit.read(root / "usr/lib/systemd/system/esker.service")
     service = unit["Service"]
     compile_example(root / "usr", root / "example")
@@ -102,7 +102,7 @@ def test_the_deb_from_installation_to_purge(packages, system):
 
 
 def test_the_unit_restarts_after_a_failure_but_not_after_a_refused_configuration():
-    unit = configparser.ConfigParser()
+    unit = configparser.ConfigParser(strict=False, interpolation=None)
     unit.read(ROOT / "packaging/esker.service")
     service, limit = unit["Service"], unit["Unit"]
     refused = subprocess.run([esker_binary(), "--shards", "many"], capture_output=True, check=False)

@@ -60,7 +60,7 @@ def test_the_unit_allows_what_a_broker_uses(make_broker, data_root, tmp_path):
             until(lambda last_line=last_line: last_line.search(trace.read_text()))
             text += trace.read_text()
 
-    unit = configparser.ConfigParser()
+    unit = configparser.ConfigParser(strict=False, interpolation=None)
     unit.read(UNIT)
     service = unit["Service"]
     calls = set(re.findall(r"^\d+ +(\w+)\(", text, re.MULTILINE))
