@@ -67,6 +67,9 @@ def commands_of(part: str, progress: Progress) -> list[list[str]]:
                         "-s", "tests/further/kafka_image_test.py",
                         "tests/further/testcontainers_test.py",
                         "tests/further/container_engine_test.py"]],
+        "boot": [["sh", "tools/install-packages.sh", "package", "boot"],
+                 ["env", "ESKER_TEST_BOOT=1", f"ESKER_CASES={progress.cases}", *PYTEST, "-x",
+                  "tests/further/booted_debian_test.py"]],
     }.get(part, [])
 
 

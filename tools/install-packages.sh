@@ -7,6 +7,7 @@
 #   arm64   the cross compilers and the emulator; only on Debian 12
 #   containers  Podman, for `./do check containers`
 #   docs    what `./do docs` needs
+#   boot    QEMU, for `./do check boot`
 #   check   what `./do check`, `./do format` and `./do fuzz` need besides
 # It is quiet, and returns at once if all are installed. It needs root or sudo otherwise. Without
 # apt, or with ESKER_SKIP_PACKAGES=1, it installs nothing.
@@ -69,6 +70,9 @@ for group in "$@"; do
     containers)
         wanted="$wanted podman runc netavark aardvark-dns dpkg-dev patchelf $image_tools"
         ;;
+    boot)
+        wanted="$wanted qemu-system-x86 mmdebstrap debian-archive-keyring openssh-client e2fsprogs"
+        ;;
     check)
         wanted="$wanted dpkg-dev patchelf mmdebstrap umoci iproute2 iptables git openssl"
         wanted="$wanted libfaketime valgrind $image_tools"
@@ -81,7 +85,7 @@ for group in "$@"; do
         wanted="$wanted chromium|" # Ubuntu's is a snap
         ;;
     *)
-        echo "usage: $0 build|test|package|arm64|containers|check..." >&2
+        echo "usage: $0 build|test|package|arm64|containers|boot|check..." >&2
         exit 2
         ;;
     esac
