@@ -118,7 +118,8 @@ def alert(limit: Row) -> Row:
                        f" > {limit['warn_percent'] / 100}")
         state = f"is over {limit['warn_percent']} % used, or has been reached"
     for reason in sorted({"client_refused", "client_throttled"} & set(limit.get("reasons", []))):
-        expression += f" unless on (job, instance) ${{clients_silenced}}{{reason='{reason}'}}"
+        expression += " unless on (cluster, namespace, job, instance) "
+        expression += f"${{clients_silenced}}{{reason='{reason}'}}"
     return {"name": "Limit" + limit["name"].title().replace("_", ""), "expression": expression,
             "for": "1m", "severity": "warning",
             "summary": f"The limit {limit['name']} {state}. {limit['remedy']}"}

@@ -7,6 +7,7 @@ A panel or an alert that names a metric or a label that does not exist fails the
 import itertools
 import json
 import pathlib
+import re
 import string
 import tomllib
 from typing import Any
@@ -18,6 +19,9 @@ Row = dict[str, Any]
 
 ORIGIN = "Made from definitions/metrics.toml by tools/generate_monitoring.py; do not edit."
 SOURCE = {"type": "prometheus", "uid": "${source}"}
+# The labels that name a node. The Prometheus Operator gives releases of one name the same job and
+# instances, so only the namespace or a federation's label `cluster` keeps them apart.
+TARGET = ["job", "cluster", "namespace", "instance"]
 COLUMNS, WIDTH, HEIGHT = 3, 8, 8  # Grafana's grid is 24 wide
 UNITS = {"bytes": ("bytes", "binBps"), "seconds": ("s", "percentunit")}  # as it is, as a rate
 
@@ -28,11 +32,23 @@ def unit_of(metric: Row) -> str:
     return rate if metric["kind"] == "counter" else plain
 
 
+def selector(labels: list[str]) -> str:
+    """Selects by the dashboard's variables. One without a value matches a missing label."""
+    return "{" + ",".join(f'{label}="${label}"' for label in labels) + "}" if labels else ""
+
+
+def check_clusters_apart(alert: Row) -> None:
+    for labels in re.findall(r"\b(?:by|on) \(([^)]+)\)", alert["expression"]):
+        if not set(TARGET[:-1]) <= set(labels.split(", ")):
+            raise Invalid(f"the alert {alert['name']} mixes clusters in ({labels}); "
+                          f"add {', '.join(TARGET[:-1])}")
+
+
 def queries(metric: Row, by: list[str], combine: str) -> list[tuple[str, str]]:
     """(expression, legend) of each of a metric's lines."""
     if unknown := set(by) - set(metric["labels"]):
         raise Invalid(f"{metric['name']} has no label {unknown.pop()}")
-    name, chosen = shown_name(metric["name"]), '{instance="$instance"}'
+    name, chosen = shown_name(metric["name"]), selector(TARGET)
     legend = " ".join("{{" + label + "}}" for label in by)
     if metric["kind"] == "histogram":
         rate = f"sum by ({', '.join([*by, 'le'])}) (rate({name}_bucket{chosen}[$__rate_interval]))"
@@ -80,8 +96,9 @@ def dashboard(panels: list[Row], metrics: dict[str, Row]) -> str:
         "time": {"from": "now-1h", "to": "now"},
         "templating": {"list": [
             {"name": "source", "type": "datasource", "query": "prometheus"},
-            {"name": "instance", "type": "query", "datasource": SOURCE, "refresh": 2,
-             "query": "label_values(esker_build_info, instance)"},
+            *({"name": label, "type": "query", "datasource": SOURCE, "refresh": 2,
+               "query": f"label_values(esker_build_info{selector(TARGET[:index])}, {label})"}
+              for index, label in enumerate(TARGET)),
         ]},
         "panels": [{"id": number, **panel} for number, panel in enumerate(placed, 1)],
     }, indent=1) + "\n"
@@ -103,6 +120,8 @@ def render(text: str) -> dict[str, str]:
     table = tomllib.loads(text)
     metrics = {metric["name"]: metric for metric in table["metric"]}
     alerts = table["alert"] + [generate_limits.alert(row) for row in generate_limits.load(text)]
+    for alert in alerts:
+        check_clusters_apart(alert)
     try:
         return {"grafana-dashboard.json": dashboard(table["panel"], metrics),
                 "prometheus-rules.yml": rules(alerts, metrics)}

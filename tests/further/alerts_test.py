@@ -148,6 +148,24 @@ def test_exactly_these_alerts_fire(tmp_path, case):
     check(tmp_path, *CASES[case])
 
 
+@pytest.mark.parametrize("label", ["namespace", "cluster"])
+@pytest.mark.parametrize("alert, trouble, staging", [
+    ("Absent", {"up": GONE, "esker_build_info": GONE}, {}),
+    ("GroupFallsBehind", {AGE: "0+30x40", OFFSET: RISING},
+     {AGE: ZERO, OFFSET: RISING, 'esker_group_silenced group="g",topic="t"': ONE}),
+    ("NodeImpaired", CASES["a node with a name is slow"][1],
+     {'esker_cluster_node_info node_id="2",node_name="n3"': ONE}),
+    ("LimitKeyQuota", {'esker_limit_refusals_total limit="key_quota"': RISING},
+     {'esker_clients_silenced reason="client_throttled"': ONE})])
+def test_a_cluster_with_the_same_job_silences_no_alert(tmp_path, label, alert, trouble, staging):
+    def labelled(series, value):
+        return {f'{name}{"," if " " in name else " "}{label}="{value}"': values
+                for name, values in ({"up": ONE, "esker_build_info": ONE} | series).items()}
+
+    check(tmp_path, [alert], {"up": "_", "esker_build_info": "_"} |
+          labelled(trouble, "production") | labelled(staging, "staging"))
+
+
 def test_every_alert_has_a_case():
     tested = {alert for alerts, _ in CASES.values() for alert in alerts}
     assert set(re.findall(r"alert: Esker(\w+)", RULES.read_text())) == tested

@@ -3,21 +3,21 @@ groups:
 - name: esker
   rules:
   - alert: EskerDown
-    expr: "up == 0 and on (job, instance) last_over_time(esker_build_info[1d])"
+    expr: "up == 0 and on (cluster, namespace, job, instance) last_over_time(esker_build_info[1d])"
     for: 2m
     labels:
       severity: critical
     annotations:
       summary: "The broker does not respond to scrapes."
   - alert: EskerAbsent
-    expr: "(group by (job) (last_over_time(esker_build_info[1d])) unless on (job) up) or on () absent(esker_build_info)"
+    expr: "(group by (cluster, namespace, job) (last_over_time(esker_build_info[1d])) unless on (cluster, namespace, job) up) or on () absent(esker_build_info)"
     for: 5m
     labels:
       severity: critical
     annotations:
       summary: "Prometheus scrapes no broker, or a job has lost all its brokers; check the service discovery."
   - alert: EskerRestartsOften
-    expr: "changes(process_start_time_seconds[15m]) >= 3 and on (job, instance) last_over_time(esker_build_info[15m])"
+    expr: "changes(process_start_time_seconds[15m]) >= 3 and on (cluster, namespace, job, instance) last_over_time(esker_build_info[15m])"
     for: 1m
     labels:
       severity: critical
@@ -87,7 +87,7 @@ groups:
     annotations:
       summary: "The cluster serves requests, but is degraded. Run esk status for the reasons."
   - alert: EskerNodeImpaired
-    expr: "(esker_cluster_node_fault{reason=~\"disk_stalled|disk_slow|link_slow|large_packets_lost|commits_stuck\"} > 0) * on (job, instance, node_id) group_left (node_name) esker_cluster_node_info or ignoring (node_name) esker_cluster_node_fault{reason=~\"disk_stalled|disk_slow|link_slow|large_packets_lost|commits_stuck\"} > 0"
+    expr: "(esker_cluster_node_fault{reason=~\"disk_stalled|disk_slow|link_slow|large_packets_lost|commits_stuck\"} > 0) * on (cluster, namespace, job, instance, node_id) group_left (node_name) esker_cluster_node_info or ignoring (node_name) esker_cluster_node_fault{reason=~\"disk_stalled|disk_slow|link_slow|large_packets_lost|commits_stuck\"} > 0"
     for: 1m
     labels:
       severity: warning
@@ -164,63 +164,63 @@ groups:
     annotations:
       summary: "A transaction has been open for over five minutes and blocks read_committed consumers. Run esk txn list."
   - alert: EskerGroupStuck
-    expr: "max by (job, group, topic) (esker_group_warning{reason=~'group_stuck|queue_stopped|queue_without_workers'})"
+    expr: "max by (cluster, namespace, job, group, topic) (esker_group_warning{reason=~'group_stuck|queue_stopped|queue_without_workers'})"
     for: 10m
     labels:
       severity: warning
     annotations:
       summary: "The group {{ $labels.group }} has stopped advancing on {{ $labels.topic }}. esk group describe shows the cause."
   - alert: EskerGroupFallsBehind
-    expr: "max by (job, group, topic) ((min by (job, group, topic, partition) (min_over_time(esker_group_lag_seconds[5m])) > 300) > min by (job, group, topic, partition) (min_over_time(esker_group_lag_seconds[5m] offset 5m)) + 15 and on (job, group, topic, partition) (changes(esker_group_committed_offset[10m]) > 0 or (esker_group_committed_offset and on (job, group) esker_queue_delayed_records > 0))) unless on (job, group, topic) esker_group_silenced"
+    expr: "max by (cluster, namespace, job, group, topic) ((min by (cluster, namespace, job, group, topic, partition) (min_over_time(esker_group_lag_seconds[5m])) > 300) > min by (cluster, namespace, job, group, topic, partition) (min_over_time(esker_group_lag_seconds[5m] offset 5m)) + 15 and on (cluster, namespace, job, group, topic, partition) (changes(esker_group_committed_offset[10m]) > 0 or (esker_group_committed_offset and on (cluster, namespace, job, group) esker_queue_delayed_records > 0))) unless on (cluster, namespace, job, group, topic) esker_group_silenced"
     for: 15m
     labels:
       severity: warning
     annotations:
       summary: "The group {{ $labels.group }} is {{ $value | humanizeDuration }} behind on {{ $labels.topic }}, and keeps falling behind."
   - alert: EskerGroupNearRetention
-    expr: "max by (job, group, topic) (esker_group_warning{reason='group_near_retention'})"
+    expr: "max by (cluster, namespace, job, group, topic) (esker_group_warning{reason='group_near_retention'})"
     for: 2m
     labels:
       severity: warning
     annotations:
       summary: "Retention will soon delete records of {{ $labels.topic }} that the group {{ $labels.group }} has not read. Raise the retention, or add consumers."
   - alert: EskerGroupOvertaken
-    expr: "max by (job, group) (esker_group_warning{reason='group_overtaken'})"
+    expr: "max by (cluster, namespace, job, group) (esker_group_warning{reason='group_overtaken'})"
     for: 1m
     labels:
       severity: critical
     annotations:
       summary: "Records were deleted before the group {{ $labels.group }} had read them."
   - alert: EskerUnfinishedJobsDeleted
-    expr: "max by (job, group) (esker_group_warning{reason='queue_overtaken'})"
+    expr: "max by (cluster, namespace, job, group) (esker_group_warning{reason='queue_overtaken'})"
     for: 2m
     labels:
       severity: critical
     annotations:
       summary: "Retention has deleted jobs that the share group {{ $labels.group }} had not finished."
   - alert: EskerQueueNearDelayLimit
-    expr: "max by (job, group, topic) (esker_group_warning{reason='queue_near_delay_limit'})"
+    expr: "max by (cluster, namespace, job, group, topic) (esker_group_warning{reason='queue_near_delay_limit'})"
     for: 2m
     labels:
       severity: warning
     annotations:
       summary: "Delayed jobs in {{ $labels.topic }} will soon hold up the other jobs of the share group {{ $labels.group }}. Add partitions."
   - alert: EskerJobsGivenUp
-    expr: "max by (job, group) (esker_group_warning{reason='jobs_given_up'})"
+    expr: "max by (cluster, namespace, job, group) (esker_group_warning{reason='jobs_given_up'})"
     for: 1m
     labels:
       severity: critical
     annotations:
       summary: "The share group {{ $labels.group }} has given up jobs without a dead letter."
   - alert: EskerDeadLettersBlocked
-    expr: "max by (job, group) (esker_group_warning{reason='dead_letters_blocked'})"
+    expr: "max by (cluster, namespace, job, group) (esker_group_warning{reason='dead_letters_blocked'})"
     for: 5m
     labels:
       severity: warning
     annotations:
       summary: "The share group {{ $labels.group }} cannot write its dead letters; esk queue describe shows why."
   - alert: EskerDescriptorsShort
-    expr: "process_open_fds / process_max_fds > 0.9 and on (job, instance) esker_build_info"
+    expr: "process_open_fds / process_max_fds > 0.9 and on (cluster, namespace, job, instance) esker_build_info"
     for: 10m
     labels:
       severity: warning
@@ -255,7 +255,7 @@ groups:
     annotations:
       summary: "The limit binary_connections_per_address is over 80 % used, or has been reached. Look for a client that leaks connections, or raise --binary-max-connections-per-ip."
   - alert: EskerLimitRequestSize
-    expr: "increase(esker_limit_refusals_total{limit='request_size'}[10m]) > 0 unless on (job, instance) esker_clients_silenced{reason='client_refused'}"
+    expr: "increase(esker_limit_refusals_total{limit='request_size'}[10m]) > 0 unless on (cluster, namespace, job, instance) esker_clients_silenced{reason='client_refused'}"
     for: 1m
     labels:
       severity: warning
@@ -276,7 +276,7 @@ groups:
     annotations:
       summary: "The limit fetch_memory has been reached. Wait until the consumers have caught up. If this goes on, look for consumers on slow links, or add memory, keeping --memory at a quarter of it."
   - alert: EskerLimitKeyQuota
-    expr: "increase(esker_limit_refusals_total{limit='key_quota'}[10m]) > 0 unless on (job, instance) esker_clients_silenced{reason='client_throttled'}"
+    expr: "increase(esker_limit_refusals_total{limit='key_quota'}[10m]) > 0 unless on (cluster, namespace, job, instance) esker_clients_silenced{reason='client_throttled'}"
     for: 1m
     labels:
       severity: warning
