@@ -8,6 +8,7 @@ from pathlib import Path
 
 from notices import add_crate_notices, add_notices
 from package_files import DOCUMENTS, HERE, LIBRARY, PROGRAMS, run, write
+from sbom import SBOM
 
 # Every distribution has these libraries, and Debian's copies would need Debian's glibc.
 SYSTEM_PACKAGES = {"libc6", "libgcc-s1", "libstdc++6"}
@@ -83,8 +84,9 @@ class Installation:
                 (top / file).resolve())
 
     def copy_programs(self, top: Path) -> None:
-        """Copies the two programs and their licences."""
+        """Copies the two programs, their licences and their SBOM."""
         for name in PROGRAMS:
             write(top / name, (self.tree / name).read_bytes(), 0o755)
         shutil.copytree(self.tree / DOCUMENTS / "third-party", top / DOCUMENTS / "third-party")
         shutil.copy(self.tree / DOCUMENTS / "LICENSE", top / DOCUMENTS)
+        shutil.copy(self.tree / SBOM, top / SBOM)

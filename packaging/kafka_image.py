@@ -5,8 +5,7 @@ import sys
 from pathlib import Path
 
 from installation import Installation
-from notices import add_notices
-from oci_image import image_options, make_image_root, pack_image
+from oci_image import image_options, make_image_root, pack_image, record_packages
 from package_files import DATA, HERE, run, tar_of, write
 
 # Testcontainers for Python and Node reads a tag as a version of Confluent's, and chooses its start
@@ -68,7 +67,7 @@ def make_kafka_image_root(installed: Installation, root: Path) -> None:
         write(root / "usr/bin" / path.name, path.read_bytes(), 0o755)
     for path in libraries.keys() - installed.libraries.keys():
         write(root / "lib" / installed.triplet / path.name, path.read_bytes(), 0o755)
-    add_notices(root / "usr", {*TOOLS.values(), *libraries.values()}, installed.root)
+    record_packages(root, {*TOOLS.values(), *libraries.values()}, installed.root)
     # It needs no library that the broker lacks.
     run(f"{installed.triplet}-objcopy", "--strip-unneeded", installed.build / "kafka_tools",
         root / "usr/bin/kafka_tools")

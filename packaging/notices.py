@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Writes the licences and versions of the third-party code in a package."""
+"""Writes the licences and versions of the third-party code in a package, and lists that code in
+the package's SBOM."""
 import os
 import sys
 from pathlib import Path
 
 from package_files import DOCUMENTS, HERE, run, write
+from sbom import add_components, component, licensed, system_component
 
 CRATE = HERE.parent / "src/consensus/raft"
 AS_OURS = "It is used under Apache-2.0, whose text is ../LICENSE.\n"
@@ -16,6 +18,8 @@ def add_crate_notices(prefix: Path, rustc: str) -> None:
     listed = run("cargo", "tree", "--locked", "--edges=normal,no-proc-macro", "--prefix=none",
                  "--no-dedupe", "--format={p} {l}", cwd=CRATE)
     sources = Path(os.environ.get("CARGO_HOME", Path.home() / ".cargo"), "registry/src")
+    compiler = run(rustc, "--version")
+    parts = [licensed(component("generic", "rust-std", compiler.split()[1]), "MIT OR Apache-2.0")]
     for line in set(listed.splitlines()[1:]):  # the first is ours
         name, version, licence = line.split(" ", 2)
         source = next(sources.glob(f"*/{name}-{version[1:]}"))
@@ -25,12 +29,15 @@ def add_crate_notices(prefix: Path, rustc: str) -> None:
             sys.exit(f"the crate {name} has no text of its licence, {licence}")
         heading = f"The crate {name} {version}: {licence}."
         write(folder / f"rust-{name}", "\n\n".join([heading, *(terms or [AS_OURS])]))
+        parts.append(licensed(component("cargo", name, version[1:]), licence))
     write(folder / "rust-std",
-          f"The standard library of {run(rustc, '--version')}: MIT OR Apache-2.0.\n\n{AS_OURS}")
+          f"The standard library of {compiler}: MIT OR Apache-2.0.\n\n{AS_OURS}")
+    add_components(prefix, parts)
 
 
 def add_notices(prefix: Path, packages: set[str], root: Path = Path("/")) -> None:
     """Adds the terms and versions of these packages of the system at `root`."""
+    add_components(prefix, [system_component(package, root) for package in packages])
     for package in packages:
         source = run("dpkg-query", f"--admindir={root}/var/lib/dpkg", "-W", "-f",
                      "${source:Package} ${source:Version}\n", package)

@@ -10,6 +10,7 @@ from pathlib import Path
 from installation import Installation
 from notices import add_notices
 from package_files import DATA, HERE, IMAGE_USER, run, tar_of, write
+from sbom import add_package_records
 
 # The file in which GnuTLS and libcurl look for certificate authorities. The image gets the
 # distribution's authorities, without those that were added on the build machine.
@@ -50,6 +51,12 @@ def add_converters(system: Path, triplet: str, root: Path) -> None:
             write(root / path.relative_to(system), path.read_bytes())
 
 
+def record_packages(root: Path, packages: set[str], system: Path = Path("/")) -> None:
+    """Describes packages of `system` whose files are in the image."""
+    add_notices(root / "usr", packages, system)
+    add_package_records(root, packages, system)
+
+
 def make_image_root(installed: Installation, root: Path) -> None:
     """Writes the two programs and what they load, without a shell or a package manager."""
     installed.copy_programs(root / "usr")
@@ -58,8 +65,8 @@ def make_image_root(installed: Installation, root: Path) -> None:
         target = loader if path.name == loader.name else Path("lib", installed.triplet, path.name)
         write(root / target, path.read_bytes(), 0o755)
     add_converters(installed.root, installed.triplet, root)
-    add_notices(root / "usr", set(installed.libraries.values()), installed.root)
-    add_notices(root / "usr", {"ca-certificates"})
+    record_packages(root, set(installed.libraries.values()), installed.root)
+    record_packages(root, {"ca-certificates"})
     write(root / "etc/esker.conf", image_options())
     write(root / AUTHORITIES, b"".join(
         path.read_bytes().rstrip() + b"\n" for path in sorted(MOZILLA_AUTHORITIES.glob("*.crt"))))

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from installation import Installation
 from package_files import HERE, PROGRAMS, run, write
+from sbom import SBOM
 
 METADATA = """\
 Metadata-Version: 2.1
@@ -45,6 +46,7 @@ def make_wheel(installed: Installation, work: Path, out: Path) -> Path:
     tag = f"py3-none-manylinux_2_{glibc_minor(package)}_{installed.triplet.partition('-')[0]}"
     info = work / f"{name}.dist-info"
     write(info / "METADATA", METADATA.format(version=installed.version))
+    write(info / "sboms/esker.cdx.json", (package / SBOM).read_bytes())  # PEP 770
     write(info / "entry_points.txt", ENTRY_POINTS)
     write(info / "WHEEL",
           f"Wheel-Version: 1.0\nGenerator: esker\nRoot-Is-Purelib: false\nTag: {tag}\n")

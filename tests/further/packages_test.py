@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """What `./do package` and `./do install` make, installed and run in a bare system."""
 import configparser
+import io
 import json
 import shutil
 import subprocess
+import tarfile
+import zipfile
 
 import pytest
 from as_a_user import attempt, need, run, run_or_skip
@@ -166,6 +169,41 @@ def test_the_image_runs_as_its_configuration_says(packages, data_root):
         kafka = KafkaClient("127.0.0.1:9092")
         assert kafka.call("Metadata", 12, Topics=[])["Brokers"][0]["Host"] == "broker"
         kafka.close()
+
+
+def files_of(package):
+    """Maps the paths in a package, or in an image's layer, to their contents."""
+    if package.suffix == ".whl":
+        with zipfile.ZipFile(package) as wheel:
+            return {name: wheel.read(name) for name in wheel.namelist()}
+
+    def unpacked(content):
+        with tarfile.open(fileobj=io.BytesIO(content)) as archive:
+            return {entry.name: archive.extractfile(entry).read()
+                    for entry in archive if entry.isfile()}
+
+    if package.suffix == ".deb":
+        return unpacked(subprocess.check_output(["dpkg-deb", "--fsys-tarfile", package]))
+    files = unpacked(package.read_bytes())
+    if "manifest.json" not in files:
+        return files
+    return unpacked(files[json.loads(files["manifest.json"])[0]["Layers"][0]])
+
+
+@pytest.mark.parametrize("ending", [".deb", ".tar.gz", ".whl", "64.oci.tar", "-kafka.oci.tar"])
+def test_scanners_can_find_all_third_party_code(packages, ending):
+    files = files_of(*packages.glob(f"*{ending}"))
+    (sbom,) = (json.loads(text) for name, text in files.items() if name.endswith("/sbom.cdx.json"))
+    urls = {part["name"]: part["purl"] for part in sbom["components"]}
+    assert urls["raft"] == "pkg:cargo/raft@0.7.0" and urls["protobuf"].startswith("pkg:cargo/")
+    copied = {name.rpartition("/")[2] for name, text in files.items()
+              if "/third-party/" in name and text.startswith(b"From the source package")}
+    assert copied == {name for name, url in urls.items() if url.startswith("pkg:deb/")}
+    assert any(name.startswith("libgnutls") for name in copied) == (ending != ".deb")
+    if ending.endswith(".oci.tar"):
+        assert b"\nID=" in files["etc/os-release"]
+        for name in copied - {"node-llhttp"}:  # Its sources are compiled in.
+            assert b"\nVersion: " in files[f"var/lib/dpkg/status.d/{name}"]
 
 
 def test_install_says_what_is_missing_and_uninstall_takes_only_its_own(data_root):

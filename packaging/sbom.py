@@ -1,0 +1,61 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tells scanners of vulnerabilities what a package contains: in an SBOM in CycloneDX's format, and
+in an image also in the files of dpkg that Google's distroless images have."""
+import json
+import platform
+import urllib.parse
+from pathlib import Path
+
+from package_files import DOCUMENTS, HERE, run, write
+
+SBOM = f"{DOCUMENTS}/sbom.cdx.json"
+Component = dict[str, object]
+
+
+def component(kind: str, name: str, version: str, **qualifiers: str) -> Component:
+    """`kind` is the type of the package URL, with its namespace if it has one."""
+    url = f"pkg:{kind}/{urllib.parse.quote(name)}@{urllib.parse.quote(version)}"
+    if qualifiers:
+        url += "?" + urllib.parse.urlencode(sorted(qualifiers.items()))
+    return {"type": "library", "bom-ref": url, "name": name, "version": version, "purl": url}
+
+
+def licensed(part: Component, expression: str) -> Component:
+    """Old crates write a slash for OR."""
+    return part | {"licenses": [{"expression": expression.replace("/", " OR ")}]}
+
+
+def query(root: Path, *arguments: str) -> str:
+    return run("dpkg-query", f"--admindir={root}/var/lib/dpkg", *arguments)
+
+
+def system_component(package: str, root: Path) -> Component:
+    version, architecture, source, source_version = query(
+        root, "-W", "-f", "${Version} ${Architecture} ${source:Package} ${source:Version}",
+        package).split()
+    system = platform.freedesktop_os_release()  # A sysroot has the build machine's release.
+    return component(f"deb/{system['ID']}", package, version, arch=architecture,
+                     distro=f"{system['ID']}-{system.get('VERSION_ID', 'unstable')}",
+                     upstream=f"{source}@{source_version}")
+
+
+def add_components(prefix: Path, parts: list[Component]) -> None:
+    """Creates or extends the SBOM below `prefix`."""
+    path = prefix / SBOM
+    known = json.loads(path.read_text())["components"] if path.exists() else []
+    by_url = {str(part["purl"]): part for part in [*known, *parts]}
+    esker = component("generic", "esker", (HERE.parent / "VERSION").read_text().strip())
+    write(path, json.dumps({
+        "bomFormat": "CycloneDX", "specVersion": "1.5", "version": 1,
+        "metadata": {"component": licensed(esker, "Apache-2.0") | {"type": "application"}},
+        "components": [by_url[url] for url in sorted(by_url)],
+        "dependencies": [{"ref": esker["purl"], "dependsOn": sorted(by_url)}],
+    }, indent=1) + "\n")
+
+
+def add_package_records(image: Path, packages: set[str], root: Path = Path("/")) -> None:
+    """Copies dpkg's records of these packages, and the files that name their distribution."""
+    for package in packages:
+        write(image / "var/lib/dpkg/status.d" / package, query(root, "--status", package) + "\n")
+    for name in "etc/os-release", "etc/debian_version":
+        write(image / name, Path("/", name).read_bytes())
