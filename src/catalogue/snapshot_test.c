@@ -56,6 +56,7 @@ static void run_nodes(void) {
     run_golden("node_named");
     run_golden("node_security");
     run_golden("node_version");
+    run_golden("stop_reserved");
     RUN(LEVEL_RAISED, level_raised, 3);
     run_golden("groups_placed");
     RUN(REVISED, revised, .revision = 1);

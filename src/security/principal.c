@@ -14,6 +14,7 @@ const char *esk_principal_source_name(enum esk_principal_source source) {
         [ESK_PRINCIPAL_CERTIFICATE] = "certificate",
         [ESK_PRINCIPAL_TOKEN] = "token",
         [ESK_PRINCIPAL_FILE] = "file",
+        [ESK_PRINCIPAL_CLUSTER_KEY] = "cluster_key",
     };
     return names[source];
 }

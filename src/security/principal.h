@@ -17,10 +17,11 @@ enum esk_principal_source {
     ESK_PRINCIPAL_KEY = 1,
     ESK_PRINCIPAL_CERTIFICATE = 2,
     ESK_PRINCIPAL_TOKEN = 3,
-    ESK_PRINCIPAL_FILE = 4, /* A password in a listener's file of users. */
+    ESK_PRINCIPAL_FILE = 4,        /* A password in a listener's file of users. */
+    ESK_PRINCIPAL_CLUSTER_KEY = 5, /* A proof of the cluster key, which makes an admin. */
 };
 
-/* Returns "anonymous", "key", "certificate", "token" or "file". */
+/* Returns "anonymous", "key", "certificate", "token", "file" or "cluster_key". */
 const char *esk_principal_source_name(enum esk_principal_source source);
 
 /* Returns whether the text is UTF-8 without control characters. */

@@ -71,6 +71,9 @@ def test_a_rolling_upgrade_can_be_undone_until_its_last_node(make_broker, data_r
             traffic.advance()
             victim.start()
             cluster.settle()
+        for broker in cluster[1], cluster[2]:  # Below level 9, a yes reserves nothing.
+            assert '"reserved":false' in broker.esk(
+                "cluster", "may-stop", "--reserve", "--brief", "--wait", "--json").stdout
         switch(1, old)
         assert levels(cluster) == {level}
         switch(1, None)

@@ -61,6 +61,8 @@ struct esk_caller esk_broker_caller_of(const struct esk_broker_shard *shard, str
 enum esk_err esk_broker_caller_keyless(const struct esk_broker_shard *shard,
                                        enum esk_principal_source source, struct esk_slice name,
                                        struct esk_caller *caller, struct esk_error *error);
+/* Returns the admin who has proved the cluster key; release it with esk_caller_release. */
+struct esk_caller esk_broker_caller_of_cluster_key(const struct esk_broker_shard *shard);
 /* Gives a new caller a copy of its token's groups, and admin rights if one is an admin group. */
 void esk_broker_caller_set_groups(const struct esk_broker_shard *shard, struct esk_caller *caller,
                                   struct esk_slice groups);

@@ -55,6 +55,13 @@ enum esk_err esk_broker_caller_keyless(const struct esk_broker_shard *shard,
     return ESK_OK;
 }
 
+struct esk_caller esk_broker_caller_of_cluster_key(const struct esk_broker_shard *shard) {
+    struct esk_caller caller =
+        caller_of(shard, ESK_PRINCIPAL_CLUSTER_KEY, esk_slice_text("cluster-key"));
+    caller.admin = true;
+    return caller;
+}
+
 void esk_broker_caller_set_groups(const struct esk_broker_shard *shard, struct esk_caller *caller,
                                   struct esk_slice groups) {
     const char *admins = shard->broker->options.admin_groups;

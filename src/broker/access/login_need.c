@@ -24,6 +24,9 @@ enum esk_err esk_caller_check_login(const struct esk_broker_shard *shard,
                    : esk_fail(error, ESK_ERR_FORBIDDEN,
                               "this request needs a login, whatever ACLs allow to User:ANONYMOUS");
     }
+    if (caller->source == ESK_PRINCIPAL_CLUSTER_KEY) {
+        return ESK_OK;
+    }
     const struct esk_key *key = esk_keys_find(&shard->catalogue.keys, caller->proved_key_id);
     if (key != NULL && key->admin &&
         !esk_key_has_expired(key, esk_wall_ms(broker->options.platform))) {

@@ -73,6 +73,9 @@ bool esk_stored_caller_may(const struct esk_broker_shard *shard, struct esk_slic
     if (source == ESK_PRINCIPAL_KEY) {
         return any_key_may(shard, stored, action, topic);
     }
+    if (source == ESK_PRINCIPAL_CLUSTER_KEY) {
+        return check_once(esk_broker_caller_of_cluster_key(shard), stored, action, topic);
+    }
     size_t end = AT_NAME;
     while (end < stored.size && stored.data[end] != ESK_USER_GROUP_SEPARATOR) {
         end++;

@@ -25,10 +25,11 @@ struct esk_broker;
 struct esk_broker_shard;
 
 struct eski_planned_restart {
-    atomic_uint_fast64_t serving_since_ns; /* When the listeners opened; 0 before that. */
-    atomic_uint_fast64_t metadata_ns;      /* The time of the last Metadata request, or 0. */
-    atomic_int kafka_clients;              /* The open connections that have sent a request. */
-    atomic_bool has_successors;            /* Another node accepts leaderships. */
+    atomic_uint_fast64_t serving_since_ns;  /* When the listeners opened; 0 before that. */
+    atomic_uint_fast64_t metadata_ns;       /* The time of the last Metadata request, or 0. */
+    atomic_uint_fast64_t may_stop_until_ns; /* See esk_broker_override_stop_check. */
+    atomic_int kafka_clients;               /* The open connections that have sent a request. */
+    atomic_bool has_successors;             /* Another node accepts leaderships. */
 };
 
 /* Returns whether news of the group's leader is due at any moment: the leader has just resigned or

@@ -14,6 +14,7 @@
 #include "broker/cluster/copies/addresses_private.h"
 #include "broker/cluster/health/conditions.h"
 #include "broker/cluster/health/readiness.h"
+#include "broker/cluster/health/stop_reservation.h"
 #include "broker/cluster/integrity/integrity_private.h"
 #include "broker/cluster/joining/founding.h"
 #include "broker/cluster/placement/balancer_private.h"
@@ -189,6 +190,7 @@ static bool needs_version(const struct eski_registration *registration) {
 static bool needs_entry(const struct eski_registration *registration) {
     struct esk_catalogue_change entry;
     return eski_dead_nodes_next_entry(registration->shard0, &entry) ||
+           eski_stop_reservation_next_entry(registration->shard0, &entry) ||
            needs_description(registration) || needs_listeners(registration) ||
            needs_security(registration) || needs_version(registration);
 }
@@ -201,7 +203,8 @@ static enum esk_err decide_maintenance(struct esk_change *change,
         ESK_CONTAINER(change, struct eski_registration, change);
     (void)catalogue;
     (void)error;
-    if (eski_dead_nodes_next_entry(registration->shard0, entry)) {
+    if (eski_dead_nodes_next_entry(registration->shard0, entry) ||
+        eski_stop_reservation_next_entry(registration->shard0, entry)) {
         return ESK_OK;
     }
     if (needs_description(registration)) {

@@ -13,6 +13,8 @@
 #include "broker/report/health_private.h"
 #include "broker/tier/tier.h"
 
+#include <stdlib.h>
+
 struct node_list {
     const struct esk_node_overview *nodes[ESK_NODES_MAX];
     uint32_t count;
@@ -160,6 +162,30 @@ static const char *detail_of(const struct eski_health_job *job, enum esk_reason 
     return esk_problem_text(out);
 }
 
+/* Returns how many replicas a StatefulSet needs to have a pod for each node, or NULL unless the
+ * nodes are its last pods. A pod's address is like esker-4.esker-nodes.shop.svc.cluster.local. */
+static const char *replicas_needed(const struct eski_health_job *job, const struct node_list *down,
+                                   struct esk_buffer *out) {
+    unsigned long highest = 0;
+    uint32_t last_node = 0;
+    for (uint32_t i = 0; i < job->overview.node_count; i++) {
+        const struct esk_node *node = job->overview.nodes[i].member;
+        const char *dash = node != NULL && node->name != NULL ? strrchr(node->name, '-') : NULL;
+        if (dash == NULL || strstr(node->address, ".svc.") == NULL) {
+            return NULL;
+        }
+        unsigned long ordinal = strtoul(dash + 1, NULL, 10);
+        last_node = ordinal >= highest ? node->id : last_node;
+        highest = ESK_MAX(highest, ordinal);
+    }
+    for (uint32_t i = 0; i < down->count; i++) {
+        if (down->nodes[i]->id == last_node) {
+            esk_buffer_format(out, "%lu", highest + 1);
+        }
+    }
+    return esk_problem_text(out);
+}
+
 /* Adds the problem of a reason about nodes, with the effects that no earlier problem has stated. */
 static void add_cause(const struct eski_health_job *job, enum esk_reason reason,
                       bool is_stated[ESK_REASON_COUNT]) {
@@ -167,7 +193,7 @@ static void add_cause(const struct eski_health_job *job, enum esk_reason reason,
     const struct node_list list = nodes_with(
         job, row->nodes, reason == ESK_REASON_NODE_DOWN ? ESK_CONDITION_DROPS_LARGE_PACKETS : 0);
     struct esk_problem problem = {0};
-    struct esk_buffer subject = {0}, time = {0}, detail = {0};
+    struct esk_buffer subject = {0}, time = {0}, detail = {0}, figure = {0};
     is_stated[reason] = true;
     if (list.count == 0 || (reason == ESK_REASON_RECORDS_SET_ASIDE && are_losses_stuck(job))) {
         return;
@@ -177,6 +203,7 @@ static void add_cause(const struct eski_health_job *job, enum esk_reason reason,
         .subject = esk_broker_is_standalone(job->home) ? broker : name_nodes(job, &list, &subject),
         .time = silence_of(job, &list, &time),
         .detail = detail_of(job, reason, &list, &detail),
+        .figure = reason == ESK_REASON_NODE_DOWN ? replicas_needed(job, &list, &figure) : NULL,
         .is_plural = list.count > 1,
     };
     problem.status = row->status;
@@ -203,6 +230,7 @@ static void add_cause(const struct eski_health_job *job, enum esk_reason reason,
     esk_buffer_fini(&subject);
     esk_buffer_fini(&time);
     esk_buffer_fini(&detail);
+    esk_buffer_fini(&figure);
 }
 
 /* Adds the problem of a reason that could follow others, none of which applies. */

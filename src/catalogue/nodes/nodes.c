@@ -229,6 +229,9 @@ enum esk_err esk_nodes_apply(struct esk_nodes *nodes, const struct esk_catalogue
         return apply_security(nodes, &change->node_security, error);
     case ESK_CATALOGUE_NODE_VERSION:
         return apply_version(nodes, &change->node_version, error);
+    case ESK_CATALOGUE_STOP_RESERVED:
+        nodes->stop_reservation = change->stop_reserved;
+        return ESK_OK;
     case ESK_CATALOGUE_CLUSTER_FOUNDED:
         nodes->rebuild_after_ms = change->cluster_founded.rebuild_after_ms;
         return ESK_OK;

@@ -37,6 +37,7 @@ struct esk_nodes {
     uint32_t next_id;
     uint32_t level;            /* The cluster's feature level; 0 without members. */
     uint64_t rebuild_after_ms; /* The cluster's default for --rebuild-after. */
+    struct esk_catalogue_stop_reserved stop_reservation; /* Its node is 0 if there is none. */
 };
 
 void esk_nodes_init(struct esk_nodes *nodes);

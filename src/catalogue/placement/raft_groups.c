@@ -236,6 +236,11 @@ void eski_cluster_snapshot(const struct esk_catalogue *catalogue,
             emit_change(named, emit, context);
         }
     }
+    if (nodes->stop_reservation.node != 0) {
+        emit_change((struct esk_catalogue_change){.kind = ESK_CATALOGUE_STOP_RESERVED,
+                                                  .stop_reserved = nodes->stop_reservation},
+                    emit, context);
+    }
     emit_placements(catalogue, emit, context);
     if (catalogue->revision > 0) {
         emit_change(revision, emit, context);

@@ -260,10 +260,20 @@ const char *esk_isolation_query(const struct esk_session *session) {
 }
 
 /* The value is not printed, because it may be a proxy's secret. */
+/* Returns whether the text has the form that --bootstrap-key-file accepts. A token passes too. */
+static bool may_be_chosen_secret(const char *text) {
+    static const char base64[] =
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=-_.";
+    size_t size = strspn(text, base64);
+    bool is_uuid = size == 36 && text[8] == '-' && text[13] == '-' && text[18] == '-';
+    return size >= 32 && text[size] == '\0' && !is_uuid;
+}
+
 void esk_hint_at_key_option(const struct esk_arguments *arguments, const char *purpose) {
     static const char prefix[] = "esk_";
     const char *key = esk_arguments_text(arguments, "key");
-    if (key != NULL && *key != '\0' && strncmp(key, prefix, strlen(prefix)) != 0) {
+    if (key != NULL && *key != '\0' && strncmp(key, prefix, strlen(prefix)) != 0 &&
+        !may_be_chosen_secret(key)) {
         (void)esk_print_error(0, "--key is the secret of an API key (esk_...), and does not %s",
                               purpose);
     }

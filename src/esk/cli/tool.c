@@ -5,6 +5,7 @@
 #include "base/command_line.h"
 #include "base/min_max.h"
 #include "base/version.h"
+#include "esk/cli/cluster_key_file.h"
 #include "esk/cli/help.h"
 #include "esk/cli/interrupt.h"
 #include "esk/cli/password.h"
@@ -132,6 +133,20 @@ static enum esk_err prepare_login(struct esk_session *session, bool may_ask,
                                       : "set ESK_PASSWORD, or `password` in the profile");
 }
 
+static enum esk_err prepare_cluster_key(struct esk_session *session, const char *path,
+                                        struct esk_error *error) {
+    struct esk_cluster_keys keys;
+    if (esk_cluster_key_file_read(path, &keys, error) != ESK_OK) {
+        esk_wrap(error, "--cluster-key");
+        return ESK_ERR_INVALID;
+    }
+    session->login.cluster_key = keys.items[0];
+    for (size_t i = 0; i < session->servers.count; i++) {
+        session->servers.items[i].login = &session->login;
+    }
+    return ESK_OK;
+}
+
 /* Resolves the settings, servers and credentials of the session. */
 static enum esk_err prepare(struct esk_session *session, bool may_ask, struct esk_error *error) {
     const struct esk_settings *settings = &session->settings;
@@ -148,7 +163,10 @@ static enum esk_err prepare(struct esk_session *session, bool may_ask, struct es
         session->servers.items[i].key = identity->key;
         session->servers.items[i].tls = &session->tls;
     }
-    if (err == ESK_OK && identity->login) {
+    const char *cluster_key = esk_arguments_text(session->arguments, "cluster-key");
+    if (err == ESK_OK && cluster_key != NULL) {
+        err = prepare_cluster_key(session, cluster_key, error);
+    } else if (err == ESK_OK && identity->login) {
         err = prepare_login(session, may_ask, error);
     }
     if (err == ESK_OK && session->servers.items[0].is_secure) {

@@ -34,6 +34,8 @@ esk_command_function esk_cluster_key;
 esk_command_function esk_cluster_nodes;
 esk_command_function esk_cluster_ready;
 esk_command_function esk_cluster_may_stop;
+esk_command_function esk_cluster_allow_stop;
+esk_command_function esk_cluster_check_removed;
 esk_command_function esk_cluster_drain;
 esk_command_function esk_cluster_resume;
 esk_command_function esk_cluster_remove;

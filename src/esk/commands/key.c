@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements `esk key create`, `list`, `revoke` and `rescue`. */
-#include "esk/cli/lines.h"
+#include "esk/cli/cluster_key_file.h"
 #include "esk/cli/timestamp.h"
 #include "esk/commands/commands.h"
 #include "esk/output/listing.h"
@@ -8,8 +8,6 @@
 
 #include <ctype.h>
 #include <stdlib.h>
-
-#define KEY_FILE_BYTES_MAX 65536
 
 /* Writes an ACL rule given as ACTION:PREFIX, such as write:orders. */
 static int write_rule(struct esk_json_writer *writer, const char *text) {
@@ -133,23 +131,14 @@ int esk_api_key_create(struct esk_session *session) {
     return code;
 }
 
-static int read_cluster_keys(const char *path, struct esk_cluster_keys *keys) {
-    struct esk_buffer text = {0};
-    struct esk_error error;
-    enum esk_err err = esk_lines_read_all(path, KEY_FILE_BYTES_MAX, &text, &error);
-    if (err == ESK_OK && (err = esk_cluster_keys_parse(esk_buffer_slice(&text), keys, &error))) {
-        esk_wrap(&error, "%s", path);
-    }
-    esk_buffer_fini(&text);
-    return err == ESK_OK ? ESK_EXIT_DONE : esk_print_error(ESK_EXIT_FAILED, "%s", error.text);
-}
-
 int esk_key_rescue(struct esk_session *session) {
     struct esk_cluster_keys keys;
     struct esk_json_value root;
     char proof[ESK_RESCUE_PROOF_BYTES];
-    int code = read_cluster_keys(session->arguments->arguments[0], &keys);
-    code = code == ESK_EXIT_DONE ? esk_session_get(session, "/admin/rescue", &root) : code;
+    struct esk_error error;
+    int code = esk_cluster_key_file_read(session->arguments->arguments[0], &keys, &error) == ESK_OK
+                   ? esk_session_get(session, "/admin/rescue", &root)
+                   : esk_print_error(ESK_EXIT_FAILED, "%s", error.text);
     if (code != ESK_EXIT_DONE) {
         return code;
     }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements `esk cluster ready` and `esk cluster may-stop`. Both ask a node a question, repeat it
- * with --wait, and exit with code 0 only if the answer is yes. */
+ * with --wait, and exit with code 0 only if the answer is yes. `esk cluster allow-stop` overrides
+ * the second answer. */
 #include "esk/cli/nodes.h"
 #include "esk/cli/timestamp.h"
 #include "esk/commands/commands.h"
@@ -19,7 +20,7 @@ struct question {
     const char *field; /* The JSON field of the answer. */
     const char *yes, *no;
     bool awaits_start; /* --wait also waits for a node that has never responded. */
-    bool ignores_unavoidable;
+    bool ignores_unavoidable, reserves;
     uint64_t node; /* 0 for the node that responds. */
 };
 
@@ -77,6 +78,31 @@ static int ask_once(struct esk_session *session, const struct question *question
         answer->may_change = !answer->is_yes && !is_unavoidable;
     }
     return code;
+}
+
+/* Turns a yes into a reservation, or else into a no. A refused login thus ends the command only
+ * when the node may stop, which matters to a hook whose exit code is ignored. */
+static int reserve(struct esk_session *session, struct answer *answer) {
+    bool was_sent;
+    *answer = (struct answer){.may_change = true};
+    answer->err = esk_session_try(session, "POST", "/cluster/may-stop/reservation",
+                                  esk_slice(NULL, 0), &was_sent, &answer->error);
+    if (answer->err != ESK_OK || session->client.answer.status == 503) {
+        answer->may_change = answer->err != ESK_ERR_FORBIDDEN;
+        return ESK_EXIT_DONE;
+    }
+    *answer = (struct answer){.is_yes = true};
+    /* A node that lacks the route is below the feature level of reservations. */
+    return esk_http_was_refused(session, ESK_ERR_NOT_FOUND, ESK_REFUSED_PATH)
+               ? ESK_EXIT_DONE
+               : esk_session_read(session, &session->client.answer, &answer->root);
+}
+
+static int ask_and_reserve(struct esk_session *session, const struct question *question,
+                           struct answer *answer) {
+    int code = ask_once(session, question, answer);
+    return code == ESK_EXIT_DONE && answer->is_yes && question->reserves ? reserve(session, answer)
+                                                                         : code;
 }
 
 static void print_partitions(struct esk_buffer *out, const struct question *question,
@@ -137,14 +163,14 @@ static int ask(struct esk_session *session, const struct question *question) {
         wait_ms = esk_arguments_number(session->arguments, "max-wait");
     }
     struct answer answer;
-    int code = ask_once(session, question, &answer);
+    int code = ask_and_reserve(session, question, &answer);
     while (code == ESK_EXIT_DONE && answer.may_change && esk_steady_ms() - began_ms < wait_ms) {
         if (esk_steady_ms() - began_ms >= note_ms) {
             note_ms = esk_steady_ms() - began_ms + NOTE_MS;
             print_waiting(question, &answer);
         }
         code = esk_session_pause(session, POLL_MS);
-        code = code == ESK_EXIT_DONE ? ask_once(session, question, &answer) : code;
+        code = code == ESK_EXIT_DONE ? ask_and_reserve(session, question, &answer) : code;
     }
     code = code == ESK_EXIT_DONE ? print_answer(session, question, &answer) : code;
     return code == ESK_EXIT_DONE && !answer.is_yes ? ESK_EXIT_FAILED : code;
@@ -183,15 +209,47 @@ int esk_cluster_may_stop(struct esk_session *session) {
                                 .field = "may_stop",
                                 .yes = "the node may stop",
                                 .no = "the node may not stop",
+                                .reserves = esk_arguments_given(arguments, "reserve"),
                                 .ignores_unavoidable =
                                     esk_arguments_given(arguments, "ignore-unavoidable")};
     int code = ESK_EXIT_DONE;
     if (arguments->count == 0) {
         code = require_one_server(session);
-    } else if (esk_arguments_given(arguments, "brief")) {
-        code = esk_print_error(ESK_EXIT_USAGE, "--brief takes no NODE; name the node in --server");
+    } else if (question.reserves || esk_arguments_given(arguments, "brief")) {
+        code = esk_print_error(ESK_EXIT_USAGE, "--%s takes no NODE; name the node in --server",
+                               question.reserves ? "reserve" : "brief");
     } else {
         code = esk_session_find_node(session, arguments->arguments[0], &question.node);
     }
     return code == ESK_EXIT_DONE ? ask(session, &question) : code;
+}
+
+static int allow_stop_at(struct esk_session *session, const struct esk_http_server *listed) {
+    struct esk_http_server server = *listed;
+    struct esk_json_value root;
+    server.next = NULL; /* No other node may answer in its place. */
+    session->login.is_open = false;
+    esk_http_client_fini(&session->client);
+    esk_http_client_init(&session->client, &server, (uint32_t)session->settings.timeout_ms);
+    int code =
+        esk_session_call(session, "POST", "/cluster/may-stop/override", esk_slice(NULL, 0), &root);
+    if (code == ESK_EXIT_DONE && session->is_json) {
+        code = esk_session_print_answer(session);
+    } else if (code == ESK_EXIT_DONE) {
+        esk_buffer_format(&session->out, "the node at %s may stop for two minutes\n",
+                          server.authority);
+        code = esk_session_flush(session);
+    }
+    session->client.server = listed;
+    return code;
+}
+
+int esk_cluster_allow_stop(struct esk_session *session) {
+    int code = esk_confirm(session, "Let the nodes stop, although partitions may go offline?");
+    bool has_failed = false;
+    for (size_t i = 0; code == ESK_EXIT_DONE && i < session->servers.count; i++) {
+        has_failed |= allow_stop_at(session, &session->servers.items[i]) != ESK_EXIT_DONE;
+    }
+    return has_failed && !esk_arguments_given(session->arguments, "best-effort") ? ESK_EXIT_FAILED
+                                                                                 : code;
 }

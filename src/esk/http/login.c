@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "esk/http/client.h"
+#include "security/cluster_key/rescue.h"
 #include "wire/json/base64.h"
 #include "wire/json/document.h"
 
@@ -29,10 +30,11 @@ static enum esk_err read_answer(struct esk_http_login *login, const struct esk_h
                                 struct esk_error *error) {
     struct esk_json_document *document = esk_json_document_create();
     struct esk_json_value root, value;
+    const char *field = login->basic != NULL ? "token" : "challenge";
     bool has_text = esk_json_document_parse(document, esk_buffer_slice(&answer->body), &root,
                                             error) == ESK_OK &&
                     root.type == ESK_JSON_OBJECT &&
-                    esk_json_find(&root, answer->status == 200 ? "token" : "error", &value) &&
+                    esk_json_find(&root, answer->status == 200 ? field : "error", &value) &&
                     value.type == ESK_JSON_STRING;
     const struct esk_slice text = has_text ? value.string : esk_slice_text("no explanation");
     bool is_token = has_text && answer->status == 200 && text.size < sizeof login->token;
@@ -41,7 +43,9 @@ static enum esk_err read_answer(struct esk_http_login *login, const struct esk_h
     }
     enum esk_err err = ESK_OK;
     memset(login->token, 0, sizeof login->token);
-    if (is_token) {
+    if (is_token && login->basic == NULL) {
+        esk_cluster_token_make(&login->cluster_key, text, login->token);
+    } else if (is_token) {
         memcpy(login->token, text.data, text.size);
     } else if (answer->status != 400) { /* 400 means that authentication is off. */
         bool may_pass = answer->status == 429 || answer->status >= 500;
@@ -59,7 +63,10 @@ enum esk_err esk_http_login_open(struct esk_http_client *client, struct esk_erro
         return ESK_OK;
     }
     login->is_opening = true;
-    enum esk_err err = esk_http_client_send(client, "POST", "/sessions", esk_slice(NULL, 0), error);
+    enum esk_err err =
+        login->basic != NULL
+            ? esk_http_client_send(client, "POST", "/sessions", esk_slice(NULL, 0), error)
+            : esk_http_client_send(client, "GET", "/admin/rescue", esk_slice(NULL, 0), error);
     err = err ? err : esk_http_client_receive(client, 0, error);
     err = err ? err : read_answer(login, &client->answer, error);
     login->is_opening = false;

@@ -1,19 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A login with a password. The password goes only to POST /sessions, and other requests carry the
  * session's token. All connections of a command share the login, but only one thread may open its
- * session. */
+ * session.
+ *
+ * A login with the cluster key works in the same way, but computes its token from a challenge. */
 #ifndef ESK_ESK_HTTP_LOGIN_H
 #define ESK_ESK_HTTP_LOGIN_H
 
 #include "base/error.h"
 #include "base/memory.h"
+#include "security/cluster_key/keys.h"
 
 struct esk_http_client;
 
 #define ESK_HTTP_TOKEN_BYTES 256
 
 struct esk_http_login {
-    char *basic;     /* The credentials for HTTP Basic. */
+    char *basic; /* The credentials for HTTP Basic; NULL with the cluster key. */
+    struct esk_cluster_key cluster_key;
     bool is_opening; /* The next request asks for a session. */
     bool is_open;
     char token[ESK_HTTP_TOKEN_BYTES]; /* Empty if the broker has authentication off. */

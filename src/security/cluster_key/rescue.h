@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The proof with which a holder of the cluster key gets a new admin key. That gives the holder no
  * new power, because the cluster key also admits a node. The proof signs a challenge, so the key is
- * never sent, and a proof works only once, on one node and for a minute. Any thread may call these
- * functions. */
+ * never sent, and a proof works only once, on one node and for a minute.
+ *
+ * The holder can also log in as an admin, with a token that signs the same challenge under another
+ * label. That token works on one node and for a minute too, but for any number of requests.
+ *
+ * Any thread may call these functions. */
 #ifndef ESK_SECURITY_CLUSTER_KEY_RESCUE_H
 #define ESK_SECURITY_CLUSTER_KEY_RESCUE_H
 
@@ -12,6 +16,8 @@
 
 #define ESK_RESCUE_CHALLENGE_BYTES 17 /* 16 hex digits and a NUL. */
 #define ESK_RESCUE_PROOF_BYTES 65     /* 64 hex digits and a NUL. */
+#define ESK_CLUSTER_TOKEN_PREFIX "cluster-key."
+#define ESK_CLUSTER_TOKEN_BYTES (sizeof ESK_CLUSTER_TOKEN_PREFIX - 1 + ESK_RESCUE_PROOF_BYTES)
 
 #define ESK_RESCUE_LIFETIME_S 60
 
@@ -30,5 +36,11 @@ void esk_rescue_prove(const struct esk_cluster_key *key, struct esk_slice challe
  * all challenges. */
 bool esk_rescue_accept(struct esk_rescue *rescue, struct esk_slice proof, uint64_t now_s,
                        uint64_t next);
+
+void esk_cluster_token_make(const struct esk_cluster_key *key, struct esk_slice challenge,
+                            char token[ESK_CLUSTER_TOKEN_BYTES]);
+bool esk_cluster_token_has_shape(struct esk_slice secret);
+bool esk_cluster_token_is_valid(const struct esk_rescue *rescue, struct esk_slice token,
+                                uint64_t now_s);
 
 #endif

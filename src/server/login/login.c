@@ -3,7 +3,9 @@
  * anonymous clients. */
 #include "server/login/login_private.h"
 
+#include "base/time_units.h"
 #include "identity/jwt.h"
+#include "security/cluster_key/rescue.h"
 #include "server/connection/client_certificate.h"
 #include "server/connection/connection.h"
 #include "server/connection/listener.h"
@@ -90,7 +92,22 @@ static enum esk_err login_certificate(const struct esk_login *login) {
                                   "begins with RULE:^URI:");
 }
 
+static enum esk_err login_cluster_key(const struct esk_login *login) {
+    uint64_t now_s = esk_monotonic_ns(login->logins->platform) / ESK_NS_PER_S;
+    if (!esk_cluster_token_is_valid(login->rescue, login->secret, now_s)) {
+        return esk_fail(login->error, ESK_ERR_UNAUTHENTICATED,
+                        "the token does not match this node's cluster key and a challenge of the "
+                        "last minute; check the key, and connect to the node directly");
+    }
+    *login->caller = esk_broker_caller_of_cluster_key(login->shard);
+    return ESK_OK;
+}
+
 static enum esk_err login_secret(const struct esk_login *login) {
+    if (login->rescue != NULL && login->logins != NULL && !login->has_user &&
+        esk_cluster_token_has_shape(login->secret)) {
+        return login_cluster_key(login);
+    }
     enum esk_err err =
         esk_broker_authenticate(login->shard, login->secret, login->caller, login->error);
     if (err == ESK_OK || login->logins == NULL || login->secret.size == 0) {

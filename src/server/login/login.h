@@ -5,7 +5,8 @@
  *   1. An API key's secret gives that key, whatever else the client presents.
  *   2. With a user name (SASL PLAIN, HTTP Basic), any other secret is that user's password.
  *   3. Without a user name, a JWT gives the user that its claims name, until the token expires.
- *      A session token (session.h) gives its key in the same way.
+ *      A session token (session.h) gives its key in the same way. Over HTTP, a token that proves
+ *      the cluster key (rescue.h) gives an admin.
  *   4. Without any secret, the client's certificate gives the user that its subject maps to.
  *   5. Without either, a listener that is left open gives User:ANONYMOUS.
  *
@@ -20,6 +21,7 @@ struct esk_connection;
 struct esk_log;
 struct esk_oidc;
 struct esk_platform;
+struct esk_rescue;
 
 /* What the logins of one process share. */
 struct esk_logins;
@@ -33,7 +35,8 @@ void esk_logins_tick(struct esk_logins *logins);
 bool esk_logins_is_token(const struct esk_logins *logins, struct esk_slice secret);
 
 struct esk_login {
-    struct esk_logins *logins; /* If NULL, neither passwords nor tokens are accepted. */
+    struct esk_logins *logins;       /* If NULL, neither passwords nor tokens are accepted. */
+    const struct esk_rescue *rescue; /* If NULL, the cluster key's tokens are not accepted. */
     struct esk_broker_shard *shard;
     struct esk_connection *connection;
     struct esk_slice secret; /* Empty if the client has sent none. */

@@ -4,14 +4,15 @@
 #include "broker/cluster/health/stop_check.h"
 
 #include "broker/cluster/health/conditions.h"
+#include "broker/cluster/health/stop_reservation.h"
 #include "broker/core/broker_private.h"
 #include "broker/core/steps.h"
 #include "catalogue/placement/plan.h"
 
 /* The nodes other than the one that is to stop. */
 struct others {
-    /* These serve, have disk space, are not stopping and have lost no replica. A leader reports a
-     * lost replica of an idle group as in sync. */
+    /* These serve, have disk space, are not stopping or about to stop, and have lost no replica. A
+     * leader reports a lost replica of an idle group as in sync. */
     struct esk_node_set sound;
     struct esk_node_set delayed; /* These wait for their --lead-delay. */
     struct esk_node_set gone;    /* These are dead and are being removed or replaced. */
@@ -20,6 +21,7 @@ struct others {
 static struct others classify_others(const struct esk_stop_check *check) {
     const struct esk_broker *broker = check->shard->broker;
     const struct esk_nodes *nodes = &check->shard->catalogue.nodes;
+    uint32_t reserved = esk_broker_reserved_node(check->shard);
     struct others others = {0};
     for (const struct esk_node *node = nodes->all; node < nodes->all + nodes->count; node++) {
         const struct esk_node_status status = esk_broker_status(check->shard, node->id);
@@ -31,7 +33,8 @@ static struct others classify_others(const struct esk_stop_check *check) {
         if (conditions & ESK_CONDITION_LEAD_DELAY) {
             esk_node_set_add(&others.delayed, node->id);
         }
-        if (status.can_lead && (conditions & ESK_CONDITION_REPLICAS_LOST) == 0) {
+        if (status.can_lead && node->id != reserved &&
+            (conditions & ESK_CONDITION_REPLICAS_LOST) == 0) {
             esk_node_set_add(&others.sound, node->id);
         } else if (status.liveness == ESK_NODE_DEAD && node->state == ESK_NODE_REMOVING) {
             esk_node_set_add(&others.gone, node->id);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Answers whether a node may stop now: whether every Raft group in which it votes would keep its
  * majority and its min.insync.replicas. The answer comes from the leaders' announcements, so it
- * needs no RPC, and it reserves nothing. */
+ * needs no RPC, and it reserves nothing (see stop_reservation.h). */
 #ifndef ESK_BROKER_CLUSTER_STOP_CHECK_H
 #define ESK_BROKER_CLUSTER_STOP_CHECK_H
 

@@ -5,6 +5,7 @@
 #include "server/http/protocol/access_private.h"
 
 #include "model/names.h"
+#include "security/cluster_key/rescue.h"
 #include "server/connection/account.h"
 #include "server/connection/client_certificate.h"
 #include "server/http/protocol/browser_guard_private.h"
@@ -87,11 +88,23 @@ static bool is_probe(const struct esk_route *route) {
            route->operation == ESK_OPERATION_MAY_STOP;
 }
 
-bool eski_access_check_certificate(struct esk_request *request) {
+/* A pod's hooks have the cluster key, but no certificate. */
+static bool is_stop_hook(const struct esk_route *route, const struct esk_http_head *head) {
+    struct esk_slice token = esk_slice(NULL, 0);
+    struct esk_error ignored;
+    return route->operation == ESK_OPERATION_RESCUE_CHALLENGE ||
+           ((route->operation == ESK_OPERATION_STOP_RESERVE ||
+             route->operation == ESK_OPERATION_STOP_OVERRIDE) &&
+            esk_http_token_find(head, &token, &ignored) == ESK_OK &&
+            esk_cluster_token_has_shape(token));
+}
+
+bool eski_access_check_certificate(struct esk_request *request, const struct esk_http_head *head) {
     const struct esk_client_certificate *certificate =
         esk_connection_certificate(request->connection);
     const struct esk_route *route = request->route;
-    if (certificate == NULL || certificate->subject != NULL || (route && is_probe(route))) {
+    if (certificate == NULL || certificate->subject != NULL ||
+        (route && (is_probe(route) || is_stop_hook(route, head)))) {
         return true;
     }
     eski_refuse(
@@ -129,6 +142,7 @@ static bool accepts_basic(const struct esk_request *request) {
 static enum esk_err log_in(struct esk_request *request, const struct esk_http_head *head,
                            struct esk_slice secret) {
     struct esk_login login = {.logins = request->shard->http->options.logins,
+                              .rescue = request->shard->http->options.rescue,
                               .shard = request->broker,
                               .connection = request->connection,
                               .secret = secret,

@@ -11,7 +11,7 @@
 void eski_refuse(struct esk_request *request, enum esk_err err);
 /* Refuses any request but a health check if the listener expects a client certificate and the
  * client has none. On failure, calls eski_refuse and returns false. */
-bool eski_access_check_certificate(struct esk_request *request);
+bool eski_access_check_certificate(struct esk_request *request, const struct esk_http_head *head);
 /* Authenticates the caller. On failure, calls eski_refuse and returns false. Also returns false if
  * a token must be checked first; request->is_logging_in is then set. */
 bool eski_access_authenticate(struct esk_request *request, const struct esk_http_head *head);

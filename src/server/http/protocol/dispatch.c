@@ -155,7 +155,7 @@ void eski_request_route(struct esk_request *request, const struct esk_http_head 
     if (eski_path_is_registry(request->path)) {
         eski_registry_identify_client(request, head);
     }
-    if (!eski_access_check_certificate(request)) {
+    if (!eski_access_check_certificate(request, head)) {
         return;
     }
     if (eski_cors_begin(request, head)) {

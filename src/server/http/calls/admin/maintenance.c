@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The two questions of rolling maintenance: has this node caught up, and may a node stop? Each has
- * a route without a key, which reveals only yes or no, and a route that names the partitions. */
+ * a route without a key, which reveals only yes or no, and a route that names the partitions. An
+ * admin can override either answer, and reserve a stop. */
 #include "broker/cluster/health/readiness.h"
 #include "broker/cluster/health/stop_check.h"
+#include "broker/cluster/health/stop_reservation.h"
 #include "broker/cluster/planned_restart.h"
 #include "server/http/calls/calls_private.h"
 
@@ -88,16 +90,52 @@ void eski_ready_override_run(struct esk_request *request) {
 struct stop_call {
     struct esk_request *request;
     struct esk_stop_check check;
+    struct esk_stop_reservation reservation;
 };
 
+static bool is_overridden(const struct esk_request *request) {
+    return esk_broker_is_stop_check_overridden(esk_request_options(request)->broker);
+}
+
+/* Returns true, and has responded, if the node must wait. */
+static bool refuse_stop(const struct stop_call *call) {
+    if (call->check.blocking.groups.count == 0 || is_overridden(call->request)) {
+        return false;
+    }
+    esk_respond_error_text(call->request, ESK_ERR_UNAVAILABLE,
+                           "this node may not stop now; esk cluster may-stop names the "
+                           "partitions that need it");
+    return true;
+}
+
 static void respond_briefly(struct esk_stop_check *check) {
-    struct esk_request *request = ESK_CONTAINER(check, struct stop_call, check)->request;
-    if (check->blocking.groups.count > 0) {
-        esk_respond_error_text(request, ESK_ERR_UNAVAILABLE,
-                               "this node may not stop now; esk cluster may-stop names the "
-                               "partitions that need it");
-    } else {
-        respond_yes(request, "may_stop");
+    struct stop_call *call = ESK_CONTAINER(check, struct stop_call, check);
+    if (!refuse_stop(call)) {
+        respond_yes(call->request, "may_stop");
+    }
+}
+
+static void respond_reserved(struct esk_stop_reservation *reservation, enum esk_err err) {
+    struct esk_request *request =
+        ESK_CONTAINER(reservation, struct stop_call, reservation)->request;
+    if (err != ESK_OK) { /* The request is safe to repeat, whatever its outcome. */
+        esk_respond_error_text(request, ESK_ERR_UNAVAILABLE, "%s", reservation->change.error.text);
+        return;
+    }
+    struct esk_json_writer writer = begin_answer(request, "may_stop", true);
+    esk_json_write_key(&writer, "reserved");
+    esk_json_write_bool(&writer, reservation->is_reserved);
+    esk_json_close_object(&writer);
+    esk_respond(request, 200);
+}
+
+static void reserve(struct esk_stop_check *check) {
+    struct stop_call *call = ESK_CONTAINER(check, struct stop_call, check);
+    if (is_overridden(call->request)) {
+        respond_reserved(&call->reservation, ESK_OK);
+    } else if (!refuse_stop(call)) {
+        call->reservation.done = respond_reserved;
+        esk_broker_reserve_stop(call->request->broker, &call->reservation);
     }
 }
 
@@ -127,6 +165,15 @@ static void start_check(struct esk_request *request, void (*done)(struct esk_sto
 
 void eski_may_stop_run(struct esk_request *request) {
     start_check(request, respond_briefly);
+}
+
+void eski_stop_reserve_run(struct esk_request *request) {
+    start_check(request, reserve);
+}
+
+void eski_stop_override_run(struct esk_request *request) {
+    esk_broker_override_stop_check(esk_request_options(request)->broker);
+    respond_yes(request, "may_stop");
 }
 
 enum esk_err eski_may_stop_partitions_read(struct esk_request *request,
