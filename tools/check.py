@@ -70,6 +70,8 @@ def commands_of(part: str, progress: Progress) -> list[list[str]]:
         "boot": [["sh", "tools/install-packages.sh", "package", "boot"],
                  ["env", "ESKER_TEST_BOOT=1", f"ESKER_CASES={progress.cases}", *PYTEST, "-x",
                   "tests/further/booted_debian_test.py"]],
+        "kubernetes": [["env", "ESKER_TEST_KUBERNETES=1", f"ESKER_CASES={progress.cases}", *PYTEST,
+                        "-s", "tests/further/kubernetes_test.py"]],
     }.get(part, [])
 
 

@@ -7,7 +7,7 @@ from typing import Any
 
 USUAL = ["test", "lint", "promises", "sim", "asan", "fuzz"]
 FULL = [*USUAL, "slow", "upgrades", "new-seeds", "new-fuzz", "asan-slow", "tsan", "hooks", "arm64",
-        "containers", "boot"]
+        "containers", "boot", "kubernetes"]
 PRESETS = {"asan": "asan", "asan-slow": "asan", "tsan": "tsan", "fuzz": "fuzz", "new-fuzz": "fuzz",
            "hooks": "debug", "arm64": "arm64"}  # The other parts use the release build.
 # The thread sanitizer runs the tests whose names begin like this. The tests of the tool and of

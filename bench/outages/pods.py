@@ -25,6 +25,7 @@ PORTS = {"http": 9000, "binary": 9001, "kafka": 9092}
 PEERS = [f"{name}.{DOMAIN}:9003" for name in NAMES]
 STORED_PARTITIONS = 100
 SCHEDULING_S = 3  # From the end of a pod to the start of its successor.
+MARGIN_S = 15  # Kafka has no lead delay, so both systems get a pause of more than that.
 
 
 def chart_default(name: str) -> int:
@@ -114,7 +115,7 @@ class PodSite(Site, abc.ABC):
                 raise RuntimeError(f"{name} of {self.name} does not become ready")
             time.sleep(1)
         self.network.set_ready(self.network.ready | {name})
-        time.sleep(chart_default("minReadySeconds"))
+        time.sleep(chart_default("leadDelaySeconds") + MARGIN_S)
 
 
 class EskerPods(PodSite):

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The Compose file and the Helm chart: checked and rendered by their own tools, and then run as
-the rendered command lines in network namespaces. The chart is installed in a real control plane."""
-import contextlib
+the rendered command lines in network namespaces. kubernetes_test.py installs the chart."""
 import importlib
 import json
 import os
@@ -9,10 +8,8 @@ import secrets
 import shutil
 import subprocess
 
-import operator_kinds
 import pytest
 from containers import Container
-from control_plane import ControlPlane, Kubelet
 
 from harness import namespaces, registries
 from harness.broker import ROOT
@@ -23,6 +20,7 @@ from harness.founding import lose_volume, members, start_together
 from harness.kafka import KafkaClient
 from harness.recovery import GAP
 from harness.waiting import until
+from kube.release import guide_commands
 
 CHART = ROOT / "packaging/helm/esker"
 TOOLS = [*registries.CONDA, "kubernetes-helm=4.2.0", "docker-compose=5.5.1"]
@@ -121,119 +119,6 @@ def test_the_compose_file_forms_a_cluster_with_two_listeners(make_network, data_
     assert containers[0].start(ready=True).run_esk(*check) == 1  # It cannot catch up alone.
 
 
-@pytest.fixture(params=["1.31.4", "1.34.3"])
-def kubernetes(request, make_network, data_root):
-    """A control plane with a Kubelet for three machines."""
-    programs = registries.installed("kubernetes", [
-        *registries.CONDA, "etcd=3.4.16", f"kubernetes-server={request.param}",
-        f"kubernetes-client={request.param}"]) / "tools/bin"
-    tool("helm", "version")
-    kinds = operator_kinds.definitions()
-    machines, _, containers = make_network()
-    with contextlib.closing(ControlPlane(programs, data_root)) as plane:
-        plane.start()
-        for kind in kinds:
-            plane.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", kind)
-        with contextlib.closing(Kubelet(plane, machines, containers)) as kubelet:
-            yield plane, kubelet
-
-
-def upgrade(plane, *settings, check=True):
-    return tool("helm", "upgrade", "--install", "--reuse-values", "esker", CHART,
-                *(f"--set-json={text}" if "=[" in text else f"--set={text}" for text in settings),
-                check=check, **plane.environment)
-
-
-def enlarge_volumes(plane):
-    """Follows the manual, after binding the claims as a storage driver would."""
-    plane.call("POST", "/apis/storage.k8s.io/v1/storageclasses", {
-        "metadata": {"name": "disks"}, "provisioner": "test", "allowVolumeExpansion": True})
-    assert "Forbidden" in upgrade(plane, "storage.size=200Gi", check=False)
-    for number in range(3):
-        claim = f"persistentvolumeclaims/data-esker-{number}"
-        plane.call("PATCH", f"{claim}/status", {"status": {"phase": "Bound"}})
-        plane.call("PATCH", claim, {"spec": {"resources": {"requests": {"storage": "200Gi"}}}})
-    plane.kubectl("delete statefulset esker --cascade=orphan")
-    upgrade(plane, "storage.size=200Gi")
-    until(lambda: plane.call("GET", "/apis/apps/v1/namespaces/default/statefulsets/esker")
-          ["status"].get("updatedReplicas") == 3, "the pods are adopted without a restart")
-
-
-def check_monitoring_objects(plane):
-    """The API server refuses a misspelt field, so it has checked the chart's fields."""
-    options = ["serviceMonitor.enabled=true,serviceMonitor.keySecret=metrics",
-               "prometheusRule.enabled=true"]
-    upgrade(plane, *options)
-    assert len(plane.kubectl("get servicemonitors,prometheusrules --output=name").split()) == 2
-
-    def apply_with_tls(field):
-        (plane.folder / "objects.yaml").write_text(tool(
-            "helm", "template", "other", CHART, "--show-only=templates/monitoring.yaml",
-            f"--set={','.join(options)},tls.existingSecret=site",
-            f"--set=serviceMonitor.tlsConfig.{field}.secret.key=ca.crt"))
-        plane.kubectl(f"create --dry-run=server --validate=strict -f {plane.folder}/objects.yaml")
-
-    apply_with_tls("ca")
-    with pytest.raises(subprocess.CalledProcessError):
-        apply_with_tls("authority")
-
-
-def check_node_ports(plane, kubelet, key):
-    ports = [plane.call("GET", f"services/esker-{number}-outside")["spec"]["ports"][-1]["nodePort"]
-             for number in range(3)]
-    assert ports == [30010, 30011, 30012]
-    nodes = kubelet.containers[0].client(key=key).get("/cluster").json["nodes"]
-    assert {node["name"]: row["address"] for node in nodes for row in node["listeners"]
-            if row["name"] == "outside"} == {
-        f"esker-{n}": f"{kubelet.machines[n].host}:{ports[n]}" for n in range(3)}
-
-
-def test_kubernetes_restarts_and_replaces_one_node_at_a_time(kubernetes):
-    plane, kubelet = kubernetes
-    key = secrets.token_hex(32)
-    plane.kubectl("label namespace default pod-security.kubernetes.io/enforce=restricted")
-    plane.kubectl(f"create secret generic esker-admin --from-literal=key={key}")
-    upgrade(plane, "replicas=1", "adminKey.existingSecret=esker-admin", "storage.className=disks",
-            "rollingUpdate.minReadySeconds=0", "serviceAccount.create=true", "racks.fromZones=true",
-            "racks.kubectlImage=kubectl", "external.enabled=true", "external.domain=shop.example",
-            "external.sourceRanges={10.77.0.0/24}", "podLabels.team=shop", "userId=auto",
-            "extraArgs={--journal-file-bytes=8MiB}", "rollingUpdate.leadDelaySeconds=0")
-    kubelet.run_until(lambda: kubelet.ready.get(0))
-    client = kubelet.containers[0].client(key=key)
-    client.create_topic("orders")
-    client.produce("orders", "checkout")
-    assert client.get("/status").json["shards"] == 1
-
-    upgrade(plane, "replicas=3")
-    kubelet.await_stops(0)
-    nodes = kubelet.containers[0].client(key=key).get("/cluster").json["nodes"]
-    assert {(node["rack"], *sorted(row["address"] for row in node["listeners"]
-                                   if row["protocol"] == "kafka")) for node in nodes} == {
-        (f"zone-{number}", f"{host}:9092", f"esker-{number}.shop.example:9094")
-        for number, host in enumerate(kubelet.hosts)}
-
-    kubelet.held.add(0)
-    kubelet.containers.pop(0).kill9()
-    kubelet.run_until(lambda: not kubelet.ready[0])
-    upgrade(plane, "podAnnotations.round=two", "external.type=NodePort", "external.domain=",
-            "external.firstNodePort=30010", "external.sourceRanges=[]")
-    kubelet.run_until(lambda: 2 in kubelet.hooks)  # Kubernetes does not wait for pod 0.
-    assert "waiting: the node may not stop" in kubelet.hooks[2].stdout.readline()
-    kubelet.containers[1].client(key=key).produce("orders", "payment")
-    kubelet.held.clear()
-    kubelet.await_stops(2, 1, 0)
-    check_node_ports(plane, kubelet, key)
-    check_monitoring_objects(plane)
-
-    enlarge_volumes(plane)
-    for number in range(3):
-        plane.kubectl(f"delete --wait=false pvc/data-esker-{number} pod/esker-{number}")
-        kubelet.await_stops(number)
-    client = kubelet.containers[2].client(key=key)
-    assert client.get("/cluster").json["node"] == 6
-    assert client.values("orders") == ["checkout", "payment"]
-
-
 def pod_of(objects):
     return objects["StatefulSet", "esker"]["spec"]["template"]["spec"]
 
@@ -250,7 +135,8 @@ def test_the_chart_upgrades_a_release_with_only_its_old_values(render, tmp_path,
     shutil.copytree(CHART, tmp_path, ignore=shutil.ignore_patterns("values.yaml"),
                     dirs_exist_ok=True)
     new = render(chart=tmp_path)["StatefulSet", "esker"]["spec"]
-    assert new == render("rollingUpdate.minReadySeconds=60")["StatefulSet", "esker"]["spec"]
+    pause = f"rollingUpdate.minReadySeconds={old['minReadySeconds']}"
+    assert new == render(pause)["StatefulSet", "esker"]["spec"]
     assert new | {"template": None} == old | {"template": None}
     before, after = ({word for word in spec["template"]["spec"]["containers"][0]["args"]
                       if word.startswith(("--advertise", "--cluster-advertise", "--node-name"))}
@@ -340,15 +226,71 @@ def test_node_ports_can_have_dns_names(render):
         "advertise=$(POD_NAME).shop.example:3004$(POD_INDEX)")
 
 
-def test_the_hook_works_over_tls_without_a_key(render, make_broker, tmp_path):
-    (container,) = pod_of(render("tls.existingSecret=site"))["containers"]
-    pair = Authority(tmp_path).server()
+@pytest.mark.parametrize("tag", ["0.9.0", "0.10.0"])
+def test_the_hook_works_over_tls_without_a_key_or_a_certificate(render, make_broker, tmp_path, tag):
+    (container,) = pod_of(render(f"tls.existingSecret=site,image.tag={tag}"))["containers"]
+    authority, key = Authority(tmp_path), tmp_path / "cluster.key"
+    pair = authority.server()
+    key.touch(0o600)
+    key.write_text(secrets.token_hex(32))
     broker = make_broker("--auth=required", f"--tls-cert={pair.certificate}",
-                         f"--tls-key={pair.key}", start=False)
+                         f"--tls-key={pair.key}", f"--tls-client-ca={authority.certificate}",
+                         "--tls-client-users=on", "--cluster-bind=127.0.0.1:0",
+                         f"--cluster-key={key}", start=False)
     broker.start(ready=False).wait_for_event("ready")
     _, *line = container["lifecycle"]["preStop"]["exec"]["command"]
-    answer = broker.esk(*(text.replace("127.0.0.1:9000", broker.address) for text in line))
-    assert answer.stdout == "the node may stop\n"
+    assert ("--reserve" in line) == (tag != "0.9.0")
+    line = [text.replace("127.0.0.1:9000", broker.address)
+            .replace("/run/secrets/cluster-key/key", str(key)) for text in line]
+    assert broker.esk(*line).stdout == "the node may stop\n"
+    other = broker.esk("topic", "list", f"--server=https://{broker.address}", "--insecure",
+                       f"--cluster-key={key}", check=False)
+    assert "certificate is required" in other.stderr
+
+
+def test_the_kubernetes_tests_follow_every_section_with_commands():
+    source = (ROOT / "tests/further/kubernetes_test.py").read_text()
+    assert [heading for heading in guide_commands() if f'follow("{heading}"' not in source] == []
+
+
+def test_the_pods_template_does_not_depend_on_their_number(render):
+    assert pod_of(render("replicas=1")) == pod_of(render("replicas=5"))
+
+
+def test_the_values_for_platform_teams_reach_their_objects(render):
+    objects = render("fullnameOverride=events,priorityClassName=high,service.annotations.a=b",
+                     "storage.annotations.c=d,networkPolicy.enabled=true,jobAnnotations.e=f",
+                     "networkPolicy.clients[0].podSelector.matchLabels.team=shop",
+                     "initContainers[0].name=first,recovery.from=,users.acls={--cluster}",
+                     "topics[0].name=prices,topics[0].partitions=6,topics[0].cleanupPolicy=compact")
+    assert all(name.startswith("events") for _, name in objects)
+    assert objects["Service", "events"]["metadata"]["annotations"] == {"a": "b"}
+    spec = objects["StatefulSet", "events"]["spec"]
+    assert spec["volumeClaimTemplates"][0]["metadata"]["annotations"] == {"c": "d"}
+    pod = spec["template"]["spec"]
+    assert pod["initContainers"] == [{"name": "first"}]
+    assert "--topic=prices:6:compact" in pod["containers"][0]["args"]
+    (job,) = (item["spec"]["template"] for (kind, _), item in objects.items() if kind == "Job")
+    assert pod["priorityClassName"] == job["spec"]["priorityClassName"] == "high"
+    assert job["metadata"]["annotations"]["e"] == "f"
+
+    def open_ports(labels):
+        return {port["port"] for rule in objects["NetworkPolicy", "events"]["spec"]["ingress"]
+                for port in rule["ports"] for peer in rule["from"]
+                if peer["podSelector"]["matchLabels"].items() <= labels.items()}
+
+    assert open_ports(spec["template"]["metadata"]["labels"]) == {9003}
+    assert open_ports(job["metadata"]["labels"]) == {9000}
+    assert open_ports({"team": "shop"}) == {9000, 9001, 9092} and not open_ports({})
+
+
+def test_a_recovery_runs_one_pod_that_joins_nobody(render):
+    objects = render("recovery.from=volume,recovery.pod=2,recovery.extraArgs={--no-gap}")
+    spec = objects["StatefulSet", "esker"]["spec"]
+    assert (spec["replicas"], spec["ordinals"]) == (1, {"start": 2})
+    assert pod_of(objects)["initContainers"][0]["args"] == [
+        "--new-cluster-from=/var/lib/esker", "--no-gap"]
+    assert objects["ConfigMap", "esker-nodes"]["data"]["join"] == ""
 
 
 @pytest.mark.parametrize("setting, shards", [
@@ -369,7 +311,9 @@ def test_the_shards_follow_the_cpu_request(render, setting, shards):
     ("external.firstNodePort=30041", "firstNodePort"),
     ("external.enabled=true,external.type=NodePort,replicas=11", "at most 10"),
     ("external.enabled=true,external.type=NodePort,external.sourceRanges={::/0}", "firewall"),
-    ("tier.instanceRole=true", "tier.url"),
+    ("tier.instanceRole=true", "tier.url"), ("recovery.from=volume,recovery.pod=3", "below"),
+    ("users.existingSecret=users,auth=off", "auth=required"),
+    ("users.acls={--cluster},image.tag=0.9.0", "0.10 or later"),
     ("racks.fromZones=true,racks.kubectlImage=kubectl", "serviceAccount")])
 def test_the_chart_refuses_wrong_values(setting, named):
     assert named in tool("helm", "template", CHART, "--kube-version=1.34.0", f"--set={setting}",
@@ -419,9 +363,10 @@ def test_the_chart_declares_a_copy_once(render, make_network, data_root, purpose
     def install(namespace, volumes, *settings):
         """Replaces all pods at once, and returns the new ones."""
         kill_all(cluster, containers)
-        (main,) = pod_of(render("auth=off,rollingUpdate.leadDelaySeconds=0", *settings,
-                                "extraArgs={--journal-file-bytes=4MiB}",
-                                namespace=namespace))["containers"]
+        objects = render("auth=off,rollingUpdate.leadDelaySeconds=0", *settings,
+                         "extraArgs={--journal-file-bytes=4MiB}", namespace=namespace)
+        (main,) = pod_of(objects)["containers"]
+        join = objects["ConfigMap", "esker-nodes"]["data"]["join"]
         hosts = {f"esker-{number}.esker-nodes.{namespace}.svc.cluster.local": machine
                  for number, machine in enumerate(machines)}
         for number, volume in enumerate(volumes):
@@ -429,7 +374,8 @@ def test_the_chart_declares_a_copy_once(render, make_network, data_root, purpose
             containers.append(Container(
                 data_root / name, machines[number],
                 [text.replace("$(POD_NAME)", name) for text in main["args"]],
-                {row["name"]: row.get("value") for row in main["env"]} | {"POD_NAME": name},
+                {row["name"]: row.get("value") for row in main["env"]} |
+                {"POD_NAME": name, "ESKER_JOIN": join},
                 {row["mountPath"]: sources[row["name"]] for row in main["volumeMounts"]}, hosts))
         start_together(cluster, containers[-3:])
         return containers[-3:]
@@ -465,7 +411,7 @@ def test_the_chart_uses_existing_secrets_and_refuses_too_few_nodes(render):
     assert pod["automountServiceAccountToken"] is True
     (container,) = pod["containers"]
     options = dict(argument.split("=", 1) for argument in container["args"])
-    assert len(options["--join"].split(",")) == 5
+    assert len(objects["ConfigMap", "esker-nodes"]["data"]["join"].split(",")) == 5
     assert (options["--auth"], options["--rack"]) == ("off", "a")
     assert os.path.dirname(options["--tls-key"]) == container["volumeMounts"][2]["mountPath"]
     assert container["readinessProbe"]["httpGet"]["scheme"] == "HTTPS"

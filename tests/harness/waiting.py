@@ -9,7 +9,7 @@ PAUSE_S = 0.01
 PAUSE_S_MAX = 0.05
 
 
-def attempts(what="a condition", timeout_s=TIMEOUT_S):
+def attempts(what="a condition", timeout_s=TIMEOUT_S, pause_s_max=PAUSE_S_MAX):
     """Yields until the caller leaves its loop, and fails at the deadline. The pause between two
     attempts grows with the time waited. `what` names the condition, and may be a function."""
     began = time.monotonic()
@@ -18,7 +18,7 @@ def attempts(what="a condition", timeout_s=TIMEOUT_S):
         waited_s = time.monotonic() - began
         assert waited_s < timeout_s, (
             f"waited {timeout_s:g} s for: {what() if callable(what) else what}")
-        time.sleep(min(PAUSE_S + waited_s / 20, PAUSE_S_MAX))
+        time.sleep(min(PAUSE_S + waited_s / 20, pause_s_max))
 
 
 def until(condition, what="a condition", timeout_s=TIMEOUT_S):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# docs/guides/containers.md explains how to install, upgrade and resize the cluster.
+# docs/guides/kubernetes.md explains how to install, upgrade and resize the cluster.
 # The chart refuses values that are not listed here.
 
 image:
@@ -9,7 +9,10 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# The number of nodes: 1, or from 3 to 14.
+# Replaces the name of the StatefulSet, from which all other names derive. It cannot change later.
+fullnameOverride: ""
+
+# The number of nodes: 1, or from 3 to 14. Remove a node from the cluster before you lower it.
 replicas: 3
 clusterDomain: cluster.local
 # Set this where the pods' primary addresses are IPv6. All listeners then bind IPv6 and IPv4.
@@ -29,9 +32,21 @@ allowedHosts: []
 
 adminKey:
   # A Secret whose entry `key` becomes the secret of the first admin key, such as the output of
-  # `openssl rand -hex 32`. Without it, the first pod writes a random secret to its volume, and
-  # `helm install` prints the command that reads it. Changing the Secret later changes no key.
+  # `openssl rand -hex 32`. Without it, `helm install` prints a command that creates an admin
+  # key. Changing the Secret later changes no key.
   existingSecret: ""
+
+# Topics that each pod creates at its start, unless they exist (--topic). For example:
+#   - {name: prices, partitions: 6, cleanupPolicy: compact}
+topics: []
+
+users:
+  # A Secret whose entry `users` has a line NAME=PASSWORD for each user, as in Java's properties
+  # files. The pods read it at their start.
+  existingSecret: ""
+  # Each item has the options of one `esk acl add`, without quotes. Removing an item removes no ACL.
+  #   - --allow-principal User:shop --producer --topic orders
+  acls: []
 
 tls:
   # A Secret of the type kubernetes.io/tls. If it is set, all client listeners use TLS.
@@ -41,6 +56,16 @@ tls:
 storage:
   size: 100Gi  # To change it later, follow "Enlarging the volumes" in the guide.
   className: ""  # The default is the cluster's default storage class.
+  annotations: {}  # For new claims. Changing them takes the same steps as changing the size.
+
+service:
+  annotations: {}  # For the clients' Service.
+
+networkPolicy:
+  # Lets only the cluster's own pods reach port 9003, and only `clients` the other ports.
+  enabled: false
+  # The `from` of an ingress rule, which must cover Prometheus too. An empty list admits everyone.
+  clients: []
 
 # Tiered storage. Each of the first six values sets an option of esker: --tier, --tier-endpoint and
 # so on. For a workload identity, see "Credentials" in docs/guides/tiered-storage.md.
@@ -69,9 +94,9 @@ rollingUpdate:
   # How long a new pod waits before it leads (--lead-delay). Clients may keep the old pod's address
   # for as long as the cluster's DNS caches it (often 30 s), and a JVM for 30 s more.
   leadDelaySeconds: 75
-  # A further pause after a restarted pod has become ready. Keep it above leadDelaySeconds, or the
-  # next pod spends the difference in its pre-stop hook. Kubernetes 1.31 ignores it.
-  minReadySeconds: 90
+  # A further pause after a restarted pod has become ready. Kubernetes may pause for twice as long.
+  # The next pod spends the rest of leadDelaySeconds in its pre-stop hook.
+  minReadySeconds: 5
   # Only the pods with this number or a higher one are updated.
   partition: 0
 
@@ -120,8 +145,15 @@ serviceAccount:
 userId: 10001
 
 # Says that the volumes are copies: restore:LABEL, rehearsal:LABEL or move:LABEL, with a new label
-# such as the date. Each value acts only once. See docs/guides/backup.md.
+# such as the date. Each value acts only once. See docs/guides/kubernetes-recovery.md.
 declareCopy: ""
+
+# Runs only one pod, which founds a new cluster. See docs/guides/kubernetes-recovery.md.
+recovery:
+  # "backup" restores a file into an empty volume, and "volume" keeps what the pod's volume has.
+  from: ""
+  pod: 0
+  extraArgs: []  # Such as --no-gap or --accept-data-loss.
 
 # Further options of esker. $(POD_NAME) stands for the pod's name.
 extraArgs: []
@@ -130,12 +162,17 @@ extraEnv: []
 extraEnvFrom: []
 extraVolumes: []
 extraVolumeMounts: []
+# Containers that run before the broker. They can mount the volume `data` and the extraVolumes.
+initContainers: []
 
 # Mounts the pod's service account token, for --oidc-jwks-token-file.
 automountServiceAccountToken: false
 
 podLabels: {}
 podAnnotations: {}
+# For the pods of Helm's hooks, `helm test` and users.acls, which by default get no mesh's sidecar.
+jobAnnotations: {}
+priorityClassName: ""
 nodeSelector: {}
 tolerations: []
 # The default prefers a different machine for each pod.

@@ -5,7 +5,7 @@ The templates therefore read newer values as (.Values.a).b, and repeat their def
 {{/* The StatefulSet's name, which Kubernetes extends by 11 characters in a label of 63. */}}
 {{- define "esker.name" -}}
 {{- $name := ternary .Release.Name (printf "%s-esker" .Release.Name) (contains "esker" .Release.Name) -}}
-{{- $name | trunc 52 | trimSuffix "-" -}}
+{{- .Values.fullnameOverride | default $name | trunc 52 | trimSuffix "-" -}}
 {{- end -}}
 
 {{/* The DNS domain in which each pod has its name. */}}
@@ -13,13 +13,68 @@ The templates therefore read newer values as (.Values.a).b, and repeat their def
 {{ include "esker.name" . }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end -}}
 
-{{/* The value of --join, which is the same on all pods. */}}
+{{/* The number of pods. A recovery runs only one. */}}
+{{- define "esker.replicas" -}}
+{{ if (.Values.recovery).from }}1{{ else }}{{ int .Values.replicas }}{{ end }}
+{{- end -}}
+
+{{/* Takes the context and two numbers, and names the pods from the first to before the second. */}}
+{{- define "esker.pods" -}}
+{{- $names := list -}}
+{{- range untilStep (int (index . 1)) (int (index . 2)) 1 -}}
+{{- $names = append $names (printf "%s-%d" (include "esker.name" (first $)) .) -}}
+{{- end -}}
+{{- join " " $names -}}
+{{- end -}}
+
+{{/* The value of --join, which is the same on all pods. A single pod has none. */}}
 {{- define "esker.join" -}}
 {{- $addresses := list -}}
-{{- range until (int .Values.replicas) -}}
-{{- $addresses = append $addresses (printf "%s-%d.%s:9003" (include "esker.name" $) . (include "esker.domain" $)) -}}
+{{- range include "esker.pods" (list . 0 (include "esker.replicas" .)) | splitList " " -}}
+{{- $addresses = append $addresses (printf "%s.%s:9003" . (include "esker.domain" $)) -}}
 {{- end -}}
-{{- join "," $addresses -}}
+{{- if gt (len $addresses) 1 }}{{ join "," $addresses }}{{ end -}}
+{{- end -}}
+
+{{- define "esker.image" -}}
+image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+{{- end -}}
+
+{{/* Empty if the image is of a release before 0.10, whose esk lacks --cluster-key. */}}
+{{- define "esker.hasClusterKeyLogin" -}}
+{{- if not (regexMatch "^v?0[.][1-9]([^0-9]|$)" (toString .Values.image.tag)) }}true{{ end -}}
+{{- end -}}
+
+{{- define "esker.clusterKeyVolume" -}}
+name: cluster-key
+secret:
+  secretName: {{ .Values.clusterKey.existingSecret | default (printf "%s-cluster-key" (include "esker.name" .)) }}
+  defaultMode: 288  # 0440
+{{- end -}}
+
+{{/* The options for the client listeners, as a list in YAML. Only --listener can name a file of
+users. It replaces the image's listener of the same name. */}}
+{{- define "esker.listenerArguments" -}}
+{{- $any := ternary "" "0.0.0.0" (not (not .Values.ipv6)) -}}
+{{- $kafka := printf "$(POD_NAME).%s:9092" (include "esker.domain" .) -}}
+{{- $users := "" -}}
+{{- if (.Values.users).existingSecret -}}
+{{- $users = ",users=/run/secrets/users/users" }}
+- --listener=name=http,protocol=http,bind={{ $any }}:9000{{ $users }}
+- --listener=name=binary,protocol=binary,bind={{ $any }}:9001{{ $users }}
+- --listener=name=kafka,protocol=kafka,bind={{ $any }}:9092,advertise={{ $kafka }}{{ $users }}
+{{- else }}
+{{- if .Values.ipv6 }}
+- --bind=:9000
+- --bind-binary=:9001
+- --bind-kafka=:9092
+{{- end }}
+- --advertise-kafka={{ $kafka }}
+{{- end }}
+{{- if (.Values.external).enabled }}
+- --listener=name=outside,protocol=kafka,bind={{ $any }}:9094,advertise={{ include "esker.outside" . }}{{ $users }}
+{{- end }}
 {{- end -}}
 
 {{/* The value of --allowed-hosts: every form in which cluster DNS resolves the Services and the pod. */}}
@@ -134,6 +189,28 @@ therefore added to the ports that podAnnotations may already exclude from a mesh
 {{- end -}}
 {{- end -}}
 {{- toYaml $annotations -}}
+{{- end -}}
+
+{{/* What the brokers' pods and the jobs' pods have in common. */}}
+{{- define "esker.podSettings" -}}
+# Service links would add variables such as ESKER_PORT, which look like options.
+enableServiceLinks: false
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
+securityContext:
+  runAsNonRoot: true
+  {{- $user := .Values.userId | default 10001 }}
+  {{- if ne (toString $user) "auto" }}
+  runAsUser: {{ int $user }}
+  runAsGroup: {{ int $user }}
+  fsGroup: {{ int $user }}
+  {{- end }}
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+imagePullSecrets: {{- toYaml .Values.image.pullSecrets | nindent 2 }}
+nodeSelector: {{- toYaml .Values.nodeSelector | nindent 2 }}
+tolerations: {{- toYaml .Values.tolerations | nindent 2 }}
 {{- end -}}
 
 {{- define "esker.containerSecurity" -}}

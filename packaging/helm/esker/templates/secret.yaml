@@ -1,13 +1,21 @@
 {{- /* SPDX-License-Identifier: Apache-2.0 */ -}}
-{{- if not .Values.clusterKey.existingSecret }}
 {{- $name := printf "%s-cluster-key" (include "esker.name" .) }}
-{{- $installed := lookup "v1" "Secret" .Release.Namespace $name }}
+{{- $named := .Values.clusterKey.existingSecret }}
+{{- $installed := dict }}
+{{- if or (not $named) (eq $named $name) }}
+{{- $installed = lookup "v1" "Secret" .Release.Namespace $name }}
+{{- end }}
+{{- /* Helm deletes what leaves the release, so a generated Secret stays in it when it is named. */}}
+{{- if or (not $named) (eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $installed) .Release.Name) }}
 # An upgrade keeps the installed key, because nodes with different keys cannot connect.
 apiVersion: v1
 kind: Secret
 metadata:
   name: {{ $name }}
   labels: {{- include "esker.labels" . | nindent 4 }}
+  {{- if $named }}
+  annotations: {helm.sh/resource-policy: keep}
+  {{- end }}
 data:
   key: {{ if $installed }}{{ $installed.data.key }}{{ else }}{{ randBytes 32 | sha256sum | b64enc }}{{ end }}
 {{- end }}

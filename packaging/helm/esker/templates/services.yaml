@@ -22,6 +22,9 @@ kind: Service
 metadata:
   name: {{ include "esker.name" . }}
   labels: {{- include "esker.labels" . | nindent 4 }}
+  {{- with (.Values.service).annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   selector: {{- include "esker.selector" . | nindent 4 }}
   ports: {{- include "esker.clientPorts" . | nindent 4 }}

@@ -13,6 +13,20 @@
 {{- if not (has .Values.auth (list "required" "off")) }}
 {{- fail "auth must be \"required\" or \"off\", with the quotes" }}
 {{- end }}
+{{- if and (.Values.users).existingSecret (eq .Values.auth "off") }}
+{{- fail "users.existingSecret has no effect with auth=off; set auth=required" }}
+{{- end }}
+{{- $recovery := .Values.recovery | default dict }}
+{{- if and $recovery.from (ge (int $recovery.pod) (int .Values.replicas)) }}
+{{- fail "recovery.pod must be below replicas" }}
+{{- end }}
+{{- if and $recovery.from $recovery.pod (semverCompare "<1.27.0-0" .Capabilities.KubeVersion.Version) }}
+{{- fail "recovery.pod needs Kubernetes 1.27; bind the surviving volume to the claim of pod 0 instead" }}
+{{- end }}
+{{- $ownVariables := list }}
+{{- range .Values.extraEnv }}
+{{- $ownVariables = append $ownVariables .name }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -20,7 +34,10 @@ metadata:
   labels: {{- include "esker.labels" . | nindent 4 }}
 spec:
   serviceName: {{ $name }}-nodes
-  replicas: {{ int .Values.replicas }}
+  replicas: {{ include "esker.replicas" . }}
+  {{- if and $recovery.from $recovery.pod }}
+  ordinals: {start: {{ int $recovery.pod }}}
+  {{- end }}
   # The cluster forms only when all pods run. An update continues when the restarted pod is ready.
   podManagementPolicy: Parallel
   minReadySeconds: {{ int .Values.rollingUpdate.minReadySeconds }}
@@ -35,27 +52,13 @@ spec:
       labels: {{- include "esker.labelsWith" (list . .Values.podLabels) | nindent 8 }}
       annotations: {{- include "esker.podAnnotations" . | nindent 8 }}
     spec:
-      # Service links would add variables such as ESKER_PORT, which look like options.
-      enableServiceLinks: false
+      {{- include "esker.podSettings" . | nindent 6 }}
       automountServiceAccountToken: {{ .Values.automountServiceAccountToken | default false }}
       {{- with include "esker.serviceAccount" . }}
       serviceAccountName: {{ quote . }}
       {{- end }}
       # The pre-stop hook's wait, 10 s for its last request, and 30 s for the shutdown.
       terminationGracePeriodSeconds: {{ add $stopWait 40 }}
-      securityContext:
-        runAsNonRoot: true
-        {{- $user := .Values.userId | default 10001 }}
-        {{- if ne (toString $user) "auto" }}
-        runAsUser: {{ int $user }}
-        runAsGroup: {{ int $user }}
-        fsGroup: {{ int $user }}
-        {{- end }}
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
-      imagePullSecrets: {{- toYaml .Values.image.pullSecrets | nindent 8 }}
-      nodeSelector: {{- toYaml .Values.nodeSelector | nindent 8 }}
-      tolerations: {{- toYaml .Values.tolerations | nindent 8 }}
       affinity:
         {{- if .Values.affinity }}
         {{- toYaml .Values.affinity | nindent 8 }}
@@ -76,8 +79,26 @@ spec:
           labelSelector:
             matchLabels: {{- include "esker.selector" . | nindent 14 }}
       {{- end }}
-      {{- if $zoneImage }}
+      {{- if or $zoneImage $recovery.from .Values.initContainers }}
       initContainers:
+      {{- end }}
+        {{- with .Values.initContainers }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+        {{- if $recovery.from }}
+        # Turns the volume into the first node of a new cluster.
+        - name: recovery
+          {{- include "esker.image" . | nindent 10 }}
+          {{- $isBackup := eq $recovery.from "backup" }}
+          args: {{ prepend ($recovery.extraArgs | default list) (ternary "--restore=-" "--new-cluster-from=/var/lib/esker" $isBackup) | toJson }}
+          stdin: {{ $isBackup }}
+          stdinOnce: {{ $isBackup }}
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          securityContext: {{- include "esker.containerSecurity" . | nindent 12 }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/esker}
+        {{- end }}
+        {{- if $zoneImage }}
         # Writes a configuration file with the image's options and the rack.
         - name: zone
           image: {{ quote $zoneImage }}
@@ -99,27 +120,15 @@ spec:
           volumeMounts:
             - {name: zone, mountPath: /run/zone}
             - {name: api-access, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
-      {{- end }}
+        {{- end }}
       containers:
         - name: esker
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "esker.image" . | nindent 10 }}
           args:
             - --node-name=$(POD_NAME)
-            {{- if .Values.ipv6 }}
-            - --bind=:9000
-            - --bind-binary=:9001
-            - --bind-kafka=:9092
-            - --cluster-bind=:9003
-            {{- else }}
-            - --cluster-bind=0.0.0.0:9003
-            {{- end }}
+            - --cluster-bind={{ if not .Values.ipv6 }}0.0.0.0{{ end }}:9003
             - --cluster-advertise={{ $host }}:9003
             - --cluster-key=/run/secrets/cluster-key/key
-            {{- if gt (int .Values.replicas) 1 }}
-            - --join={{ include "esker.join" . }}
-            {{- end }}
-            - --advertise-kafka={{ $host }}:9092
             - --auth={{ .Values.auth }}
             {{- if or (eq .Values.auth "off") .Values.allowedHosts }}
             - --allowed-hosts={{ include "esker.hosts" . }}
@@ -132,8 +141,11 @@ spec:
             {{- if (.Values.adminKey).existingSecret }}
             - --bootstrap-key-file=/run/secrets/admin-key/key
             {{- end }}
-            {{- if (.Values.external).enabled }}
-            - --listener=name=outside,protocol=kafka,bind={{ if not .Values.ipv6 }}0.0.0.0{{ end }}:9094,advertise={{ include "esker.outside" . }}
+            {{- range include "esker.listenerArguments" . | fromYamlArray }}
+            - {{ quote . }}
+            {{- end }}
+            {{- range .Values.topics }}
+            - --topic={{ .name }}:{{ int (.partitions | default 1) }}{{ with .cleanupPolicy }}:{{ replace "," "+" . }}{{ end }}
             {{- end }}
             {{- if $zoneImage }}
             - --config=/run/zone/esker.conf
@@ -153,6 +165,12 @@ spec:
             - name: POD_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            {{- if not (has "ESKER_JOIN" $ownVariables) }}
+            # Each start of the container reads the current list.
+            - name: ESKER_JOIN
+              valueFrom:
+                configMapKeyRef: {name: {{ $name }}-nodes, key: join}
+            {{- end }}
             {{- if include "esker.firstNodePort" . }}
             - name: POD_INDEX
               valueFrom:
@@ -206,6 +224,10 @@ spec:
                   - cluster
                   - may-stop
                   - --brief
+                  {{- if include "esker.hasClusterKeyLogin" . }}
+                  - --reserve
+                  - --cluster-key=/run/secrets/cluster-key/key
+                  {{- end }}
                   - --max-wait={{ $stopWait }}s
                   - --timeout=2s
                   - --server={{ lower $scheme }}://127.0.0.1:9000
@@ -223,6 +245,9 @@ spec:
             {{- if (.Values.adminKey).existingSecret }}
             - {name: admin-key, mountPath: /run/secrets/admin-key, readOnly: true}
             {{- end }}
+            {{- if (.Values.users).existingSecret }}
+            - {name: users, mountPath: /run/secrets/users, readOnly: true}
+            {{- end }}
             {{- if (.Values.tier).existingSecret }}
             - {name: tier-keys, mountPath: /run/secrets/tier-keys, readOnly: true}
             {{- end }}
@@ -233,10 +258,7 @@ spec:
             {{- toYaml . | nindent 12 }}
             {{- end }}
       volumes:
-        - name: cluster-key
-          secret:
-            secretName: {{ .Values.clusterKey.existingSecret | default (printf "%s-cluster-key" $name) }}
-            defaultMode: 288  # 0440
+        - {{- include "esker.clusterKeyVolume" . | nindent 10 }}
         {{- with .Values.tls.existingSecret }}
         - name: tls
           secret:
@@ -245,6 +267,12 @@ spec:
         {{- end }}
         {{- with (.Values.adminKey).existingSecret }}
         - name: admin-key
+          secret:
+            secretName: {{ quote . }}
+            defaultMode: 288  # 0440
+        {{- end }}
+        {{- with (.Values.users).existingSecret }}
+        - name: users
           secret:
             secretName: {{ quote . }}
             defaultMode: 288  # 0440
@@ -269,6 +297,9 @@ spec:
   volumeClaimTemplates:
     - metadata:
         name: data
+        {{- with .Values.storage.annotations }}
+        annotations: {{- toYaml . | nindent 10 }}
+        {{- end }}
       spec:
         accessModes: [ReadWriteOnce]
         {{- with .Values.storage.className }}

@@ -1,0 +1,25 @@
+{{- /* SPDX-License-Identifier: Apache-2.0 */ -}}
+{{- if and (.Values.users).acls (not (.Values.recovery).from) }}
+{{- if not (include "esker.hasClusterKeyLogin" .) }}
+{{- fail "users.acls needs an image of release 0.10 or later; set it to [], and run esk acl add" }}
+{{- end }}
+{{- $commands := list "ping --wait --timeout=10m" }}
+{{- range .Values.users.acls }}
+{{- $commands = append $commands (printf "acl add %s" .) }}
+{{- end }}
+{{- $metadata := include "esker.jobMetadata" . }}
+{{- $spec := include "esker.jobSpec" (dict "context" . "server" (include "esker.serviceUrl" .) "commands" $commands) }}
+# This is no hook, so that it delays no command of Helm's. A Job cannot change, so its name does.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ include "esker.name" . }}-acls-{{ print $metadata $spec | sha256sum | trunc 5 }}
+  labels: {{- include "esker.labels" . | nindent 4 }}
+spec:
+  backoffLimit: 20
+  template:
+    metadata: {{- $metadata | nindent 6 }}
+    spec:
+      restartPolicy: OnFailure
+      {{- $spec | nindent 6 }}
+{{- end }}
