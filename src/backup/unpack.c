@@ -5,6 +5,7 @@
 #include "backup/cluster.h"
 #include "backup/image_private.h"
 #include "base/list.h"
+#include "observe/progress.h"
 #include "runtime/data_directory.h"
 
 #include <errno.h>
@@ -132,6 +133,7 @@ static enum esk_err move_up(void *context, const char *name, bool is_folder) {
 }
 
 static enum esk_err unpack_and_move(struct unpacking *unpacking, int fd) {
+    esk_progress_begin("unpacking the backup", 0);
     struct esk_platform *platform = unpacking->platform;
     struct esk_error *error = unpacking->error;
     enum esk_err err = unpack_all(unpacking, fd);

@@ -415,4 +415,6 @@ def test_the_chart_uses_existing_secrets_and_refuses_too_few_nodes(render):
     assert (options["--auth"], options["--rack"]) == ("off", "a")
     assert os.path.dirname(options["--tls-key"]) == container["volumeMounts"][2]["mountPath"]
     assert container["readinessProbe"]["httpGet"]["scheme"] == "HTTPS"
+    startup = container["startupProbe"]  # It must outlast any restore.
+    assert 10 * 365 * 86400 < startup["periodSeconds"] * startup["failureThreshold"] < 2**31
     assert "from 3 to 14" in tool("helm", "template", CHART, "--set=replicas=2", check=False)

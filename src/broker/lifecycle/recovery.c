@@ -17,6 +17,7 @@
 #include "base/min_max.h"
 #include "base/mutation.h"
 #include "broker/metadata/replica_set.h"
+#include "observe/progress.h"
 #include "platform/descriptors.h"
 #include "storage/segment/readahead.h"
 #include "storage/space/account.h"
@@ -731,6 +732,7 @@ static enum esk_err restore_cluster(struct esk_broker *broker, const struct eski
 enum esk_err eski_layout_recover(struct esk_broker *broker, struct esk_error *error) {
     struct eski_layout own;
     if (eski_merge_is_due(broker, &own)) {
+        esk_progress_begin("replaying the restored journals", 0);
         return restore_cluster(broker, &own, error);
     }
     struct esk_platform *platform = broker->options.platform;
@@ -757,9 +759,11 @@ enum esk_err eski_layout_recover(struct esk_broker *broker, struct esk_error *er
         return found_layout(broker, error);
     }
     if (layout.journal_count != journals_wanted(&broker->options)) {
+        esk_progress_begin("changing the number of journals", 0);
         err = change_layout(broker, &layout, error);
     } else {
         const bool founded = true;
+        esk_progress_begin("recovering its partitions", 0);
         err = open_layout(broker, layout.layout, founded, NULL, error);
     }
     if (err == ESK_ERR_CORRUPT || err == ESK_ERR_NOT_FOUND) {

@@ -37,6 +37,7 @@
 #include "broker/mirror/control/leader.h"
 #include "broker/mirror/records/records.h"
 #include "broker/tier/tier.h"
+#include "observe/progress.h"
 #include "platform/descriptors.h"
 #include "platform/disk_timer.h"
 #include "security/budget_table.h"
@@ -268,6 +269,7 @@ enum esk_err esk_broker_start(const struct esk_broker_options *options, struct e
     if (err == ESK_OK) {
         eski_last_stop_record(&broker->options);
         err = eski_layout_recover(broker, error);
+        esk_progress_end();
         broker->storage.keeps_io_errors = false;
     }
     if (err == ESK_OK) {

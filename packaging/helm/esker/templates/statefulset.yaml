@@ -202,11 +202,12 @@ spec:
             {{- if (.Values.external).enabled }}
             - {name: outside, containerPort: 9094}
             {{- end }}
-          # HTTP opens only after the node has joined and recovered. This allows an hour.
+          # HTTP opens only after the node has joined and recovered, and a restore may take days.
+          # This probe only holds the others back until then, so its threshold is never reached.
           startupProbe:
             httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
             periodSeconds: 2
-            failureThreshold: 1800
+            failureThreshold: 1000000000
           livenessProbe:
             httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
             timeoutSeconds: 5
