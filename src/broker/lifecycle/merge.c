@@ -8,7 +8,9 @@
 #include "broker/lifecycle/merge_private.h"
 
 #include "backup/cluster.h"
+#include "broker/lifecycle/reconcile_private.h"
 #include "broker/lifecycle/start_private.h"
+#include "partition/audit.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -69,7 +71,7 @@ bool eski_merge_is_due(const struct esk_broker *broker, struct eski_layout *own)
 
 static enum esk_err add_part(void *context, const char *name, bool is_folder) {
     struct merge *merge = context;
-    if (!is_folder) {
+    if (!is_folder || strcmp(name, ESKI_COMPLETIONS_FOLDER) == 0) {
         return ESK_OK;
     }
     struct part part = {.folder = esk_text_format("%s/%s", merge->folder, name)};
@@ -92,6 +94,12 @@ static bool has_catalogue(const struct part *part) {
     return part->group_count > 0 && part->group_ids[0] == ESK_CATALOGUE_GROUP;
 }
 
+/* Returns whether the group's topic is newer than the catalogue, which has lost its last entries.
+ * The start moves the files of such a group to lost/, so they must get all its records. */
+static bool is_unknown(const struct merge *merge, uint64_t group_id) {
+    return is_collected(merge) && group_id >= merge->catalogue.next_group;
+}
+
 /* A replica that was being added may have no state yet. Only a partial backup has such replicas. */
 static enum esk_err recover_replica(struct merge *merge, struct esk_log_shard *log,
                                     uint64_t group_id) {
@@ -103,16 +111,42 @@ static enum esk_err recover_replica(struct merge *merge, struct esk_log_shard *l
         spec.machine = &merge->offsets[group_id - ESK_FIRST_OFFSET_GROUP].machine;
     } else if (topic != NULL && esk_log_shard_knows(log, group_id)) {
         spec.settings = topic->config;
+    } else if (is_unknown(merge, group_id)) {
+        esk_topic_config_init(&spec.settings);
     } else {
         return ESK_OK;
     }
     return esk_log_shard_recover_partition(log, &spec, NULL, NULL, merge->error);
 }
 
+static enum esk_err complete_replica(struct merge *merge, struct esk_partition *partition) {
+    uint64_t group_id = esk_partition_group_id(partition);
+    char *path =
+        esk_text_format("%s/" ESKI_COMPLETIONS_FOLDER "/%016" PRIx64, merge->folder, group_id);
+    struct esk_file *file = NULL;
+    enum esk_err err =
+        esk_file_open(merge->broker->options.platform, path, ESK_FILE_READ, &file, merge->error);
+    if (err == ESK_OK) {
+        err = esk_partition_complete(partition, file, merge->error);
+        if (err != ESK_OK) {
+            esk_wrap(merge->error, "%s", path);
+        } else {
+            err = eski_reconcile_record_completed(merge->broker, group_id, merge->error);
+        }
+    } else if (err == ESK_ERR_NOT_FOUND) {
+        err = ESK_OK;
+    }
+    esk_file_close(file);
+    free(path);
+    return err;
+}
+
 static enum esk_err keep_replica(struct merge *merge, const struct part *part,
                                  const struct esk_raft_group_state *state) {
     const struct esk_broker *broker = merge->broker;
-    esk_buffer_append(merge->states, state, sizeof(*state));
+    if (!is_unknown(merge, state->group_id)) {
+        esk_buffer_append(merge->states, state, sizeof(*state));
+    }
     if (is_collected(merge)) {
         return ESK_OK;
     }
@@ -150,6 +184,12 @@ static enum esk_err checkpoint_journal(struct merge *merge, const struct part *p
     }
     if (err == ESK_OK) {
         err = esk_log_shard_verify(log, merge->error);
+    }
+    size_t position = 0;
+    for (struct esk_partition *partition;
+         err == ESK_OK && is_collected(merge) &&
+         (partition = esk_log_shard_next_partition(log, &position)) != NULL;) {
+        err = complete_replica(merge, partition);
     }
     if (err == ESK_OK) {
         err = esk_log_shard_checkpoint_all(log, &states, &count, merge->error);

@@ -12,6 +12,9 @@
  * completes the merge atomically. Such a part has only an empty folder for each of its replicas,
  * whose files are in the data directory already. So are the journals of the collector's part. */
 #define ESKI_COLLECTED_PARTS_FOLDER "collected.parts"
+/* This folder, beside those parts, has a file for each log that esk_partition_complete extends. Its
+ * name is the group id. Release 0.9 takes the folder for a damaged part, and so loses no record. */
+#define ESKI_COMPLETIONS_FOLDER "completions"
 
 /* Returns whether this start merges parts, which are folders with one node's data each. For
  * collected parts, sets *own to the data directory's layout. For a cluster backup, zeroes it. */

@@ -6,6 +6,7 @@
 #include "broker/lifecycle/start_private.h"
 
 #include "base/min_max.h"
+#include "observe/progress.h"
 #include "partition/gap.h"
 #include "partition/span.h"
 #include "partition/transactions.h"
@@ -38,7 +39,9 @@ static void list_logs(struct eski_reconciliation *work) {
             uint64_t id = esk_partition_group(&row.topic->groups, row.number);
             row.partition = esk_log_shard_find(eski_owner(work->broker, id)->owned->log, id);
             ESK_ASSERT(row.partition != NULL);
-            row.rebuilt = esk_partition_rebuilt_transactions(row.partition);
+            row.rebuilt = esk_u64_map_get(&work->completed, id) != NULL
+                              ? ESK_TRANSACTIONS_FROM_PART_OF_LOG
+                              : esk_partition_rebuilt_transactions(row.partition);
             row.log.start_offset = esk_partition_start_offset(row.partition);
             row.log.end_offset = esk_partition_end_offset(row.partition);
             row.log.markers_end_offset = markers_end_offset(&row);
@@ -117,6 +120,7 @@ enum esk_err eski_reconcile_logs(struct esk_broker *broker, struct esk_error *er
     struct eski_reconciliation *work = broker->reconciliation = esk_alloc_zeroed(1, sizeof(*work));
     work->broker = broker;
     esk_u64_map_init(&work->lost);
+    esk_u64_map_init(&work->completed);
     esk_u64_map_init(&work->by_group);
     enum esk_err err = eski_reconcile_request_read(work, error);
     if (err == ESK_ERR_NOT_FOUND) {
@@ -203,6 +207,7 @@ enum esk_err eski_reconcile_state(struct esk_broker *broker, struct esk_error *e
     if (fitting.work == NULL) {
         return ESK_OK;
     }
+    esk_progress_begin("ending transactions and correcting offsets after a recovery", 0);
     enum esk_err err = eski_reconcile_attach_manifests(fitting.work, error);
     err = err ? err : eski_reconcile_transactions(fitting.work, error);
     for (; !err && fitting.offset_partition < broker->options.offset_partitions;
@@ -211,6 +216,7 @@ enum esk_err eski_reconcile_state(struct esk_broker *broker, struct esk_error *e
                          &fitting);
     }
     err = err ? err : eski_steps_run(fitting.work, error);
+    esk_progress_end();
     if (err == ESK_OK) {
         ESK_LOG(
             broker->options.log, ESK_LOG_WARN, "reconciled",
@@ -298,6 +304,7 @@ void eski_reconciliation_destroy(struct esk_broker *broker) {
         esk_buffer_fini(&work->logs[i].manifest);
     }
     esk_u64_map_fini(&work->lost);
+    esk_u64_map_fini(&work->completed);
     esk_u64_map_fini(&work->by_group);
     esk_buffer_fini(&work->steps);
     free(work->logs);

@@ -33,6 +33,7 @@ struct eski_reconciliation {
     bool has_gap;
     /* The ids of the Raft groups of which the restore or refounding found no replica. */
     struct esk_u64_map lost;
+    struct esk_u64_map completed; /* The group ids of the logs that a restore has extended. */
     struct eski_reconciled_log *logs;
     size_t log_count;
     struct esk_u64_map by_group; /* Maps group ids to elements of `logs`. */
@@ -53,6 +54,9 @@ enum esk_err eski_reconcile_request(struct esk_broker *broker, struct esk_error 
 /* Records in the reconciliation request that the Raft group lost its data and begins empty. */
 enum esk_err eski_reconcile_record_lost(struct esk_broker *broker, uint64_t group_id,
                                         struct esk_error *error);
+/* Records likewise that the serial numbers of the group's open transactions may be unknown. */
+enum esk_err eski_reconcile_record_completed(struct esk_broker *broker, uint64_t group_id,
+                                             struct esk_error *error);
 /* Reads the request into has_gap and `lost`. Returns ESK_ERR_NOT_FOUND if there is no request. */
 enum esk_err eski_reconcile_request_read(struct eski_reconciliation *work, struct esk_error *error);
 enum esk_err eski_reconcile_request_remove(struct esk_broker *broker, struct esk_error *error);

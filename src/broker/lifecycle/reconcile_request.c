@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The request for a reconciliation is a folder of empty files whose names hold all the information:
- * `no-gap`, and `lost-ID` for each group that begins empty. */
+ * `no-gap`, `lost-ID` for each group that begins empty, and `completed-ID` for each log that a
+ * restore has extended with the batches of other replicas. */
 #include "broker/lifecycle/reconcile_private.h"
 
 #include <inttypes.h>
@@ -10,6 +11,7 @@
 #define REMOVED_FOLDER "%s/reconcile.done"
 #define NO_GAP "no-gap"
 #define LOST "lost-"
+#define COMPLETED "completed-"
 
 /* Creates an empty file in the request. Its name is durable after the next sync of the folder. */
 static enum esk_err add_name(struct esk_broker *broker, const char *name, struct esk_error *error) {
@@ -33,6 +35,14 @@ enum esk_err eski_reconcile_record_lost(struct esk_broker *broker, uint64_t grou
     return err;
 }
 
+enum esk_err eski_reconcile_record_completed(struct esk_broker *broker, uint64_t group_id,
+                                             struct esk_error *error) {
+    char *name = esk_text_format(COMPLETED "%016" PRIx64, group_id);
+    enum esk_err err = add_name(broker, name, error);
+    free(name);
+    return err;
+}
+
 enum esk_err eski_reconcile_request(struct esk_broker *broker, struct esk_error *error) {
     struct esk_platform *platform = broker->options.platform;
     char *folder = esk_text_format(FOLDER, broker->data_folder);
@@ -51,6 +61,8 @@ static enum esk_err read_name(void *context, const char *name, bool is_folder) {
         work->has_gap = false;
     } else if (strncmp(name, LOST, strlen(LOST)) == 0) {
         esk_u64_map_put(&work->lost, strtoull(name + strlen(LOST), NULL, 16), work);
+    } else if (strncmp(name, COMPLETED, strlen(COMPLETED)) == 0) {
+        esk_u64_map_put(&work->completed, strtoull(name + strlen(COMPLETED), NULL, 16), work);
     }
     return ESK_OK;
 }

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #define SEGMENT_HEADER_BYTES 4096 /* docs/internals/format-segment.md */
+#define SEGMENT_AT_GENERATION 16  /* The number of segments that have used the file (u64). */
 #define INFLATED_BYTES_MAX (256u << 20)
 
 /* --- esk cluster accept-loss --- */
@@ -99,35 +100,72 @@ static bool print_records(struct esk_printer *printer, const struct esk_batch_he
     return !iterator.failed;
 }
 
-/* Prints a segment's batches, up to the end of the file or a batch length of zero. */
-static int print_batches(struct esk_printer *printer, const char *path, struct esk_slice file) {
+static bool has_batch_at(struct esk_slice file, size_t at, struct esk_batch_header *header) {
+    return file.size - at >= ESK_BATCH_HEADER_BYTES &&
+           esk_batch_parse_stored(file.data + at, file.size - at, header) == NULL &&
+           esk_batch_crc_valid(file.data + at, header);
+}
+
+/* Returns the position of the next intact batch above `offset`, or the file's size. The declared
+ * length is tried first, because a record's value may itself be a batch. */
+static size_t pass_damage(struct esk_slice file, size_t at, uint64_t offset) {
+    struct esk_batch_header header;
+    size_t declared =
+        at + ESK_BATCH_LENGTH_BYTES + esk_load_u32(file.data + at + ESK_BATCH_AT_LENGTH);
+    if (declared < file.size && has_batch_at(file, declared, &header) &&
+        (uint64_t)header.base_offset > offset) {
+        return declared;
+    }
+    do {
+        at++;
+    } while (at < file.size &&
+             !(has_batch_at(file, at, &header) && (uint64_t)header.base_offset > offset));
+    return at;
+}
+
+/* Returns whether the zero length at `at` may belong to a block that has been overwritten with
+ * zeros. In a reused file it must count as the end mark, because stale batches follow that. */
+static bool may_be_zeroed(struct esk_slice file, size_t at) {
+    static const uint8_t zeros[ESK_BATCH_HEADER_BYTES];
+    return esk_load_u64(file.data + SEGMENT_AT_GENERATION) <= 1 &&
+           file.size - at >= sizeof(zeros) && memcmp(file.data + at, zeros, sizeof(zeros)) == 0;
+}
+
+/* Prints a segment's intact batches up to the end mark, and reports the others in *is_damaged. */
+static int print_batches(struct esk_printer *printer, const char *path, struct esk_slice file,
+                         bool *is_damaged) {
     struct esk_buffer scratch = {0};
     int code = ESK_EXIT_DONE;
     struct esk_batch_header header;
+    uint64_t next_offset = 0;
     for (size_t at = SEGMENT_HEADER_BYTES;
-         code == ESK_EXIT_DONE && file.size - at >= ESK_BATCH_AT_LENGTH + sizeof(uint32_t) &&
-         esk_load_u32(file.data + at + ESK_BATCH_AT_LENGTH) != 0;) {
-        struct esk_slice rest = esk_slice(file.data + at, file.size - at), records;
-        bool is_sound = esk_batch_parse(rest, &header, NULL) == ESK_OK &&
-                        esk_batch_crc_valid(rest.data, &header);
+         code == ESK_EXIT_DONE && file.size - at >= ESK_BATCH_LENGTH_BYTES;) {
+        struct esk_slice records;
+        bool is_intact = has_batch_at(file, at, &header), is_sound = is_intact;
+        bool is_end_mark = esk_load_u32(file.data + at + ESK_BATCH_AT_LENGTH) == 0;
+        if (is_end_mark && !may_be_zeroed(file, at)) {
+            break;
+        }
         if (is_sound && (header.attributes & ESK_BATCH_CONTROL) == 0) {
-            is_sound = esk_batch_records(esk_slice(rest.data, header.size_bytes), &header,
+            is_sound = esk_batch_records(esk_slice(file.data + at, header.size_bytes), &header,
                                          INFLATED_BYTES_MAX, &scratch, &records, NULL) == ESK_OK &&
                        print_records(printer, &header, records);
         }
         code = esk_session_flush(printer->session);
-        if (!is_sound) {
-            code =
-                esk_print_error(ESK_EXIT_FAILED, "%s: the batch at byte %zu is damaged", path, at);
-        } else {
-            at += header.size_bytes;
+        size_t next = is_intact ? at + header.size_bytes : pass_damage(file, at, next_offset);
+        if (!is_sound && !(is_end_mark && next == file.size)) {
+            *is_damaged = true;
+            (void)esk_print_error(ESK_EXIT_FAILED, "%s: the batch at byte %zu is damaged", path,
+                                  at);
         }
+        next_offset = is_intact ? esk_batch_end_offset(&header) : next_offset;
+        at = next;
     }
     esk_buffer_fini(&scratch);
     return code;
 }
 
-static int print_segment(struct esk_printer *printer, const char *path) {
+static int print_segment(struct esk_printer *printer, const char *path, bool *is_damaged) {
     struct stat status;
     int descriptor = open(path, O_RDONLY | O_CLOEXEC);
     if (descriptor < 0) {
@@ -142,17 +180,18 @@ static int print_segment(struct esk_printer *printer, const char *path) {
     if (bytes == MAP_FAILED) {
         return esk_print_error(ESK_EXIT_FAILED, "%s is not a segment file", path);
     }
-    int code = print_batches(printer, path, esk_slice(bytes, (size_t)status.st_size));
+    int code = print_batches(printer, path, esk_slice(bytes, (size_t)status.st_size), is_damaged);
     munmap(bytes, (size_t)status.st_size);
     return code;
 }
 
 int esk_admin_read_segment(struct esk_session *session) {
     struct esk_printer printer;
+    bool is_damaged = false;
     int code = esk_printer_init(&printer, session);
     for (uint32_t i = 0; i < session->arguments->count && code == ESK_EXIT_DONE; i++) {
-        code = print_segment(&printer, session->arguments->arguments[i]);
+        code = print_segment(&printer, session->arguments->arguments[i], &is_damaged);
     }
     esk_printer_fini(&printer);
-    return code;
+    return code == ESK_EXIT_DONE && is_damaged ? ESK_EXIT_FAILED : code;
 }

@@ -82,8 +82,11 @@ enum esk_err eski_partition_cut(struct esk_partition *partition, struct esk_erro
     ESK_ASSERT(cut->segment_offset > partition->checkpoint.segment_offset ||
                cut->bytes >= partition->checkpoint.segment_bytes);
     cut->due = false;
-    enum esk_err err = esk_segment_open(partition->shard->options.storage, partition->group_id,
-                                        cut->segment_offset, &file, error);
+    enum esk_err err = eski_salvage_keep_cut_batches(partition, error);
+    if (err == ESK_OK) {
+        err = esk_segment_open(partition->shard->options.storage, partition->group_id,
+                               cut->segment_offset, &file, error);
+    }
     if (err != ESK_OK) {
         return err;
     }

@@ -58,6 +58,9 @@ void eski_partition_recovery_end(struct esk_partition *partition);
 enum esk_err eski_partition_cut(struct esk_partition *partition, struct esk_error *error);
 /* Finishes recovery after the replay: checks that no file is missing and removes stray files. */
 enum esk_err eski_partition_ready(struct esk_partition *partition, struct esk_error *error);
+/* Replays the next entry of a group. `context` is the shard. */
+enum esk_err eski_replay_entry(void *context, uint64_t group_id, const struct esk_entry *entry,
+                               struct esk_error *error);
 /* Writes all applied data to files, and advances the partition's checkpoint to cover it. */
 enum esk_err eski_partition_checkpoint_all(struct esk_partition *partition,
                                            struct esk_raft_group_state *state,
@@ -75,6 +78,10 @@ enum esk_err eski_salvage_state(struct esk_partition *partition,
  * rebuild what a replica with may_lack_files lacks. */
 enum esk_err eski_salvage_check_files(struct esk_partition *partition, struct esk_error *error);
 enum esk_err eski_salvage_check_replay(struct esk_partition *partition, struct esk_error *error);
+/* Copies the segment that eski_partition_cut is about to truncate into lost/, if a salvage has
+ * ended the log at damage that intact batches follow. */
+enum esk_err eski_salvage_keep_cut_batches(const struct esk_partition *partition,
+                                           struct esk_error *error);
 /* Ensures that a segment file has a header and at least `bytes` of batch data, padding with
  * zeros. */
 enum esk_err eski_segment_pad(const struct esk_partition *partition, uint64_t base_offset,

@@ -165,8 +165,8 @@ static enum esk_err keep_pending(struct esk_partition *partition, const struct e
     return make_room(partition, pending->batch_bytes, error);
 }
 
-static enum esk_err replay_entry(void *context, uint64_t group_id, const struct esk_entry *entry,
-                                 struct esk_error *error) {
+enum esk_err eski_replay_entry(void *context, uint64_t group_id, const struct esk_entry *entry,
+                               struct esk_error *error) {
     struct esk_log_shard *shard = context;
     struct esk_partition *partition = esk_log_shard_find(shard, group_id);
     if (partition == NULL || partition->recovery->has_failed_to_load ||
@@ -222,7 +222,8 @@ static enum esk_err replay_entry(void *context, uint64_t group_id, const struct 
 
 enum esk_err esk_log_shard_replay(struct esk_log_shard *shard, uint64_t only_group,
                                   struct esk_error *error) {
-    return esk_journal_recovery_replay(shard->recovery, only_group, replay_entry, shard, error);
+    return esk_journal_recovery_replay(shard->recovery, only_group, eski_replay_entry, shard,
+                                       error);
 }
 
 /* --- Detecting entries that the journal has lost --- */
@@ -342,7 +343,7 @@ enum esk_err esk_log_shard_unpack_open_entries(struct esk_log_shard *shard,
         if (partition != NULL) {
             partition->recovery->cut.reference_index = packed.reference_index;
             esk_journal_recovery_add(shard->recovery, packed.group_id, &packed.entry);
-            err = replay_entry(shard, packed.group_id, &packed.entry, error);
+            err = eski_replay_entry(shard, packed.group_id, &packed.entry, error);
         }
     }
     return err;

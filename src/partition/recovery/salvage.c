@@ -10,8 +10,11 @@
 
 #include "base/min_max.h"
 #include "base/mutation.h"
+#include "base/time_units.h"
+#include "storage/repair/audit.h"
 #include "storage/repair/patch.h"
 #include "storage/repair/salvage.h"
+#include "storage/repair/set_aside.h"
 #include "storage/segment/range.h"
 
 #include <stdlib.h>
@@ -346,6 +349,65 @@ enum esk_err eski_salvage_check_replay(struct esk_partition *partition, struct e
     if (err == ESK_OK &&
         (end.next_offset > partition->next_offset || snapshot_index > partition->durable_index)) {
         return esk_fail(error, ESK_ERR_CORRUPT, "its files have later entries than its journal");
+    }
+    return err;
+}
+
+/* --- Keeping the batches that follow the damage at which a salvaged log ends --- */
+
+/* Returns the last run of the file that reaches beyond the cut, or one without bytes. The stale
+ * batches of a reused file may count too, but keeping a file too many does no harm. */
+static enum esk_err find_cut_batches(const struct esk_partition *partition, struct esk_run *last,
+                                     struct esk_error *error) {
+    const struct eski_cut *cut = &partition->recovery->cut;
+    const struct esk_segment_summary whole = {.base_offset = cut->segment_offset,
+                                              .end_offset = cut->segment_offset + UINT32_MAX,
+                                              .bytes = INT64_MAX};
+    struct esk_buffer found = {0};
+    const struct esk_segment_audit audit = {.storage = partition->shard->options.storage,
+                                            .group_id = partition->group_id,
+                                            .runs = &found};
+    enum esk_err err = esk_segment_audit(&audit, &whole, error);
+    const struct esk_run *runs = (const void *)found.data;
+    *last = (struct esk_run){0};
+    for (size_t i = 0; i < found.size / sizeof(*runs); i++) {
+        if (runs[i].kind == ESK_RUN_SEGMENT && runs[i].position + runs[i].bytes > cut->bytes) {
+            *last = runs[i];
+        }
+    }
+    esk_buffer_fini(&found);
+    return err;
+}
+
+enum esk_err eski_salvage_keep_cut_batches(const struct esk_partition *partition,
+                                           struct esk_error *error) {
+    const struct esk_log_shard *shard = partition->shard;
+    struct esk_run last = {0};
+    /* Such a partition is cut only after the replay, so next_offset is the log's end. */
+    bool has_lost_entries = shard->is_salvaged || partition->recovery->is_from_files;
+    enum esk_err err = has_lost_entries ? find_cut_batches(partition, &last, error) : ESK_OK;
+    if (err != ESK_OK || last.end_offset <= partition->next_offset) {
+        return err;
+    }
+    /* The folder is named after the time, and this start may just have set a snapshot aside. */
+    esk_pause(shard->platform, ESK_NS_PER_MS);
+    const struct esk_segment_copy copy = {.base_offset = last.segment_offset,
+                                          .file_bytes = last.position + last.bytes};
+    err = esk_segment_files_set_aside(shard->options.storage, partition->group_id, &copy, 1, error);
+    if (err == ESK_OK) {
+        ESK_LOG(shard->options.log, ESK_LOG_ERROR, "records-set-aside",
+                "a salvaged log ends at damage, so the segment with the later records is copied to "
+                "lost/; read them with esk admin read-segment",
+                esk_field_u64("group", partition->group_id),
+                esk_field_u64("start", partition->next_offset),
+                esk_field_u64("end", last.end_offset));
+    }
+    /* Only a node with peers may give up these records, to start on a full disk. */
+    if (err == ESK_ERR_NO_SPACE && partition->recovered.voted_for == ESK_VOTE_LOST) {
+        ESK_LOG(shard->options.log, ESK_LOG_ERROR, "records-not-set-aside",
+                "a salvaged log ends at damage, and the disk has no room to keep the later records",
+                esk_field_u64("group", partition->group_id));
+        return ESK_OK;
     }
     return err;
 }

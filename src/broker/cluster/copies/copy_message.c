@@ -15,11 +15,19 @@ static void serde_prefix(struct esk_serde *serde) {
 bool eski_copy_request_serde(struct esk_serde *serde, struct eski_copy_request *request) {
     serde_prefix(serde);
     ESK_SERDE(serde, request->verb);
+    if (request->verb == ESKI_COPY_READ_RUN) {
+        ESK_SERDE(serde, request->group_id);
+        ESK_SERDE(serde, request->segment_offset);
+        ESK_SERDE(serde, request->is_in_journal);
+        ESK_SERDE(serde, request->is_incoming);
+    } else if (request->verb == ESKI_COPY_RELEASE_EXCEPT) {
+        esk_serde_view(serde, &request->uncollected);
+    }
     esk_serde_text(serde, &request->declaration);
     ESK_SERDE(serde, request->inventory_crc);
     ESK_SERDE(serde, request->position);
     ESK_SERDE(serde, request->size);
-    return esk_serde_require(serde, request->verb <= ESKI_COPY_COUNTERS &&
+    return esk_serde_require(serde, request->verb <= ESKI_COPY_RELEASE_EXCEPT &&
                                         request->size <= ESKI_COPY_READ_BYTES_MAX);
 }
 

@@ -18,12 +18,21 @@ enum eski_copy_verb {
     ESKI_COPY_READ = 2, /* Asks for bytes of the inventory's files, without the trailing zeros. */
     ESKI_COPY_RELEASE = 3,  /* Tells a donor that the collector has stored all that it needs. */
     ESKI_COPY_COUNTERS = 4, /* Asks a member for its encoded state (node_state.h). */
+    /* The remaining verbs need ESKI_COPY_CAN_AUDIT. */
+    ESKI_COPY_BEGIN_AUDIT = 5,    /* Makes a donor verify its replicas. */
+    ESKI_COPY_AUDIT = 6,          /* Asks for the result (audit_message.h), and fails until then. */
+    ESKI_COPY_READ_RUN = 7,       /* Asks for bytes of a run in that result. */
+    ESKI_COPY_RELEASE_EXCEPT = 8, /* Like RELEASE, with the records that the donor must keep. */
 };
 
 struct eski_copy_request {
     enum eski_copy_verb verb;
-    const char *declaration; /* The sender's --declare-copy; may be empty. */
-    uint32_t inventory_crc;  /* For a donor: the inventory that the sender expects. */
+    /* Only a READ_RUN has these four, and its range is one of the segment's positions. */
+    uint64_t group_id, segment_offset;
+    bool is_in_journal, is_incoming;
+    struct esk_slice uncollected; /* Only a RELEASE_EXCEPT has it: the bytes of that file. */
+    const char *declaration;      /* The sender's --declare-copy; may be empty. */
+    uint32_t inventory_crc;       /* For a donor: the inventory that the sender expects. */
     uint64_t position, size; /* A READ's range in the concatenation of the inventory's files. */
 };
 
@@ -46,6 +55,14 @@ struct eski_copy_response {
     const char *failure;  /* Empty unless the request has failed. */
     struct esk_slice payload;
 };
+
+/* A node that can audit its replicas adds this to its entry_count. Nodes of release 0.9, which
+ * verify nothing, then do not begin to collect. */
+#define ESKI_COPY_CAN_AUDIT (UINT64_C(1) << 62)
+
+static inline bool eski_copy_can_audit(const struct eski_copy_response *response) {
+    return response->entry_count >= ESKI_COPY_CAN_AUDIT;
+}
 
 /* Each encodes or decodes a message, and returns false if a decoded message is invalid. */
 bool eski_copy_request_serde(struct esk_serde *serde, struct eski_copy_request *request);

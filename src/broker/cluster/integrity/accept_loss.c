@@ -13,8 +13,8 @@
 
 /* The remedy if no loss can be accepted, because the catalogue cannot change. */
 #define WITHOUT_CATALOGUE                                                                          \
-    "restart all nodes with --declare-copy restore:LABEL and a new label, or if most are gone, "   \
-    "see --new-cluster-from"
+    "restart all nodes with --declare-copy restore:LABEL and a new label. If some are gone for "   \
+    "good, list only the others in --join, and add --accept-data-loss"
 
 /* --- The RPC that reports the state of one replica --- */
 

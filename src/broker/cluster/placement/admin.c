@@ -41,19 +41,30 @@ static enum esk_err check_dispensable(const struct esk_broker_shard *shard0, uin
             (esk_broker_has_majority(shard0, id) && !has_unknown_voters(shard0, &placement))) {
             continue;
         }
+        if (id == ESK_CATALOGUE_GROUP) {
+            return esk_fail(error, ESK_ERR_CONFLICT,
+                            "%s is dead, and the catalogue has no majority without it: start a "
+                            "dead node; if all of them are gone for good, restart the others with "
+                            "--declare-copy restore:LABEL and --accept-data-loss, and list only "
+                            "them in --join",
+                            esk_broker_node_label(shard0, node).text);
+        }
         if (topic == NULL) {
             return esk_fail(error, ESK_ERR_CONFLICT,
                             "%s is dead, and a partition of the consumer groups has no "
                             "majority without it: start a dead node; if all of them are gone for "
-                            "good, see --new-cluster-from",
-                            esk_broker_node_label(shard0, node).text);
+                            "good, run esk cluster accept-loss '$offsets' %u",
+                            esk_broker_node_label(shard0, node).text,
+                            (unsigned)(id - ESK_FIRST_OFFSET_GROUP));
         }
+        uint32_t partition = 0;
+        esk_group_partition(&topic->groups, id, &partition);
         return esk_fail(error, ESK_ERR_CONFLICT,
                         "%s is dead, and a partition of topic '%s' has no majority "
-                        "without it: start the node. If it is gone for good, see "
-                        "--new-cluster-from, which keeps what another node has a copy of, or "
-                        "delete the topic",
-                        esk_broker_node_label(shard0, node).text, topic->name);
+                        "without it: start the node. If it is gone for good, run esk cluster "
+                        "accept-loss for partition %u, which keeps what another node has a copy "
+                        "of, or delete the topic",
+                        esk_broker_node_label(shard0, node).text, topic->name, partition);
     }
     return ESK_OK;
 }

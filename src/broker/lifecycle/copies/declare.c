@@ -4,7 +4,8 @@
  *
  * In a move, each node then records the others' addresses. In a restore or rehearsal, the node with
  * the most log entries collects the best replicas, and founds a new cluster from them as --restore
- * does. The other nodes delete their replicas once that cluster runs, and join it. */
+ * does. Once that cluster runs, the other nodes set aside what it has not taken over, delete their
+ * replicas, and join it. */
 #include "broker/lifecycle/copies/declare.h"
 
 #include "broker/cluster/integrity/node_state.h"
@@ -196,11 +197,17 @@ static enum esk_err collect_or_wait(struct eski_declaring *declaring, struct esk
 
 static enum esk_err run_round(struct eski_declaring *declaring, struct esk_error *error) {
     struct eski_copy_response finished = {0};
-    enum esk_err err = ask_peers(declaring, &finished, error);
+    enum esk_err err = eski_donor_audit_if_wanted(declaring, error);
+    if (err != ESK_OK) {
+        return err;
+    }
+    err = ask_peers(declaring, &finished, error);
     enum eski_restore_stage stage = declaring->declarations.stage;
     if (finished.has_declaration && !is_move(declaring)) {
         if (stage == ESKI_RESTORE_DONATED && !is_of_own_cluster(declaring, &finished)) {
-            return eski_declaring_record(declaring, ESKI_RESTORE_EMPTYING, error);
+            err = eski_volume_set_aside(declaring, declaring->groups_folder, true, error);
+            return err == ESK_OK ? eski_declaring_record(declaring, ESKI_RESTORE_EMPTYING, error)
+                                 : err;
         }
         if (stage == ESKI_RESTORE_NONE && is_of_own_cluster(declaring, &finished)) {
             /* This node joined the restored cluster while the option was absent. */
@@ -234,11 +241,25 @@ static enum esk_err agree_with_peers(struct eski_declaring *declaring, struct es
         return err;
     }
     eski_copy_port_open(port);
+    declaring->is_port_open = true;
     while ((err = run_round(declaring, error)) == ESK_ERR_AGAIN && port->address_count > 0) {
         eski_copy_port_wait(port, error);
     }
+    declaring->is_port_open = false;
     eski_copy_port_close(port);
     return err;
+}
+
+/* This needs the collector's old journals, which the merge replaces. */
+static enum esk_err release_held_replicas(struct eski_declaring *declaring,
+                                          struct esk_error *error) {
+    enum esk_err err =
+        eski_layout_load(declaring->platform, declaring->folder, &declaring->layout, error);
+    if (err == ESK_OK) {
+        err = eski_volume_set_aside(declaring, declaring->held_folder, false, error);
+    }
+    err = err == ESK_OK ? eski_uncollected_remove(declaring, error) : err;
+    return err == ESK_OK ? eski_declaring_remove_folder(declaring, ESKI_HELD_FOLDER, error) : err;
 }
 
 /* Turns the collected replicas into a single broker's data directory, by a run like that of
@@ -281,7 +302,8 @@ static enum esk_err carry_out_declaration(struct eski_declaring *declaring, stru
         err = agree_with_peers(declaring, error);
     }
     if (err == ESK_OK && *stage == ESKI_RESTORE_COLLECTED) {
-        err = merge_collected(declaring, lock, error);
+        err = release_held_replicas(declaring, error);
+        err = err == ESK_OK ? merge_collected(declaring, lock, error) : err;
     }
     if (err == ESK_OK && *stage == ESKI_RESTORE_EMPTYING) {
         err = eski_donor_empty(declaring, error);
@@ -291,10 +313,12 @@ static enum esk_err carry_out_declaration(struct eski_declaring *declaring, stru
     }
     if (err == ESK_ERR_CORRUPT && !is_move(declaring)) {
         const struct esk_error cause = *error;
-        esk_fail(error, err,
-                 "%.330s; begin again from other snapshots, or with an empty volume in place of "
-                 "the damaged one and --accept-data-loss",
-                 cause.text);
+        esk_fail(error, err, "%.280s; %s", cause.text,
+                 declaring->has_damaged_journal
+                     ? "begin again from other snapshots. Or start this node once without "
+                       "--declare-copy, so that it salvages its records, and then with it again"
+                     : "begin again from other snapshots, or keep the damaged volume, and use an "
+                       "empty one in its place with --accept-data-loss");
     }
     if (err != ESK_OK) {
         esk_wrap(error, "--declare-copy %s", declaring->port.declaration);
@@ -359,6 +383,8 @@ enum esk_err esk_copy_declare(const struct esk_broker_options *options, const ch
         return ESK_OK;
     }
     esk_arena_init(&declaring.arena, 0);
+    declaring.groups_folder = esk_text_format("%s/groups", declaring.folder);
+    declaring.held_folder = esk_text_format("%s/" ESKI_HELD_FOLDER, declaring.folder);
     enum esk_err err = eski_layout_lock(options->platform, declaring.folder, &lock, error);
     if (err == ESK_OK) {
         err = eski_declarations_load(options->platform, declaring.folder, declarations, error);
@@ -370,6 +396,9 @@ enum esk_err esk_copy_declare(const struct esk_broker_options *options, const ch
     outcome->is_rehearsal = declarations->is_rehearsal;
     esk_file_close(lock);
     esk_buffer_fini(&declaring.encoded_inventory);
+    esk_buffer_fini(&declaring.encoded_audits);
+    free(declaring.groups_folder);
+    free(declaring.held_folder);
     esk_arena_fini(&declaring.arena);
     return err;
 }

@@ -52,9 +52,7 @@ static enum esk_err add_replicas(struct listing *listing, struct esk_journal_rec
                                                    .is_lost = state->voted_for == ESK_VOTE_LOST,
                                                    .awaits_snapshot =
                                                        state->install_index == SNAPSHOT_AWAITED};
-        /* A salvage puts the configuration at the log's end, where it otherwise rarely is. */
-        replicas[i].may_be_salvaged =
-            replicas[i].is_lost && state->configuration.index == state->checkpoint.applied_index;
+        replicas[i].may_be_salvaged = esk_state_may_be_salvaged(state);
         replicas[i].voter_count = esk_configuration_voter_count(&state->configuration);
         esk_u64_map_put(&by_group, state->group_id, &replicas[i]);
     }
@@ -120,6 +118,7 @@ static enum esk_err add_journal(struct listing *listing, uint32_t shard) {
         }
         esk_journal_recovery_destroy(recovery);
     }
+    listing->declaring->has_damaged_journal = err == ESK_ERR_CORRUPT;
     if (err == ESK_OK) {
         err = add_files_in(listing, path);
     }
@@ -153,6 +152,7 @@ static enum esk_err keep_inventory(const struct listing *listing) {
         .file_count = listing->files.size / sizeof(*inventory.files)};
     eski_inventory_serde(&(struct esk_serde){.out = encoded}, &inventory);
     declaring->port.own.inventory_crc = esk_crc32c(0, encoded->data, encoded->size);
+    declaring->port.own.entry_count = ESKI_COPY_CAN_AUDIT;
     for (size_t i = 0; i < inventory.replica_count; i++) {
         declaring->port.own.entry_count += inventory.replicas[i].last_index;
     }
@@ -168,18 +168,19 @@ static enum esk_err keep_inventory(const struct listing *listing) {
 enum esk_err eski_donor_take_inventory(struct eski_declaring *declaring, struct esk_error *error) {
     struct listing listing = {
         .declaring = declaring, .listed_group = ESKI_INVENTORY_ALL_GROUPS, .error = error};
-    char *groups = esk_text_format("%s/groups", declaring->folder);
+    esk_progress_begin("reading its journals", 0);
     enum esk_err err = add_path(&listing, "esker.meta");
     for (uint32_t i = 0; i < declaring->layout.journal_count && err == ESK_OK; i++) {
         err = add_journal(&listing, i);
     }
     if (err == ESK_OK) {
-        err = esk_folder_list(declaring->platform, groups, add_group_folder, &listing, error);
+        err = esk_folder_list(declaring->platform, declaring->groups_folder, add_group_folder,
+                              &listing, error);
     }
     if (err == ESK_OK) {
         err = keep_inventory(&listing);
     }
-    free(groups);
+    esk_progress_end();
     esk_buffer_fini(&listing.members);
     esk_buffer_fini(&listing.replicas);
     esk_buffer_fini(&listing.files);
@@ -188,6 +189,27 @@ enum esk_err eski_donor_take_inventory(struct eski_declaring *declaring, struct 
 
 /* --- Serving the collector --- */
 
+static const char *own_groups_folder(void *declaring, uint64_t group_id) {
+    (void)group_id;
+    return ((const struct eski_declaring *)declaring)->groups_folder;
+}
+
+enum esk_err eski_donor_audit_if_wanted(struct eski_declaring *declaring, struct esk_error *error) {
+    const struct eski_audit_scope scope = {declaring->folder, own_groups_folder, declaring};
+    struct eski_audits audits;
+    if (!declaring->is_audit_wanted || declaring->encoded_audits.size > 0) {
+        return ESK_OK;
+    }
+    esk_progress_begin("verifying its segments",
+                       eski_inventory_segment_bytes(&declaring->inventory, &scope));
+    enum esk_err err = eski_volume_audit(declaring, &scope, &audits, error);
+    esk_progress_end();
+    if (err == ESK_OK) {
+        eski_audits_serde(&(struct esk_serde){.out = &declaring->encoded_audits}, &audits);
+    }
+    return err;
+}
+
 static enum esk_err append_from_file(const struct eski_declaring *declaring, const char *name,
                                      uint64_t position, size_t size, struct esk_buffer *payload,
                                      struct esk_error *error) {
@@ -195,8 +217,14 @@ static enum esk_err append_from_file(const struct eski_declaring *declaring, con
     struct esk_file *file = NULL;
     size_t old_size = payload->size;
     enum esk_err err = esk_file_open(declaring->platform, path, ESK_FILE_READ, &file, error);
-    if (err == ESK_OK) {
-        err = esk_file_read_exactly(file, esk_buffer_grow(payload, size), size, position, error);
+    size_t got = 0;
+    if (err == ESK_OK) { /* The collector repairs what cannot be read of a replica's files. */
+        err = esk_file_read(file, esk_buffer_grow(payload, size), size, position,
+                            strncmp(name, "groups/", 7) == 0 ? ESK_READ_FILL_UNREADABLE : 0, &got,
+                            error);
+    }
+    if (err == ESK_OK && got < size) {
+        err = esk_fail(error, ESK_ERR_CORRUPT, "%s has become shorter during the restore", path);
     }
     payload->size = old_size + (err == ESK_OK ? size : 0);
     esk_file_close(file);
@@ -230,6 +258,28 @@ static enum esk_err read_range(const struct eski_declaring *declaring,
     return err;
 }
 
+static enum esk_err read_run(const struct eski_declaring *declaring,
+                             const struct eski_copy_request *request, struct esk_buffer *payload,
+                             struct esk_error *error) {
+    const struct esk_storage storage = {.platform = declaring->platform,
+                                        .folder = declaring->groups_folder,
+                                        .is_incoming = request->is_incoming};
+    const struct esk_run part = {.kind = request->is_in_journal ? ESK_RUN_JOURNAL : ESK_RUN_SEGMENT,
+                                 .segment_offset = request->segment_offset,
+                                 .position = request->position,
+                                 .bytes = request->size};
+    return eski_volume_read(declaring, &storage, request->group_id, &part, payload, error);
+}
+
+/* A collector of release 0.9 has verified nothing and sends no list, so all records are kept. */
+static enum esk_err release(struct eski_declaring *declaring,
+                            const struct eski_copy_request *request, struct esk_error *error) {
+    enum esk_err err = request->verb == ESKI_COPY_RELEASE
+                           ? eski_uncollected_remove(declaring, error)
+                           : eski_uncollected_store(declaring, request->uncollected, error);
+    return err == ESK_OK ? eski_declaring_record(declaring, ESKI_RESTORE_DONATED, error) : err;
+}
+
 enum esk_err eski_donor_serve(struct eski_copy_port *port, const struct eski_copy_request *request,
                               struct esk_buffer *payload, struct esk_error *error) {
     struct eski_declaring *declaring = ESK_CONTAINER(port, struct eski_declaring, port);
@@ -238,15 +288,28 @@ enum esk_err eski_donor_serve(struct eski_copy_port *port, const struct eski_cop
         return esk_fail(error, ESK_ERR_CONFLICT,
                         "its data has changed during the restore; begin again from the snapshots");
     }
-    if (request->verb == ESKI_COPY_READ) {
+    switch (request->verb) {
+    case ESKI_COPY_READ:
         return read_range(declaring, request, payload, error);
+    case ESKI_COPY_READ_RUN:
+        return read_run(declaring, request, payload, error);
+    case ESKI_COPY_RELEASE:
+    case ESKI_COPY_RELEASE_EXCEPT:
+        return release(declaring, request, error);
+    case ESKI_COPY_BEGIN_AUDIT:
+        declaring->is_audit_wanted = true;
+        return ESK_OK;
+    case ESKI_COPY_AUDIT:
+        declaring->is_audit_wanted = true;
+        esk_buffer_append(payload, declaring->encoded_audits.data, declaring->encoded_audits.size);
+        return payload->size > 0 ? ESK_OK
+                                 : esk_fail(error, ESK_ERR_AGAIN,
+                                            "it is still verifying its segments; see its log");
+    default:
+        esk_buffer_append(payload, declaring->encoded_inventory.data,
+                          declaring->encoded_inventory.size);
+        return ESK_OK;
     }
-    if (request->verb == ESKI_COPY_RELEASE) {
-        return eski_declaring_record(declaring, ESKI_RESTORE_DONATED, error);
-    }
-    esk_buffer_append(payload, declaring->encoded_inventory.data,
-                      declaring->encoded_inventory.size);
-    return ESK_OK;
 }
 
 /* --- Removing files --- */
@@ -318,5 +381,5 @@ enum esk_err eski_donor_empty(const struct eski_declaring *declaring, struct esk
         }
         free(path);
     }
-    return err;
+    return err == ESK_OK ? eski_uncollected_remove(declaring, error) : err;
 }

@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Clusters whose volumes are damaged, and their restore with --declare-copy."""
+import json
+import os
+
+from harness.copies import SMALL, kill_all
+from harness.founding import listed_nodes, start_together
+from harness.waiting import until
+
+RESTORE = ["--declare-copy", "restore:monday"]
+QUICK = (*SMALL, "--lead-delay", "0s", "--stop-delay", "0s")
+
+
+def record(number):
+    return f"record-{number:03}-" + "v" * 1500
+
+
+def records(first, end):
+    return [record(number) for number in range(first, end)]
+
+
+def write(broker, first, end, topic="t"):
+    for value in records(first, end):
+        broker.client().produce(topic, value)
+
+
+def found(make_cluster, count=0, size=3, program=None, **settings):
+    """Returns a cluster and its brokers. The topic `t` has five records in each segment."""
+    cluster = make_cluster(0, *QUICK)
+    brokers = listed_nodes(cluster, size)
+    for broker in brokers:
+        broker.program = program
+    start_together(cluster, brokers)
+    brokers[0].client().create_topic("t", **{"segment_bytes": 8192, **settings})
+    write(cluster.settle()[1], 0, count)
+    return cluster, brokers
+
+
+def wait_until_equal(cluster):
+    """Waits until the running nodes have applied the same entries of `t`."""
+    cluster.until(lambda: len({(row["last_index"], row["applied_index"]) for row in
+                               cluster.replicas("t").values()}) == 1)
+
+
+def wait_for_segments(broker, value):
+    """Waits until an idle node has written the value to a segment. A stop may run out of time."""
+    until(lambda: any(value.encode() in path.read_bytes()
+                      for path in broker.data_dir.glob("groups/*/*.segment")))
+
+
+def stop_all(cluster, brokers):
+    """Stops the nodes cleanly, with all records of `t` in segments."""
+    wait_until_equal(cluster)
+    for value in cluster.running[0].client().values("t")[-1:]:
+        for broker in cluster.running:
+            wait_for_segments(broker, value)
+    for broker in brokers:
+        if broker.running:
+            broker.process.terminate()
+    for broker in brokers:
+        assert broker.wait_exit() == 0
+    cluster.nodes = {}
+
+
+def segment_with(broker, number):
+    text = record(number)[:11].encode()
+    path, = (path for path in broker.data_dir.glob("groups/*/*.segment")
+             if text in path.read_bytes())
+    return path
+
+
+def spoil(broker, number, before=0, size=16, byte=b"?"):
+    """Overwrites bytes of the record's batch, beginning `before` bytes before its value."""
+    path = segment_with(broker, number)
+    with path.open("r+b") as file:
+        file.seek(file.read().index(record(number)[:11].encode()) - before)
+        file.write(byte * size)
+
+
+def empty_journals(broker):
+    for path in broker.data_dir.glob("journal/*/*.journal"):
+        os.truncate(path, 4096)
+
+
+def salvage(*brokers):
+    """Makes stopped nodes lose their journals, and runs each once by itself."""
+    for broker in brokers:
+        empty_journals(broker)
+        broker.start(ready=False).wait_for_event("journal-lost")
+    for broker in brokers:
+        broker.wait_for_event("ready")
+    for broker in brokers:
+        assert broker.stop() == 0
+
+
+def restore(cluster, brokers, *options):
+    """Returns the collector."""
+    kill_all(cluster, brokers)
+    for broker in brokers:
+        broker.start(*RESTORE, *options, ready=False)
+    start_together(cluster, brokers)
+    collector, = (broker for broker in brokers if broker.events("reconciled"))
+    return collector
+
+
+def set_aside(broker):
+    """Returns the values in the segments of lost/, as the manual's command prints them."""
+    paths = sorted(broker.data_dir.glob("lost/*/*.segment"))
+    lines = paths and broker.esk("admin", "read-segment", *map(str, paths), "--json",
+                                 check=False).stdout.splitlines()
+    return [json.loads(line)["value"] for line in lines]
