@@ -5,12 +5,12 @@ import itertools
 import time
 
 import pytest
-from backup_test import restore
 
 from harness import small_disks
 from harness.access import Admin
 from harness.clock import set_clock
 from harness.limits import assert_reported, used
+from harness.recovery import restored
 from harness.waiting import until
 
 
@@ -125,7 +125,7 @@ def test_one_user_cannot_suppress_the_record_of_another(make_broker):
         admin.broker.restart()
 
 
-def test_keys_survive_kills_restarts_and_a_restore(make_broker, data_root):
+def test_keys_survive_kills_restarts_and_a_restore(make_broker):
     """The large batches reach the journal only as references."""
     broker = make_broker()
     broker.client().create_topic("t", 2)
@@ -137,8 +137,7 @@ def test_keys_survive_kills_restarts_and_a_restore(make_broker, data_root):
         end()
         again = broker.start().client().produce("t", *records)
         assert places(again) == first and all(result["duplicate"] for result in again)
-    assert restore(broker.client().post("/admin/backup").body, data_root / "copy").returncode == 0
-    assert make_broker(data_dir=data_root / "copy").client().produce("t", *records) == again
+    assert restored(make_broker, broker).client().produce("t", *records) == again
 
 
 def test_a_key_is_forgotten_after_the_window_and_not_before(broker, client, monkeypatch):

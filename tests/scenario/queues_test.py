@@ -275,7 +275,7 @@ def test_mistakes_are_named_and_settle_nothing(jobs):
 
 
 def test_a_fetch_does_not_wait_for_a_window_that_its_own_locks_fill(broker, client):
-    """Java's consumer fetches ahead, and acknowledges only after that fetch's response."""
+    """franz-go fetches ahead, and acknowledges only after that fetch's response."""
     client.create_topic("jobs")
     client.produce("jobs", *"v" * 250)
     configure(broker, auto_offset_reset="earliest", partition_max_record_locks=100,

@@ -141,10 +141,11 @@ static uint64_t now_ns(const struct esk_kafka_call *call) {
     return esk_loop_now_ns(esk_broker_shard_loop(call->broker));
 }
 
-/* Java's consumer fetches again while the application has its last records, and sends their
- * acknowledgements only after that response. If those records fill the window, the fetch waits for
- * itself. It therefore waits for a full window only a quarter of the time since the last delivery,
- * which delays the acknowledgements little, and still lets a slow worker's fetches become rare. */
+/* A client such as franz-go fetches again while the application has its last records, and sends
+ * their acknowledgements only after that response. If those records fill the window, the fetch
+ * waits for itself. It therefore waits for a full window only a quarter of the time since the last
+ * delivery, which delays the acknowledgements little, and still lets a slow worker's fetches become
+ * rare. */
 static uint64_t full_deadline_ns(const struct esk_kafka_call *call) {
     const uint64_t delivery_ns = call->session->share_delivery_ns;
     return delivery_ns > 0 ? now_ns(call) + (now_ns(call) - delivery_ns) / 4 : 0;
