@@ -301,6 +301,75 @@ def test_a_copy_of_a_stopped_cluster_stays_apart_although_its_first_node_has_no_
     assert cluster_id(brokers[0]) != cluster_id(original.settle()[1])
 
 
+def with_seed(broker, address, seed):
+    """The alias stands for a name that follows the seed, and so is no stored address."""
+    broker.options += ["--cluster-bind", address, "--join", seed.replace("127.0.0.1", "localhost")]
+    return broker
+
+
+@pytest.mark.parametrize("is_seed_down", [False, True])
+def test_nodes_with_one_seed_get_new_addresses_beside_a_running_member(make_cluster, is_seed_down):
+    cluster = make_cluster(3, *SMALL, "--shards", "1")
+    seed, second, third = cluster
+    new = [seed.cluster_address if is_seed_down else cluster.reserve_address(),
+           cluster.reserve_address()]
+    for broker, address in zip((seed, second), new, strict=True):
+        broker.kill9()
+        with_seed(broker, address, new[0])
+    start_together(cluster, [second] if is_seed_down else [seed, second])
+    third.client().create_topic("later", replicas=1)
+    third.client().produce("later", "written")
+
+
+@pytest.mark.slow
+def test_nodes_get_new_addresses_in_turn_while_join_keeps_the_old_ones(make_cluster):
+    cluster, brokers = found(make_cluster)
+    for broker in brokers:
+        cluster.enter(broker.restart("--cluster-bind", cluster.reserve_address()))
+        assert read(cluster.settle(), "single") == [["first"]] * 3
+
+
+def copies_with_one_seed(make_cluster, original, volumes):
+    _, copies = elsewhere(make_cluster, original, volumes)
+    return [with_seed(copy, copy.cluster_address, copies[0].cluster_address) for copy in copies]
+
+
+def test_a_copied_seed_waits_if_a_node_that_asks_it_has_found_its_original(make_cluster):
+    original = make_cluster(3, *SMALL, "--shards", "1")
+    assert original[1].stop() == 0  # No member can tell this node from its copy.
+    seed, other = copies_with_one_seed(make_cluster, original,
+                                       [snapshot(original[1]), snapshot(original[2])])
+    await_finding(other.start(ready=False), "its original was found running")
+    await_finding(seed.start(ready=False), "waits for it, and may be a copy")
+    seed.kill9()
+    other.kill9()
+
+
+@pytest.mark.slow
+def test_a_copy_waits_if_its_seed_is_outdated(make_cluster):
+    original = make_cluster(3, *SMALL, "--shards", "1")
+    volume, counter = snapshot(original[1]), damage.counters(original[1])[0]
+    original[1].client().create_topic("later")
+    until(lambda: damage.counters(original[1])[0] > counter)
+    wait_until_remembered(original, original[1], original[3])
+    for node in 2, 1:
+        assert original[node].stop() == 0
+    seed, other = copies_with_one_seed(make_cluster, original, [volume, snapshot(original[2])])
+    await_finding(seed.start(ready=False), "node 3 has seen it run with newer data")
+    await_finding(other.start(ready=False), "leads to node 1, which may be a copy")
+    seed.kill9()
+    other.kill9()
+
+
+def test_a_copy_whose_join_lists_the_other_copies_waits_before_those_start(make_cluster):
+    original = make_cluster(3, *SMALL, "--shards", "1")
+    for node in 1, 2:
+        assert original[node].stop() == 0
+    _, (copy, _, _) = elsewhere(make_cluster, original, [snapshot(original[1]), None, None])
+    await_finding(copy.start(ready=False), "--join names more other nodes than are missing")
+    copy.kill9()
+
+
 def test_a_rehearsal_touches_neither_its_original_nor_the_source_of_a_mirror(
         make_broker, make_cluster, data_root):
     store = data_root / "store"

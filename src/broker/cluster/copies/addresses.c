@@ -1,18 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Keeps a copy away from its original's nodes; see addresses_private.h. */
+/* Keeps a copy away from its original's nodes; see addresses_private.h.
+ *
+ * A node with a new address continues at once if --join leads to a member. Otherwise it was only
+ * renamed if all of the following hold, and they are checked in rounds:
+ *
+ * - A member answers at a stored address, is not this node, and has seen no later run of it.
+ * - This node, the members that answer and the other nodes of --join are together no more than the
+ *   cluster has. A copy whose --join lists the other copies fails here even before those start.
+ * - The waiting nodes that --join names, and those that ask this node, have passed both checks. */
 #include "broker/cluster/copies/addresses_private.h"
 
-#include "base/time_units.h"
 #include "broker/cluster/copies/copy_port.h"
 #include "broker/cluster/integrity/integrity_private.h"
 #include "transport/join_request.h"
 
 #include <stdlib.h>
 
-/* A waiting node repeats its requests within the first time, or within the second if some of its
- * addresses are silent. */
+/* A node that may be a copy repeats its requests within this time, plus the time that the silent
+ * stored addresses cost this node too. */
 #define LISTEN_MS 500
-#define SILENCE_MS 15000
 
 /* Returns the node's address after a declared move, or NULL. */
 static const char *moved_address(const struct eski_declarations *declarations, uint32_t node) {
@@ -51,31 +57,54 @@ static bool is_member(const struct eski_copy_port *port, const struct eski_copy_
            memcmp(&peer->cluster, &port->own.cluster, sizeof(peer->cluster)) == 0;
 }
 
-enum join_target { JOIN_NO_OTHER_NODE, JOIN_UNKNOWN_NODES, JOIN_MEMBER };
+/* --- Finding out whether a node with a new address was only renamed --- */
 
-/* Finds out who is behind the addresses of --join. A member with a new address may be a copy too.
+/* Who is behind the addresses of --join. Each set has a bit for each row of the catalogue's nodes.
  */
-static enum join_target follow_join(struct eski_copy_port *port, const char *former_address) {
+struct join_targets {
+    bool has_member;          /* A member whose address the catalogue has. */
+    uint32_t renamed_members; /* The other members, which may be copies too. */
+    uint32_t waiting_nodes;
+    uint32_t unknown_count;  /* The addresses that are silent, or lead to something else. */
+    bool has_former_address; /* --join is the original's, so its silent addresses are no copies. */
+    uint32_t doubtful_node;  /* A waiting node that has not passed the checks; 0 if none. */
+};
+
+/* Returns 0 unless the responder is another node in this node's catalogue. */
+static uint32_t peer_bit(const struct esk_broker *broker, const struct eski_copy_response *peer) {
+    const struct esk_nodes *nodes = &broker->shards[0].catalogue.nodes;
+    const struct esk_node *node = esk_nodes_find(nodes, peer->node);
+    bool is_peer = node != NULL && node->id != broker->node &&
+                   memcmp(&peer->cluster, &broker->uuid, sizeof(peer->cluster)) == 0;
+    return is_peer ? 1u << (node - nodes->all) : 0;
+}
+
+static struct join_targets follow_join(const struct esk_broker *broker, struct eski_copy_port *port,
+                                       const char *former_address) {
     const struct eski_copy_request request = {.verb = ESKI_COPY_DESCRIBE};
-    enum join_target target = JOIN_NO_OTHER_NODE;
-    for (size_t i = 0; i < port->address_count; i++) {
+    struct join_targets targets = {0};
+    for (size_t i = 0; i < port->address_count && !targets.has_member; i++) {
         struct eski_copy_response peer;
         struct esk_error ignored;
         if (strcmp(port->addresses[i], former_address) == 0) {
+            targets.has_former_address = true;
             continue;
         }
-        enum esk_err err = eski_copy_port_ask(port, port->addresses[i], request, &peer, &ignored);
-        if (err == ESK_OK && is_member(port, &peer) && !peer.has_new_address) {
-            return JOIN_MEMBER;
-        }
-        if (err != ESK_OK || peer.token != port->own.token) {
-            target = JOIN_UNKNOWN_NODES;
+        if (eski_copy_port_ask(port, port->addresses[i], request, &peer, &ignored) != ESK_OK) {
+            targets.unknown_count++;
+        } else if (is_member(port, &peer) && !peer.has_new_address) {
+            targets.has_member = true;
+        } else if (peer_bit(broker, &peer) == 0) {
+            targets.unknown_count += peer.token != port->own.token;
+        } else if (peer.role == ESKI_COPY_MEMBER) {
+            targets.renamed_members |= peer_bit(broker, &peer);
+        } else {
+            targets.waiting_nodes |= peer_bit(broker, &peer);
+            targets.doubtful_node = peer.has_new_address ? targets.doubtful_node : peer.node;
         }
     }
-    return target;
+    return targets;
 }
-
-/* --- A node whose --join names no other node, such as a cluster's first node --- */
 
 /* A member of an earlier release sends no counters. */
 static bool has_seen_later_counter(const struct esk_broker *broker, struct esk_slice peer_state) {
@@ -93,14 +122,15 @@ static bool has_seen_later_counter(const struct esk_broker *broker, struct esk_s
     return false;
 }
 
-/* Asks the stored addresses whether this node was only renamed. Returns ESK_ERR_CONFLICT if its
+/* Asks the stored addresses, and compares them with `targets`. Returns ESK_ERR_CONFLICT if the
  * directory is certainly a copy, and ESK_ERR_AGAIN if that is still open. */
-static enum esk_err check_renamed(const struct esk_broker *broker, struct eski_copy_port *port,
-                                  struct esk_error *error) {
+static enum esk_err ask_stored_members(const struct esk_broker *broker, struct eski_copy_port *port,
+                                       const struct join_targets *targets,
+                                       struct esk_error *error) {
     const struct esk_nodes *nodes = &broker->shards[0].catalogue.nodes;
     const struct eski_copy_request request = {.verb = ESKI_COPY_COUNTERS};
+    uint32_t members = targets->renamed_members;
     bool has_answer = false;
-    esk_join_port_wait(port->join_port, LISTEN_MS);
     for (const struct esk_node *node = nodes->all; node < nodes->all + nodes->count; node++) {
         const char *address = known_address(broker, node);
         struct eski_copy_response peer;
@@ -108,23 +138,41 @@ static enum esk_err check_renamed(const struct esk_broker *broker, struct eski_c
             !is_member(port, &peer)) {
             continue;
         }
-        uint32_t responder = peer.node != 0 ? peer.node : node->id; /* 0 in an earlier release. */
-        if (responder == broker->node) {
+        peer.node = peer.node != 0 ? peer.node : node->id; /* 0 in an earlier release. */
+        if (peer.node == broker->node) {
             return esk_fail(error, ESK_ERR_CONFLICT, "its original was found running at %s",
                             address);
         }
         if (has_seen_later_counter(broker, peer.payload)) {
             return esk_fail(error, ESK_ERR_CONFLICT,
-                            "node %u has seen it run with newer data than this", responder);
+                            "node %u has seen it run with newer data than this", peer.node);
         }
+        members |= peer_bit(broker, &peer);
         has_answer = true;
     }
-    if (port->asked_ns != 0 &&
-        esk_monotonic_ns(broker->options.platform) - port->asked_ns < SILENCE_MS * ESK_NS_PER_MS) {
-        return esk_fail(error, ESK_ERR_AGAIN, "another node with a new address waits for it");
-    }
     if (!has_answer) {
-        return esk_fail(error, ESK_ERR_AGAIN, "no other node answers at its stored address");
+        return esk_fail(error, ESK_ERR_AGAIN,
+                        "no member answers at a stored address or at an address of --join");
+    }
+    int found_count = __builtin_popcount(members) + __builtin_popcount(targets->waiting_nodes);
+    uint32_t unknown_count = targets->has_former_address ? 0 : targets->unknown_count;
+    if (1 + (uint32_t)found_count + unknown_count > nodes->count) {
+        return esk_fail(error, ESK_ERR_AGAIN,
+                        "--join names more other nodes than are missing at their stored addresses");
+    }
+    return ESK_OK;
+}
+
+static enum esk_err check_other_waiting_nodes(const struct eski_copy_port *port,
+                                              const struct join_targets *targets,
+                                              struct esk_error *error) {
+    if (targets->doubtful_node != 0) {
+        return esk_fail(error, ESK_ERR_AGAIN, "--join leads to node %u, which may be a copy",
+                        targets->doubtful_node);
+    }
+    if (eski_copy_port_has_doubtful_asker(port)) {
+        return esk_fail(error, ESK_ERR_AGAIN,
+                        "another node with a new address waits for it, and may be a copy");
     }
     return ESK_OK;
 }
@@ -135,14 +183,23 @@ static void await_confirmation(const struct esk_broker *broker, struct eski_copy
     const char *former_address =
         known_address(broker, esk_nodes_find(&broker->shards[0].catalogue.nodes, broker->node));
     struct esk_error finding, reason;
-    enum esk_err err =
-        esk_fail(&finding, ESK_ERR_AGAIN, "no member answers at an address of --join");
+    enum esk_err err = ESK_ERR_AGAIN;
     for (;;) {
-        enum join_target target = follow_join(port, former_address);
-        if (target == JOIN_NO_OTHER_NODE && err == ESK_ERR_AGAIN) {
-            err = check_renamed(broker, port, &finding);
+        struct join_targets targets = follow_join(broker, port, former_address);
+        if (!targets.has_member && err != ESK_ERR_CONFLICT) {
+            err = ask_stored_members(broker, port, &targets, &finding);
+            port->is_renamed = err == ESK_OK;
         }
-        if (target == JOIN_MEMBER || err == ESK_OK) {
+        if (err == ESK_OK) {
+            esk_join_port_wait(port->join_port, LISTEN_MS);
+        }
+        if (err == ESK_OK && targets.waiting_nodes != 0) { /* The nodes exchange their outcomes. */
+            targets = follow_join(broker, port, former_address);
+        }
+        if (err == ESK_OK) {
+            err = check_other_waiting_nodes(port, &targets, &finding);
+        }
+        if (targets.has_member || err == ESK_OK) {
             return;
         }
         esk_fail(&reason, err, "node %u was at %s, and is now at %s; %s", broker->node,

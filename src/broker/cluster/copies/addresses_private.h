@@ -8,9 +8,8 @@
 #include "transport/cluster.h"
 
 /* Loads the node's declarations. If the node has a new address that no declared move explains,
- * blocks until --join leads to its cluster. If --join names no other node, blocks until the stored
- * members show that this node was only renamed. Called after recovery, before the transport opens.
- */
+ * blocks until --join leads to its cluster, or the stored members show that this node was only
+ * renamed. Called after recovery, before the transport opens. */
 enum esk_err eski_addresses_confirm(struct esk_broker *broker, struct esk_error *error);
 
 /* Replaces the members' addresses with those of a declared move, and forgets the move once the

@@ -34,6 +34,9 @@ struct eski_copy_request {
     const char *declaration;      /* The sender's --declare-copy; may be empty. */
     uint32_t inventory_crc;       /* For a donor: the inventory that the sender expects. */
     uint64_t position, size; /* A READ's range in the concatenation of the inventory's files. */
+    /* Release 0.9 neither sends nor reads these two. */
+    uint32_t node;   /* The sender; 0 if unknown. */
+    bool is_renamed; /* The stored members have shown the sender that only its address is new. */
 };
 
 enum eski_copy_role {
@@ -45,7 +48,9 @@ enum eski_copy_role {
 struct eski_copy_response {
     enum eski_copy_role role;
     bool has_declaration; /* It carries out the request's declaration, or has done so. */
-    bool has_new_address; /* It is a member whose address is not in its catalogue yet. */
+    /* It is a member whose address is not in its catalogue yet. Or it waits, and the stored members
+     * have shown it, and the nodes that ask it, that only their addresses are new. */
+    bool has_new_address;
     struct esk_uuid cluster;
     uint32_t node;
     uint64_t token; /* Identifies a waiting process, which may be the sender under an alias. */

@@ -14,6 +14,8 @@
 #define TRANSFER_MS 120000
 #define RETRY_MS 100
 #define REMINDER_MS 10000
+/* A waiting node repeats its requests within this time, even if some addresses are silent. */
+#define SILENCE_MS 15000
 
 /* The error makes an empty broker repeat its join request. */
 static void refuse_join(struct esk_buffer *out) {
@@ -28,13 +30,43 @@ static bool is_for_donor(enum eski_copy_verb verb) {
     return verb != ESKI_COPY_DESCRIBE && verb != ESKI_COPY_COUNTERS;
 }
 
+/* A request with this node's id has come through an alias of its address. If the table is full, the
+ * oldest row is replaced. */
+static void note_asker(struct eski_copy_port *port, const struct eski_copy_request *request) {
+    struct eski_doubtful_asker *all = port->doubtful_askers, *row = all;
+    if (request->node == port->own.node) {
+        return;
+    }
+    for (size_t i = 0; i < ESK_NODES_MAX; i++) {
+        if (all[i].node == request->node) {
+            row = &all[i];
+            break;
+        }
+        row = all[i].asked_ns < row->asked_ns ? &all[i] : row;
+    }
+    *row = (struct eski_doubtful_asker){
+        request->node, request->is_renamed ? 0 : esk_monotonic_ns(port->options->platform)};
+}
+
+bool eski_copy_port_has_doubtful_asker(const struct eski_copy_port *port) {
+    uint64_t now_ns = esk_monotonic_ns(port->options->platform);
+    for (size_t i = 0; i < ESK_NODES_MAX; i++) {
+        uint64_t asked_ns = port->doubtful_askers[i].asked_ns;
+        if (asked_ns != 0 && now_ns - asked_ns < SILENCE_MS * ESK_NS_PER_MS) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void answer_copy_request(struct eski_copy_port *port,
                                 const struct eski_copy_request *request, struct esk_buffer *out) {
     struct eski_copy_response response = port->own;
     struct esk_buffer payload = {0};
     struct esk_error error;
     response.has_declaration = strcmp(request->declaration, port->declaration) == 0;
-    port->asked_ns = esk_monotonic_ns(port->options->platform);
+    note_asker(port, request);
+    response.has_new_address = port->is_renamed && !eski_copy_port_has_doubtful_asker(port);
     if (!is_for_donor(request->verb)) {
         esk_buffer_append_text(&payload, port->options->cluster_address);
     } else if (response.has_declaration && port->serve != NULL &&
@@ -114,11 +146,12 @@ enum esk_err eski_copy_port_ask(struct eski_copy_port *port, const char *address
                                 struct eski_copy_request request,
                                 struct eski_copy_response *response, struct esk_error *error) {
     uint32_t timeout_ms = is_for_donor(request.verb) ? TRANSFER_MS : DESCRIBE_MS;
-    uint64_t asked_ns = port->asked_ns;
     struct esk_buffer bytes = {0};
     struct esk_arena arena;
     esk_arena_init(&arena, 0);
     request.declaration = port->declaration;
+    request.node = port->own.node;
+    request.is_renamed = port->is_renamed;
     eski_copy_request_serde(&(struct esk_serde){.out = &bytes}, &request);
     port->reply.size = 0;
     *response = (struct eski_copy_response){0};
@@ -129,8 +162,6 @@ enum esk_err eski_copy_port_ask(struct eski_copy_port *port, const char *address
     }
     if (err != ESK_OK) {
         esk_wrap(error, "--join %s", address);
-    } else if (response->token == port->own.token) { /* The address is an alias of this node. */
-        port->asked_ns = asked_ns;
     }
     response->failure = "";
     esk_arena_fini(&arena);

@@ -19,7 +19,12 @@ struct eski_copy_port {
 
     char **addresses; /* Those of --join, except this node's own. */
     size_t address_count;
-    uint64_t asked_ns; /* When another waiting node last sent a request; 0 if none has. */
+    bool is_renamed; /* The caller sets it at any time; see struct eski_copy_request. */
+    /* The other nodes whose last request was without is_renamed, and when it came; 0 if unused. */
+    struct eski_doubtful_asker {
+        uint32_t node;
+        uint64_t asked_ns;
+    } doubtful_askers[ESK_NODES_MAX];
 
     struct esk_join_port *join_port; /* NULL in a standalone broker. */
     struct esk_buffer reply;
@@ -35,6 +40,9 @@ void eski_copy_port_close(struct eski_copy_port *port);
 enum esk_err eski_copy_port_ask(struct eski_copy_port *port, const char *address,
                                 struct eski_copy_request request,
                                 struct eski_copy_response *response, struct esk_error *error);
+
+/* Returns whether a node that may be a copy keeps sending requests to this one. */
+bool eski_copy_port_has_doubtful_asker(const struct eski_copy_port *port);
 
 /* Answers requests until the next attempt is due. Logs why the node waits if that has changed, and
  * otherwise every ten seconds. */
