@@ -7,13 +7,94 @@
 #include "broker/tier/place.h"
 #include "runtime/data_directory.h"
 
+#include <fcntl.h>
 #include <limits.h>
+#include <linux/magic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <unistd.h>
 
-/* A snapshot of a volume has the same inode numbers, but is another device or in another boot. On
- * its original's host, it has another path. */
+#define ZFS_MAGIC 0x2fc12fc1
+
+static uint64_t hash_text(const char *text) {
+    return esk_hash64(text, strlen(text));
+}
+
+/* Returns whether a snapshot on this file system is always another device. Through FUSE or NFS, for
+ * example, all subvolumes of btrfs have one device number, and the same inode numbers. */
+static bool has_device_per_snapshot(const char *folder) {
+    static const uint32_t types[] = {EXT4_SUPER_MAGIC,     XFS_SUPER_MAGIC, BTRFS_SUPER_MAGIC,
+                                     F2FS_SUPER_MAGIC,     ZFS_MAGIC,       TMPFS_MAGIC,
+                                     OVERLAYFS_SUPER_MAGIC};
+    struct statfs status = {0};
+    (void)statfs(folder, &status);
+    for (size_t i = 0; i < sizeof(types) / sizeof(*types); i++) {
+        if (types[i] == (uint32_t)status.f_type) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns the first line that begins with `prefix`, or NULL. The caller frees it. */
+static char *find_line(const char *path, const char *prefix) {
+    FILE *file = fopen(path, "re");
+    char *line = NULL;
+    size_t capacity = 0;
+    bool is_found = false;
+    while (file != NULL && !is_found && getline(&line, &capacity, file) > 0) {
+        is_found = strncmp(line, prefix, strlen(prefix)) == 0;
+    }
+    if (file != NULL) {
+        fclose(file);
+    }
+    if (!is_found) {
+        free(line);
+    }
+    return is_found ? line : NULL;
+}
+
+/* Returns the folder's line of /proc/self/mountinfo, or NULL. The caller frees it. */
+static char *describe_mount(const char *folder) {
+    static const char label[] = "mnt_id:";
+    int descriptor = open(folder, O_PATH | O_CLOEXEC);
+    if (descriptor < 0) {
+        return NULL;
+    }
+    char text[64];
+    snprintf(text, sizeof(text), "/proc/self/fdinfo/%d", descriptor);
+    char *id = find_line(text, label);
+    close(descriptor);
+    if (id == NULL) {
+        return NULL;
+    }
+    snprintf(text, sizeof(text), "%lu ", strtoul(id + strlen(label), NULL, 10));
+    free(id);
+    return find_line("/proc/self/mountinfo", text);
+}
+
+/* Hashes what is mounted at the folder, because two containers may have one path for different
+ * directories. The line's fields are "ID PARENT DEVICE ROOT ... - TYPE SOURCE OPTIONS". */
+static uint64_t hash_mount(const char *folder) {
+    char *line = describe_mount(folder), *rest = line;
+    uint64_t hashes[2] = {0};
+    size_t source_at = SIZE_MAX;
+    const char *field;
+    for (size_t at = 0; (field = strsep(&rest, " ")) != NULL; at++) {
+        if (at == 3 || at == source_at) {
+            hashes[at == source_at] = hash_text(field);
+        } else if (source_at == SIZE_MAX && strcmp(field, "-") == 0) {
+            source_at = at + 2;
+        }
+    }
+    free(line);
+    return esk_hash64(hashes, sizeof(hashes));
+}
+
+/* A snapshot of a volume has the same inode numbers, but is another device, in another boot, or at
+ * another path of its file system. On its original's host, it has another path. */
 static struct esk_tier_place locate(struct esk_platform *platform, const char *folder,
                                     const char *address) {
     struct stat status = {0};
@@ -21,10 +102,13 @@ static struct esk_tier_place locate(struct esk_platform *platform, const char *f
     (void)!realpath(folder, path);
     (void)esk_path_stat(folder, &status);
     (void)gethostname(host, sizeof(host) - 1);
-    uint64_t node = address != NULL ? esk_hash64(address, strlen(address)) : 0;
-    const uint64_t in_boot[] = {node, status.st_ino, status.st_dev, esk_boot_id(platform)};
-    const uint64_t on_host[] = {node, status.st_ino, esk_hash64(host, strlen(host)),
-                                esk_hash64(path, strlen(path))};
+    uint64_t node = address != NULL ? hash_text(address) : 0, device = status.st_dev;
+    if (!has_device_per_snapshot(folder)) {
+        const uint64_t parts[] = {device, hash_mount(folder), hash_text(path)};
+        device = esk_hash64(parts, sizeof(parts));
+    }
+    const uint64_t in_boot[] = {node, status.st_ino, device, esk_boot_id(platform)};
+    const uint64_t on_host[] = {node, status.st_ino, hash_text(host), hash_text(path)};
     return (struct esk_tier_place){.in_boot = esk_hash64(in_boot, sizeof(in_boot)) | 1,
                                    .on_host = esk_hash64(on_host, sizeof(on_host)) | 1};
 }
@@ -35,6 +119,7 @@ enum esk_err esk_declare_and_start(const struct esk_options *given,
                                    struct esk_error *error) {
     struct esk_copy_outcome outcome = {0};
     enum esk_err err = ESK_OK;
+    tier->locate = locate;
     if (options->is_restored) { /* A backup is never the original. */
         err = esk_tier_place_store(options->platform, options->data_folder,
                                    (struct esk_tier_place){0}, error);
@@ -49,6 +134,5 @@ enum esk_err esk_declare_and_start(const struct esk_options *given,
         options->join = NULL;
     }
     tier->is_rehearsal = outcome.is_rehearsal;
-    tier->locate = locate;
     return esk_broker_start(options, broker, error);
 }

@@ -17,7 +17,7 @@
 #define ESK_TIER_READERS 8
 #define ESK_TIER_FAILURES_MIN 3 /* This many failures in a row show in the cluster's health. */
 
-/* Where a data directory is, as two hashes that are never 0. */
+/* Where a data directory is, as two hashes that are always odd. */
 struct esk_tier_place {
     uint64_t in_boot; /* No copy has this value, but it changes when the machine boots. */
     uint64_t on_host; /* This value survives a boot, but a clone of the whole machine has it too. */
@@ -96,6 +96,8 @@ struct esk_tier {
     /* Set to make the tier manager write a new claim, which checks the cluster's ownership before
      * objects are deleted. */
     atomic_bool wants_claim;
+    /* Another broker may be the original, so no object is deleted (broker/tier/objections.c). */
+    atomic_bool is_objected_to;
     atomic_bool has_failed[ESK_TIER_DUTY_COUNT]; /* Whether each duty's last run has failed. */
     /* The partitions with a task that keeps failing. Each shard's tier scheduler adds its own. */
     atomic_uint failing_partitions;

@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Snapshots of data directories, and clusters that run on them."""
+import contextlib
 import re
+import secrets
 import signal
 import subprocess
 
 from harness.broker import pause
+from harness.bucket import status
 from harness.founding import listed_nodes
 from harness.waiting import until
 
@@ -59,3 +62,24 @@ def await_waiting(brokers, words):
 
 def cluster_id(broker):
     return broker.kafka().call("Metadata", 12, Topics=[])["ClusterId"]
+
+
+def confirm_claim(broker, store):
+    """Returns whether the broker still has the store, which is a folder. An inquiry makes its
+    cluster list the claims, and only a cluster that finds no foreign claim deletes the inquiry."""
+    client = broker.client()
+    inquiry = store / status(client)["cluster"] / "claims" / f"ffffffffff{secrets.token_hex(3)}"
+    inquiry.touch()
+    until(lambda: not inquiry.exists() or status(client)["state"] == "contested", broker.log_text)
+    inquiry.unlink(missing_ok=True)
+    return status(client)["state"] != "contested"
+
+
+def await_renewed_objection(store):
+    """Waits until an objection was removed and raised again, which takes longer than a deletion."""
+    def raised_ns():
+        with contextlib.suppress(FileNotFoundError, StopIteration):
+            return next(store.glob("*/claims/objection")).stat().st_mtime_ns
+
+    first_ns = until(raised_ns, "an objection")
+    until(lambda: raised_ns() not in (None, first_ns), "the next objection")

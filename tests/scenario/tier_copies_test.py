@@ -9,8 +9,9 @@ import pytest
 
 from harness.broker import pause
 from harness.bucket import COLD, QUICK, freeze, status, value
-from harness.copies import SMALL, snapshot
+from harness.copies import SMALL, await_renewed_objection, confirm_claim, snapshot
 from harness.damage import copy_folder
+from harness.mounts import run
 from harness.recovery import recover
 from harness.releases import released_broker
 from harness.waiting import until
@@ -174,6 +175,111 @@ def test_a_clean_reboot_needs_no_wait_and_stale_clones_still_yield(original, mak
         until(lambda c=clone: (c.data_dir / "tier.place").read_bytes() == bytes(16))
     expect_unharmed(original.restart())
     assert not {"tier-contested", "tier-inquiring"} & {line["event"] for line in original.log}
+
+
+def stored_records(data_root):
+    return set((data_root / "store").rglob("*.records"))
+
+
+def test_a_clone_from_before_a_maintenance_does_not_stop_uploads(original, make_copy, data_root):
+    assert original.stop() == 0
+    clone = make_copy("machine")
+    await_state(reboot(original).start(), "claimed")
+    await_state(clone.start(), "contested")
+    assert confirm_claim(original, data_root / "store")
+    expect_unharmed(original)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("deletion", [("topic", "delete", "t"),
+                                      ("topic", "trim", "t", "--partition", "0", "--before", "12")])
+@pytest.mark.parametrize("is_settled_by_claim", [False, True])
+def test_the_first_of_two_equal_directories_deletes_nothing_while_the_second_runs(
+        original, make_copy, data_root, deletion, is_settled_by_claim):
+    assert original.stop() == 0
+    clone, objects = make_copy("machine"), stored_records(data_root)
+    await_state(clone.start(), "claimed")
+    await_state(reboot(original).start(), "contested")
+    clone.wait_for_event("tier-objection")
+    clone.esk(*deletion)
+    await_renewed_objection(data_root / "store")
+    assert stored_records(data_root) >= objects
+    assert original.client().values("t") == [value(n) for n in range(12)]
+
+    if is_settled_by_claim:
+        clone.esk("tier", "claim")
+    else:
+        assert original.stop() == 0
+    until(lambda: not stored_records(data_root) & objects)
+
+
+def test_an_original_in_its_boot_stops_a_clone_that_has_resumed(original, make_copy):
+    assert original.stop() == 0
+    clone = make_copy("machine")
+    await_state(clone.start(), "claimed")
+    await_state(original.start(), "contested")
+    await_state(clone, "contested")
+
+
+@pytest.mark.parametrize("has_rebooted", [False, pytest.param(True, marks=pytest.mark.slow)])
+def test_the_old_machine_of_a_declared_move_stops_nothing(
+        original, make_copy, data_root, has_rebooted):
+    assert original.stop() == 0
+    moved = make_copy("snapshot")
+    await_state(moved.start("--declare-copy", "move:a", *ENDLESS_INQUIRY), "inquiring")
+    await_state(moved.restart(), "claimed")
+    assert moved.stop() == 0
+    await_state(reboot(moved).start(), "claimed")  # This leaves a takeover mark.
+    await_state((reboot(original) if has_rebooted else original).start(), "contested")
+    assert original.stop() == 0
+    assert confirm_claim(moved, data_root / "store")
+    assert not moved.events("tier-objection")
+
+
+def test_a_declared_move_yields_to_a_running_original(original, make_copy):
+    await_state(make_copy("snapshot").start("--declare-copy", "move:a"), "contested")
+    expect_unharmed(original)
+
+
+@pytest.fixture
+def volumes_behind_fuse(make_disk, data_root):
+    """Two directories with one device and inode number, as subvolumes of btrfs have there."""
+    run("bindfs", "--version")
+    disks, folder = make_disk(1).folder, data_root / "fuse"
+    for name in "live", "trial":
+        (disks / name).mkdir()
+        run("mount", "-t", "tmpfs", "esker-test", disks / name)
+    folder.mkdir()
+    run("bindfs", disks, folder)
+    yield folder / "live", folder / "trial"
+    run("umount", "-l", folder)
+
+
+@pytest.mark.root
+@pytest.mark.parametrize("in_containers", [False, True])
+def test_a_snapshot_with_its_originals_device_and_inode_yields(
+        volumes_behind_fuse, make_broker, options, data_root, in_containers):
+    def start(volume, *more):
+        mount = ["unshare", "-m", "sh", "-c", 'mount --bind "$0" "$1" && shift && exec "$@"',
+                 volume, data_root / "container"]
+        return make_broker(*options, *more, wrapper=mount if in_containers else (),
+                           data_dir=mount[-1] if in_containers else volume)
+
+    live, trial = volumes_behind_fuse
+    assert os.path.samefile(live, trial)
+    (data_root / "container").mkdir()
+    await_state(original := start(live), "claimed")
+    original.kill9()
+    await_state(original.start(), "claimed")
+    assert not original.events("tier-inquiring")
+    pause(original.process)  # It must not renew its claim after it was copied.
+    try:
+        run("cp", "-a", f"{data_root}/disk-0/live/.", data_root / "disk-0/trial")
+        await_state(copy := start(trial, *ENDLESS_INQUIRY), "inquiring")
+    finally:
+        original.process.send_signal(signal.SIGCONT)
+    await_state(copy, "contested")
+    assert confirm_claim(original, data_root / "store")
 
 
 def test_the_deletion_of_an_old_claim_is_no_answer(original, make_copy, data_root):

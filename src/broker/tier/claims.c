@@ -211,6 +211,7 @@ static enum esk_err make_claim(struct claiming *claiming) {
                                        claiming->error);
     }
     if (err == ESK_OK) {
+        eski_objection_heed(claiming->tier_manager, &claiming->listing);
         eski_inquiry_on_claimed(claiming->tier_manager);
         claiming->tier_manager->inquiry.answered_sum = answered_sum;
         atomic_store(&tier->claim, claiming->claim);
@@ -265,6 +266,7 @@ static enum esk_err act_on_listing(struct claiming *claiming, enum eski_claim_mo
         err = inquire(claiming);
     } else if (how == ESKI_CLAIM_CHECK && claiming->rival == 0 && !is_asked &&
                esk_tier_is_writable(tier_manager->tier)) {
+        eski_objection_heed(tier_manager, &claiming->listing);
         return ESK_OK;
     }
     if (err == ESK_OK) {

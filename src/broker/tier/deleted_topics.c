@@ -84,7 +84,7 @@ void eski_tier_manager_clear_deleted(struct eski_tier_manager *tier_manager,
                                      const struct eski_catalogue_view *catalogue_view) {
     const struct esk_tier_state *tier_state = &catalogue_view->tier_state;
     struct esk_tier *tier = tier_manager->tier;
-    if (tier_state->phase != ESK_TIER_STATE_OWN ||
+    if (tier_state->phase != ESK_TIER_STATE_OWN || atomic_load(&tier->is_objected_to) ||
         esk_monotonic_ns(tier->platform) < tier_manager->clear_retry_ns) {
         return;
     }
@@ -103,6 +103,9 @@ void eski_tier_manager_clear_deleted(struct eski_tier_manager *tier_manager,
             err = eski_tier_manager_claim(tier_manager, ESKI_CLAIM_RENEW, &error);
             clearing.until_ns = tier_manager->checked_ns + round_ns;
         } else if (!has_time(&clearing)) {
+            break;
+        }
+        if (atomic_load(&tier->is_objected_to)) {
             break;
         }
         err = err ? err : clear_topic(tier_manager, &clearing, tier_state, row, &error);

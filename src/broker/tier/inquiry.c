@@ -17,9 +17,6 @@
 #define NUMBER_DIGITS 16
 #define RELATIVES_MAX 32
 #define TAKEOVERS_KEPT 32 /* Each reboot of a whole cluster leaves a mark. */
-/* A cluster lists its claims once per interval, and within this many ticks while it is paused. */
-#define RESUME_TICKS 5
-#define MARGIN_NS (2000 * ESK_NS_PER_MS) /* Is added to both waits, for the store's latency. */
 
 /* --- The objects in claims/ --- */
 
@@ -41,7 +38,9 @@ static bool is_inquiry(uint64_t claim) {
 
 static void add_name(struct eski_claims_listing *listing, const char *name) {
     uint64_t claim, high, low, inquiry;
-    if (read_number(&name, "", &claim) && name[0] == '\0') {
+    if (strcmp(name, ESKI_OBJECTION_NAME) == 0) {
+        listing->has_objection = true;
+    } else if (read_number(&name, "", &claim) && name[0] == '\0') {
         esk_buffer_u64(is_inquiry(claim) ? &listing->inquiries : &listing->claims, claim);
     } else if (read_number(&name, TAKEOVER "-", &high) && read_number(&name, "-", &low) &&
                read_number(&name, "-", &claim) && read_number(&name, "-", &inquiry) &&
@@ -58,6 +57,7 @@ enum esk_err eski_claims_list(struct esk_tier *tier, struct eski_claims_listing 
     struct esk_buffer names = {0};
     enum esk_err err = esk_tier_list(tier, folder.text, &names, error);
     listing->claims.size = listing->inquiries.size = listing->takeovers.size = 0;
+    listing->has_objection = false;
     for (size_t at = 0; at < names.size; at += sizeof(folder)) {
         add_name(listing, (const char *)names.data + at + strlen(folder.text));
     }
@@ -200,13 +200,24 @@ bool eski_inquiry_is_needed(struct eski_tier_manager *tier_manager,
            (view->has_claimed && inquiry->has_file && !inquiry->is_original);
 }
 
+static bool has_moved_here(const struct eski_inquiry *inquiry) {
+    return inquiry->recorded.on_host == eski_tier_place_moved(inquiry->place);
+}
+
+static bool is_on_recorded_host(const struct eski_inquiry *inquiry) {
+    return inquiry->recorded.on_host == inquiry->place.on_host || has_moved_here(inquiry);
+}
+
+static bool resumes(const struct eski_inquiry *inquiry) {
+    return inquiry->recorded.in_boot != 0 && is_on_recorded_host(inquiry);
+}
+
 /* Every start writes a claim. If a single broker was stopped cleanly and still knows all claims, no
  * other process has run on its data since, so nobody could answer. A directory in another place
  * waits nevertheless, because its original may be about to start. */
 static bool is_clean_reboot(const struct eski_inquiry *inquiry,
                             const struct eski_catalogue_view *view) {
-    return !view->has_peers && inquiry->recorded.in_boot != 0 &&
-           inquiry->recorded.on_host == inquiry->place.on_host;
+    return !view->has_peers && resumes(inquiry);
 }
 
 /* --- Taking over from a cluster that does not answer --- */
@@ -242,14 +253,20 @@ static enum esk_err take_over(struct eski_tier_manager *tier_manager,
                               const struct eski_catalogue_view *view,
                               const struct eski_claims_listing *silent, struct esk_error *error) {
     struct esk_tier *tier = tier_manager->tier;
+    const struct eski_inquiry *inquiry = &tier_manager->inquiry;
+    bool is_own_cluster = esk_tier_same_uuid(view->cluster, silent->cluster);
+    if (is_own_cluster && has_moved_here(inquiry)) {
+        return ESK_OK;
+    }
+    uint64_t last_claim = newest_claim(&silent->claims, &view->tier_state.claims);
     const struct eski_takeover takeover = {
         .cluster = view->cluster,
-        .last_claim = newest_claim(&silent->claims, &view->tier_state.claims),
-        .inquiry = tier_manager->inquiry.number};
+        .last_claim = is_own_cluster && resumes(inquiry) ? ~last_claim : last_claim,
+        .inquiry = inquiry->number};
     enum esk_err err =
         esk_tier_put(tier, takeover_path(silent->cluster, &takeover).text,
                      esk_slice_text("Nobody answered, so a broker has taken over.\n"), error);
-    if (err == ESK_OK && esk_tier_same_uuid(view->cluster, silent->cluster)) {
+    if (err == ESK_OK && is_own_cluster) {
         delete_surplus_marks(tier, view, silent);
     } else if (err == ESK_OK) {
         err = stop_cluster(tier, silent->cluster, error);
@@ -279,7 +296,8 @@ static enum esk_err write_inquiry(struct eski_tier_manager *tier_manager,
     }
     inquiry->is_withdrawn = false;
     inquiry->deadline_ns = esk_monotonic_ns(tier->platform) +
-                           tier->options.interval_ms * ESK_NS_PER_MS * 3 / 2 + MARGIN_NS;
+                           tier->options.interval_ms * ESK_NS_PER_MS * 3 / 2 +
+                           ESKI_INQUIRY_MARGIN_NS;
     return esk_tier_record_duty(tier, ESK_TIER_DUTY_WRITE_CLAIM, err);
 }
 
@@ -348,8 +366,9 @@ static enum esk_err await_answer(struct eski_tier_manager *tier_manager,
     }
     if (withdraw_all(tier, asked, count) || !inquiry->is_withdrawn) {
         inquiry->is_withdrawn = true;
-        inquiry->deadline_ns =
-            esk_monotonic_ns(tier->platform) + RESUME_TICKS * esk_tier_tick_ns(tier) + MARGIN_NS;
+        inquiry->deadline_ns = esk_monotonic_ns(tier->platform) +
+                               ESKI_INQUIRY_RESUME_TICKS * esk_tier_tick_ns(tier) +
+                               ESKI_INQUIRY_MARGIN_NS;
         return ESK_ERR_AGAIN;
     }
     if (!is_due) {
@@ -406,7 +425,7 @@ enum esk_err eski_inquiry_override(struct eski_tier_manager *tier_manager,
         err = esk_tier_delete(tier, takeover_path(own->cluster, takeover).text, error);
     }
     relatives_fini(&relatives);
-    return err;
+    return err == ESK_OK ? eski_objection_dismiss(tier_manager, own, error) : err;
 }
 
 void eski_inquiry_on_claimed(struct eski_tier_manager *tier_manager) {
@@ -434,35 +453,53 @@ bool eski_inquiry_poll_peers(struct eski_tier_manager *tier_manager) {
     return true;
 }
 
+/* How a directory that has found a foreign claim compares with those that have taken over. */
+enum standing {
+    STALE,
+    EQUAL, /* It was up to date when another directory resumed, and has no better credentials. */
+    DISPLACED, /* It was up to date at a takeover, and may well be the original. */
+};
+
 /* After a reboot, a directory in its old place may be the original or a clone of the whole machine.
  * It is a stale copy unless it was up to date at a takeover that its own cluster did not make. */
-static bool may_be_original(struct eski_tier_manager *tier_manager,
-                            const struct eski_claims_listing *own) {
+static enum standing find_standing(struct eski_tier_manager *tier_manager,
+                                   const struct eski_claims_listing *own) {
     const struct eski_inquiry *inquiry = &tier_manager->inquiry;
-    if (inquiry->is_original) {
-        return true;
+    if (inquiry->is_original && atomic_load(&tier_manager->tier->claim) != 0) {
+        return DISPLACED; /* This very process has had the store. */
     }
-    if (own->takeovers.size == 0 || inquiry->recorded.on_host != inquiry->place.on_host) {
-        return false;
+    if (own->takeovers.size == 0 || !(inquiry->is_original || is_on_recorded_host(inquiry))) {
+        return STALE;
     }
     struct eski_catalogue_view view = eski_tier_manager_view(tier_manager);
+    const struct esk_buffer *known = &view.tier_state.claims;
     const struct eski_takeover *takeover;
-    bool was_displaced = false;
-    for (size_t i = 0; (takeover = takeover_at(own, i)) != NULL; i++) {
-        was_displaced |= eski_claims_have(&view.tier_state.claims, takeover->last_claim) &&
-                         !eski_claims_have(&view.tier_state.claims, takeover->inquiry);
+    enum standing standing = STALE;
+    for (size_t i = 0; standing != DISPLACED && (takeover = takeover_at(own, i)) != NULL; i++) {
+        if (eski_claims_have(known, takeover->inquiry)) {
+            continue;
+        }
+        if (eski_claims_have(known, takeover->last_claim)) {
+            standing = DISPLACED;
+        } else if (eski_claims_have(known, ~takeover->last_claim)) {
+            standing = inquiry->is_original ? DISPLACED : EQUAL;
+        }
     }
     eski_catalogue_view_fini(&view);
-    return was_displaced;
+    return standing;
 }
 
 void eski_inquiry_on_contested(struct eski_tier_manager *tier_manager,
                                const struct eski_claims_listing *own) {
-    bool stops_others = may_be_original(tier_manager, own);
+    enum standing standing = find_standing(tier_manager, own);
     const struct eski_takeover *takeover;
     struct esk_error error;
     withdraw_own(tier_manager, own);
-    for (size_t i = 0; stops_others && (takeover = takeover_at(own, i)) != NULL; i++) {
+    if (standing == EQUAL) {
+        eski_objection_raise(tier_manager->tier, own);
+        return;
+    }
+    for (size_t i = 0; standing == DISPLACED && (takeover = takeover_at(own, i)) != NULL; i++) {
         if (stop_cluster(tier_manager->tier, takeover->cluster, &error) != ESK_OK) {
             esk_tier_report_failure(tier_manager->tier, &error);
             return; /* The next round tries again. */

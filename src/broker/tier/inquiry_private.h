@@ -5,6 +5,11 @@
  * which makes the copy stale. Without an answer, the directory claims the store, and leaves a
  * takeover mark. If the original returns after all, the mark lets it stop that cluster too.
  *
+ * A directory that was stopped cleanly and starts in its recorded place *resumes*: it is almost
+ * always the original after a reboot. A directory that comes second with the same credentials is
+ * then almost always a stale clone, and so only holds off deletions (objections.c). A declared move
+ * leaves no mark, because the operator has said which directory continues.
+ *
  * An inquiry has the name of a claim, with a reserved number. Releases up to 0.8 therefore take it
  * for a foreign claim, pause, and write a new claim once it is withdrawn, which is an answer too.
  * Like a claim, it enters the catalogue first, where the node's own peers see it and answer at
@@ -16,10 +21,18 @@
 
 #include "broker/tier/tier_manager_private.h"
 
+#define ESKI_OBJECTION_NAME "objection"
+/* A cluster lists its claims once per interval, and within this many ticks while it is paused. */
+#define ESKI_INQUIRY_RESUME_TICKS 5
+#define ESKI_INQUIRY_MARGIN_NS                                                                     \
+    UINT64_C(2000000000) /* Is added to waits, for the store's latency. */
+
 struct eski_takeover {
     struct esk_uuid cluster; /* The cluster that has claimed the objects without an answer. */
-    uint64_t last_claim;     /* The silent cluster's newest claim at that time. */
-    uint64_t inquiry;        /* The number of the unanswered inquiry. */
+    /* The silent cluster's newest claim at that time. It is inverted if the directory has resumed,
+     * so that a clone with release 0.9 does not recognize it either. */
+    uint64_t last_claim;
+    uint64_t inquiry; /* The number of the unanswered inquiry. */
 };
 
 /* The objects in a cluster's claims/. */
@@ -28,6 +41,7 @@ struct eski_claims_listing {
     struct esk_buffer claims;    /* Encoded as in the catalogue. */
     struct esk_buffer inquiries; /* Encoded like the claims. */
     struct esk_buffer takeovers; /* Each is a struct eski_takeover. */
+    bool has_objection;
 };
 
 /* Fills in the listing of listing->cluster, and replaces its earlier contents. */
@@ -60,5 +74,16 @@ void eski_inquiry_on_claimed(struct eski_tier_manager *tier_manager);
  * that have taken over. It does so only once, so that `esk tier claim` there settles the matter. */
 void eski_inquiry_on_contested(struct eski_tier_manager *tier_manager,
                                const struct eski_claims_listing *own);
+
+/* --- Objections (objections.c). `own` is this cluster's latest listing. --- */
+
+/* Called in each round by a directory that has yielded the store, but may be the original. */
+void eski_objection_raise(struct esk_tier *tier, const struct eski_claims_listing *own);
+/* Called whenever this node has confirmed its claim. Updates the tier's is_objected_to. */
+void eski_objection_heed(struct eski_tier_manager *tier_manager,
+                         const struct eski_claims_listing *own);
+/* Prepares `esk tier claim`. */
+enum esk_err eski_objection_dismiss(struct eski_tier_manager *tier_manager,
+                                    const struct eski_claims_listing *own, struct esk_error *error);
 
 #endif

@@ -62,3 +62,14 @@ void esk_tier_place_record_crash(struct esk_platform *platform, const char *fold
         }
     }
 }
+
+void esk_tier_place_record_move(struct esk_platform *platform, const char *folder,
+                                struct esk_tier_place place) {
+    struct esk_tier_place recorded;
+    if (eski_tier_place_load(platform, folder, &recorded) && recorded.in_boot != place.in_boot) {
+        /* Only a directory that is still on its host may skip the inquiry after a clean stop. */
+        recorded.in_boot = recorded.on_host == place.on_host ? recorded.in_boot : 0;
+        recorded.on_host = eski_tier_place_moved(place);
+        (void)!esk_tier_place_store(platform, folder, recorded, &(struct esk_error){0});
+    }
+}

@@ -18,5 +18,15 @@ enum esk_err esk_tier_place_store(struct esk_platform *platform, const char *fol
 /* Zeroes the file's in_boot, unless it is that of `place`. Creates the file if it is missing. */
 void esk_tier_place_record_crash(struct esk_platform *platform, const char *folder,
                                  struct esk_tier_place place);
+/* Records a declared move to `place`, unless the directory needs no inquiry there. A failure is
+ * ignored, because the directory then merely counts as an undeclared copy. */
+void esk_tier_place_record_move(struct esk_platform *platform, const char *folder,
+                                struct esk_tier_place place);
+
+/* Returns the on_host that the file has between a declared move to `place` and the next claim. The
+ * hashes of a place are odd. */
+static inline uint64_t eski_tier_place_moved(struct esk_tier_place place) {
+    return place.on_host - 1;
+}
 
 #endif

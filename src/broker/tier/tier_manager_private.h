@@ -31,6 +31,8 @@ struct eski_inquiry {
     /* The inquiries that this node has answered last: */
     uint64_t answered_peer;
     uint64_t answered_sum; /* Of those in the store, which may refuse to delete them. */
+    /* When this node first and last listed the present objection (objections.c); 0 if never. */
+    uint64_t objection_first_ns, objection_last_ns;
 };
 
 struct eski_tier_manager {

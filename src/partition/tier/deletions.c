@@ -57,6 +57,10 @@ static bool has_waited(const struct eski_archiver *archiver, int64_t since_ms) {
 static bool obtain_claim(struct eski_archiver *archiver) {
     struct esk_tier *tier = archiver->tier;
     uint64_t now_ns = esk_monotonic_ns(tier->platform);
+    if (atomic_load(&tier->is_objected_to)) {
+        archiver->claim_asked_ns = 0;
+        return false;
+    }
     if (archiver->claim_asked_ns == 0 && now_ns >= archiver->deletes_until_ns) {
         archiver->claim_asked_ns = now_ns;
     }
@@ -69,7 +73,7 @@ static bool obtain_claim(struct eski_archiver *archiver) {
             archiver->claim_asked_ns + tier->options.interval_ms * ESK_NS_PER_MS;
         archiver->claim_asked_ns = 0;
     }
-    return true;
+    return !atomic_load(&tier->is_objected_to); /* The renewal may just have found an objection. */
 }
 
 static enum esk_err delete_named(struct eski_archiver_job *job,

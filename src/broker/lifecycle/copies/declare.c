@@ -12,6 +12,7 @@
 #include "broker/lifecycle/copies/declare_private.h"
 #include "broker/lifecycle/merge_private.h"
 #include "broker/lifecycle/start.h"
+#include "broker/tier/place.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -157,6 +158,11 @@ static enum esk_err record_move(struct eski_declaring *declaring, struct esk_err
     }
     for (size_t i = 0; i < declaring->peer_count; i++) {
         add_moved_node(declarations, declaring->peers[i].state.node, declaring->peers[i].address);
+    }
+    if (options->tier != NULL && options->tier->locate != NULL) {
+        esk_tier_place_record_move(declaring->platform, declaring->folder,
+                                   options->tier->locate(declaring->platform, declaring->folder,
+                                                         options->cluster_address));
     }
     ESK_LOG(options->log, ESK_LOG_INFO, "copy-moved",
             "the cluster continues at its new addresses; never start its old nodes again",
