@@ -45,6 +45,8 @@ def commands_with_new_seeds(first: int) -> list[list[str]]:
           for *command, count in simulations if command[-1] == "--seeds"),
         ["env", f"ESKER_MODEL_SEEDS={first}-{first + 59}", *PYTEST, "-k", "agrees_with_the_model",
          "tests/scenario/log_model_test.py"],
+        ["env", f"ESKER_MODEL_SEEDS={first}-{first + 19}", *PYTEST,
+         "tests/scenario/copies_model_test.py"],
         ["env", f"ESKER_OVERLOAD_SEEDS={first}-{first + 3}", f"ESKER_CRASH_SEED={first}",
          f"ESKER_POWER_SEED={first}", f"ESKER_RANDOM_SEED={first}", *PYTEST,
          "tests/further/overload_test.py", "tests/crash/kill_test.py",

@@ -21,7 +21,7 @@ ENDLESS_INQUIRY = ("--tier-interval", "1h")
 # A deletion renews the claim, which would make a fresh copy stale.
 NO_DELETIONS = ("--tier-delete-delay", "1d")
 NO_RENEWALS = ("--tier-interval", "1h")  # A claim is also renewed after 120 intervals.
-RELEASE_0_8 = "68aaea97"
+RELEASE_0_8, RELEASE_0_9 = "68aaea97", "f057438d"
 
 
 @pytest.fixture
@@ -177,10 +177,6 @@ def test_a_clean_reboot_needs_no_wait_and_stale_clones_still_yield(original, mak
     assert not {"tier-contested", "tier-inquiring"} & {line["event"] for line in original.log}
 
 
-def stored_records(data_root):
-    return set((data_root / "store").rglob("*.records"))
-
-
 def test_a_clone_from_before_a_maintenance_does_not_stop_uploads(original, make_copy, data_root):
     assert original.stop() == 0
     clone = make_copy("machine")
@@ -197,20 +193,20 @@ def test_a_clone_from_before_a_maintenance_does_not_stop_uploads(original, make_
 def test_the_first_of_two_equal_directories_deletes_nothing_while_the_second_runs(
         original, make_copy, data_root, deletion, is_settled_by_claim):
     assert original.stop() == 0
-    clone, objects = make_copy("machine"), stored_records(data_root)
+    clone, objects = make_copy("machine"), list(data_root.glob("store/**/*.records"))
     await_state(clone.start(), "claimed")
     await_state(reboot(original).start(), "contested")
     clone.wait_for_event("tier-objection")
     clone.esk(*deletion)
     await_renewed_objection(data_root / "store")
-    assert stored_records(data_root) >= objects
+    assert objects and all(map(os.path.exists, objects))
     assert original.client().values("t") == [value(n) for n in range(12)]
 
     if is_settled_by_claim:
         clone.esk("tier", "claim")
     else:
         assert original.stop() == 0
-    until(lambda: not stored_records(data_root) & objects)
+    until(lambda: not any(map(os.path.exists, objects)))
 
 
 def test_an_original_in_its_boot_stops_a_clone_that_has_resumed(original, make_copy):
@@ -334,7 +330,7 @@ def test_an_empty_node_that_joins_a_copy_inquires_too(make_cluster, options, dat
 
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
-@pytest.mark.parametrize("release", [RELEASE_0_8])
+@pytest.mark.parametrize("release", [RELEASE_0_8, RELEASE_0_9])
 def test_a_copy_yields_to_an_original_of_an_earlier_release(original, make_copy, kind):
     copy = make_copy(kind).start()
     await_state(copy, "contested")
@@ -344,3 +340,25 @@ def test_a_copy_yields_to_an_original_of_an_earlier_release(original, make_copy,
     original.program = None  # The upgrade itself needs no wait.
     expect_unharmed(original.restart(), 20)
     assert not original.events("tier-inquiring")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("release", [RELEASE_0_9])
+@pytest.mark.parametrize("kind", ["snapshot", "machine"])
+def test_an_original_of_0_9_stops_a_copy_that_has_taken_over(original, make_copy, kind):
+    assert original.stop() == 0
+    await_state(copy := make_copy(kind).start(), "claimed")
+    await_state(original.start(), "contested")
+    await_state(copy, "contested")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("release", [RELEASE_0_9])
+def test_a_stale_clone_of_0_9_does_not_stop_its_upgraded_original(original, make_copy, data_root):
+    assert original.stop() == 0
+    clone = make_copy("machine")
+    clone.program, original.program = original.program, None
+    await_state(reboot(original).start(), "claimed")
+    await_state(clone.start(), "contested")
+    assert clone.stop() == 0
+    assert confirm_claim(original, data_root / "store")

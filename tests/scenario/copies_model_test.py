@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The log model with snapshots, clones, reboots, new addresses, damage and the printed remedies.
+
+ESKER_MODEL_SEEDS=17 or ESKER_MODEL_SEEDS=100-199 replaces the seeds. A failed case prints its
+steps.
+"""
+
+import collections
+import os
+import subprocess
+
+import pytest
+
+from harness.releases import released_broker
+from log_model.copies import CopiesRun
+
+pytestmark = [pytest.mark.slow, pytest.mark.root]
+
+RELEASE_0_9 = "f057438d"
+# The paths that each seed must take.
+SEEDS = {
+    17: {"accepted_journals", "clones", "declared_moves", "displacements", "stale_machines"},
+    16: {"advised_restores", "lagging_survivors", "new_addresses", "reboots", "rehearsals"},
+    29: {"declared_moves", "displacements", "restored_snapshots", "running_snapshots"},
+}
+
+first, _, last = os.environ.get("ESKER_MODEL_SEEDS", "").partition("-")
+CHOSEN_SEEDS = range(int(first), int(last or first) + 1) if first else None
+
+
+@pytest.fixture
+def run_seed(make_disk, make_broker, make_cluster, data_root):
+    if subprocess.run(["unshare", "--mount", "--uts", "true"], check=False).returncode != 0:
+        pytest.skip("needs the right to create namespaces")
+
+    def run(seed, program=None):
+        def make(*options, **more):
+            broker = make_broker(*options, **more)
+            broker.program = program
+            return broker
+
+        paths = collections.Counter()
+        CopiesRun(seed, make_disk, make, make_cluster, data_root, paths).run()
+        print("paths:", dict(+paths))
+        return {*+paths}
+
+    return run
+
+
+@pytest.mark.parametrize("seed", CHOSEN_SEEDS or SEEDS)
+def test_copies_cost_the_original_nothing(run_seed, seed):
+    assert run_seed(seed) >= SEEDS.get(seed, set())
+
+
+@pytest.mark.skipif(CHOSEN_SEEDS is not None, reason="other seeds were chosen")
+def test_the_model_finds_the_stale_clone_of_0_9(run_seed):
+    with pytest.raises(AssertionError, match="the original has lost the store"):
+        run_seed(12, released_broker(RELEASE_0_9))
