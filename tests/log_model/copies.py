@@ -4,7 +4,7 @@
 Besides the model's usual checks and the rule of remedies.py, it requires after each operation:
 
 - The original has a majority, and none of its nodes has ever talked to a copy.
-- The original has the object store, unless docs/guides/backup.md lists the case as an exception.
+- The original has the object store, unless docs/reference/failures.md lists the exception.
 - All the original's objects exist, although each copy has deleted the tiered topic."""
 
 import copy
