@@ -2,10 +2,14 @@
 """What the Helm chart's hooks need: a reserved stop, a stop of all nodes, the check for members,
 and the login with the cluster key."""
 import concurrent.futures
+import contextlib
 import hmac
+import http.client
 import secrets
+import ssl
 import time
 
+from harness.certificates import Authority
 from harness.clock import set_clock
 from harness.maintenance import await_ready
 from harness.waiting import until
@@ -66,6 +70,24 @@ def test_only_an_admin_shortens_the_wait_of_the_last_node(make_cluster):
     allowed = last.esk("cluster", "allow-stop", servers, key, "--best-effort")
     assert allowed.stdout == f"the node at {last.address} may stop for two minutes\n"
     last.esk(*hook)
+
+
+def test_only_the_cluster_key_replaces_a_client_certificate(make_cluster, tmp_path):
+    """Authentication is off, so the certificates are the listener's only protection."""
+    authority = Authority(tmp_path)
+    pair, cluster = authority.server(), make_cluster(0)
+    broker = cluster.add("--listener", "name=mutual,protocol=http,bind=127.0.0.1:0,"
+                         f"tls-cert={pair.certificate},tls-key={pair.key},"
+                         f"tls-client-ca={authority.certificate},tls-client-users=on")
+    address = broker.wait_for_event("listening", listener="mutual")["address"]
+    context = ssl.create_default_context(cafile=authority.certificate)
+    for path in RESERVE, "/cluster/may-stop/override":
+        client = http.client.HTTPSConnection(address, context=context)
+        with contextlib.closing(client):
+            client.request("POST", path, headers={"Authorization": f"Bearer cluster-key.{0:064}"})
+            assert client.getresponse().status == 401
+    broker.esk("cluster", "allow-stop", f"--server=https://{address}", "--insecure", "--yes",
+               f"--cluster-key={cluster.key_file}")
 
 
 def test_names_are_checked_against_the_members(make_cluster, monkeypatch):

@@ -4,6 +4,7 @@
  * the connection. */
 #include "server/http/protocol/access_private.h"
 
+#include "base/time_units.h"
 #include "model/names.h"
 #include "security/cluster_key/rescue.h"
 #include "server/connection/account.h"
@@ -88,15 +89,19 @@ static bool is_probe(const struct esk_route *route) {
            route->operation == ESK_OPERATION_MAY_STOP;
 }
 
-/* A pod's hooks have the cluster key, but no certificate. */
-static bool is_stop_hook(const struct esk_route *route, const struct esk_http_head *head) {
+/* A pod's hooks have the cluster key, but no certificate. The token is verified here, because no
+ * login follows if authentication is off. */
+static bool is_stop_hook(const struct esk_request *request, const struct esk_http_head *head) {
+    const struct esk_route *route = request->route;
+    const struct esk_rescue *rescue = request->shard->http->options.rescue;
+    const uint64_t now_s = esk_monotonic_ns(request->shard->http->options.platform) / ESK_NS_PER_S;
     struct esk_slice token = esk_slice(NULL, 0);
     struct esk_error ignored;
     return route->operation == ESK_OPERATION_RESCUE_CHALLENGE ||
            ((route->operation == ESK_OPERATION_STOP_RESERVE ||
              route->operation == ESK_OPERATION_STOP_OVERRIDE) &&
-            esk_http_token_find(head, &token, &ignored) == ESK_OK &&
-            esk_cluster_token_has_shape(token));
+            esk_http_token_find(head, &token, &ignored) == ESK_OK && rescue != NULL &&
+            esk_cluster_token_is_valid(rescue, token, now_s));
 }
 
 bool eski_access_check_certificate(struct esk_request *request, const struct esk_http_head *head) {
@@ -104,7 +109,7 @@ bool eski_access_check_certificate(struct esk_request *request, const struct esk
         esk_connection_certificate(request->connection);
     const struct esk_route *route = request->route;
     if (certificate == NULL || certificate->subject != NULL ||
-        (route && (is_probe(route) || is_stop_hook(route, head)))) {
+        (route && (is_probe(route) || is_stop_hook(request, head)))) {
         return true;
     }
     eski_refuse(
