@@ -173,6 +173,7 @@ def test_records_that_grow_when_they_are_decoded_stay_within_the_pool(without_sp
     assert used(client, "fetch_memory") <= POOL_BYTES
     crowd = [begin_consume(broker, "&encoding=schema") for _ in range(8)]
     until(lambda: used(client, "fetch_memory") > POOL_BYTES - MIB)  # A record has 900 kB.
+    broker.wait_for_event("fault-injected")  # The broker has tried to free memory by a spill.
     assert used(client, "fetch_memory") <= POOL_BYTES
     first.close()
     with concurrent.futures.ThreadPoolExecutor(len(crowd)) as threads:
