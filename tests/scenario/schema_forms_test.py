@@ -170,3 +170,19 @@ def test_spellings_that_were_stored_with_different_ids_keep_them(broker, client)
     for number, text in enumerate(spellings, 1):
         for path in "s", "s/versions", f"other-{number}/versions":
             assert post(client, path, PROTOBUF, text).json["id"] == number, path
+
+
+def test_options_that_lists_and_ranges_repeat_make_no_schema_too_large(client):
+    """Release 0.9 has accepted these, so they may be stored."""
+    numbers = range(2, 400, 2)
+    options = ", ".join(f'(note) = {{ number: {number} name: ".a.b" }}' for number in numbers)
+    extension = (field(1, b"n" * 100) + field(2, b".google.protobuf.FieldOptions") + field(3, 5000)
+                 + field(4, 3) + field(5, 5))
+    for name, text in {
+        "ranges": f"message M {{ extensions {', '.join(map(str, numbers))} [{options}]; }}",
+        "list": user(f"({'x' * 120}) = [{','.join('1' * 20000)}]"),
+        "packed": in_base64(descriptor(field(5000, b"\1" * 30000), field(7, extension),
+                                       field(3, b"google/protobuf/descriptor.proto"))),
+    }.items():
+        for path in f"{name}/versions", name:
+            assert post(client, path, PROTOBUF, text).status == 200, path

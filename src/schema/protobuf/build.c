@@ -226,6 +226,12 @@ struct esk_buffer eski_proto_options_in_order(const struct eski_proto_option *li
     return all;
 }
 
+bool eski_proto_may_repeat(struct eski_proto_set *set, uint64_t bytes) {
+    const bool fits = bytes <= ESKI_PROTO_REPEATED_BYTES_MAX - set->repeated;
+    set->repeated += fits ? bytes : 0;
+    return fits;
+}
+
 void eski_proto_quote(struct esk_buffer *out, struct esk_slice bytes) {
     esk_buffer_u8(out, '"');
     for (size_t i = 0; i < bytes.size; i++) {

@@ -51,6 +51,13 @@ struct esk_slice eski_proto_option(const struct eski_proto_option *list, const c
  */
 struct esk_buffer eski_proto_options_in_order(const struct eski_proto_option *list);
 
+/* Lists and ranges repeat parts of an option that the source has only once. The arena has separate
+ * room for those copies, so that they cannot make a stored schema too large. */
+#define ESKI_PROTO_REPEATED_BYTES_MAX ((size_t)4 << 20)
+#define ESKI_PROTO_OPTION_BYTES 128 /* Of the arena for one option, besides its name and value. */
+/* Takes `bytes` of that room. Returns false and takes nothing if they do not fit. */
+bool eski_proto_may_repeat(struct eski_proto_set *set, uint64_t bytes);
+
 /* Appends the bytes as a quoted string with canonical escapes. */
 void eski_proto_quote(struct esk_buffer *out, struct esk_slice bytes);
 /* Appends the unescaped bytes of a string literal, which is given without its quotes. */

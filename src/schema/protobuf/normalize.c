@@ -29,10 +29,15 @@ static bool add_options(void *context, const struct eski_proto_field *field,
     return adder->err == ESK_OK;
 }
 
-static bool is_option(void *context, const struct eski_proto_field *field,
+/* Also reserves the room that add_options needs for the further values of a packed option. */
+static bool is_option(void *set, const struct eski_proto_field *field,
                       const struct esk_slice *values, size_t count) {
-    (void)context, (void)values, (void)count;
-    return field->number != ESKI_UNINTERPRETED_OPTION;
+    const size_t scope_size = field->scope != NULL ? field->scope->full_name.size : 0;
+    uint64_t repeated = 0;
+    for (size_t i = 1; i < count; i++) {
+        repeated += scope_size + field->name.size + values[i].size + ESKI_PROTO_OPTION_BYTES;
+    }
+    return field->number != ESKI_UNINTERPRETED_OPTION && eski_proto_may_repeat(set, repeated);
 }
 
 /* Appends the encoded option to `encoded`, or its features to `features`, which are printed one by
@@ -47,7 +52,7 @@ static bool collect(const struct eski_proto_message *scope, enum eski_proto_opti
         return false;
     }
     const struct esk_slice bytes = esk_slice(encoded->data + start, encoded->size - start);
-    const bool is_known = eski_proto_visit_fields(set, type, bytes, is_option, NULL);
+    const bool is_known = eski_proto_visit_fields(set, type, bytes, is_option, set);
     const struct eski_proto_field *field =
         eski_proto_field_by_name(scope, type, esk_slice_text("features"), false);
     struct esk_reader reader = esk_reader(bytes);

@@ -181,6 +181,7 @@ struct eski_proto_set {
     struct eski_proto_set *known; /* The built-in types, once an option has needed them. Owned. */
     struct esk_buffer scratch;    /* Holds lookup keys. */
     uint64_t work;         /* The bytes of names built for lookups, counted to limit the work. */
+    uint64_t repeated;     /* The bytes that eski_proto_may_repeat has granted. */
     uint64_t option_steps; /* The work for options; see eski_proto_spend. */
     struct esk_slice missing_type; /* A type of the main file that no supplied file defines. */
     bool is_lenient;       /* See esk_schema_identify. Unknown types are compared by name. */

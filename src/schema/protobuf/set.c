@@ -188,7 +188,9 @@ enum esk_err eski_proto_init(struct eski_proto_set *set, const struct esk_schema
     set->error = error;
     set->is_lenient = is_lenient;
     set->files_end = &set->files;
-    esk_arena_init(&set->arena, ARENA_BYTES_MIN + ARENA_FACTOR * size);
+    /* Normalizing copies the repeated options again. */
+    esk_arena_init(&set->arena,
+                   ARENA_BYTES_MIN + ARENA_FACTOR * size + 3 * ESKI_PROTO_REPEATED_BYTES_MAX);
     esk_buffer_init(&set->scratch);
     esk_map_init(&set->by_name);
     esk_map_init(&set->symbols);

@@ -218,12 +218,20 @@ static enum esk_err parse_reserved(struct eski_proto_parser *parser,
                                   : eski_proto_reserve(set_of(parser), &type->reserved, reserved);
         }
     } while (err == ESK_OK && eski_token_is(parser, ","));
-    /* Each range of the statement gets its own copy of the options, which the arena bounds. */
+    /* Each range of the statement gets its own copy of the options, if there is room for all. The
+     * shortest option, "a=1,", has four bytes. */
     const struct eski_proto_parser at_options = *parser;
     err = err ? err : eski_token_take_options(parser, &options);
-    for (struct eski_proto_reserved *range = message != NULL ? message->reserved : NULL;
-         err == ESK_OK && is_for_extensions && options != NULL && range != earlier;
-         range = range->next) {
+    struct eski_proto_reserved *newest = message != NULL ? message->reserved : NULL;
+    uint64_t repeated = 0;
+    for (const struct eski_proto_reserved *range = newest;
+         range != earlier && range->next != earlier; range = range->next) {
+        repeated += (uint64_t)(parser->at - at_options.at) * (ESKI_PROTO_OPTION_BYTES / 4);
+    }
+    const bool keeps_options = err == ESK_OK && is_for_extensions && options != NULL &&
+                               eski_proto_may_repeat(set_of(parser), repeated);
+    for (struct eski_proto_reserved *range = newest;
+         err == ESK_OK && keeps_options && range != earlier; range = range->next) {
         struct eski_proto_parser again = at_options;
         err = eski_token_take_options(&again, &range->options);
     }

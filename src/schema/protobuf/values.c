@@ -253,7 +253,7 @@ static enum esk_err add_value(struct eski_proto_parser *parser, struct esk_slice
 }
 
 /* Adds an option for each value of a list, as protoc requires a repeated option to be written.
- * Returns false and changes nothing unless a list of values follows. */
+ * Returns false and changes nothing unless a list of values follows, and there is room for it. */
 static bool take_list(struct eski_proto_parser *parser, struct esk_slice name,
                       struct eski_proto_option **list) {
     struct eski_proto_parser ahead = *parser;
@@ -262,6 +262,9 @@ static bool take_list(struct eski_proto_parser *parser, struct esk_slice name,
         return false;
     }
     while (!eski_token_is(&ahead, "]")) {
+        if (!eski_proto_may_repeat(parser->file->set, name.size + ESKI_PROTO_OPTION_BYTES)) {
+            return false;
+        }
         /* The arena bounds the printed size only if each option has its own copy of the name. */
         const struct esk_slice own = eski_proto_copy(parser->file->set, name);
         if (own.data == NULL || eski_token_is(&ahead, "[") ||
