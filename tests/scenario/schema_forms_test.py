@@ -5,6 +5,7 @@ import base64
 import pytest
 from schemas_confluent_test import field
 
+from harness.broker import is_sanitized
 from harness.known_schemas import post, register_all
 
 PROTOBUF = "PROTOBUF"
@@ -124,6 +125,19 @@ def test_the_spellings_of_an_option_are_one_schema_and_other_values_another(clie
     others = ['.tags = ["b", "a"]', '.tags = ["a", "b"]', '.tags = "a"', '.doc = "a"']
     assert [register(user("(confluent.field_meta)" + each)) for each in others] == [2, 3, 4, 5]
     assert register(user("(x) = { a: 1, b { } }")) == register(user("(x) = {a:1 b:{}}")) == 6
+
+
+def test_a_long_name_that_an_option_repeats_takes_little_memory(broker, client):
+    def peak_kib():
+        with open(f"/proc/{broker.pid}/status", encoding="ascii") as status:
+            return int(status.read().split("VmHWM:")[1].split()[0])
+
+    before = peak_kib()
+    text = f"""import "google/protobuf/descriptor.proto"; enum E {{ {"A" * 50000} = 0; }}
+message R {{ repeated E e = 1; }} extend google.protobuf.FileOptions {{ optional R r = 5000; }}
+option (r) = {{ e: [{",".join("0" * 2000)}] }};"""
+    assert post(client, "s/versions", PROTOBUF, text).status == 200
+    assert is_sanitized() or peak_kib() - before < 50 << 10
 
 
 def test_an_option_that_a_reference_defines_is_converted(client):

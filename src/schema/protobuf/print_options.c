@@ -10,6 +10,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+/* The steps for each byte of a printed name, which keep such text below about 12 MB. */
+#define NAME_STEPS 8
+
 struct occurrence {
     struct eski_proto_item item;
     size_t position;
@@ -78,7 +81,7 @@ static void print_number(struct eski_proto_set *set, const struct eski_proto_typ
     while (value != NULL && value->number != (int32_t)bits) {
         value = eski_proto_spend(set, 1) ? value->next : NULL;
     }
-    if (value != NULL && eski_proto_spend(set, value->name.size)) {
+    if (value != NULL && eski_proto_spend(set, NAME_STEPS * value->name.size)) {
         eski_append(out, value->name);
         return;
     }
@@ -229,7 +232,7 @@ static bool visit_field(const struct printer *printer, const struct eski_proto_f
     struct eski_lines lines = eski_lines_begin();
     const size_t scope_size = field->scope != NULL ? field->scope->full_name.size : 0;
     bool fits = print_values(printer, field, all, count, &lines) &&
-                eski_proto_spend(printer->set, scope_size + field->name.size);
+                eski_proto_spend(printer->set, NAME_STEPS * (scope_size + field->name.size));
     if (fits && lines.count > 0) {
         struct esk_slice *values = esk_alloc(lines.count * sizeof *values);
         for (size_t i = 0, start = 0; i < lines.count; start = lines.ends[i++]) {
