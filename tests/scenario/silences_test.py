@@ -96,12 +96,23 @@ def test_a_silenced_client_does_not_hide_another(broker, client):
         until(lambda: state() == (set(), 2, True), state)
 
 
+def test_the_warning_about_an_invalid_topic_name_can_be_silenced(broker, client):
+    kafka = broker.kafka()
+
+    def warned():
+        kafka.produce("my topic", batch(b"v"))
+        return [each.get("topic") for each in health(client, 200).get("problems", [])]
+
+    until(lambda: warned() == ["my topic"], warned)
+    broker.esk("silence", "set", "typo", "--topic", "my topic")
+    until(lambda: warned() == [], warned)
+
+
 def test_a_wrong_silence_is_refused_with_the_cause(client):
     for body, words in (({}, "needs a group"), ({"reason": "group_stuck"}, "needs a group"),
                         ({"group": "", "topic": "t"}, "group must have 1 to 255"),
                         ({"group": "*-test"}, "only at its end"), ({"grup": "g"}, "group"),
-                        ({"topic": 1}, "topic"), ({"topic": "a,b"}, "topic"),
-                        ({"topic": "a b*"}, "topic"), ({"client_id": "c" * 160}, "use a prefix"),
+                        ({"topic": 1}, "topic"), ({"client_id": "c" * 160}, "use a prefix"),
                         *(({"address": address}, "matches no client") for address in (
                             "127.0.0.1:50000", "127.0.0.1:*", "localhost", "web-*", "[::1]",
                             "10.0.0.0/33", "FE80:*")),

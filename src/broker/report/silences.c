@@ -9,8 +9,6 @@
 #include "observe/limits.h"
 #include "security/acl.h"
 
-#include <stdlib.h>
-
 const struct esk_silences *esk_broker_silences(const struct esk_broker_shard *shard) {
     return &shard->catalogue.silences;
 }
@@ -95,13 +93,8 @@ static enum esk_err check_patterns(const struct esk_catalogue_silence_set *value
                         "client_id: warnings have only the first %d bytes of an id; use a prefix",
                         ESKI_CLIENT_ID_BYTES - 1);
     }
-    /* A prefix is valid if some name begins with it. */
-    char *topic = esk_text_format("%.*s%s", (int)(values->topic.size - is_prefix(values->topic)),
-                                  values->topic.size > 0 ? (const char *)values->topic.data : "",
-                                  values->topic.size == 0 || is_prefix(values->topic) ? "a" : "");
-    enum esk_err err = esk_topic_name_check(esk_slice_text(topic), error);
-    free(topic);
-    return err;
+    /* Any topic can match, because a client is also refused for a name that is invalid. */
+    return ESK_OK;
 }
 
 static enum esk_err check_silence(const struct esk_silences *silences,
