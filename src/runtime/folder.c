@@ -29,6 +29,11 @@ enum esk_err eski_runtime_folder_make(struct esk_platform *platform, const char 
     if (number == EEXIST && esk_path_stat(path, &status) == 0 && S_ISDIR(status.st_mode)) {
         return ESK_OK;
     }
+    /* The link's disk may still be mounted. The code stays, because no stored file is lost. */
+    if (number == EEXIST && esk_path_stat(path, &status) != 0 && errno == ENOENT) {
+        return esk_fail_errno(error, esk_err_from_errno(EEXIST), ENOENT,
+                              "%s is a link to a missing folder", path);
+    }
     return fail("make folder", path, number, error);
 }
 

@@ -143,3 +143,16 @@ def test_root_restores_and_converts_as_the_owner_of_the_data(make_broker, data_r
         assert {path.stat().st_uid for path in data.rglob("*")} == {OTHER_USER}
     assert broker.start().client().values("t") == ["kept"]
     assert broker.events("data-of-root", level="warn", user=OTHER_USER)
+
+
+@pytest.mark.parametrize("name", ["", "journal", "groups"])
+def test_a_link_to_a_missing_disk_is_retried(make_broker, data_root, name):
+    with Systemd() as systemd:
+        broker = make_broker("--shards", "1", environment=systemd.environment)
+        assert write(broker, "v").stop() == 0
+        link = broker.data_dir / name
+        link.rename(data_root / "absent")
+        link.symlink_to(data_root / "disk")
+        assert "link to a missing folder" in failure(broker.start(ready=False), 75)
+        (data_root / "absent").rename(data_root / "disk")
+        assert broker.start().client().values("t") == ["v"]
