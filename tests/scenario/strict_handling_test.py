@@ -156,6 +156,15 @@ def test_an_extension_without_an_action_is_accepted_with_a_warning_or_refused(cl
     assert re.match("shop .* group workers", *mistakes(client))
 
 
+def test_an_extension_is_noticed_after_a_take_with_the_default_duration(client):
+    client.create_topic("jobs")
+    client.produce("jobs", "a")
+    taken = queues.take(client)
+    answer = client.post("/groups/workers/ack", taken | {"lease_ms": 600000}, headers=STRICT)
+    assert '"action":"renew"' in refusal(answer)
+    assert not warning(client.post("/groups/workers/ack", taken, headers=STRICT))
+
+
 def test_strict_handling_refuses_whatever_a_route_would_ignore(client):
     client.create_topic("jobs")
     record = {"value": "v"}

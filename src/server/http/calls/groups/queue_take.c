@@ -183,7 +183,7 @@ void eski_take_run(struct esk_request *request) {
                          sizeof take->holder);
         take->holder &= ~ESK_HOLDER_IS_SESSION;
     }
-    call->names_duration = take->lock_ms > 0 && esk_queues_have_lease_durations(request->broker);
+    call->names_duration = esk_queues_have_lease_durations(request->broker);
     apply_settings(call);
     take->count = topic.partition_count;
     take->items = esk_alloc(take->count * sizeof *take->items);
