@@ -25,7 +25,7 @@ def test_a_safe_queue_retries_for_an_hour_and_then_keeps_a_copy(client):
     hostile = {"retention_bytes": 1, "cleanup_policy": "compact", "max_message_bytes": 1000}
     assert client.put("/cluster/defaults", {"config": hostile}).status == 200
     answer = client.put(QUEUE, {"topic": "jobs", "partitions": 2})
-    assert "x-es-warning" not in answer.headers
+    assert "the topic is compacted" in answer.headers["x-es-warning"]
     assert answer.json["retry_ms"] == 511000 + 15 * MINUTES_5
     assert len(client.get("/topics/jobs").json["partitions"]) == 2
     config = client.get("/topics/dlq.jobs/config").json
@@ -64,6 +64,14 @@ def test_a_set_up_changes_nothing_that_exists(broker, client):
     assert client.put("/groups/readers/queue", {"topic": "new"}).status == 409
     assert client.put("/groups/long/queue", {"topic": "x" * 249}).status == 400
     assert client.get("/topics/new").status == 404
+
+
+@pytest.mark.parametrize(("config", "remedy"), [
+    ({"retention_ms": 600000}, "raise its retention_ms"),
+    ({"cleanup_policy": "compact"}, "set its cleanup_policy to delete")])
+def test_a_set_up_warns_of_a_topic_that_deletes_unfinished_jobs(client, config, remedy):
+    client.create_topic("jobs", **config)
+    assert remedy in client.put(QUEUE, {"topic": "jobs"}).headers.get("x-es-warning", "")
 
 
 def test_a_set_up_needs_the_rights_of_its_steps(make_broker):

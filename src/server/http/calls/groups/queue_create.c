@@ -70,6 +70,23 @@ static uint64_t retry_ms_of(const struct esk_request *request) {
     return total_ms;
 }
 
+/* A job that its topic deletes gets no dead letter. */
+static void warn_of_topic(const struct create_call *call, uint64_t retry_ms) {
+    struct esk_topic_view jobs;
+    if (!esk_broker_topic_find(call->request->broker, call->topic, &jobs)) {
+        return;
+    }
+    if (jobs.config.cleanup_policy & ESK_CLEANUP_COMPACT) {
+        esk_request_warn(call->request, "the topic is compacted, so a job is lost if its key gets "
+                                        "a newer record; set its cleanup_policy to delete");
+    } else if (jobs.config.retention_ms >= 0 && (uint64_t)jobs.config.retention_ms < retry_ms) {
+        esk_request_warn(call->request,
+                         "the topic deletes jobs after %" PRId64
+                         " s, before their retries end; raise its retention_ms",
+                         jobs.config.retention_ms / 1000);
+    }
+}
+
 static void on_configured(struct esk_group_request *asked, enum esk_err err) {
     struct create_call *call = ESK_CONTAINER(asked, struct create_call, configuration.request);
     struct esk_request *request = call->request;
@@ -88,6 +105,7 @@ static void on_configured(struct esk_group_request *asked, enum esk_err err) {
         esk_request_warn(request, "dead letters have no copy of their job; set "
                                   "errors.deadletterqueue.copy.record.enable to true");
     }
+    warn_of_topic(call, retry_ms);
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
     esk_json_add_string_or_null(&writer, "group", asked->group);
