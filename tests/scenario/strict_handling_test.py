@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A request that succeeds without doing what was meant gets a warning, and the status names its
 client. With strict handling, such a request is refused before anything is written."""
+import json
 import re
 
 import pytest
@@ -78,6 +79,24 @@ def test_the_records_of_a_restarted_producer_are_not_dropped_in_silence(clients)
     assert re.match(r"shop \(127.0.0.1\) had 1 request with a warning for topic jobs.*checkout",
                     cause)
     until(lambda: not mistakes(first, 1))
+
+
+def test_a_new_schema_version_does_not_make_a_retry_differ(client):
+    def register(*more):
+        schema = {"type": "record", "name": "r", "fields": [{"name": "a", "type": "string"}, *more]}
+        answer = client.post("/subjects/jobs-value/versions", {"schema": json.dumps(schema)})
+        assert answer.status == 200
+
+    def send(text):
+        return client.post(PRODUCE, numbered((0, 0, {"a": text})) | {"encoding": "schema"},
+                           headers=STRICT)
+
+    client.create_topic("jobs")
+    register()
+    assert not warning(send("x"))
+    assert "is not stored" in refusal(send("y"))
+    register({"name": "b", "type": "int", "default": 1})
+    assert not warning(send("x"))
 
 
 def test_every_duplicate_of_a_large_retry_is_compared(client):

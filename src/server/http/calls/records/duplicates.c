@@ -18,6 +18,7 @@
 
 #define READ_BYTES_MAX (256u * 1024)
 #define READ_RECORDS_MAX 1000
+#define SCHEMA_PREFIX_BYTES 5 /* A zero and the schema's id. */
 
 struct comparison {
     struct esk_request *request;
@@ -27,6 +28,7 @@ struct comparison {
     const struct esk_produce_record **sorted;
     uint32_t next; /* The first record of `sorted` that is still to be compared. */
     uint32_t duplicate_count;
+    bool is_encoded; /* The broker has encoded the records with schemas. */
     const struct esk_produce_record *different; /* The first duplicate that differs, or NULL. */
     struct esk_consume consume;
 };
@@ -43,12 +45,22 @@ static int compare_places(const void *a, const void *b) {
     return (left > right) - (left < right);
 }
 
+/* The subject may have got a new version since the first attempt. The encodings of two schemas
+ * cannot be compared, so they count as equal. */
+static bool is_same(const struct comparison *comparison, struct esk_slice sent,
+                    struct esk_slice original) {
+    return esk_slice_equal(sent, original) ||
+           (comparison->is_encoded && sent.size >= SCHEMA_PREFIX_BYTES &&
+            original.size >= SCHEMA_PREFIX_BYTES && sent.data[0] == 0 && original.data[0] == 0 &&
+            memcmp(sent.data, original.data, SCHEMA_PREFIX_BYTES) != 0);
+}
+
 /* Null equals empty, because a compacted topic stores an empty value as null. */
 static void compare_next(struct comparison *comparison, struct esk_slice key,
                          struct esk_slice value) {
     const struct esk_produce_record *record = comparison->sorted[comparison->next++];
     if (comparison->different == NULL &&
-        !(esk_slice_equal(record->key, key) && esk_slice_equal(record->value, value))) {
+        !(is_same(comparison, record->key, key) && is_same(comparison, record->value, value))) {
         comparison->different = record;
     }
 }
@@ -223,9 +235,11 @@ static void on_produced(struct esk_produce *produce, enum esk_err err) {
     read_originals(comparison);
 }
 
-void eski_produce_and_compare(struct esk_request *request, struct esk_produce *produce) {
+void eski_produce_and_compare(struct esk_request *request, struct esk_produce *produce,
+                              bool is_encoded) {
     struct comparison *comparison = esk_alloc(sizeof *comparison);
-    *comparison = (struct comparison){request, produce, .done = produce->done};
+    *comparison =
+        (struct comparison){request, produce, .done = produce->done, .is_encoded = is_encoded};
     produce->done = on_produced;
     produce->context = comparison;
     if (request->response.is_strict && esk_broker_has_dry_produces(request->broker)) {

@@ -8,7 +8,9 @@
 
 /* Works like esk_broker_produce for an array of records with a producer_id. If a duplicate has
  * another key or value than its original, the request gets a warning, and with strict handling the
- * produce fails with ESK_ERR_INVALID. Call it in the request's loop. */
-void eski_produce_and_compare(struct esk_request *request, struct esk_produce *produce);
+ * produce fails with ESK_ERR_INVALID. Call it in the request's loop. `is_encoded` says that the
+ * broker has encoded the records with schemas. */
+void eski_produce_and_compare(struct esk_request *request, struct esk_produce *produce,
+                              bool is_encoded);
 
 #endif

@@ -575,7 +575,7 @@ void eski_produce_run(struct esk_request *request) {
     produce->done = on_produced;
     produce->is_abandoned = is_abandoned;
     if (produce->producer_id.data != NULL && !produce->condition.is_set) {
-        eski_produce_and_compare(request, produce);
+        eski_produce_and_compare(request, produce, call->encoding.request != NULL);
         return;
     }
     esk_broker_produce(request->broker, produce);
