@@ -129,6 +129,21 @@ def test_a_newest_replica_that_cannot_be_loaded_completes_an_older_one(make_clus
 
 
 @pytest.mark.slow
+def test_a_damaged_epoch_does_not_let_a_stale_replica_win(make_cluster):
+    cluster, brokers = found(make_cluster, 6)
+    wait_for_segments(brokers[2], record(5))
+    assert brokers[2].stop() == 0
+    write(cluster.settle()[1], 6, 18)
+    stop_all(cluster, brokers)
+    with segment_with(brokers[2], 5).open("r+b") as file:
+        file.seek(4096 + 15)  # The lowest byte of the first batch's leader epoch.
+        file.write(b"\x41")
+    salvage(brokers[2])
+    restore(cluster, brokers)
+    assert brokers[0].client().values("t") == records(0, 18)
+
+
+@pytest.mark.slow
 def test_records_that_do_not_fit_are_set_aside_and_reported(make_cluster):
     cluster, brokers = found(make_cluster, 10)
     wait_until_equal(cluster)

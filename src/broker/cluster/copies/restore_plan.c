@@ -78,6 +78,18 @@ static uint64_t first_conflict(const struct esk_buffer *older, const struct esk_
     return offset;
 }
 
+/* No checksum covers an epoch, so a salvaged log cannot outrank one that has committed as much. */
+static bool is_refuted(const struct esk_replica_audit *const audits[ESKI_PLAN_REPLICAS_MAX],
+                       const struct esk_replica_audit *audit, uint64_t last_epoch) {
+    for (size_t i = 0; i < ESKI_PLAN_REPLICAS_MAX && audit->may_be_salvaged; i++) {
+        if (audits[i] != NULL && !audits[i]->may_be_salvaged && audits[i]->last_term < last_epoch &&
+            audits[i]->committed_end >= audit->end_offset) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void eski_restore_plan_init(struct eski_restore_plan *plan,
                             const struct esk_replica_audit *const audits[ESKI_PLAN_REPLICAS_MAX]) {
     struct esk_buffer epochs[ESKI_PLAN_REPLICAS_MAX] = {0};
@@ -88,6 +100,9 @@ void eski_restore_plan_init(struct eski_restore_plan *plan,
         plan->replicas[i] =
             (struct eski_planned_replica){.audit = audits[i], .superseded_offset = UINT64_MAX};
         last_epochs[i] = audits[i] != NULL ? list_epochs(audits[i], &epochs[i]) : 0;
+        if (audits[i] != NULL && is_refuted(audits, audits[i], last_epochs[i])) {
+            last_epochs[i] = 0;
+        }
         size_t rank = i;
         for (; rank > 0 && last_epochs[newest_first[rank - 1]] < last_epochs[i]; rank--) {
             newest_first[rank] = newest_first[rank - 1];
