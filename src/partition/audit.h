@@ -59,8 +59,8 @@ enum esk_err esk_run_read(const struct esk_journal_options *journal,
                           struct esk_error *error);
 
 /* Extends the log of a partition that has been replayed as its group's only member. The file has a
- * log start (8 bytes), and then the consecutive batches from the log's end on. The state of
- * transactions and Kafka's producers is derived from these batches. As in a replay, nothing below
+ * log start and a highest epoch (8 bytes each), and then the batches from the log's end on. The
+ * state of transactions and Kafka's producers is derived from them. As in a replay, nothing below
  * the stored checkpoint changes, so the call may be repeated after a crash. */
 enum esk_err esk_partition_complete(struct esk_partition *partition, struct esk_file *file,
                                     struct esk_error *error);

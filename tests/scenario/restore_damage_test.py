@@ -214,6 +214,23 @@ def test_a_volume_with_a_damaged_journal_takes_part_after_the_printed_step(make_
 
 
 @pytest.mark.slow
+def test_a_damaged_epoch_in_an_appended_batch_does_not_become_the_term(make_cluster):
+    cluster, brokers = found(make_cluster, 7)
+    wait_until_equal(cluster)
+    assert brokers[2].stop() == 0
+    write(cluster.settle()[1], 7, 18)
+    stop_all(cluster, brokers)
+    with segment_with(brokers[0], 10).open("r+b") as file:
+        file.seek(4096 + 12)  # The leader epoch of the first batch.
+        file.write(b"\x7f\xff\xff\xff")
+    spoil(brokers[1], 10)
+    salvage(*brokers[:2])
+    restore(cluster, brokers)
+    assert max(row["term"] for row in cluster.replicas("t").values()) < 10000
+    assert brokers[0].client().values("t") == records(0, 18)
+
+
+@pytest.mark.slow
 def test_the_survivors_of_a_lost_majority_restore_what_any_of_them_has(make_cluster):
     cluster, brokers = found(make_cluster, size=5)
     client = brokers[0].client()

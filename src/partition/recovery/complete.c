@@ -68,7 +68,8 @@ static enum esk_err replay_batch(struct esk_partition *partition, struct esk_blo
 
 /* Replays the batch at *position of a file of `size` bytes, and advances the position. */
 static enum esk_err take_batch(struct esk_partition *partition, struct esk_file *file,
-                               uint64_t size, uint64_t *position, struct esk_error *error) {
+                               uint64_t size, uint64_t epoch_max, uint64_t *position,
+                               struct esk_error *error) {
     uint8_t head[ESK_BATCH_HEADER_BYTES];
     struct esk_batch_header header;
     enum esk_err err = esk_file_read_exactly(file, head, sizeof(head), *position, error);
@@ -85,6 +86,11 @@ static enum esk_err take_batch(struct esk_partition *partition, struct esk_file 
     if (err == ESK_OK && !esk_batch_crc_valid(batch->data, &header)) {
         err = esk_fail(error, ESK_ERR_CORRUPT, "it has a batch whose checksum is wrong");
     }
+    /* No checksum covers the epoch, and it becomes the group's term. */
+    if (header.leader_epoch < 0 || (uint64_t)header.leader_epoch > epoch_max) {
+        header.leader_epoch = (int32_t)epoch_max;
+        esk_store_u32(batch->data + ESK_BATCH_AT_LEADER_EPOCH, (uint32_t)epoch_max);
+    }
     err = err == ESK_OK ? replay_batch(partition, batch, &header, error) : err;
     *position += batch->size;
     esk_block_release(batch);
@@ -93,20 +99,19 @@ static enum esk_err take_batch(struct esk_partition *partition, struct esk_file 
 
 enum esk_err esk_partition_complete(struct esk_partition *partition, struct esk_file *file,
                                     struct esk_error *error) {
-    uint8_t log_start[8];
-    uint64_t size = 0, position = sizeof(log_start);
+    uint8_t head[16];
+    uint64_t size = 0, position = sizeof(head);
     ESK_ASSERT(partition->machine == NULL);
     ESK_ASSERT(esk_raft_group_state_is_alone(&partition->recovered));
     enum esk_err err = esk_file_size(file, &size, error);
-    err = err == ESK_OK ? esk_file_read_exactly(file, log_start, sizeof(log_start), 0, error) : err;
+    err = err == ESK_OK ? esk_file_read_exactly(file, head, sizeof(head), 0, error) : err;
     /* An empty value may be a Kafka client's, which compaction must not take for a tombstone. */
     if (err == ESK_OK && position < size && partition->producers.empty_stays_from == UINT64_MAX) {
         err = replay_offset(partition, ESK_ENTRY_KEEP_EMPTY_VALUES, partition->next_offset, error);
     }
     while (err == ESK_OK && position < size) {
-        err = take_batch(partition, file, size, &position, error);
+        err = take_batch(partition, file, size, esk_load_u64(head + 8), &position, error);
     }
-    return err == ESK_OK
-               ? replay_offset(partition, ESK_ENTRY_LOG_START, esk_load_u64(log_start), error)
-               : err;
+    return err == ESK_OK ? replay_offset(partition, ESK_ENTRY_LOG_START, esk_load_u64(head), error)
+                         : err;
 }

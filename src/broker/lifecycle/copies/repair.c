@@ -200,10 +200,14 @@ static enum esk_err store_completion(struct eski_collector *collector,
     char *path = esk_text_format("%s/" ESKI_COLLECTED_PARTS_FOLDER "/%" PRIu64
                                  "/" ESKI_COMPLETIONS_FOLDER "/%016" PRIx64,
                                  declaring->folder, declaring->layout.layout, choice->group_id);
-    uint8_t log_start[8];
-    uint64_t position = sizeof(log_start);
+    uint8_t head[16];
+    uint64_t position = sizeof(head), epoch_max = 0;
     struct esk_file *file = NULL;
-    esk_store_u64(log_start, plan->log_start);
+    for (size_t i = 0; i < plan->pieces.size / sizeof(*pieces); i++) {
+        epoch_max = ESK_MAX(epoch_max, pieces[i].part.epoch);
+    }
+    esk_store_u64(head, plan->log_start);
+    esk_store_u64(head + 8, epoch_max);
     enum esk_err err = eski_collector_make_folders(collector, path);
     if (err == ESK_OK) {
         err = esk_file_open(declaring->platform, path,
@@ -211,8 +215,7 @@ static enum esk_err store_completion(struct eski_collector *collector,
                             collector->error);
     }
     if (err == ESK_OK) {
-        err =
-            esk_file_write(file, &(struct esk_slice){log_start, position}, 1, 0, collector->error);
+        err = esk_file_write(file, &(struct esk_slice){head, position}, 1, 0, collector->error);
     }
     for (size_t i = 0; i < plan->pieces.size / sizeof(*pieces) && err == ESK_OK; i++) {
         bool is_intact;
