@@ -14,6 +14,7 @@ struct esk_partition;
 struct esk_replica_audit {
     uint64_t group_id;
     uint64_t term, last_term; /* Of the replica, and of its last entry. */
+    uint64_t last_index;
     uint64_t log_start;
     uint64_t files_start;   /* From the log start up to here, tiered storage has the records. */
     uint64_t written_end;   /* A replay writes only the journal's batches from this offset on. */

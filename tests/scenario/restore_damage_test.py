@@ -92,6 +92,27 @@ def test_the_printed_remedy_keeps_the_records_of_nodes_that_lost_their_journals(
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("stale", [1, 2])
+def test_the_next_best_catalogue_replaces_one_that_cannot_be_loaded(make_cluster, stale):
+    cluster, brokers = found(make_cluster, 3)
+    client = brokers[0].client()
+    client.create_topic("busy", replicas=1)
+    brokers[0].esk("cluster", "move", "busy", "0", str(brokers[0].node), "--wait")
+    write(brokers[0], 100, 130, "busy")  # The first node has the most entries, and so collects.
+    wait_until_equal(cluster)
+    brokers[stale].kill9()
+    until(lambda: cluster.leader("t"))
+    client.create_topic("later", replicas=1)
+    client.produce("later", "acknowledged")
+    cluster.until(lambda: len({row["last_index"] for row in cluster.replicas(None).values()}) == 1)
+    brokers[3 - stale].kill9()  # A handover would raise the term.
+    assert brokers[0].stop() == 0
+    damage.flip(max(brokers[0].data_dir.glob(f"groups/{0:016x}/*.snapshot")), 50)
+    restore(cluster, brokers)
+    assert brokers[0].client().values("later") == ["acknowledged"]
+
+
+@pytest.mark.slow
 def test_a_damaged_segment_is_repaired_from_a_journal(make_cluster):
     cluster, brokers = found(make_cluster, 3)
     wait_until_equal(cluster)

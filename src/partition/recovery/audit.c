@@ -37,6 +37,7 @@ static struct replica replica_at_checkpoint(const struct esk_journal_recovery *r
     struct replica replica = {.audit = {.group_id = state->group_id,
                                         .term = state->term,
                                         .last_term = checkpoint->applied_term,
+                                        .last_index = checkpoint->applied_index,
                                         .log_start = checkpoint->log_start_offset,
                                         .written_end = checkpoint->next_offset,
                                         .committed_end = checkpoint->next_offset,
@@ -149,6 +150,7 @@ static enum esk_err follow_entry(void *by_group, uint64_t group_id, const struct
     audit->is_mirrored |= entry->kind == ESK_ENTRY_MIRRORED_STATE;
     audit->may_be_salvaged = false;
     audit->last_term = entry->term;
+    audit->last_index = entry->index;
     if (entry->index <= replica->state->commit_index) {
         audit->committed_end = audit->end_offset;
     }

@@ -29,6 +29,7 @@ bool eski_audits_serde(struct esk_serde *serde, struct eski_audits *audits) {
         ESK_SERDE(serde, audit->group_id);
         ESK_SERDE(serde, audit->term);
         ESK_SERDE(serde, audit->last_term);
+        ESK_SERDE(serde, audit->last_index);
         ESK_SERDE(serde, audit->log_start);
         ESK_SERDE(serde, audit->files_start);
         ESK_SERDE(serde, audit->written_end);

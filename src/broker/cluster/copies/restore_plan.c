@@ -328,7 +328,10 @@ static bool wins_tie(const struct esk_replica_audit *one, const struct esk_repli
     if (one->last_term != other->last_term) {
         return one->last_term > other->last_term;
     }
-    return one->end_offset > other->end_offset;
+    /* A state machine has no offsets, and a salvage makes the index up. */
+    return one->may_be_salvaged && one->end_offset != other->end_offset
+               ? one->end_offset > other->end_offset
+               : one->last_index > other->last_index;
 }
 
 size_t eski_restore_plan_choose(struct eski_restore_plan *plan, size_t preferred) {
