@@ -177,14 +177,10 @@ def test_records_that_do_not_fit_are_set_aside_and_reported(make_cluster):
             segment.unlink()
             segment.with_suffix(".index").unlink()
     salvage(*brokers[:2])
-    before = [set_aside(broker) for broker in brokers]
     collector = restore(cluster, brokers)
-    assert brokers[0].client().values("t") == records(0, 10)
-    assert spans(collector, "copy-incomplete") == [(15, 18)] * 2
-    for broker, earlier in zip(brokers[:2], before, strict=False):
-        assert spans(broker, "copy-set-aside") == [(15, 18)]
-        assert set_aside(broker) == earlier + records(15, 18)
-    assert not (brokers[2].data_dir / "lost").exists()
+    assert committed_values(cluster.leader("t").kafka(), "t", offset=15) == records(15, 18)
+    assert spans(collector, "copy-incomplete") == [(0, 10)]
+    assert set(set_aside(brokers[2])) == set(records(0, 10))
 
 
 @pytest.mark.slow

@@ -308,7 +308,9 @@ static uint64_t count_left(struct eski_restore_plan *plan, size_t base) {
     for (size_t i = 0; i < ESKI_PLAN_REPLICAS_MAX; i++) {
         uint64_t count = 0;
         ranges.size = 0;
-        if (plan->replicas[i].audit != NULL && !plan->replicas[i].is_given_up) {
+        /* Retention or a trim has most likely removed a log that ends before the base begins. */
+        if (plan->replicas[i].audit != NULL && !plan->replicas[i].is_given_up &&
+            plan->replicas[i].audit->end_offset >= plan->replicas[base].audit->log_start) {
             list_below(plan, i, plan->replicas[i].superseded_offset, &ranges);
         }
         EACH (struct eski_record_range, range, &ranges) {

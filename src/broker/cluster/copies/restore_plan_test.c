@@ -141,7 +141,7 @@ static void holes_are_filled_from_several_replicas(void **state) {
 static void salvaged_replicas_extend_the_intact_one(void **state) {
     (void)state;
     expect(LOGS(INTACT("11", 1), SALVAGED(".112"), SALVAGED("...222")), 0, "--1122", "------");
-    expect(LOGS(INTACT("111", 1), SALVAGED("....22")), 0, "------", "----11");
+    expect(LOGS(INTACT("111", 1), SALVAGED("....22")), 1, "------", "111---");
 }
 
 static void the_replica_that_keeps_the_most_becomes_the_base(void **state) {
