@@ -29,7 +29,11 @@ static bool has_device_per_snapshot(const char *folder) {
                                      F2FS_SUPER_MAGIC,     ZFS_MAGIC,       TMPFS_MAGIC,
                                      OVERLAYFS_SUPER_MAGIC};
     struct statfs status = {0};
-    (void)statfs(folder, &status);
+    int descriptor = esk_path_open(folder, O_PATH | O_CLOEXEC, 0);
+    if (descriptor >= 0) {
+        (void)fstatfs(descriptor, &status);
+        close(descriptor);
+    }
     for (size_t i = 0; i < sizeof(types) / sizeof(*types); i++) {
         if (types[i] == (uint32_t)status.f_type) {
             return true;
@@ -59,7 +63,7 @@ static char *find_line(const char *path, const char *prefix) {
 /* Returns the folder's line of /proc/self/mountinfo, or NULL. The caller frees it. */
 static char *describe_mount(const char *folder) {
     static const char label[] = "mnt_id:";
-    int descriptor = open(folder, O_PATH | O_CLOEXEC);
+    int descriptor = esk_path_open(folder, O_PATH | O_CLOEXEC, 0);
     if (descriptor < 0) {
         return NULL;
     }
