@@ -74,6 +74,43 @@ def test_a_set_up_warns_of_a_topic_that_deletes_unfinished_jobs(client, config, 
     assert remedy in client.put(QUEUE, {"topic": "jobs"}).headers.get("x-es-warning", "")
 
 
+def test_jobs_are_counted_and_warned_of_before_the_first_take(broker, client):
+    broker.esk("queue", "create", "workers", "jobs", "-p", "2")
+    client.produce("jobs", {"value": "a", "partition": 1})
+    assert [each["waiting"] for each in client.get(QUEUE).json["partitions"]] == [0, 1]
+    assert b'esker_group_lag_seconds{group="workers"' in client.get("/metrics").body
+    warning = {("workers", "jobs", "queue_without_workers")}
+    until(lambda: group_warnings(client, 1000) == warning)
+    assert client.put(QUEUE, {"topic": "jobs"}).status == 200  # This is no worker's request.
+    assert group_warnings(client, 1000) == warning
+    taken = take(client)
+    assert seen(taken) == [("a", 1)]
+    assert client.put(QUEUE, {"topic": "jobs"}).status == 200
+    assert ack(client, taken).json["acknowledged"] == 1
+    assert client.put(QUEUE, {"topic": "jobs"}).status == 200
+    assert not seen(take(client))
+
+
+@pytest.mark.parametrize(("start", "jobs"), [
+    ("latest", ["new"]), ("earliest", ["old", "new"]), ("by_duration:PT1H", ["old", "new"])])
+def test_a_set_up_starts_where_the_group_s_setting_says(client, start, jobs):
+    client.create_topic("jobs")
+    client.produce("jobs", "old")
+    assert client.put(CONFIG, {"share.auto.offset.reset": start}).status == 200
+    assert client.put(QUEUE, {"topic": "jobs"}).status == 200
+    client.produce("jobs", "new")
+    assert [each["waiting"] for each in client.get(QUEUE).json["partitions"]] == [len(jobs)]
+    assert seen(take(client)) == [(job, 1) for job in jobs]
+
+
+def test_a_set_up_on_any_node_starts_in_all_new_partitions(make_cluster):
+    for node in make_cluster(3):
+        client, route = node.client(), f"/groups/g{node.node}/queue"
+        answer = client.put(route, {"topic": f"t{node.node}", "partitions": 4})
+        assert answer.status == 200 and "x-es-warning" not in answer.headers, answer
+        assert len(client.get(route).json["partitions"]) == 4
+
+
 def test_a_set_up_needs_the_rights_of_its_steps(make_broker):
     broker = make_broker("--auth", "required")
     admin = Admin(broker)

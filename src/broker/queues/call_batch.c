@@ -243,7 +243,7 @@ static void acquire_records(struct call_batch *call_batch, struct esk_queue_call
             esk_queue_window_acquire(&open->window, &rules, item->log_start, item->log_end,
                                      &acquisition, &ranges);
         }
-        if (open != NULL && open->exists) {
+        if (open != NULL && open->exists && call->records_max > 0) { /* Else no worker asks. */
             note_acquisition(call_batch, open, count_taken(&ranges));
         }
         item->range_count = (uint32_t)(ranges.size / sizeof *item->ranges);

@@ -23,7 +23,7 @@ struct esk_queue_take {
     struct esk_group_request request;
     uint64_t holder;
     uint32_t lock_ms;
-    uint32_t records_max;
+    uint32_t records_max; /* With 0, the take only starts the group in partitions new to it. */
     /* The limit for `records`. The last record, or a sole batch, may exceed it. */
     uint64_t bytes_max;
     uint32_t wait_ms;

@@ -5,11 +5,14 @@
  *   create the share group, which fails for a consumer group or for another key's group
  *   create the topic and then the dead-letter topic, unless they exist
  *   give the group those of the safe settings that it lacks
+ *   take no jobs, which starts the group in each partition that it has not read yet
  *
  * No step changes what exists, so a request that has failed halfway can be repeated. */
 #include "server/http/calls/groups/queue_private.h"
 
 #include "base/min_max.h"
+#include "broker/core/memory.h"
+#include "broker/queues/take.h"
 #include "model/limits.h"
 #include "model/names.h"
 
@@ -38,6 +41,7 @@ struct create_call {
     struct esk_topic_operation operation;
     struct esk_topic_config_change change;
     struct esk_consumer_group_configuration configuration;
+    struct esk_queue_take take;
 };
 
 enum esk_err eski_queue_create_read(struct esk_request *request, const struct esk_json_value *body,
@@ -55,6 +59,13 @@ enum esk_err eski_queue_create_read(struct esk_request *request, const struct es
 static int64_t setting_of(const struct esk_request *request, enum esk_group_setting_id id) {
     return esk_group_setting(esk_broker_group_settings(request->broker), request->parameters[0],
                              id);
+}
+
+/* An admin does not become the owner, so that the workers' key can. */
+static struct esk_group_request group_request_of(const struct esk_request *request) {
+    const struct esk_group_access *access = &request->group_access;
+    return (struct esk_group_request){request->parameters[0], access->admin ? 0 : access->owner,
+                                      .admin = access->admin};
 }
 
 /* Returns the sum of the delays between the deliveries of a job that always fails at once. */
@@ -87,12 +98,23 @@ static void warn_of_topic(const struct create_call *call, uint64_t retry_ms) {
     }
 }
 
-static void on_configured(struct esk_group_request *asked, enum esk_err err) {
-    struct create_call *call = ESK_CONTAINER(asked, struct create_call, configuration.request);
+static void on_started(struct esk_group_request *asked, enum esk_err err) {
+    struct create_call *call = ESK_CONTAINER(asked, struct create_call, take.request);
     struct esk_request *request = call->request;
     if (err != ESK_OK) {
         esk_respond_error(request, err, &asked->error);
         return;
+    }
+    /* One unavailable partition must not keep an application from starting. */
+    for (size_t i = 0; i < call->take.count; i++) {
+        if (call->take.items[i].err != ESK_OK) {
+            esk_request_warn(
+                request,
+                "partition %zu is unavailable; if it is new to the queue, its jobs are "
+                "counted only after a take, or a repeat of this request",
+                i);
+            break;
+        }
     }
     uint64_t retry_ms = retry_ms_of(request);
     if (retry_ms < OUTAGE_MS) {
@@ -114,6 +136,47 @@ static void on_configured(struct esk_group_request *asked, enum esk_err err) {
     esk_json_add_uint64(&writer, "retry_ms", retry_ms);
     esk_json_close_object(&writer);
     esk_respond(request, 200);
+}
+
+static void clean_take(struct esk_request *request) {
+    struct create_call *call = esk_request_call(request, sizeof *call);
+    esk_queue_take_fini(&call->take);
+    free(call->take.items);
+    esk_request_memory_release(request->broker, ESK_BUDGET_FETCHES,
+                               call->take.count * sizeof *call->take.items);
+}
+
+/* Jobs are counted, and cause warnings, only in the partitions in which the group has started. */
+static void on_configured(struct esk_group_request *asked, enum esk_err err) {
+    struct create_call *call = ESK_CONTAINER(asked, struct create_call, configuration.request);
+    struct esk_request *request = call->request;
+    struct esk_queue_take *take = &call->take;
+    struct esk_topic_view topic;
+    if (err != ESK_OK) {
+        esk_respond_error(request, err, &asked->error);
+        return;
+    }
+    if (!eski_topic_find_or_refuse(request, call->topic, &topic)) {
+        return;
+    }
+    if (!esk_request_memory_acquire(request->broker, ESK_BUDGET_FETCHES,
+                                    topic.partition_count * sizeof *take->items)) {
+        esk_respond_error(request, esk_request_out_of_memory(&asked->error), &asked->error);
+        return;
+    }
+    *take = (struct esk_queue_take){.request = group_request_of(request),
+                                    .holder = 1, /* Any holder will do, because it gets no locks. */
+                                    .bytes_max = 1,
+                                    .start = setting_of(request, ESK_GROUP_SHARE_AUTO_OFFSET_RESET),
+                                    .items = esk_alloc(topic.partition_count * sizeof *take->items),
+                                    .count = topic.partition_count};
+    take->request.done = on_started;
+    for (uint32_t p = 0; p < topic.partition_count; p++) {
+        take->items[p] = (struct esk_queue_take_item){
+            call->topic, esk_partition_group(&topic.groups, 0), .partition = p};
+    }
+    request->clean = clean_take;
+    esk_broker_queue_take(request->broker, take);
 }
 
 /* Returns false, after responding, if the last creation has failed. */
@@ -209,7 +272,6 @@ static enum esk_err choose_letter_topic(struct create_call *call, struct esk_err
 
 void eski_queue_create_run(struct esk_request *request) {
     struct create_call *call = esk_request_call(request, sizeof *call);
-    const struct esk_group_access *access = &request->group_access;
     struct esk_error error;
     if (choose_letter_topic(call, &error) != ESK_OK) {
         esk_respond_error(request, error.code, &error);
@@ -228,10 +290,7 @@ void eski_queue_create_run(struct esk_request *request) {
             "on the topic and Write on the dead-letter topic");
         return;
     }
-    /* An admin does not become the owner, so that the workers' key can. */
     call->queue_call = (struct esk_queue_call){
-        .rpc.done = on_group,
-        .request = {request->parameters[0], access->admin ? 0 : access->owner, access->admin},
-        .action = ESK_QUEUE_CREATE};
+        .rpc.done = on_group, .request = group_request_of(request), .action = ESK_QUEUE_CREATE};
     esk_broker_queue_call(request->broker, &call->queue_call);
 }
