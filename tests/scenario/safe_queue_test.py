@@ -116,9 +116,11 @@ def test_a_set_up_needs_the_rights_of_its_steps(make_broker):
     admin = Admin(broker)
     worker, owner = admin.add_user("worker", "write:jobs"), admin.add_user("owner")
     assert worker.http.put(QUEUE, {"topic": "jobs"}).status == 403
-    for operation, topic in ("Create", "mails"), ("Create", "dlq.mails"), ("Read", "mails"), (
-            "Write", "dlq.mails"):
-        assert owner.http.put("/groups/mailer/queue", {"topic": "mails"}).status == 403
+    for operation, topic in ("Create", "dlq.mails"), ("Write", "dlq.mails"), ("Create", "mails"), (
+            "Read", "mails"):
+        answer = owner.http.put("/groups/mailer/queue", {"topic": "mails"})
+        assert answer.status == 403
+        assert re.search(f"topic '{topic}': .* {operation.lower()} ", answer.error), answer
         assert admin.http.get("/topics").json["topics"] == []
         assert admin.http.post("/admin/acls", {"acls": [{
             "permission": "allow", "principal": "User:owner", "operation": operation.lower(),
@@ -130,6 +132,9 @@ def test_a_set_up_needs_the_rights_of_its_steps(make_broker):
     worker.http.produce("jobs", "a")
     assert ack(worker.http, take(worker.http), "reject").status == 200
     dead_letters.wait_for_dead(admin.http, 1)
+    answer = worker.http.post("/groups/workers/redrive", {})
+    assert answer.status == 403
+    assert "'dlq.jobs': the key has no grant to read" in answer.error
 
 
 def test_every_node_warns_of_jobs_that_are_given_up_without_a_letter(make_cluster):

@@ -362,8 +362,12 @@ static enum esk_err find_letter_topic(struct eski_redrive *redrive, struct esk_e
     request->from = esk_arena_copy(&request->arena, name);
     const struct esk_topic *topic = eski_serving_topic(redrive->shard, name);
     enum esk_err err = esk_caller_check(request->caller, ESK_ACTION_READ, name, error);
-    if (err != ESK_OK || topic == NULL) {
-        return err ? err : eski_unknown_topic(name, error);
+    if (err != ESK_OK) {
+        esk_wrap(error, "the dead-letter topic '%.*s'", (int)name.size, (const char *)name.data);
+        return err;
+    }
+    if (topic == NULL) {
+        return eski_unknown_topic(name, error);
     }
     redrive->letter_topic = topic->topic_id;
     return request->cursor.partition < topic->partition_count

@@ -270,6 +270,23 @@ static enum esk_err choose_letter_topic(struct create_call *call, struct esk_err
     return err;
 }
 
+/* Returns false, after responding, unless the caller may create the topic and do `action` on it. */
+static bool authorize(struct esk_request *request, const char *role, struct esk_slice topic,
+                      enum esk_action action) {
+    struct esk_error error;
+    request->topic = topic;
+    enum esk_err err = esk_need_check_topic(esk_need_find(ESK_NEED_HTTP, "queue_create"),
+                                            &request->caller, topic, &error);
+    if (err == ESK_OK && (err = esk_caller_check(&request->caller, action, topic, &error))) {
+        esk_wrap(&error, "dead letters are written with the caller's rights");
+    }
+    if (err != ESK_OK) {
+        esk_wrap(&error, "%s '%.*s'", role, (int)topic.size, (const char *)topic.data);
+        esk_respond_error(request, err, &error);
+    }
+    return err == ESK_OK;
+}
+
 void eski_queue_create_run(struct esk_request *request) {
     struct create_call *call = esk_request_call(request, sizeof *call);
     struct esk_error error;
@@ -277,17 +294,9 @@ void eski_queue_create_run(struct esk_request *request) {
         esk_respond_error(request, error.code, &error);
         return;
     }
-    if (!esk_request_authorize(request, call->letter_topic) ||
-        !esk_request_authorize(request, call->topic) ||
+    if (!authorize(request, "the dead-letter topic", call->letter_topic, ESK_ACTION_WRITE) ||
+        !authorize(request, "the topic", call->topic, ESK_ACTION_READ) ||
         !eski_queue_require_level(request, "this route")) {
-        return;
-    }
-    if (!esk_caller_may(&request->caller, ESK_ACTION_READ, call->topic) ||
-        !esk_caller_may(&request->caller, ESK_ACTION_WRITE, call->letter_topic)) {
-        esk_respond_error_text(
-            request, ESK_ERR_FORBIDDEN,
-            "dead letters are written with the caller's rights, so it needs Read "
-            "on the topic and Write on the dead-letter topic");
         return;
     }
     call->queue_call = (struct esk_queue_call){
