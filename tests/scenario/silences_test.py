@@ -108,6 +108,19 @@ def test_the_warning_about_an_invalid_topic_name_can_be_silenced(broker, client)
     until(lambda: warned() == [], warned)
 
 
+def test_one_warning_matches_all_five_options(broker, client):
+    def state():
+        client.post("/groups/mailer/take", {"topic": "missing"}, headers={"User-Agent": "shop"})
+        found = health(client, 200)
+        return ("client_refused" in {each["reason"] for each in found.get("problems", [])},
+                found.get("silenced_warnings", 0))
+
+    until(lambda: state() == (True, 0), state)
+    broker.esk("silence", "set", "s", "--group", "mailer", "--topic", "missing", "--client-id",
+               "shop", "--user", "ANONYMOUS", "--address", "127.0.0.1")
+    until(lambda: state() == (False, 1), state)
+
+
 def test_a_wrong_silence_is_refused_with_the_cause(client):
     for body, words in (({}, "needs a group"), ({"reason": "group_stuck"}, "needs a group"),
                         ({"group": "", "topic": "t"}, "group must have 1 to 255"),
@@ -117,6 +130,9 @@ def test_a_wrong_silence_is_refused_with_the_cause(client):
                             "127.0.0.1:50000", "127.0.0.1:*", "localhost", "web-*", "[::1]",
                             "10.0.0.0/33", "FE80:*")),
                         ({"user": "ann", "reason": "group_stuck"}, "names no user"),
+                        ({"user": "ann", "reason": "jobs_given_up"}, "names no user"),
+                        ({"topic": "t", "reason": "group_rebalancing"}, "names no topic"),
+                        ({"topic": "t", "reason": "dead_letters_blocked"}, "names no topic"),
                         ({"group": "g", "reason": "keys_split"}, "names no group"),
                         ({"topic": "t", "reason": "client_throttled"}, "names no topic"),
                         *(({"topic": "t", "reason": reason}, "no warning that can be silenced")

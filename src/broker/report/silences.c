@@ -29,9 +29,11 @@ static const char *find_unused_option(const struct esk_catalogue_silence_set *va
         const char *prefix; /* Of the reason. Reasons that are not listed have all options. */
         unsigned options;
     } reasons[] = {
+        {"group_rebalancing", GROUP},
         {"group_", GROUP | TOPIC},
         {"queue_", GROUP | TOPIC},
-        {"dead_letters_blocked", GROUP | TOPIC},
+        {"jobs_given_up", GROUP | TOPIC},
+        {"dead_letters_blocked", GROUP},
         {"partition_hot", GROUP | TOPIC},
         {"keys_split", TOPIC},
         {"client_throttled", CLIENT_ID | USER | ADDRESS},
