@@ -89,6 +89,14 @@ def test_keys_are_shown_found_and_copied_as_integers(broker, client, letters):
     assert client.get("/topics/orders/records?integer_key=1x").status == 400
 
 
+def test_a_search_sends_one_letter_back(broker, letters):
+    found = broker.esk("search", "orders-dlt", "--key-format", "int64", "--record-key", "4712",
+                       "--json", "--encoding", "base64").stdout
+    broker.esk("produce", "orders", "--records", "--drop-failure-headers", "--partition-header",
+               "kafka_dlt-original-partition", stdin=found)
+    assert stored(broker, "orders", "headers") == stored(broker, "orders-dlt", "headers")[1:]
+
+
 def test_the_guide_s_pipes_keep_keys_and_partitions(broker, client, tmp_path):
     origins = {"orders-dlt": "orders", "sink-dlq": "payments"}
     for source, topic in origins.items():
