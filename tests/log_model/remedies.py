@@ -101,8 +101,16 @@ def read_until_error(run, log, end):
             return seen
 
 
-def adopt_what_remains(run, holdings, certain_ends):
-    """Checks a remedy's outcome. Each log must be readable at least up to its certain end."""
+def await_saved_manifest(run, log):
+    [line, *_] = until(lambda: [line for broker in run.site.running for line in broker.events(
+        "tier-manifest-saved", topic=log.topic, partition=log.partition)], "tier-manifest-saved")
+    assert run.store.names(line["object"])
+    run.paths["saved_manifests"] += 1
+
+
+def adopt_what_remains(run, holdings, certain_ends, without_manifest=None):
+    """Checks a remedy's outcome. Each log must be readable at least up to its certain end. The log
+    `without_manifest` may begin after its uploaded records, if a node saves their manifest."""
     run.restart_clients()
     outcomes = []
     for log in run.logs:
@@ -110,6 +118,9 @@ def adopt_what_remains(run, holdings, certain_ends):
             start, stable, end = run.site.bounds(log)
             if stable == end:
                 break
+        if log is without_manifest and start > log.start:
+            await_saved_manifest(run, log)
+            log.start = start
         assert start <= log.start, f"{log} begins at {start}"
         log.start = start  # A trim may have been only in a lost journal.
         seen = read_until_error(run, log, end)
@@ -189,7 +200,8 @@ def lose_most_replicas(run, log):
                              check=False).returncode == 0, "accept-loss")
     site.settle()
     adopt_what_remains(run, holdings, [end if each is log else each.end
-                                       for each, end in zip(run.logs, ends, strict=True)])
+                                       for each, end in zip(run.logs, ends, strict=True)],
+                       without_manifest=log if log.config.get("tiered") else None)
     run.paths["accepted_partitions"] += 1
 
 
