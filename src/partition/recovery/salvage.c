@@ -173,8 +173,30 @@ static enum esk_err pad_segments(const struct esk_partition *partition,
 
 /* --- Deriving a Raft group's state from its files, without the journal --- */
 
-/* Finds the end of the last segment file that has data. A compacted segment is always sealed, so in
- * that case the result is an empty segment that follows it. */
+static void note_epoch(void *context, const struct esk_batch_header *header,
+                       struct esk_slice batch) {
+    struct esk_segment_end *end = context;
+    (void)batch;
+    end->leader_epoch = (uint64_t)ESK_MAX(header->leader_epoch, 0);
+}
+
+/* A compacted segment or an offset gap is always sealed, so the log ends with an empty segment that
+ * follows it. The epoch is that of its last intact batch. */
+static enum esk_err find_compacted_end(const struct esk_partition *partition, uint64_t base_offset,
+                                       struct esk_segment_end *end, struct esk_error *error) {
+    const struct esk_storage *storage = partition->shard->options.storage;
+    struct esk_segment_summary summary;
+    enum esk_err err =
+        esk_segment_load(storage, partition->group_id, base_offset, &summary, NULL, error);
+    if (err != ESK_OK) {
+        return err;
+    }
+    end->next_offset = summary.end_offset;
+    err = esk_segment_visit_batches(storage, partition->group_id, &summary, note_epoch, end, error);
+    return err == ESK_ERR_CORRUPT ? ESK_OK : err;
+}
+
+/* Finds the end of the last segment file that has data, and the epoch of its last batch. */
 static enum esk_err find_files_end(const struct esk_partition *partition, uint64_t *base_offset,
                                    struct esk_segment_end *end, struct esk_error *error) {
     const struct esk_storage *storage = partition->shard->options.storage;
@@ -185,11 +207,9 @@ static enum esk_err find_files_end(const struct esk_partition *partition, uint64
     enum esk_err err = esk_segment_list(storage, partition->group_id, &files, &count, error);
     while (err == ESK_OK && count > 0 && end->bytes == 0) {
         const struct esk_segment_file *file = &files[--count];
-        struct esk_segment_summary summary;
         if (file->revision > 0) {
-            err = esk_segment_load(storage, partition->group_id, file->base_offset, &summary, NULL,
-                                   error);
-            *base_offset = end->next_offset = err == ESK_OK ? summary.end_offset : 0;
+            err = find_compacted_end(partition, file->base_offset, end, error);
+            *base_offset = end->next_offset;
             break;
         }
         *base_offset = file->base_offset;
