@@ -83,10 +83,15 @@ def test_the_printed_remedy_keeps_the_records_of_nodes_that_lost_their_journals(
     said = until(lambda: "--declare-copy" in (text := " ".join(
         brokers[2].esk("status", check=False).stdout.split())) and text)
     assert advised(said, "restore")[0] == RESTORE[0]
+    assert "copy their data directories" in said and "do not return" in said
 
     collector = restore(cluster, brokers)
     assert committed_values(cluster.leader("t").kafka(), "t") == [*records(0, 18), "committed"]
-    assert collector.events("copy-incomplete")
+    [line] = collector.events("copy-incomplete", topic="t", partition=0)
+    assert line["offset"] == 18 + 5 and "only in lost journals" in line["text"]
+    assert collector.events("copy-incomplete", topic="$catalogue")
+    assert collector.events("copy-incomplete", topic="$offsets")
+    assert "are lost" not in collector.events("new-cluster")[0]["text"]
     assert [text for broker in brokers for text in set_aside(broker)] == [
         "of a topic that the catalogue has lost"]
 
@@ -110,6 +115,19 @@ def test_the_next_best_catalogue_replaces_one_that_cannot_be_loaded(make_cluster
     damage.flip(max(brokers[0].data_dir.glob(f"groups/{0:016x}/*.snapshot")), 50)
     restore(cluster, brokers)
     assert brokers[0].client().values("later") == ["acknowledged"]
+
+
+@pytest.mark.slow
+def test_a_salvaged_log_that_ends_with_an_offset_gap_is_not_set_aside(make_cluster):
+    cluster, brokers = found(make_cluster, 3)
+    stop_all(cluster, brokers)
+    assert not restore(cluster, brokers).events("copy-incomplete")
+    write(cluster.settle()[1], 3, 4)
+    wait_until_equal(cluster)
+    kill_all(cluster, brokers)  # No node has been idle for long enough to write a segment.
+    salvage(*brokers[:2])
+    restore(cluster, brokers, "--declare-copy", "restore:tuesday")
+    expect_whole(brokers, records(0, 4))
 
 
 @pytest.mark.slow

@@ -141,6 +141,40 @@ static enum esk_err complete_replica(struct merge *merge, struct esk_partition *
     return err;
 }
 
+static bool is_uncertain(const struct merge *merge, uint64_t group_id) {
+    char *path = esk_text_format("%s/" ESKI_COMPLETIONS_FOLDER "/%016" PRIx64 ESKI_UNCERTAIN_SUFFIX,
+                                 merge->folder, group_id);
+    enum esk_err err =
+        esk_folder_list(merge->broker->options.platform, path, ignore_name, NULL, NULL);
+    free(path);
+    return err != ESK_ERR_NOT_FOUND;
+}
+
+static void report_uncertain(const struct merge *merge, const struct esk_raft_group_state *state) {
+    const struct esk_log *log = merge->broker->options.log;
+    const struct esk_topic *topic = esk_catalogue_topic_of(&merge->catalogue, state->group_id);
+    uint32_t partition = 0;
+    if (state->group_id == ESK_CATALOGUE_GROUP) {
+        ESK_LOG(log, ESK_LOG_WARN, "copy-incomplete",
+                "the cluster's metadata had replicas that lost data; its latest changes may be "
+                "lost if they were only in lost journals, so check the topics, keys and ACLs",
+                esk_field_text("topic", "$catalogue"), esk_field_u64("partition", 0));
+    } else if (state->group_id < merge->catalogue.first_topic_group) {
+        ESK_LOG(log, ESK_LOG_WARN, "copy-incomplete",
+                "this partition had replicas that lost data; the latest commits of its consumer "
+                "groups may be lost if they were only in lost journals",
+                esk_field_text("topic", "$offsets"),
+                esk_field_u64("partition", state->group_id - ESK_FIRST_OFFSET_GROUP));
+    } else if (topic != NULL) {
+        esk_group_partition(&topic->groups, state->group_id, &partition);
+        ESK_LOG(log, ESK_LOG_WARN, "copy-incomplete",
+                "this partition had replicas that lost data, and continues from this offset; "
+                "acknowledged records from there on may be lost if they were only in lost journals",
+                esk_field_text("topic", topic->name), esk_field_u64("partition", partition),
+                esk_field_u64("offset", state->checkpoint.next_offset));
+    }
+}
+
 static enum esk_err keep_replica(struct merge *merge, const struct part *part,
                                  const struct esk_raft_group_state *state) {
     const struct esk_broker *broker = merge->broker;
@@ -148,6 +182,9 @@ static enum esk_err keep_replica(struct merge *merge, const struct part *part,
         esk_buffer_append(merge->states, state, sizeof(*state));
     }
     if (is_collected(merge)) {
+        if (is_uncertain(merge, state->group_id)) {
+            report_uncertain(merge, state);
+        }
         return ESK_OK;
     }
     char *from = esk_text_format("%s/%016" PRIx64, part->groups_folder, state->group_id);

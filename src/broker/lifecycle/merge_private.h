@@ -15,6 +15,9 @@
 /* This folder, beside those parts, has a file for each log that esk_partition_complete extends. Its
  * name is the group id. Release 0.9 takes the folder for a damaged part, and so loses no record. */
 #define ESKI_COMPLETIONS_FOLDER "completions"
+/* An empty folder in there, named after the group id and this suffix, says that lost replicas may
+ * have had later entries. The merge reports that, because only it knows the partitions' names. */
+#define ESKI_UNCERTAIN_SUFFIX ".uncertain"
 
 /* Returns whether this start merges parts, which are folders with one node's data each. For
  * collected parts, sets *own to the data directory's layout. For a cluster backup, zeroes it. */

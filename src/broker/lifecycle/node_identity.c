@@ -77,8 +77,9 @@ enum esk_err eski_node_identity_end_refounding(struct esk_broker *broker, struct
     broker->uuid = (struct esk_uuid){0};
     ESK_LOG(broker->options.log, ESK_LOG_WARN, "new-cluster",
             "this data directory is now a cluster of one node, which empty nodes can join. It has "
-            "everything that the backup or the old node had stored, acknowledged or not. Later "
-            "records, commits, new topics and revocations of keys are lost",
+            "what the backup, the volumes or the old node had stored, acknowledged or not. If the "
+            "old cluster had later records, commits, topics or revocations of keys, this one lacks "
+            "them",
             esk_field_text("cluster", broker->shards[0].catalogue.uuid_text));
     return eski_node_identity_store(broker, error);
 }

@@ -211,12 +211,7 @@ static void report_choice(const struct eski_collector *collector,
     const struct esk_log *log = collector->declaring->port.options->log;
     uint32_t node = collector->sources[choice->chosen].node;
     size_t position = 0;
-    if (choice->is_salvaged_needed || choice->replicas[choice->chosen]->may_be_salvaged) {
-        ESK_LOG(log, ESK_LOG_WARN, "copy-incomplete",
-                "the restore needs a lost replica, which lacks records if its node had logged "
-                "replica-damaged or journal-lost; in that case, restore earlier snapshots",
-                esk_field_u64("node", node), esk_field_u64("group", choice->group_id));
-    } else if (choice->chosen != choice->best) {
+    if (choice->chosen != choice->best && !eski_choice_is_uncertain(choice)) {
         ESK_LOG(log, ESK_LOG_WARN, "copy-incomplete",
                 "the newest replica is damaged, so the restore takes another, and adds the later "
                 "records that it can",

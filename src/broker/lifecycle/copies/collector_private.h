@@ -38,6 +38,11 @@ struct eski_choice {
     bool is_patched; /* The copy has changed since its audit. */
 };
 
+/* Returns whether the group's last acknowledged entries may have been only in lost journals. */
+static inline bool eski_choice_is_uncertain(const struct eski_choice *choice) {
+    return choice->is_salvaged_needed || choice->replicas[choice->chosen]->may_be_salvaged;
+}
+
 struct eski_collector {
     struct eski_declaring *declaring;
     struct eski_source sources[ESK_NODES_MAX];

@@ -192,14 +192,21 @@ enum esk_err eski_copies_patch(struct eski_collector *collector) {
 
 /* --- Extending the logs, and listing what is left --- */
 
+/* Returns the path of the group's name in the folder of the completions, which the caller frees. */
+static char *completion_path(const struct eski_collector *collector,
+                             const struct eski_choice *choice, const char *suffix) {
+    const struct eski_declaring *declaring = collector->declaring;
+    return esk_text_format("%s/" ESKI_COLLECTED_PARTS_FOLDER "/%" PRIu64 "/" ESKI_COMPLETIONS_FOLDER
+                           "/%016" PRIx64 "%s",
+                           declaring->folder, declaring->layout.layout, choice->group_id, suffix);
+}
+
 static enum esk_err store_completion(struct eski_collector *collector,
                                      const struct eski_choice *choice,
                                      const struct eski_restore_plan *plan) {
     const struct eski_declaring *declaring = collector->declaring;
     const struct eski_piece *pieces = (const void *)plan->pieces.data;
-    char *path = esk_text_format("%s/" ESKI_COLLECTED_PARTS_FOLDER "/%" PRIu64
-                                 "/" ESKI_COMPLETIONS_FOLDER "/%016" PRIx64,
-                                 declaring->folder, declaring->layout.layout, choice->group_id);
+    char *path = completion_path(collector, choice, "");
     uint8_t head[16];
     uint64_t position = sizeof(head), epoch_max = 0;
     struct esk_file *file = NULL;
@@ -260,6 +267,11 @@ enum esk_err eski_copies_complete(struct eski_collector *collector) {
     ESKI_CHOICES_EACH (choice, collector) {
         if (choice->audits[ESKI_COPY] != NULL && err == ESK_OK) {
             err = complete_copy(collector, choice);
+        }
+        if (eski_choice_is_uncertain(choice) && err == ESK_OK) {
+            char *path = completion_path(collector, choice, ESKI_UNCERTAIN_SUFFIX "/");
+            err = eski_collector_make_folders(collector, path);
+            free(path);
         }
     }
     if (err == ESK_OK) { /* Makes all new and removed names durable. */
