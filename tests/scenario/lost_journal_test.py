@@ -2,6 +2,7 @@
 """A single broker whose journal has lost durable entries refuses to start, until the operator
 accepts the loss."""
 import json
+import pathlib
 
 import pytest
 
@@ -83,6 +84,20 @@ def test_records_that_reached_their_segments_outlive_the_journal(written):
     written.client().produce("log", "later")
     assert written.restart().client().values("log") == [*VALUES, "later"]
     assert list(written.data_dir.glob("lost/journal-0-*/*.journal"))
+
+
+def test_the_log_names_the_copy_that_has_the_records_after_the_damage(written):
+    written.client().create_topic("other")
+    written.client().produce("other", "of another topic")
+    damage.wait_for_evidence(written)
+    written.kill9()
+    damage.flip(*damage.place_of(journal(written), VALUES[20]))
+    [line] = written.start("--accept-data-loss").events("journal-preserved")
+    paths = sorted(map(str, pathlib.Path(line["directory"]).glob("*.journal")))
+    said = written.esk("admin", "read-segment", *paths, "--json").stdout
+    assert [json.loads(text)["value"] for text in said.splitlines()] == [
+        *VALUES, "of another topic"]
+    assert written.client().values("log") == VALUES[:20]
 
 
 def test_the_evidence_is_exact_after_a_clean_stop(written):

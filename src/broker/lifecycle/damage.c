@@ -223,6 +223,23 @@ enum esk_err eski_recover_without_catalogue(struct esk_broker *broker,
     return err;
 }
 
+static enum esk_err note_journal_file(void *has_any, const char *name, bool is_folder) {
+    *(bool *)has_any |= !is_folder && strstr(name, ".journal") != NULL;
+    return ESK_OK;
+}
+
+static void report_preserved(const struct esk_broker *broker, const char *folder) {
+    bool has_any = false;
+    if (esk_folder_list(broker->options.platform, folder, note_journal_file, &has_any, NULL) ==
+            ESK_OK &&
+        has_any) {
+        ESK_LOG(broker->options.log, ESK_LOG_WARN, "journal-preserved",
+                "this copy of a journal may have acknowledged records that no log has any longer; "
+                "read its .journal files with esk admin read-segment before you delete it",
+                esk_field_text("directory", folder));
+    }
+}
+
 /* A disk that has no room for the copies does not keep the node from starting. */
 enum esk_err eski_journals_preserve(struct esk_broker *broker, struct esk_error *error) {
     struct esk_platform *platform = broker->options.platform;
@@ -239,7 +256,9 @@ enum esk_err eski_journals_preserve(struct esk_broker *broker, struct esk_error 
         err = err == ESK_OK
                   ? esk_log_shard_preserve_journal(broker->shards[i].owned->log, target, error)
                   : err;
-        if (err == ESK_ERR_NO_SPACE) {
+        if (err == ESK_OK) {
+            report_preserved(broker, target);
+        } else if (err == ESK_ERR_NO_SPACE) {
             ESK_LOG(broker->options.log, ESK_LOG_WARN, "journal-not-preserved",
                     "the disk has no room for a copy of the damaged journal",
                     esk_field_u64("shard", i));

@@ -165,6 +165,31 @@ static int print_batches(struct esk_printer *printer, const char *path, struct e
     return code;
 }
 
+/* Prints each intact batch of a journal file. Its frames are ignored, because the file is usually
+ * damaged. Batches of many partitions alternate, so their offsets have no order. */
+static int print_journal(struct esk_printer *printer, struct esk_slice file) {
+    struct esk_buffer scratch = {0};
+    int code = ESK_EXIT_DONE;
+    for (size_t at = 0; code == ESK_EXIT_DONE && file.size - at >= ESK_BATCH_HEADER_BYTES;) {
+        struct esk_batch_header header;
+        struct esk_slice records;
+        if (file.data[at + ESK_BATCH_AT_MAGIC] != ESK_BATCH_MAGIC ||
+            !has_batch_at(file, at, &header)) {
+            at++;
+            continue;
+        }
+        if ((header.attributes & ESK_BATCH_CONTROL) == 0 &&
+            esk_batch_records(esk_slice(file.data + at, header.size_bytes), &header,
+                              INFLATED_BYTES_MAX, &scratch, &records, NULL) == ESK_OK) {
+            (void)print_records(printer, &header, records);
+        }
+        code = esk_session_flush(printer->session);
+        at += header.size_bytes;
+    }
+    esk_buffer_fini(&scratch);
+    return code;
+}
+
 static int print_segment(struct esk_printer *printer, const char *path, bool *is_damaged) {
     struct stat status;
     int descriptor = open(path, O_RDONLY | O_CLOEXEC);
@@ -180,7 +205,11 @@ static int print_segment(struct esk_printer *printer, const char *path, bool *is
     if (bytes == MAP_FAILED) {
         return esk_print_error(ESK_EXIT_FAILED, "%s is not a segment file", path);
     }
-    int code = print_batches(printer, path, esk_slice(bytes, (size_t)status.st_size), is_damaged);
+    const struct esk_slice file = esk_slice(bytes, (size_t)status.st_size);
+    const char *suffix = strrchr(path, '.');
+    int code = suffix != NULL && strcmp(suffix, ".journal") == 0
+                   ? print_journal(printer, file)
+                   : print_batches(printer, path, file, is_damaged);
     munmap(bytes, (size_t)status.st_size);
     return code;
 }
