@@ -21,9 +21,11 @@ struct span {
     uint64_t start_offset, end_offset, epoch;
 };
 
-#define EACH(type, item, buffer)                                                                   \
+/* NOLINTBEGIN(bugprone-macro-parentheses): `item` is declared here. */
+#define EACH_IN(type, item, buffer)                                                                \
     for (const type *item = (const void *)(buffer)->data;                                          \
          item != NULL && (const uint8_t *)item < (buffer)->data + (buffer)->size; item++)
+/* NOLINTEND(bugprone-macro-parentheses) */
 
 static void add_span(struct esk_buffer *spans, struct span span) {
     struct span *last = spans->size > 0 ? (void *)(spans->data + spans->size - sizeof(span)) : NULL;
@@ -63,8 +65,8 @@ static uint64_t list_epochs(const struct esk_replica_audit *audit, struct esk_bu
 static uint64_t first_conflict(const struct esk_buffer *older, const struct esk_buffer *newer,
                                uint64_t newer_superseded_offset) {
     uint64_t offset = UINT64_MAX;
-    EACH (struct span, one, older) {
-        EACH (struct span, other, newer) {
+    EACH_IN (struct span, one, older) {
+        EACH_IN (struct span, other, newer) {
             if (other->start_offset >= newer_superseded_offset) {
                 continue;
             }
@@ -248,7 +250,7 @@ static void list_unheld(const struct eski_restore_plan *plan, size_t index, stru
     const struct eski_planned_replica *replica = &plan->replicas[index];
     while (span.start_offset < span.end_offset) {
         struct span next = {span.end_offset, span.end_offset, 0};
-        EACH (struct span, held, &plan->held) {
+        EACH_IN (struct span, held, &plan->held) {
             bool is_same = held->epoch == ANY_EPOCH || span.epoch == ANY_EPOCH
                                ? !replica->is_given_up
                                : held->epoch == span.epoch;
@@ -313,7 +315,7 @@ static uint64_t count_left(struct eski_restore_plan *plan, size_t base) {
             plan->replicas[i].audit->end_offset >= plan->replicas[base].audit->log_start) {
             list_below(plan, i, plan->replicas[i].superseded_offset, &ranges);
         }
-        EACH (struct eski_record_range, range, &ranges) {
+        EACH_IN (struct eski_record_range, range, &ranges) {
             count += range->end_offset - range->start_offset;
         }
         most = ESK_MAX(most, count);

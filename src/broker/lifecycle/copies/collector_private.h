@@ -56,10 +56,12 @@ struct eski_collector {
     struct esk_error *error;
 };
 
+/* NOLINTBEGIN(bugprone-macro-parentheses): `choice` is declared here. */
 #define ESKI_CHOICES_EACH(choice, collector)                                                       \
     for (size_t eski_position = 0, eski_once = 1; eski_once; eski_once = 0)                        \
         for (struct eski_choice * choice;                                                          \
              (choice = eski_collector_next_choice(collector, &eski_position)) != NULL;)
+/* NOLINTEND(bugprone-macro-parentheses) */
 
 static inline struct eski_choice *eski_collector_next_choice(const struct eski_collector *collector,
                                                              size_t *position) {
