@@ -96,13 +96,14 @@ def reboot(run, _log):
 
 
 def change_addresses(run, _log):
-    """Some nodes get new addresses while a member runs on. A minority may stay down meanwhile."""
+    """Some nodes get new addresses while a member runs on. One may stay down meanwhile, which
+    leaves a majority to every partition with three replicas."""
     site, draw = run.site, run.random
     if not site.is_cluster:
         return
     count = len(site.brokers)
     stopped = draw.sample(site.brokers, draw.choice([count - 1, draw.randrange(1, count)]))
-    late = stopped[1:][:draw.randint(0, count // 2)]
+    late = stopped[1:][:min(draw.randint(0, count // 2), 1)]
     early = [broker for broker in stopped if broker not in late]
     run.note(f"new addresses for {[each.rack for each in early]}, "
              f"and later for {[each.rack for each in late]}")
