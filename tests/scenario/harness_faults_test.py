@@ -8,6 +8,10 @@ import sys
 from harness.broker import ROOT, has_test_hooks
 
 CASES = """
+from harness import fault_rules
+
+fault_rules.REMOVAL_WAIT_S = 0.1
+
 def write(make_broker, rules, switch=None):
     client = make_broker(environment={"ESKER_FAULTS": rules}).client()
     if switch:

@@ -57,6 +57,13 @@ def without_spills(make_broker):
                        environment={"ESKER_FAULTS": "write:1-:ENOSPC:*/pool/*"})
 
 
+def await_failed_spill(broker, refusal_count):
+    """Waits until one more reader lacks memory, and the broker has failed to free any for it."""
+    client = broker.client()
+    until(lambda: refusals(client, "fetch_memory") > refusal_count)
+    broker.wait_for_event("fault-injected")
+
+
 def begin_fetch(broker):
     """Returns a client that has read one byte of a response."""
     kafka = KafkaClient(broker.wait_for_event("listening", listener="tls")["address"])
@@ -190,7 +197,7 @@ def test_a_reader_of_a_large_record_waits_its_turn_but_not_the_log_end(without_s
     first.read_until(b"\r\n")
     before = refusals(client, "fetch_memory")
     second = begin_consume(broker)
-    until(lambda: refusals(client, "fetch_memory") > before)
+    await_failed_spill(broker, before)
     write(broker, USUAL, topic="live")
     assert broker.kafka().fetch("live")["Records"][16:] == USUAL[16:]
     assert used(client, "fetch_memory") < 6 * MIB
@@ -215,7 +222,7 @@ def test_a_consumer_that_leaves_while_it_waits_for_memory_returns_its_quota(with
     broker.esk("quota", "set", "--client-id", "test", "--consume-rate", "100")
     before = refusals(client, "fetch_memory")
     reader.send("Fetch", 3, MaxBytes=MIB, Topics=asked)  # This version needs the batch in memory.
-    until(lambda: refusals(client, "fetch_memory") > before)
+    await_failed_spill(broker, before)
     assert is_throttled()
     count = fetch_count()
     reader.raw.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
@@ -235,7 +242,7 @@ def test_a_take_that_waits_for_memory_has_no_lease_on_records(without_spills):
     with concurrent.futures.ThreadPoolExecutor() as threads:
         waiting = threads.submit(take, broker.client(), 1, lease_ms=600000)
         try:
-            until(lambda: refusals(client, "fetch_memory") > before)
+            await_failed_spill(broker, before)
             until(lambda: client.get("/groups/workers/queue").json["in_flight"] == 0)
         finally:
             slow.socket.close()
@@ -251,7 +258,7 @@ def test_readers_that_leave_stop_waiting_for_memory(without_spills):
         before = refusals(broker.client(), "fetch_memory")
         raw = broker.raw()
         raw.send(f"GET /topics/jobs/{path} HTTP/1.1\r\nHost: localhost\r\n\r\n")
-        until(lambda before=before: refusals(broker.client(), "fetch_memory") > before)
+        await_failed_spill(broker, before)
         raw.socket.shutdown(socket.SHUT_WR)
         assert raw.read_until(b"\r\n").startswith(b"HTTP/1.1 503"), path
     with es01.Es01Client(broker.door("binary")) as binary:

@@ -177,6 +177,7 @@ def test_a_broker_starts_above_a_quota_that_statvfs_does_not_show(make_broker):
     (journal / f"{9:016x}.spare").write_bytes(bytes(MIB))
     broker.environment = {"ESKER_FAULTS": f"{faults};allocate:1-:EDQUOT"}
     client = start_full(broker)
+    broker.wait_for_event("fault-injected", rule=0)
     assert client.values("t") == ["kept"]
     assert client.delete("/topics/t").status == 200
 
