@@ -106,6 +106,7 @@ def test_the_next_best_catalogue_replaces_one_that_cannot_be_loaded(make_cluster
     write(brokers[0], 100, 130, "busy")  # The first node has the most entries, and so collects.
     wait_until_equal(cluster)
     brokers[stale].kill9()
+    until(lambda: "dead" in {row["health"] for row in client.get("/cluster").json["nodes"]})
     until(lambda: cluster.leader("t"))
     client.create_topic("later", replicas=1)
     client.produce("later", "acknowledged")
