@@ -49,6 +49,8 @@ struct esk_store_call {
      * the repeat. Every call with `receive` needs it. */
     bool (*rewind)(struct esk_store_call *call);
     bool is_urgent; /* A client may be waiting, so esk_tier_call gives up early. */
+    /* Once this is true, esk_tier_call makes no further attempt. It may be NULL. */
+    const atomic_bool *is_cancelled;
     /* The remaining members are results of the call. */
     /* The call failed for a reason that may pass, such as status 500 or a broken connection. */
     bool is_transient;

@@ -196,6 +196,10 @@ static void wait_for_turn(struct esk_tier *tier, uint64_t until_ns) {
     }
 }
 
+static bool is_cancelled(const struct esk_store_call *call) {
+    return call->is_cancelled != NULL && atomic_load(call->is_cancelled);
+}
+
 static enum esk_err attempt_call(struct esk_tier *tier, struct esk_store_call *call,
                                  struct esk_error *error) {
     static const char *const verbs[] = {"put", "get", "delete", "list", "list"};
@@ -203,6 +207,9 @@ static enum esk_err attempt_call(struct esk_tier *tier, struct esk_store_call *c
     call->date_ms = 0;
     if (esk_tier_is_closing(tier)) {
         return esk_fail(error, ESK_ERR_UNAVAILABLE, "the broker is stopping");
+    }
+    if (is_cancelled(call)) {
+        return esk_fail(error, ESK_ERR_UNAVAILABLE, "%s: the upload was cancelled", call->name);
     }
     atomic_fetch_add(&tier->calls_out, 1);
     enum esk_err err = tier->options.store->call(tier->options.store, call, error);
@@ -249,7 +256,9 @@ enum esk_err esk_tier_call(struct esk_tier *tier, struct esk_store_call *call,
             is_exhausted(tier, call, err, attempts, now_ns - first_failure_ns) ||
             (call->receive != NULL && !call->rewind(call))) {
             bool is_fine = err == ESK_OK || err == ESK_ERR_NOT_FOUND || esk_tier_is_closing(tier);
-            count_failures(&tier->failed_calls, is_fine ? 0 : attempts);
+            if (!is_cancelled(call)) {
+                count_failures(&tier->failed_calls, is_fine ? 0 : attempts);
+            }
             return err;
         }
         if (may_log(tier, &tier->retry_log_ns)) {

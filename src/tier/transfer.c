@@ -79,20 +79,27 @@ static enum esk_err compare_whole(struct esk_tier *tier, const char *name, uint6
     return err;
 }
 
-enum esk_err esk_tier_put(struct esk_tier *tier, const char *name, struct esk_slice bytes,
-                          struct esk_error *error) {
+enum esk_err esk_remote_put(const struct esk_remote_location *location, const char *name,
+                            struct esk_slice bytes, struct esk_error *error) {
+    struct esk_tier *tier = location->tier;
     struct simple_call simple = {
         .call = {.method = ESK_STORE_PUT,
                  .name = name,
                  .object_bytes = bytes.size,
                  .checksum = esk_crc32c(0, bytes.data, bytes.size),
-                 .supply = supply_slice},
+                 .supply = supply_slice,
+                 .is_cancelled = location->is_removed},
         .sent = bytes,
     };
     enum esk_err err = esk_tier_call(tier, &simple.call, error);
     return err != ESK_OK || simple.call.is_checked
                ? err
                : compare_whole(tier, name, bytes.size, simple.call.checksum, error);
+}
+
+enum esk_err esk_tier_put(struct esk_tier *tier, const char *name, struct esk_slice bytes,
+                          struct esk_error *error) {
+    return esk_remote_put(&(struct esk_remote_location){.tier = tier}, name, bytes, error);
 }
 
 enum esk_err esk_tier_delete(struct esk_tier *tier, const char *name, struct esk_error *error) {
@@ -143,17 +150,25 @@ static struct esk_remote_path slot_path(struct esk_remote_path path, char slot) 
     return path;
 }
 
-enum esk_err esk_tier_put_manifest(struct esk_tier *tier, struct esk_remote_path path,
-                                   uint64_t serial, struct esk_slice payload,
-                                   struct esk_error *error) {
+enum esk_err esk_remote_put_manifest(const struct esk_remote_location *location,
+                                     struct esk_remote_path path, uint64_t serial,
+                                     struct esk_slice payload, struct esk_error *error) {
     struct esk_buffer frame = {0};
     enum esk_err err = ESK_OK;
     esk_remote_frame_encode(serial, payload, &frame);
     for (const char *slot = SLOTS; *slot != '\0' && err == ESK_OK; slot++) {
-        err = esk_tier_put(tier, slot_path(path, *slot).text, esk_buffer_slice(&frame), error);
+        err =
+            esk_remote_put(location, slot_path(path, *slot).text, esk_buffer_slice(&frame), error);
     }
     esk_buffer_fini(&frame);
     return err;
+}
+
+enum esk_err esk_tier_put_manifest(struct esk_tier *tier, struct esk_remote_path path,
+                                   uint64_t serial, struct esk_slice payload,
+                                   struct esk_error *error) {
+    const struct esk_remote_location location = {.tier = tier};
+    return esk_remote_put_manifest(&location, path, serial, payload, error);
 }
 
 enum esk_err esk_tier_delete_manifest(struct esk_tier *tier, struct esk_remote_path path,

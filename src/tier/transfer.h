@@ -14,6 +14,8 @@ struct esk_remote_location {
     /* Holds the partition's local segments and manifest pages; NULL if there are none. */
     const struct esk_storage *storage;
     uint64_t group_id;
+    /* Once this is true, no further PUT begins for the partition. It may be NULL. */
+    const atomic_bool *is_removed;
 };
 
 /* --- transfer.c --- */
@@ -45,6 +47,12 @@ enum esk_err esk_tier_get_manifest(struct esk_tier *tier, struct esk_remote_path
 enum esk_err esk_tier_delete_manifest(struct esk_tier *tier, struct esk_remote_path path,
                                       struct esk_error *error);
 
+/* Upload a partition's objects, like esk_tier_put and esk_tier_put_manifest. */
+enum esk_err esk_remote_put(const struct esk_remote_location *location, const char *name,
+                            struct esk_slice bytes, struct esk_error *error);
+enum esk_err esk_remote_put_manifest(const struct esk_remote_location *location,
+                                     struct esk_remote_path path, uint64_t serial,
+                                     struct esk_slice payload, struct esk_error *error);
 enum esk_err esk_remote_get_index(const struct esk_remote_location *location,
                                   const struct esk_manifest_item *item, struct esk_buffer *index,
                                   struct esk_error *error);

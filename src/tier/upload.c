@@ -225,7 +225,8 @@ enum esk_err esk_remote_upload(const struct esk_remote_location *location,
                                                .name = path.text,
                                                .object_bytes = upload->item.size,
                                                .checksum = upload->item.checksum,
-                                               .supply = supply_object};
+                                               .supply = supply_object,
+                                               .is_cancelled = location->is_removed};
         err = esk_tier_call(location->tier, &sending.call, error);
     }
     if (err != ESK_OK && sending.error.code != ESK_OK) {

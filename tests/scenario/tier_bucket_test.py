@@ -195,6 +195,35 @@ def test_a_name_that_was_given_up_is_deleted_twice_and_no_other(broker, bucket, 
     assert stranger in bucket.objects and len(broker.client().values("t")) == 8
 
 
+@pytest.mark.parametrize("name, fails", [("list.a", True), ("list.a", False), (".records", True)])
+def test_an_upload_ends_when_its_topic_is_deleted(bucket, start, name, fails):
+    """A further PUT could arrive after the broker has found the topic's prefix empty twice."""
+    held, listings = [], []
+
+    def hold_first(call):
+        listings.append(call.query.get("prefix", ""))
+        if call.command != "PUT" or name not in call.name or held:
+            return bucket.honestly(call)
+        response = refusal(500, "InternalError") if fails else bucket.honestly(call)
+        held.append(call.name.rsplit("/", 2)[0])
+        bucket.thaw.wait()
+        return response
+
+    bucket.behave, bucket.has_checksums = hold_first, True
+    client = start("--tier-timeout", "10m", "--tier-delete-delay", "50ms", "--shards", "1").client()
+    client.create_topic("t", **COLD)
+    fill(client, 0, 8)
+    [prefix] = until(lambda: held)
+    client.delete("/topics/t")
+    until(lambda: sum(prefix in each for each in listings) >= 2 and not bucket.names(prefix))
+    client.create_topic("t", **COLD)
+    freeze(client, 0, 8)  # The shard has polled its partitions since the deletion.
+    puts = bucket.count("PUT", prefix)
+    bucket.thaw.set()
+    freeze(client, 8, 40)
+    assert (bucket.count("PUT", prefix), bucket.names(prefix)) == (puts, [])
+
+
 def test_wrong_answers_to_a_read_are_never_served(bucket, client):
     freeze(client, 0, 8)
     for lie in [lambda code, head, body: (200, {}, body),

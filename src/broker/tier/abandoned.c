@@ -122,9 +122,9 @@ static void report_unknown(const struct search *search) {
 enum esk_err eski_tier_find_abandoned(struct eski_tier_manager *tier_manager,
                                       struct esk_tier_operation *operation,
                                       const struct esk_remote_owner *owner, uint64_t group_id) {
-    struct search search = {
-        .operation = operation,
-        .location = {tier_manager->tier, *owner, &tier_manager->shard0->broker->storage, group_id}};
+    struct search search = {.operation = operation,
+                            .location = {tier_manager->tier, *owner,
+                                         &tier_manager->shard0->broker->storage, group_id, NULL}};
     struct eski_tier_rpc rpc = {.rpc = {.group_id = group_id, .arena = &operation->arena},
                                 .request = ESKI_TIER_RPC_MANIFEST};
     struct esk_uploaded_manifest copy = {0};

@@ -172,7 +172,7 @@ static enum esk_err walk_list(struct eski_tier_manager *tier_manager,
     const struct esk_manifest_items *items = &copy.manifest->items;
     const struct walk walk = {operation,
                               {tier_manager->tier, copy.manifest->owner,
-                               &tier_manager->shard0->broker->storage, rpc.rpc.group_id},
+                               &tier_manager->shard0->broker->storage, rpc.rpc.group_id, NULL},
                               esk_monotonic_ns(tier_manager->tier->platform) + VERIFY_NS};
     operation->offset = ESK_MAX(operation->offset, copy.start_offset);
     for (size_t i = esk_manifest_items_find(items, operation->offset);

@@ -122,7 +122,7 @@ static enum esk_err read_remote(struct eski_repair_read *read) {
     }
     struct esk_tier_cache_lookup lookup = {
         .location = {shard->reads.tier, manifest->owner, shard->options.storage,
-                     partition->group_id},
+                     partition->group_id, NULL},
         .manifest = manifest,
         .offset = read->offset,
         .end_offset = manifest->end_offset,

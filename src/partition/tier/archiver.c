@@ -121,6 +121,7 @@ static void end_step(struct eski_archiver *archiver, enum esk_err err) {
     unsigned *job_failures = &archiver->job_failures[archiver->task];
     *job_failures = archiver->has_job_failed ? *job_failures + 1 : 0;
     archiver->has_failed = archiver->has_job_failed = false;
+    atomic_store(&archiver->is_removed, false);
     tier_scheduler->busy--;
     enqueue(archiver, ARCHIVERS_PER_ITERATION);
 }
@@ -155,7 +156,7 @@ void eski_archiver_start_job(struct eski_archiver *archiver, struct eski_archive
     job->archiver = archiver;
     job->location = (struct esk_remote_location){archiver->tier, archiver->config.owner,
                                                  archiver->tier_scheduler->shard->options.storage,
-                                                 archiver->group_id};
+                                                 archiver->group_id, &archiver->is_removed};
     job->base = eski_shard_job(archiver->tier_scheduler->shard);
     begin_step(archiver);
     eski_job_start(&job->base, worker != NULL ? worker : archiver->tier->uploaders, run_job,
@@ -280,6 +281,8 @@ static void drop_unpolled(struct esk_tier_scheduler *tier_scheduler) {
             esk_manifest_items_fini(&archiver->mirrored);
             free(archiver->topic_name);
             free(archiver);
+        } else if (partition_of(archiver) == NULL) {
+            atomic_store(&archiver->is_removed, true);
         }
     }
 }

@@ -41,6 +41,9 @@ struct eski_archiver {
     unsigned task; /* The task that was started last. */
     unsigned out;  /* The number of that task's unfinished jobs and manifest entries. */
     bool has_failed;
+    /* The partition was removed during that task, whose uploads must end. Their retries could
+     * otherwise outlast the deletion of the topic's objects. */
+    atomic_bool is_removed;
     unsigned failures[ESKI_ARCHIVER_TASKS]; /* The consecutive failures of each task. */
     bool has_job_failed;
     /* How often in a row a job of each task has failed; 0 once the task is no longer due. */

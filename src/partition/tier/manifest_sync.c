@@ -23,8 +23,8 @@ struct copying {
 
 static enum esk_err send_copy(struct eski_archiver_job *job) {
     struct copying *copying = (struct copying *)job;
-    return esk_tier_put_manifest(job->location.tier, copying->path, copying->serial,
-                                 esk_buffer_slice(&copying->bytes), &job->error);
+    return esk_remote_put_manifest(&job->location, copying->path, copying->serial,
+                                   esk_buffer_slice(&copying->bytes), &job->error);
 }
 
 /* Tells the other replicas what the uploaded copy lists. A later leader cannot find that out while

@@ -49,8 +49,8 @@ static void forget_pending_uploads(struct eski_archiver *archiver,
 
 static enum esk_err save_copy(struct eski_archiver_job *job) {
     struct check *check = (struct check *)job;
-    return esk_tier_put_manifest(job->location.tier, check->path, check->serial,
-                                 esk_buffer_slice(&check->bytes), &job->error);
+    return esk_remote_put_manifest(&job->location, check->path, check->serial,
+                                   esk_buffer_slice(&check->bytes), &job->error);
 }
 
 static void complete_saving(struct eski_archiver_job *job, struct esk_partition *partition) {

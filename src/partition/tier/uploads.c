@@ -41,8 +41,9 @@ static enum esk_err send_upload(struct eski_archiver_job *job) {
     const struct esk_manifest_item *item = &pending->upload.item;
     struct esk_tier *tier = job->location.tier;
     if (item->name.is_page) {
-        return esk_tier_put(tier, esk_remote_path(&job->location.owner, &item->name).text,
-                            esk_buffer_slice(&pending->page), &job->error);
+        return esk_remote_put(&job->location,
+                              esk_remote_path(&job->location.owner, &item->name).text,
+                              esk_buffer_slice(&pending->page), &job->error);
     }
     enum esk_err err = esk_remote_upload(&job->location, &pending->upload, &job->error);
     if (err == ESK_OK) {

@@ -29,8 +29,10 @@ static enum esk_err look_up(struct esk_partition *partition, struct esk_tier_cac
         return ESK_ERR_COLD_STORAGE;
     }
     ESK_ASSERT(lookup->end_offset <= eski_files_start(partition));
-    lookup->location = (struct esk_remote_location){shard->reads.tier, lookup->manifest->owner,
-                                                    shard->options.storage, partition->group_id};
+    lookup->location = (struct esk_remote_location){.tier = shard->reads.tier,
+                                                    .owner = lookup->manifest->owner,
+                                                    .storage = shard->options.storage,
+                                                    .group_id = partition->group_id};
     return esk_tier_cache_find(shard->reads.tier_cache, lookup, error);
 }
 
