@@ -54,6 +54,10 @@ static void rebuild_buckets(struct eski_key_window *window) {
         window->buckets[i] = (uint32_t)(window->first - 1);
     }
     for (uint64_t number = window->first; number < window->end; number++) {
+        if (number + ESKI_KEYS_PREFETCHED < window->end) {
+            const struct eski_key *later = eski_key_at(window, number + ESKI_KEYS_PREFETCHED);
+            __builtin_prefetch(bucket_of(window, later->owner->id, &later->hash));
+        }
         link_key(window, number);
     }
 }
@@ -92,10 +96,32 @@ const struct eski_key *eski_keys_find(const struct eski_producers *producers, ui
     return NULL;
 }
 
+/* Follows all chains together, one key at a time. */
 void eski_keys_prefetch(const struct eski_producers *producers, uint64_t owner,
-                        const struct esk_idempotency_hash *hash) {
-    if (producers->keys != NULL) {
-        __builtin_prefetch(bucket_of(producers->keys, owner, hash));
+                        const struct esk_keyed_record *items, uint32_t count) {
+    const struct eski_key_window *window = producers->keys;
+    const uint32_t *buckets[ESKI_KEYS_PREFETCHED];
+    uint64_t numbers[ESKI_KEYS_PREFETCHED];
+    if (window == NULL) {
+        return;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        buckets[i] = bucket_of(window, owner, &items[i].hash);
+        __builtin_prefetch(buckets[i]);
+        numbers[i] = window->end;
+    }
+    for (uint32_t left = count; left > 0; count = left) {
+        left = 0;
+        for (uint32_t i = 0; i < count; i++) {
+            const uint64_t number = numbers[i];
+            uint32_t distance = number == window->end ? distance_to(window, *buckets[i], number)
+                                                      : eski_key_at(window, number)->distance;
+            if (distance > 0 && distance <= number - window->first) {
+                numbers[left++] = number - distance;
+                __builtin_prefetch(&eski_key_at(window, number - distance)->hash);
+                __builtin_prefetch(&eski_key_at(window, number - distance)->distance);
+            }
+        }
     }
 }
 

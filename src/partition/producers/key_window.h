@@ -13,6 +13,7 @@
 
 #define ESKI_KEYS_KIND 85 /* The kind of a snapshot's parts with keys. */
 #define ESKI_KEY_CHUNK 32 /* The keys in one allocation. */
+#define ESKI_KEYS_PREFETCHED 32
 /* The usual size of a key in a snapshot. */
 #define ESKI_KEY_SNAPSHOT_BYTES 20
 
@@ -63,9 +64,10 @@ static inline uint32_t eski_key_time_s(int64_t time_ms) {
  * count as forgotten. */
 const struct eski_key *eski_keys_find(const struct eski_producers *producers, uint64_t owner,
                                       const struct esk_idempotency_hash *hash, uint32_t expired_s);
-/* Lets the processor begin to load what a search for this hash reads first. */
+/* Lets the processor load what the searches for these records will read, so that their cache misses
+ * overlap. Give it up to ESKI_KEYS_PREFETCHED records. */
 void eski_keys_prefetch(const struct eski_producers *producers, uint64_t owner,
-                        const struct esk_idempotency_hash *hash);
+                        const struct esk_keyed_record *items, uint32_t count);
 /* Adds a key as in flight. Its offset must be above those of the other keys. */
 void eski_keys_add(struct eski_producers *producers, uint64_t owner,
                    const struct esk_idempotency_hash *hash, uint64_t offset, uint32_t time_s);

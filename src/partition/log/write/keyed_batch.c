@@ -9,7 +9,6 @@
 
 /* The most keys that one step forgets, beyond those that it adds. They take about 1 ms. */
 #define EXPIRED_PER_STEP 50000
-#define PREFETCH_DISTANCE 8
 
 /* Returns the latest time of a key that may be forgotten. A key has the time of the leader that
  * wrote it, and each replica's clock may differ from that leader's in either direction. */
@@ -47,8 +46,9 @@ static void find_duplicates(struct esk_submit *submit) {
     submit->base_offset = 0;
     for (uint32_t i = 0; i < keyed->count; i++) {
         struct esk_keyed_record *item = &keyed->items[i];
-        if (i + PREFETCH_DISTANCE < keyed->count) {
-            eski_keys_prefetch(producers, submit->owner, &item[PREFETCH_DISTANCE].hash);
+        if (i % ESKI_KEYS_PREFETCHED == 0) {
+            eski_keys_prefetch(producers, submit->owner, item,
+                               ESK_MIN(keyed->count - i, ESKI_KEYS_PREFETCHED));
         }
         const struct eski_key *original =
             item->state == ESK_KEYED_NEW
