@@ -97,6 +97,28 @@ def test_options_survive_a_descriptor(client, text, parts):
     assert [part for part in parts if part not in printed] == [], printed
 
 
+def test_a_default_or_json_name_that_protoc_refuses_is_found_in_every_form(client):
+    values = ["a", "abc", "5", "-inf", "1e3", "true", '"5"', '"0x10"', '"-1.5"', '"A"', '"a b"',
+              '""', '"#"', r'"\"\377"', r'{ a: "\\" }', "[1, 2]", "[[1]]"]
+    for number, value in enumerate(values):
+        members = "".join(
+            f"optional {kind} f{n} = {n} [default = {value}];"
+            for n, kind in enumerate(["string", "bytes", "int32", "double", "bool", "E"], 1))
+        text = (f"enum E {{ A = 0; }} message M {{ {members} "
+                f"optional int32 g = 9 [json_name = {value}]; }}")
+        subject = f"s{number}"
+        check_conversions(client, subject,
+                          post(client, f"{subject}/versions", PROTOBUF, text).json["id"])
+
+
+def test_a_json_name_without_quotes_is_the_key_of_decoded_records(client):
+    client.create_topic("t")
+    post(client, "t-value/versions", PROTOBUF, user("json_name = email"))
+    client.produce("t", "\0\0\0\0\1\0\n\1x")
+    assert client.get("/topics/t/records?decode=schema").json["records"][0]["value"] == {
+        "email": "x"}
+
+
 def descriptor(options, *more):
     member = field(1, b"mail") + field(3, 1) + field(4, 1) + field(5, 9) + field(8, options)
     return (field(1, b"user.proto") + field(4, field(1, b"User") + field(2, member))

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Parses a binary FileDescriptorProto, as embedded in generated protobuf code. The field numbers
  * are those of descriptor.proto. Unknown fields are skipped. */
-#include "schema/protobuf/build_private.h"
+#include "schema/protobuf/tokens_private.h"
 
 #include "base/min_max.h"
 
@@ -123,27 +123,16 @@ static const struct eski_proto_oneof *nth_oneof(const struct eski_proto_message 
     return oneof;
 }
 
-/* Adds `default` or `json_name` as an option, as they appear in .proto text. */
+/* Adds `default` or `json_name` as an option with a string literal. */
 static enum esk_err add_text_option(struct eski_proto_set *set, struct eski_proto_field *field,
                                     const char *name, struct esk_slice value) {
-    enum eski_proto_kind kind = field->type.kind;
-    struct esk_buffer text;
-    esk_buffer_init(&text);
-    if (*name == 'j' || kind == ESKI_PROTO_STRING) {
-        eski_proto_quote(&text, value);
-    } else if (kind == ESKI_PROTO_BYTES) {
-        struct esk_buffer bytes;
-        esk_buffer_init(&bytes);
+    struct esk_buffer text = {0}, bytes = {0};
+    if (*name == 'd' && field->type.kind == ESKI_PROTO_BYTES) {
         eski_proto_unescape(&bytes, value);
-        eski_proto_quote(&text, esk_buffer_slice(&bytes));
-        esk_buffer_fini(&bytes);
-    } else if (value.size > 0 && value.data[0] < 'A') {
-        size_t sign = value.data[0] == '-';
-        esk_buffer_append(&text, value.data, sign);
-        eski_proto_write_number(&text, esk_slice(value.data + sign, value.size - sign));
-    } else {
-        eski_append(&text, value);
+        value = esk_buffer_slice(&bytes);
     }
+    eski_proto_quote(&text, value);
+    esk_buffer_fini(&bytes);
     struct esk_slice copy = eski_proto_copy(set, esk_buffer_slice(&text));
     esk_buffer_fini(&text);
     return copy.data != NULL
@@ -151,8 +140,9 @@ static enum esk_err add_text_option(struct eski_proto_set *set, struct eski_prot
                : ESK_ERR_TOO_LARGE;
 }
 
-static enum esk_err read_texts(struct eski_proto_set *set, struct eski_proto_field *field,
+static enum esk_err read_texts(struct eski_proto_file *file, struct eski_proto_field *field,
                                struct esk_slice bytes) {
+    struct eski_proto_set *set = file->set;
     struct esk_reader reader = esk_reader(bytes);
     struct eski_proto_item item;
     enum esk_err err = ESK_OK;
@@ -165,7 +155,7 @@ static enum esk_err read_texts(struct eski_proto_set *set, struct eski_proto_fie
             err = add_text_option(set, field, "json_name", item.bytes);
         }
     }
-    return err;
+    return err ? err : eski_proto_unify_pseudo_options(file, field);
 }
 
 static void read_item(const struct eski_proto_message *message, struct eski_proto_field *field,
@@ -231,7 +221,7 @@ static enum esk_err parse_field(struct eski_proto_message *message, struct eski_
                    !is_dotted(field->extendee.name) ||
                    (end == &message->extensions_end) != (field->extendee.name.size > 0)
                ? malformed(set)
-               : read_texts(set, field, bytes);
+               : read_texts(message->file, field, bytes);
 }
 
 /* --- Parsing enums, services and messages --- */

@@ -67,6 +67,7 @@ static enum esk_err finish_field(struct eski_proto_parser *parser, struct eski_p
     if (err == ESK_OK) {
         err = eski_token_take_options(parser, &field->options);
     }
+    err = err ? err : eski_proto_unify_pseudo_options(parser->file, field);
     if (err == ESK_OK && field->type.kind == ESKI_PROTO_GROUP) {
         field->type.name = field->name;
         struct eski_proto_message *group = eski_proto_add_message(scope, field->name);

@@ -52,4 +52,9 @@ enum esk_err eski_token_take_option(struct eski_proto_parser *parser,
 enum esk_err eski_token_take_options(struct eski_proto_parser *parser,
                                      struct eski_proto_option **list);
 
+/* Makes a field's `default` and `json_name` the same in a text and in its descriptor, which holds
+ * one string for each. Only the last value stays, and the field's type decides on its quotes. */
+enum esk_err eski_proto_unify_pseudo_options(struct eski_proto_file *file,
+                                             struct eski_proto_field *field);
+
 #endif

@@ -309,3 +309,60 @@ enum esk_err eski_token_take_options(struct eski_proto_parser *parser,
     } while (err == ESK_OK && eski_token_is(parser, ","));
     return err ? err : eski_token_expect(parser, "]");
 }
+
+/* --- Unifying `default` and `json_name` --- */
+
+/* Appends the number or word that a string literal contains. Returns false for other contents. */
+static bool unquote(struct eski_proto_file *file, struct esk_slice literal,
+                    struct esk_buffer *out) {
+    struct esk_buffer text = {0};
+    eski_proto_unescape(&text, esk_slice(literal.data + 1, literal.size - 2));
+    if (text.size == 0) {
+        return false;
+    }
+    struct eski_proto_parser parser = {.file = file, .at = text.data, .end = text.data + text.size};
+    const bool is_bare = eski_token_advance(&parser) == ESK_OK && parser.kind != ESKI_TOKEN_TEXT &&
+                         !eski_token_is(&parser, "{") && !eski_token_is(&parser, "[") &&
+                         take_value(&parser, out) == ESK_OK && parser.kind == ESKI_TOKEN_END;
+    esk_buffer_fini(&text);
+    return is_bare;
+}
+
+static enum esk_err unify_quotes(struct eski_proto_file *file, bool is_string,
+                                 struct esk_slice *value) {
+    const uint8_t first = value->data[0];
+    struct esk_buffer text = {0};
+    bool changes = first != '"' && (is_string || first == '{' || first == '[');
+    if (changes) {
+        eski_proto_quote(&text, *value);
+    } else if (first == '"' && !is_string) {
+        changes = unquote(file, *value, &text);
+    }
+    *value = changes ? eski_proto_copy(file->set, esk_buffer_slice(&text)) : *value;
+    esk_buffer_fini(&text);
+    return value->data != NULL ? ESK_OK : ESK_ERR_TOO_LARGE;
+}
+
+enum esk_err eski_proto_unify_pseudo_options(struct eski_proto_file *file,
+                                             struct eski_proto_field *field) {
+    const bool has_strings =
+        field->type.kind == ESKI_PROTO_STRING || field->type.kind == ESKI_PROTO_BYTES;
+    bool has_default = false, has_json_name = false;
+    enum esk_err err = ESK_OK;
+    /* The list begins with the last option. */
+    for (struct eski_proto_option **link = &field->options; err == ESK_OK && *link != NULL;) {
+        struct eski_proto_option *option = *link;
+        const bool is_name = esk_slice_equal(option->name, esk_slice_text("json_name"));
+        bool *is_seen = is_name ? &has_json_name : &has_default;
+        if (is_name || esk_slice_equal(option->name, esk_slice_text("default"))) {
+            if (*is_seen) {
+                *link = option->next;
+                continue;
+            }
+            *is_seen = true;
+            err = unify_quotes(file, is_name || has_strings, &option->value);
+        }
+        link = &option->next;
+    }
+    return err;
+}
