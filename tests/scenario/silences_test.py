@@ -128,7 +128,14 @@ def test_a_wrong_silence_is_refused_with_the_cause(client):
                         ({"topic": 1}, "topic"), ({"client_id": "c" * 160}, "use a prefix"),
                         *(({"address": address}, "matches no client") for address in (
                             "127.0.0.1:50000", "127.0.0.1:*", "localhost", "web-*", "[::1]",
-                            "10.0.0.0/33", "FE80:*")),
+                            "10.0.0.0/33", "FE80:*", "300.*", "10.01*", "10..*", "1.2.3.4.*",
+                            "12345*", "2001:0db8:*", ":::*", "1::2::*", "::ffff:10.*",
+                            "1:0:0:0:0:*", "1" * 200 + "*")),
+                        ({"user": "User:"}, "names no user"),
+                        ({"user": "Group:ops"}, "names no user"),
+                        ({"client_id": "shop\r"}, "control character"),
+                        ({"topic": "my topic", "reason": "group_stuck"}, "matches no topic"),
+                        ({"topic": "a/*", "reason": "keys_split"}, "matches no topic"),
                         ({"user": "ann", "reason": "group_stuck"}, "names no user"),
                         ({"user": "ann", "reason": "jobs_given_up"}, "names no user"),
                         ({"topic": "t", "reason": "group_rebalancing"}, "names no topic"),
@@ -141,6 +148,17 @@ def test_a_wrong_silence_is_refused_with_the_cause(client):
         assert answer.status == 400 and words in answer.error, body
     assert client.delete("/admin/silences/s").status == 404
     assert client.get("/admin/silences").json == {"silences": []}
+
+
+def test_every_prefix_of_an_address_or_a_topic_is_accepted(client):
+    for address in ("10.0.255.26", "0.0.0.0", "::1", "fe80::a:0:1", "2001:0:0:1::", "0:0:1::",
+                    "1:0:2:0:3:0:4:0", "1::2:0:0:3:4", "1:2:3:4:5:6::"):
+        for size in range(len(address) + 1):
+            answer = client.put("/admin/silences/s", {"address": address[:size] + "*"})
+            assert answer.status == 200, answer
+    for topic in "*", ".*", "..*", "..a*", "t" * 249 + "*":
+        answer = client.put("/admin/silences/s", {"topic": topic, "reason": "group_stuck"})
+        assert answer.status == 200, answer
 
 
 def test_silencing_needs_alter_on_the_cluster(make_broker):

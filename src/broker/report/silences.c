@@ -8,9 +8,14 @@
 #include "model/names.h"
 #include "observe/limits.h"
 #include "security/acl.h"
+#include "security/address_prefix.h"
 
 const struct esk_silences *esk_broker_silences(const struct esk_broker_shard *shard) {
     return &shard->catalogue.silences;
+}
+
+static bool begins_with(struct esk_slice text, const char *prefix) {
+    return text.size >= strlen(prefix) && memcmp(text.data, prefix, strlen(prefix)) == 0;
 }
 
 static bool can_be_silenced(struct esk_slice reason) {
@@ -22,11 +27,12 @@ static bool can_be_silenced(struct esk_slice reason) {
     return false;
 }
 
-/* Returns an option of the silence about which its reason's warnings say nothing, or NULL. */
-static const char *find_unused_option(const struct esk_catalogue_silence_set *values) {
-    enum { GROUP = 1, TOPIC = 2, CLIENT_ID = 4, USER = 8, ADDRESS = 16 };
+enum { GROUP = 1, TOPIC = 2, CLIENT_ID = 4, USER = 8, ADDRESS = 16 };
+
+/* Returns the options of a silence about which the reason's warnings say something. */
+static unsigned options_of(struct esk_slice reason) {
     static const struct {
-        const char *prefix; /* Of the reason. Reasons that are not listed have all options. */
+        const char *prefix; /* Of the reason. The first match counts. */
         unsigned options;
     } reasons[] = {
         {"group_rebalancing", GROUP},
@@ -39,50 +45,72 @@ static const char *find_unused_option(const struct esk_catalogue_silence_set *va
         {"client_throttled", CLIENT_ID | USER | ADDRESS},
         {"kafka_address_unreached", CLIENT_ID | ADDRESS},
     };
+    for (size_t i = 0; i < sizeof reasons / sizeof reasons[0]; i++) {
+        if (begins_with(reason, reasons[i].prefix)) {
+            return reasons[i].options;
+        }
+    }
+    return GROUP | TOPIC | CLIENT_ID | USER | ADDRESS;
+}
+
+static enum esk_err check_options(const struct esk_catalogue_silence_set *values,
+                                  struct esk_error *error) {
     static const char *const names[] = {"group", "topic", "client id", "user", "address"};
     const struct esk_slice given[] = {values->group, values->topic, values->client_id, values->user,
                                       values->address};
-    for (size_t i = 0; i < sizeof reasons / sizeof reasons[0]; i++) {
-        const size_t size = strlen(reasons[i].prefix);
-        if (values->reason.size < size ||
-            memcmp(values->reason.data, reasons[i].prefix, size) != 0) {
-            continue;
+    const unsigned options = options_of(values->reason);
+    for (size_t i = 0; i < sizeof given / sizeof given[0]; i++) {
+        if (given[i].size > 0 && (options & 1u << i) == 0) {
+            return esk_fail(error, ESK_ERR_INVALID,
+                            "the warning %.*s names no %s; leave out the %s or the reason",
+                            (int)values->reason.size, (const char *)values->reason.data, names[i],
+                            names[i]);
         }
-        for (size_t option = 0; option < sizeof given / sizeof given[0]; option++) {
-            if (given[option].size > 0 && (reasons[i].options & 1u << option) == 0) {
-                return names[option];
+        for (size_t at = 0; at < given[i].size; at++) {
+            if (given[i].data[at] < ' ' || given[i].data[at] == 0x7f) {
+                return esk_fail(error, ESK_ERR_INVALID,
+                                "the %s has a control character; write ? for it, as warnings do",
+                                names[i]);
             }
         }
     }
-    return NULL;
+    return ESK_OK;
 }
 
 static bool is_prefix(struct esk_slice pattern) {
     return pattern.size > 0 && pattern.data[pattern.size - 1] == '*';
 }
 
-/* A prefix is compared with the address as inet_ntop writes it. */
 static bool can_match_address(struct esk_slice pattern) {
-    if (!is_prefix(pattern)) {
-        return esk_acl_network_parse(pattern).is_valid;
-    }
-    const bool is_ipv4 = memchr(pattern.data, '.', pattern.size) != NULL;
-    for (size_t i = 0; i + 1 < pattern.size; i++) {
-        if (strchr(is_ipv4 ? "0123456789." : "0123456789abcdef:", pattern.data[i]) == NULL) {
-            return false;
-        }
-    }
-    return true;
+    return is_prefix(pattern) ? esk_address_prefix_valid(esk_slice(pattern.data, pattern.size - 1))
+                              : esk_acl_network_parse(pattern).is_valid;
+}
+
+/* A client is also refused for a topic's invalid name. Other warnings concern topics that exist. */
+static bool can_match_topic(struct esk_slice pattern, struct esk_slice reason) {
+    const struct esk_slice name = esk_slice(pattern.data, pattern.size - is_prefix(pattern));
+    return (options_of(reason) & CLIENT_ID) != 0 || esk_topic_name_check(name, NULL) == ESK_OK ||
+           (is_prefix(pattern) && name.size <= 2 && memcmp(name.data, "..", name.size) == 0);
 }
 
 /* Refuses a silence that no warning can match. */
 static enum esk_err check_patterns(const struct esk_catalogue_silence_set *values,
                                    struct esk_error *error) {
-    const char *unused = find_unused_option(values);
-    if (unused != NULL) {
+    const enum esk_err err = check_options(values, error);
+    if (err != ESK_OK) {
+        return err;
+    }
+    if (esk_slice_equal(values->user, esk_slice_text(ESK_USER_PREFIX)) ||
+        begins_with(values->user, ESK_USER_GROUP_PREFIX)) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "user: '%.*s' names no user; give a name such as ann or User:ann",
+                        (int)values->user.size, (const char *)values->user.data);
+    }
+    if (values->topic.size > 0 && !can_match_topic(values->topic, values->reason)) {
         return esk_fail(
-            error, ESK_ERR_INVALID, "the warning %.*s names no %s; leave out the %s or the reason",
-            (int)values->reason.size, (const char *)values->reason.data, unused, unused);
+            error, ESK_ERR_INVALID,
+            "topic: '%.*s' matches no topic's name; correct it, or leave out the reason",
+            (int)values->topic.size, (const char *)values->topic.data);
     }
     if (values->address.size > 0 && !can_match_address(values->address)) {
         return esk_fail(error, ESK_ERR_INVALID,
@@ -95,7 +123,6 @@ static enum esk_err check_patterns(const struct esk_catalogue_silence_set *value
                         "client_id: warnings have only the first %d bytes of an id; use a prefix",
                         ESKI_CLIENT_ID_BYTES - 1);
     }
-    /* Any topic can match, because a client is also refused for a name that is invalid. */
     return ESK_OK;
 }
 
