@@ -22,7 +22,7 @@ import sys
 
 import pytest
 
-from harness.registries import CONDA, NPM, PIP, installed, required
+from harness.registries import NPM, PIP, installed, required
 
 DRIVERS = pathlib.Path(__file__).parent / "drivers"
 JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx512m",
@@ -67,15 +67,10 @@ def node(script):
 
 
 def confluent_javascript():
-    """Its addon is compiled for the system's Node, because the registry has no binary."""
-    library = installed("librdkafka", [*CONDA, "librdkafka=2.14.1"]) / "tools"
-    prefix = pathlib.Path(required("node")).resolve().parents[1]
-    folder = installed("kafka-confluent-node", [
-        "env", "BUILD_LIBRDKAFKA=0", f"npm_config_nodedir={prefix}",
-        f"CXXFLAGS=-O0 -I{library}/include/librdkafka",
-        f"LDFLAGS=-L{library}/lib -Wl,-rpath,{library}/lib", *NPM, "--ignore-scripts=false",
-        "--build-from-source", "--prefix=.", "@confluentinc/kafka-javascript@1.9.0"])
-    return ["env", f"NODE_PATH={folder}/node_modules", f"LD_LIBRARY_PATH={library}/lib", "node",
+    required("npm")
+    folder = installed("kafka-confluent-node", ["sh", "install_confluent.sh"],
+                       DRIVERS / "node" / "install_confluent.sh")
+    return ["env", f"NODE_PATH={folder}/node_modules", f"LD_LIBRARY_PATH={folder}/lib", "node",
             DRIVERS / "node" / "with_confluent.js"]
 
 
