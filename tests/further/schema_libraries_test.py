@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The registry finds every schema of the tests as the formats' own libraries print it."""
+"""The registry finds every schema of the tests as the formats' own libraries print it, and serves
+Confluent's Java client."""
 import base64
 import subprocess
 import sys
@@ -73,3 +74,18 @@ def test_a_protobuf_schema_is_found_as_protoc_and_java_print_it(client):
     again = reprint(with_python, "PROTOBUF", forms(client, schemas, "text"))
     assert [text for text, result in zip(returned, again, strict=True) if result is None] == []
     check_found(client, "PROTOBUF", schemas, again)
+
+
+@pytest.mark.parametrize(("fields", "parser", "works"), [
+    ("all", "lenient", True), ("all", "strict", False), ("confluent-7", "strict", True)])
+def test_confluents_java_client_gets_only_fields_that_it_knows(make_broker, fields, parser, works):
+    broker = make_broker("--registry-fields", fields)
+    done = subprocess.run([*JAVA, "-cp", f"{jars('registry')}/*",
+                           DRIVERS / "registry" / "Session.java", broker.url, parser],
+                          capture_output=True, text=True, check=False)
+    if works:
+        assert done.stdout.split() == ["1", '"int"', "1", "1", '"int"', "[s]", "[1]", "s", "false",
+                                       "BACKWARD", "FULL", "READWRITE", "409", "[1]",
+                                       "40401"], done.stderr
+    else:
+        assert "UnrecognizedPropertyException" in done.stderr
