@@ -28,7 +28,8 @@ def save(tab, name):
 def test_the_overview_explains_an_incident(request, visit, stage):
     incident = stage(request.getfixturevalue)
     tab = visit(incident.broker, "/", hurry=True)
-    tab.run(STUCK_AT_ONCE)
+    if incident.stuck_after_ms == 1:
+        tab.run(STUCK_AT_ONCE)
 
     def is_stated_once():
         incident.traffic()

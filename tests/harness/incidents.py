@@ -32,6 +32,8 @@ class Incident:
     repair: Callable[[str], object]
     works: Callable[[], object]
     traffic: Callable[[], object] = lambda: None
+    # A warning about a past event ends after three times this, so 1 ms would hide it at once.
+    stuck_after_ms: int = 1
 
 
 def named_cluster(make_cluster: Any, **of_n3: Any) -> Any:
@@ -381,6 +383,41 @@ def overtaken_queue(fixture: Fixture) -> Incident:
                     lambda _: queues.take(client), lambda: dead_letters.counts(client))
 
 
+def jobs_given_up(fixture: Fixture) -> Incident:
+    broker, client = fixture("broker"), fixture("client")
+    make_queue(client, "a")
+    while (taken := queues.take(client))["lease"]:
+        queues.ack(client, taken, "release")
+
+    def repair(remedy: str) -> None:
+        paste_command(broker, remedy)
+        client.produce("jobs", "b")
+        queues.ack(client, queues.take(client), "reject")
+
+    return Incident(broker, "The queue workers has given up 1 job at its delivery limit",
+                    "No worker will get this job again", "Find out why the workers fail", repair,
+                    lambda: client.values("dlq.jobs") == ["b"], stuck_after_ms=300000)
+
+
+def mistaken_client(fixture: Fixture) -> Incident:
+    broker = fixture("broker")
+    broker.client().create_topic("orders")
+    client, headers = broker.client(), {"User-Agent": "shop"}
+
+    def produce() -> int:
+        body = {"records": [{"value": "v"}], "expected_offset": 7}
+        return int(client.post("/topics/orders/produce", body, headers=headers).status)
+
+    def repair(remedy: str) -> None:
+        name, value = remedy.split("`")[1].split(": ")
+        headers[name] = value
+
+    assert produce() == 200
+    return Incident(broker, r"shop \(127.0.0.1\) had 1 request with a warning for topic orders",
+                    "Records or jobs can be lost", "Correct the client", repair,
+                    lambda: produce() == 400, stuck_after_ms=300000)
+
+
 def wrong_kafka_address(fixture: Fixture) -> Incident:
     address = fixture("make_cluster")(0).reserve_address()
     broker = fixture("make_broker")("--advertise-kafka", address)
@@ -411,5 +448,5 @@ INCIDENTS = [dead_node, two_dead_nodes, pytest.param(full_disk, marks=pytest.mar
              overtaken_group, group_near_retention, hot_partition, slow_consumer,
              groups_without_members,
              queue_without_workers, full_queue, many_delayed_jobs, blocked_dead_letters,
-             overtaken_queue,
+             overtaken_queue, jobs_given_up, mistaken_client,
              wrong_kafka_address, refused_records, throttled_client]

@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from harness import small_disks
+from harness import mirrors, small_disks
 from harness.access import Admin
 from harness.clock import set_clock
 from harness.limits import assert_reported, used
@@ -138,6 +138,17 @@ def test_keys_survive_kills_restarts_and_a_restore(make_broker):
         again = broker.start().client().produce("t", *records)
         assert places(again) == first and all(result["duplicate"] for result in again)
     assert restored(make_broker, broker).client().produce("t", *records) == again
+
+
+def test_a_mirror_copies_the_record_without_its_key(make_broker, broker, client):
+    source = make_broker()
+    source.client().create_topic("t")
+    source.client().produce("t", job("a"))
+    mirrors.create(broker, source)
+    mirrors.catch_up(broker)
+    broker.esk("mirror", "promote", "prod")
+    assert placed(client.produce("t", job("a"), job("a"))) == [(1, False), (1, True)]
+    assert client.values("t") == ["a", "a"]
 
 
 def test_a_key_is_forgotten_after_the_window_and_not_before(broker, client, monkeypatch):

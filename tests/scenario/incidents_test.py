@@ -22,9 +22,9 @@ def test_the_status_explains_an_incident(request, stage):
     incident = stage(request.getfixturevalue)
     shown = []
 
-    def status():
+    def status(stuck_after_ms=incident.stuck_after_ms):
         incident.traffic()
-        shown[:] = [status_text(incident.broker, "--stuck-after", "1ms")]
+        shown[:] = [status_text(incident.broker, "--stuck-after", f"{stuck_after_ms}ms")]
         return shown[0]
 
     only_problem = (f"(?m)^verdict .*\n  (cause|warning) +{incident.cause}.*\n"
@@ -32,7 +32,7 @@ def test_the_status_explains_an_incident(request, stage):
                     "\nproduces")
     incident.repair(until(lambda: re.search(only_problem, status()), lambda: shown)["remedy"])
     until(incident.works)
-    until(lambda: re.search("verdict +healthy\nproduces +accepted", status()), lambda: shown)
+    until(lambda: re.search("verdict +healthy\nproduces +accepted", status(1)), lambda: shown)
 
 
 @pytest.mark.parametrize("stage", [stuck_consumer, hanging_transaction, queue_without_workers])
