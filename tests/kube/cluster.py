@@ -79,6 +79,9 @@ def running_kubernetes(folder):
     given = os.environ.get("ESKER_TEST_KUBECONFIG")
     if not given:
         check_host()
+    elif "ESKER_TEST_LOAD_IMAGE" not in os.environ:
+        pytest.fail("ESKER_TEST_KUBECONFIG needs a command that loads an image's archive into that "
+                    "cluster; name it in ESKER_TEST_LOAD_IMAGE", pytrace=False)
     debian = registries.installed("containerd", UNPACK)
     images = make_images(folder / "images", debian)
     if given:

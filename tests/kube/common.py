@@ -10,6 +10,7 @@ from harness.waiting import until
 HUB = "10.200.0.1"
 PAUSE_IMAGE = "localhost/busybox:1"
 START_S = 600
+SPAWNED = {}  # Maps a program to its process.
 
 
 def address_of(machine):
@@ -22,7 +23,8 @@ def shell(script, **options):
 
 def spawn(folder, program, *options):
     with (folder / f"{program}.log").open("a") as log:
-        subprocess.Popen([program, *options], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        SPAWNED[program] = subprocess.Popen([program, *options], stdin=subprocess.DEVNULL,
+                                            stdout=log, stderr=log)
 
 
 def own_cgroups():

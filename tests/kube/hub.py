@@ -16,7 +16,16 @@ import sys
 from pathlib import Path
 
 from harness.waiting import attempts, until
-from kube.common import HUB, START_S, address_of, make_cgroups, remove_cgroups, shell, spawn
+from kube.common import (
+    HUB,
+    SPAWNED,
+    START_S,
+    address_of,
+    make_cgroups,
+    remove_cgroups,
+    shell,
+    spawn,
+)
 
 MACHINES = [1, 2, 3]
 TOKEN = secrets.token_hex(16)
@@ -39,19 +48,19 @@ class Hub:
             HUB, 6443, timeout=30, context=ssl.create_default_context(cafile=folder / "api.crt"))
 
     def call(self, method, path, body=None):
-        """Returns an empty object after a failure, because every caller tries again."""
+        """Returns the response's body, or None after a failure, as every caller tries again."""
         try:
             self.api.request(method, path, body and json.dumps(body), {
                 "authorization": f"Bearer {TOKEN}", "content-type": "application/json"})
             response = self.api.getresponse()
             text = response.read()
-            return json.loads(text) if response.status < 300 else {}
+            return text if response.status < 300 else None
         except (OSError, http.client.HTTPException):
             self.api.close()
-            return {}
+            return None
 
     def items(self, kind):
-        return self.call("GET", f"/api/v1/{kind}").get("items", [])
+        return json.loads(self.call("GET", f"/api/v1/{kind}") or "{}").get("items", [])
 
     def start_control_plane(self):
         folder = self.folder
@@ -71,6 +80,8 @@ class Hub:
               f"--service-account-key-file={key}", f"--service-account-signing-key-file={key}",
               "--service-account-issuer=https://kubernetes.default.svc",
               "--kubelet-preferred-address-types=InternalIP")
+        # The controller manager exits if the API is not healthy within 10 s.
+        until(lambda: self.call("GET", "/healthz"), "the API is healthy", START_S)
         until(lambda: self.call("POST", "/apis/storage.k8s.io/v1/storageclasses", {
             "metadata": {"name": "folders", "annotations": {
                 "storageclass.kubernetes.io/is-default-class": "true"}},
@@ -151,6 +162,9 @@ class Hub:
             with contextlib.suppress(ChildProcessError):
                 while os.waitpid(-1, os.WNOHANG)[0]:
                     pass
+            for program, process in SPAWNED.items():
+                if process.poll() is not None:
+                    sys.exit(f"{program} has exited; read {self.folder}/{program}.log")
             if not ready.exists() and len(MACHINES) == sum(
                     not node["spec"].get("taints") for node in self.items("nodes")):
                 ready.touch()
