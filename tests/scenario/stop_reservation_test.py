@@ -7,8 +7,10 @@ import hmac
 import http.client
 import secrets
 import ssl
+import subprocess
 import time
 
+from harness.broker import esk_binary
 from harness.certificates import Authority
 from harness.clock import set_clock
 from harness.maintenance import await_ready
@@ -86,8 +88,28 @@ def test_only_the_cluster_key_replaces_a_client_certificate(make_cluster, tmp_pa
         with contextlib.closing(client):
             client.request("POST", path, headers={"Authorization": f"Bearer cluster-key.{0:064}"})
             assert client.getresponse().status == 401
-    broker.esk("cluster", "allow-stop", f"--server=https://{address}", "--insecure", "--yes",
-               f"--cluster-key={cluster.key_file}")
+    for command in ["allow-stop", "--yes"], ["check-removed", "esker-3"]:
+        broker.esk("cluster", *command, f"--server=https://{address}", "--insecure",
+                   f"--cluster-key={cluster.key_file}")
+
+
+def test_a_long_wait_sends_no_expired_token(make_cluster):
+    """A rescue ends all tokens, as a minute does."""
+    cluster = make_cluster(3, "--auth=required")
+    broker, key = cluster[1], f"--cluster-key={cluster.key_file}"
+    cluster[3].kill9()
+    until(lambda: broker.client().get("/cluster/may-stop").status == 503)
+    with subprocess.Popen([esk_binary(), "cluster", "may-stop", "--brief", "--reserve", key,
+                           "--max-wait=60s", f"--server={broker.url}"],
+                          stderr=subprocess.PIPE, text=True) as hook:
+        assert "waiting" in hook.stderr.readline()
+        broker.esk("key", "rescue", cluster.key_file)
+        cluster[3].start()
+        hook.communicate()
+    assert hook.returncode == 0
+    broker.esk("topic", "create", "last", key)
+    broker.wait_for_event("audit", target="last")
+    assert not [line for line in broker.events("audit") if "does not match" in str(line)]
 
 
 def test_names_are_checked_against_the_members(make_cluster, monkeypatch):

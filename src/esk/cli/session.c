@@ -259,7 +259,6 @@ const char *esk_isolation_query(const struct esk_session *session) {
     return is_default ? "" : "&isolation=read_uncommitted";
 }
 
-/* The value is not printed, because it may be a proxy's secret. */
 /* Returns whether the text has the form that --bootstrap-key-file accepts. A token passes too. */
 static bool may_be_chosen_secret(const char *text) {
     static const char base64[] =
@@ -269,6 +268,7 @@ static bool may_be_chosen_secret(const char *text) {
     return size >= 32 && text[size] == '\0' && !is_uuid;
 }
 
+/* The value is not printed, because it may be a proxy's secret. */
 void esk_hint_at_key_option(const struct esk_arguments *arguments, const char *purpose) {
     static const char prefix[] = "esk_";
     const char *key = esk_arguments_text(arguments, "key");

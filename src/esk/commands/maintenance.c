@@ -85,6 +85,8 @@ static int ask_once(struct esk_session *session, const struct question *question
 static int reserve(struct esk_session *session, struct answer *answer) {
     bool was_sent;
     *answer = (struct answer){.may_change = true};
+    /* The wait may have outlasted the cluster key's token, and the node would audit a refusal. */
+    session->login.is_open &= session->login.basic != NULL;
     answer->err = esk_session_try(session, "POST", "/cluster/may-stop/reservation",
                                   esk_slice(NULL, 0), &was_sent, &answer->error);
     if (answer->err != ESK_OK || session->client.answer.status == 503) {

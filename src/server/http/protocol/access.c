@@ -89,9 +89,9 @@ static bool is_probe(const struct esk_route *route) {
            route->operation == ESK_OPERATION_MAY_STOP;
 }
 
-/* A pod's hooks have the cluster key, but no certificate. The token is verified here, because no
- * login follows if authentication is off. */
-static bool is_stop_hook(const struct esk_request *request, const struct esk_http_head *head) {
+/* The chart's hooks have the cluster key, but no certificate. The token is verified here, because
+ * no login follows if authentication is off. */
+static bool is_hook(const struct esk_request *request, const struct esk_http_head *head) {
     const struct esk_route *route = request->route;
     const struct esk_rescue *rescue = request->shard->http->options.rescue;
     const uint64_t now_s = esk_monotonic_ns(request->shard->http->options.platform) / ESK_NS_PER_S;
@@ -99,7 +99,8 @@ static bool is_stop_hook(const struct esk_request *request, const struct esk_htt
     struct esk_error ignored;
     return route->operation == ESK_OPERATION_RESCUE_CHALLENGE ||
            ((route->operation == ESK_OPERATION_STOP_RESERVE ||
-             route->operation == ESK_OPERATION_STOP_OVERRIDE) &&
+             route->operation == ESK_OPERATION_STOP_OVERRIDE ||
+             route->operation == ESK_OPERATION_CLUSTER) &&
             esk_http_token_find(head, &token, &ignored) == ESK_OK && rescue != NULL &&
             esk_cluster_token_is_valid(rescue, token, now_s));
 }
@@ -109,7 +110,7 @@ bool eski_access_check_certificate(struct esk_request *request, const struct esk
         esk_connection_certificate(request->connection);
     const struct esk_route *route = request->route;
     if (certificate == NULL || certificate->subject != NULL ||
-        (route && (is_probe(route) || is_stop_hook(request, head)))) {
+        (route && (is_probe(route) || is_hook(request, head)))) {
         return true;
     }
     eski_refuse(
