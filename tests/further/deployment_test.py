@@ -248,6 +248,27 @@ def test_the_hook_works_over_tls_without_a_key_or_a_certificate(render, make_bro
     assert "certificate is required" in other.stderr
 
 
+def test_a_job_sends_its_token_only_to_the_release_s_certificate(render, make_broker, tmp_path):
+    objects = render("tls.existingSecret=site,users.acls={--cluster}")
+    (pod,) = (item["spec"]["template"]["spec"] for (kind, _), item in objects.items()
+              if kind == "Job")
+    assert pod["volumes"][-1]["secret"] == {
+        "secretName": "site", "items": [{"key": "tls.crt", "path": "tls.crt"}]}
+    authority, key = Authority(tmp_path), tmp_path / "cluster.key"
+    own, other = authority.server(), authority.server()
+    key.touch(0o600)
+    key.write_text(secrets.token_hex(32))
+    broker = make_broker("--auth=required", f"--tls-cert={own.certificate}", f"--tls-key={own.key}",
+                         "--cluster-bind=127.0.0.1:0", f"--cluster-key={key}", start=False)
+    broker.start(ready=False).wait_for_event("ready")
+    for pair, code in (own, 0), (other, 1):
+        line = [text.replace("esker.shop.svc.cluster.local:9000", broker.address)
+                .replace("/run/secrets/cluster-key/key", str(key))
+                .replace("/run/secrets/tls/tls.crt", str(pair.certificate))
+                for text in pod["containers"][0]["args"]]
+        assert broker.esk("key", "list", *line, check=False).returncode == code
+
+
 def test_the_kubernetes_tests_follow_every_section_with_commands():
     source = (ROOT / "tests/further/kubernetes_test.py").read_text()
     assert [heading for heading in guide_commands() if f'follow("{heading}"' not in source] == []

@@ -13,6 +13,7 @@ import operator_kinds
 import pytest
 
 from harness.broker import ROOT
+from harness.certificates import Authority
 from kube.cluster import RELEASE_0_9, running_kubernetes
 from kube.release import CHART, PODS, SMALL, WAIT_S, Release
 
@@ -102,6 +103,52 @@ def test_a_failed_upgrade_is_undone_unless_it_has_added_a_member(release):
     release.run(f"helm upgrade esker {CHART} --reuse-values --set replicas=4")
     release.settle(4)
     assert first.items() < release.pods().items()
+
+
+def test_a_mistake_in_the_values_blocks_neither_a_rollback_nor_an_uninstall(release):
+    release.run(f"helm install esker {CHART} --set image.tag=mistake")
+    release.until(lambda: len(release.pods()) == 3)
+    release.follow("Uninstalling")
+
+    def break_last_pod(setting):
+        old = release.pods()["esker-2"]
+        assert release.upgrade(f"--set {setting}").returncode == 0
+        release.until(lambda: release.pods().get("esker-2", old) != old)
+
+    release.install()
+    release.fill()
+    for setting in "image.tag=mistake", "clusterKey.existingSecret=mistake":
+        break_last_pod(setting)
+        release.run("helm rollback esker")
+        release.settle()
+    release.check_records()
+    break_last_pod("image.tag=mistake")
+    release.follow("Uninstalling")
+
+
+@only_helm_4
+def test_the_jobs_verify_tls_and_an_installation_may_follow_an_uninstall_at_once(release):
+    domain = f"{release.namespace}.svc.cluster.local"
+    pair = Authority(release.folder).server(f"esker.{domain}", also=[f"*.esker-nodes.{domain}"])
+    release.run(f"""kubectl create secret tls site --cert {pair.certificate} --key {pair.key}
+        kubectl create secret generic key --from-literal=key={"5a" * 32}
+        kubectl create secret generic users --from-literal=users=shop=password-of-shop""")
+    release.esk_options = "--server https://127.0.0.1:9000 --insecure"
+    options = ("--set tls.existingSecret=site,clusterKey.existingSecret=key "
+               f"--set users.existingSecret=users,rollingUpdate.stopWaitSeconds={2 * WAIT_S} "
+               "--set 'users.acls={--allow-principal User:shop --producer --topic orders}'")
+    release.install(options)
+    release.fill()
+    release.until(lambda: "User:shop" in release.esk("acl list"))
+    release.run("helm test esker")
+    assert release.upgrade("--set replicas=1").returncode != 0
+    assert "is still a member" in release.run("kubectl logs job/esker-members")
+
+    old = release.pods()
+    release.run(f"helm uninstall esker; helm install esker {CHART} {options}")
+    release.until(lambda: not old.items() & release.pods().items())
+    release.settle()
+    release.check_records()
 
 
 def test_an_application_logs_in_after_one_install(release):

@@ -30,9 +30,9 @@ class Authority(Pair):
         pair = self._make(name, ["ca", "cert_signing_key", f"expiration_days = {days}"], issuer)
         super().__init__(pair.certificate, pair.key)
 
-    def server(self, name="localhost", dates=("expiration_days = 30",), key_type="ecdsa"):
-        lines = [f'dns_name = "{name}"', 'ip_address = "127.0.0.1"', "tls_www_server",
-                 "signing_key", *dates]
+    def server(self, name="localhost", dates=("expiration_days = 30",), key_type="ecdsa", also=()):
+        lines = [*(f'dns_name = "{each}"' for each in (name, *also)), 'ip_address = "127.0.0.1"',
+                 "tls_www_server", "signing_key", *dates]
         return self._make(name, lines, self, key_type)
 
     def expired_server(self):

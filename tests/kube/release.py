@@ -7,6 +7,7 @@ import secrets
 import shutil
 import subprocess
 import textwrap
+import time
 
 from harness.broker import ROOT
 from harness.waiting import attempts
@@ -38,6 +39,7 @@ class Release:
         self.namespace = f"esker-test-{secrets.token_hex(3)}"
         self.environment = {"PATH": kubernetes.path(helm), "HOME": str(folder),
                             "KUBECONFIG": f"{folder}/kubeconfig", "NAMESPACE": self.namespace}
+        self.esk_options = ""
         self.copy_chart(SMALL | QUICK)
         self.run(f"""umask 077
             kubectl config view --kubeconfig {kubernetes.kubeconfig} --flatten --minify > kubeconfig
@@ -83,7 +85,10 @@ class Release:
         return script.replace("registry.example/", "localhost/")
 
     def follow(self, heading, *numbers):
-        return self.run(self.commands(heading, *numbers))
+        began = time.monotonic()
+        output = self.run(self.commands(heading, *numbers))
+        print(f"{heading}: {time.monotonic() - began:.0f} s")
+        return output
 
     def until(self, condition):
         """Polls slowly, because each kubectl costs a tenth of a second of CPU time."""
@@ -101,7 +106,8 @@ class Release:
                 for pod in self.get(f"pods {PODS}")["items"]}
 
     def esk(self, line, pod=0):
-        return self.run(f"kubectl exec esker-{pod} --container esker -- esk {line} --key $KEY")
+        return self.run(f"kubectl exec esker-{pod} --container esker -- esk {line} --key $KEY "
+                        f"{self.esk_options}")
 
     def upgrade(self, options):
         return self.attempt(f"helm upgrade esker {CHART} --reuse-values {options}")
@@ -127,7 +133,8 @@ class Release:
 
     def fill(self):
         self.esk("topic create orders --partitions 6")
-        self.run("seq 100 | kubectl exec -i esker-0 -- esk produce orders --key $KEY")
+        self.run("seq 100 | kubectl exec -i esker-0 -- esk produce orders --key $KEY "
+                 f"{self.esk_options}")
 
     def check_records(self):
         values = self.esk("consume orders --offset start", pod=1).split()

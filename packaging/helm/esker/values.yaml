@@ -50,7 +50,8 @@ users:
 
 tls:
   # A Secret of the type kubernetes.io/tls. If it is set, all client listeners use TLS.
-  # The certificate must cover the Service's name and *.esker-nodes.NAMESPACE.svc.cluster.local.
+  # The certificate must cover esker.NAMESPACE.svc.cluster.local, which is the Service, and
+  # *.esker-nodes.NAMESPACE.svc.cluster.local.
   existingSecret: ""
 
 storage:

@@ -2,6 +2,7 @@
 /* Implements `esk cluster ready` and `esk cluster may-stop`. Both ask a node a question, repeat it
  * with --wait, and exit with code 0 only if the answer is yes. `esk cluster allow-stop` overrides
  * the second answer. */
+#include "esk/cli/name_watch.h"
 #include "esk/cli/nodes.h"
 #include "esk/cli/timestamp.h"
 #include "esk/commands/commands.h"
@@ -21,7 +22,8 @@ struct question {
     const char *yes, *no;
     bool awaits_start; /* --wait also waits for a node that has never responded. */
     bool ignores_unavoidable, reserves;
-    uint64_t node; /* 0 for the node that responds. */
+    uint64_t node;          /* 0 for the node that responds. */
+    const char *while_name; /* If not NULL, a wait lasts only as long as this name in DNS. */
 };
 
 struct answer {
@@ -164,9 +166,15 @@ static int ask(struct esk_session *session, const struct question *question) {
     if (esk_arguments_given(session->arguments, "max-wait")) {
         wait_ms = esk_arguments_number(session->arguments, "max-wait");
     }
+    struct esk_name_watch watch = {.host = question->while_name};
     struct answer answer;
     int code = ask_and_reserve(session, question, &answer);
     while (code == ESK_EXIT_DONE && answer.may_change && esk_steady_ms() - began_ms < wait_ms) {
+        if (watch.host != NULL && esk_name_watch_has_ended(&watch)) {
+            esk_print_error(ESK_EXIT_DONE, "the wait ends, because %s was deleted from DNS",
+                            watch.host);
+            break;
+        }
         if (esk_steady_ms() - began_ms >= note_ms) {
             note_ms = esk_steady_ms() - began_ms + NOTE_MS;
             print_waiting(question, &answer);
@@ -212,6 +220,7 @@ int esk_cluster_may_stop(struct esk_session *session) {
                                 .yes = "the node may stop",
                                 .no = "the node may not stop",
                                 .reserves = esk_arguments_given(arguments, "reserve"),
+                                .while_name = esk_arguments_text(arguments, "while-name"),
                                 .ignores_unavoidable =
                                     esk_arguments_given(arguments, "ignore-unavoidable")};
     int code = ESK_EXIT_DONE;

@@ -13,6 +13,11 @@ The templates therefore read newer values as (.Values.a).b, and repeat their def
 {{ include "esker.name" . }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end -}}
 
+{{/* The full name of the clients' Service. */}}
+{{- define "esker.serviceHost" -}}
+{{ include "esker.name" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end -}}
+
 {{/* The number of pods. A recovery runs only one. */}}
 {{- define "esker.replicas" -}}
 {{ if (.Values.recovery).from }}1{{ else }}{{ int .Values.replicas }}{{ end }}

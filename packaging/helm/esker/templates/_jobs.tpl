@@ -13,7 +13,7 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end -}}
 
 {{- define "esker.serviceUrl" -}}
-{{ include "esker.urlScheme" . }}://{{ include "esker.name" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:9000
+{{ include "esker.urlScheme" . }}://{{ include "esker.serviceHost" . }}:9000
 {{- end -}}
 
 {{/* Every pod that the StatefulSet can have. After a refused rollback, it has more than `replicas`. */}}
@@ -43,6 +43,12 @@ volumes:
     downwardAPI:
       items:
         - {path: uid, fieldRef: {fieldPath: metadata.uid}}
+  {{- with .context.Values.tls.existingSecret }}
+  - name: tls
+    secret:
+      secretName: {{ quote . }}
+      items: [{key: tls.crt, path: tls.crt}]
+  {{- end }}
 {{- range $index, $command := .commands }}
 {{- if eq (add1 $index) (len $.commands) }}
 containers:
@@ -56,7 +62,8 @@ initContainers:
       - --server={{ $.server }}
       - --cluster-key=/run/secrets/cluster-key/key
       {{- if $.context.Values.tls.existingSecret }}
-      - --insecure  # The chart does not know the certificate's authority.
+      # Whoever answers receives an admin's token, so only the brokers' own chain is trusted.
+      - --ca=/run/secrets/tls/tls.crt
       {{- end }}
     env: {{ $.env | default list | toJson }}
     resources:
@@ -67,6 +74,9 @@ initContainers:
     volumeMounts:
       - {name: cluster-key, mountPath: /run/secrets/cluster-key, readOnly: true}
       - {name: pod, mountPath: /run/pod, readOnly: true}
+      {{- if $.context.Values.tls.existingSecret }}
+      - {name: tls, mountPath: /run/secrets/tls, readOnly: true}
+      {{- end }}
 {{- end }}
 {{- end -}}
 
@@ -90,5 +100,14 @@ spec:
     metadata: {{- include "esker.jobMetadata" .context | nindent 6 }}
     spec:
       restartPolicy: Never
+      # The brokers' machines have the image, even if the registry is down.
+      affinity:
+        podAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {{- include "esker.selector" .context | nindent 20 }}
       {{- include "esker.jobSpec" . | nindent 6 }}
 {{- end -}}

@@ -33,16 +33,13 @@ output would otherwise run all the hooks at once. */ -}}
 {{- end }}
 
 {{- /* A rollback renders nothing, so its guard learns from the newer revision's ConfigMap which pods
-it drops. If there are none, the guard asks no node. */}}
+it drops. If there are none, the guard asks no node. Helm takes this hook from the older revision,
+so a mistake in the newer one's values cannot keep it from running. */}}
 {{- $key := dict "name" (printf "%s-nodes" $name) "optional" true
     "key" (printf "beyond-%d" (ternary (int .Values.replicas) 0 (empty (.Values.recovery).from))) }}
 {{- $remedy := printf "Helm accepts no upgrade until you delete the record of this rollback: kubectl --namespace %s delete secret --selector owner=helm,name=%s,status=pending-rollback" .Release.Namespace .Release.Name }}
 {{- include "esker.hook" (merge (dict "name" "rollback" "hook" "pre-rollback" "env" (list
     (dict "name" "ESK_NODES" "valueFrom" (dict "configMapKeyRef" $key)) (dict "name" "REMEDY" "value" $remedy))) $check) }}
-
-{{- /* The last pods would otherwise wait for the others, which never return. */}}
-{{- include "esker.hook" (dict "context" . "name" "uninstall" "hook" "pre-delete" "server" (include "esker.podUrls" .)
-    "commands" (list "cluster allow-stop --yes --best-effort --timeout=2s")) }}
 
 {{- $metadata := include "esker.jobMetadata" . | fromYaml }}
 {{- $_ := set $metadata.annotations "helm.sh/hook" "test" }}

@@ -228,6 +228,8 @@ spec:
                   {{- if include "esker.hasClusterKeyLogin" . }}
                   - --reserve
                   - --cluster-key=/run/secrets/cluster-key/key
+                  # After an uninstall, the last pods would wait for others that never return.
+                  - --while-name={{ include "esker.serviceHost" . }}
                   {{- end }}
                   - --max-wait={{ $stopWait }}s
                   - --timeout=2s
