@@ -122,15 +122,21 @@ def test_a_missing_address_or_name_asks_for_another_start(make_broker, data_root
     assert exit_code(broker) == 75, broker.log_text()
 
 
+@pytest.mark.parametrize("pattern", ["esker.meta", "groups/*/*.snapshot", "journal/*/*.journal"])
+def test_a_stored_file_that_is_missing_is_damage(broker, systemd, pattern):
+    broker.client().create_topic("t")
+    assert broker.stop() == 0
+    for file in broker.data_dir.glob(pattern):
+        file.unlink()
+    broker.environment = systemd.environment
+    assert exit_code(broker) == 1
+
+
 def test_invalid_options_and_other_failures_have_their_own_codes(make_broker, broker, systemd):
     for options, code in [(["--shards", "many"], 2), (["--tier-region", "x"], 2),
                           (["--bind-kafka", broker.address], 1)]:
         refused = make_broker(*options, environment=systemd.environment, start=False)
         assert exit_code(refused) == code
-    assert broker.stop() == 0
-    (broker.data_dir / "esker.meta").unlink()  # That is damage, and no file that comes late.
-    broker.environment = systemd.environment
-    assert exit_code(broker) == 1
 
 
 def test_lines_for_the_journal_have_priorities(data_root):

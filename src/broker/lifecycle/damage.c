@@ -151,12 +151,12 @@ bool eski_damage_is_tolerated(const struct esk_broker *broker, struct esk_salvag
     return has_peers || (broker->options.accepts_data_loss && broker->options.network == NULL);
 }
 
-void eski_damage_explain(const struct esk_broker *broker, struct esk_error *error) {
+enum esk_err eski_damage_explain(const struct esk_broker *broker, struct esk_error *error) {
     bool is_member = !esk_uuid_is_none(broker->uuid.bytes) && !broker->is_refounding;
     const struct esk_error cause = *error;
-    esk_fail(error, cause.code, "%s; %s", cause.text,
-             is_member ? "see docs/guides/recovery.md"
-                       : "restore a backup, or see --accept-data-loss");
+    return esk_fail(error, ESK_ERR_CORRUPT, "%s; %s", cause.text,
+                    is_member ? "see docs/guides/recovery.md"
+                              : "restore a backup, or see --accept-data-loss");
 }
 
 bool eski_is_marked_lost(const struct esk_broker *broker, uint64_t group_id) {

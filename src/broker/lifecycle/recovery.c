@@ -767,7 +767,7 @@ enum esk_err eski_layout_recover(struct esk_broker *broker, struct esk_error *er
         err = open_layout(broker, layout.layout, founded, NULL, error);
     }
     if (err == ESK_ERR_CORRUPT || err == ESK_ERR_NOT_FOUND) {
-        eski_damage_explain(broker, error);
+        return eski_damage_explain(broker, error);
     }
     if (err != ESK_OK) {
         return err;

@@ -51,8 +51,9 @@ enum esk_err eski_layout_load_or_restore(struct esk_broker *broker, struct eski_
  * removes the file instead. */
 enum esk_err eski_node_state_renew(struct esk_broker *broker, struct esk_error *error);
 bool eski_damage_is_tolerated(const struct esk_broker *broker, struct esk_salvage *salvage);
-/* Appends advice for the operator to the error of a refused start. */
-void eski_damage_explain(const struct esk_broker *broker, struct esk_error *error);
+/* Appends advice for the operator to the error of a start that found a stored file damaged or
+ * missing. Both are ESK_ERR_CORRUPT from then on, because waiting brings no such file back. */
+enum esk_err eski_damage_explain(const struct esk_broker *broker, struct esk_error *error);
 /* Returns whether esker.node marks the Raft group's local replica as lost, which means that it may
  * lack acknowledged entries and must be rebuilt. */
 bool eski_is_marked_lost(const struct esk_broker *broker, uint64_t group_id);
