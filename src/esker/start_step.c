@@ -6,7 +6,7 @@
 #include "base/time_units.h"
 #include "broker/broker.h"
 #include "esker/stop.h"
-#include "observe/start_progress.h"
+#include "observe/progress.h"
 
 #define POLL_NS (ESK_NS_PER_MS / 4)
 #define RETRY_NS (500 * ESK_NS_PER_MS)
@@ -44,7 +44,7 @@ enum esk_err esk_start_step_run(struct esk_start_step *step, struct esk_error *e
         }
         ESK_LOG(options->log, ESK_LOG_WARN, step->retry_event, step->retry_message,
                 esk_field_text("error", error->text));
-        esk_start_progress_wait_for_nodes();
+        esk_progress_wait_for_nodes();
         esk_pause(options->platform, RETRY_NS);
     }
     return ESK_OK;

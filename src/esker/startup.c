@@ -22,7 +22,6 @@
 #include "esker/node.h"
 #include "esker/node_report.h"
 #include "esker/oidc.h"
-#include "esker/progress_log.h"
 #include "esker/ready_file.h"
 #include "esker/restore.h"
 #include "esker/security_settings.h"
@@ -32,6 +31,7 @@
 #include "esker/topic_defaults.h"
 #include "esker/watch.h"
 #include "observe/limits.h"
+#include "observe/progress.h"
 #include "platform/descriptors.h"
 #include "runtime/faults.h"
 #include "runtime/long_turn.h"
@@ -750,9 +750,9 @@ int esk_startup_run(const struct esk_options *options, const struct esk_listener
     struct esk_error error = {0};
     esk_limits_set_log(log);
     esk_node_report_init(&startup.report, options, log);
-    esk_progress_log_begin(log);
+    esk_progress_set_starting(true);
     enum esk_err err = start_program(&startup, &error);
-    esk_progress_log_end();
+    esk_progress_set_starting(false);
     int failure_code = ESK_EXIT_FAILURE;
     if (startup.server) {
         esk_stop_on_hangup(on_hangup, &startup);

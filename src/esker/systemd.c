@@ -4,7 +4,6 @@
 #include "esker/systemd.h"
 
 #include "esker/stop.h"
-#include "observe/start_progress.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -48,7 +47,6 @@ void esk_systemd_begin(void) {
     systemd.address_bytes = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + strlen(path));
     systemd.fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     systemd.is_starting = systemd.fd >= 0;
-    esk_start_progress_count(systemd.is_starting);
 #ifdef ESK_TEST_HOOKS
     const char *given = getenv("ESKER_STALL_TICKS");
     systemd.stalled_ticks_max = given != NULL ? (unsigned)strtoul(given, NULL, 10) : STALL_TICKS;
@@ -68,32 +66,32 @@ static void send_state(void) {
                (const struct sockaddr *)&systemd.address, systemd.address_bytes) < 0;
 }
 
-static void follow_start(const struct esk_log *log) {
-    const struct esk_start_progress progress = esk_start_progress_get();
+static void follow_start(const struct esk_progress *progress, const struct esk_log *log) {
     systemd.stalled_ticks =
-        progress.operations == systemd.operations ? systemd.stalled_ticks + 1 : 0;
-    systemd.operations = progress.operations;
+        progress->operations == systemd.operations ? systemd.stalled_ticks + 1 : 0;
+    systemd.operations = progress->operations;
     bool has_stalled = systemd.stalled_ticks >= systemd.stalled_ticks_max;
-    if (has_stalled && !progress.has_waited_for_nodes && !systemd.is_started) {
+    if (has_stalled && !progress->has_waited_for_nodes && !systemd.is_started) {
         esk_log_line(log, ESK_LOG_WARN, "start-stalled",
                      "the start has read and written nothing for a minute, and keeps waiting; "
                      "check the disk, the name server and the other nodes",
                      NULL, 0);
     }
-    systemd.is_started |= has_stalled || progress.has_waited_for_nodes;
+    systemd.is_started |= has_stalled || progress->has_waited_for_nodes;
     snprintf(systemd.status, sizeof systemd.status,
-             "%s: %" PRIu64 " MiB read or written in %" PRIu64 " operations",
-             progress.has_waited_for_nodes ? "Starting, which needs other nodes (see the log)"
-             : has_stalled                 ? "Starting, without progress"
-                                           : "Starting",
-             progress.bytes >> 20, progress.operations);
+             "%s: %s%s%" PRIu64 " MiB read or written in %" PRIu64 " operations",
+             progress->has_waited_for_nodes ? "Starting, which needs other nodes (see the log)"
+             : has_stalled                  ? "Starting, without progress"
+                                            : "Starting",
+             progress->step != NULL ? progress->step : "", progress->step != NULL ? ", " : "",
+             (progress->read_bytes + progress->written_bytes) >> 20, progress->operations);
     systemd.is_unsent = true;
 }
 
-void esk_systemd_tick(const struct esk_log *log) {
+void esk_systemd_tick(const struct esk_progress *progress, const struct esk_log *log) {
     pthread_mutex_lock(&systemd.mutex);
     if (systemd.is_starting) {
-        follow_start(log);
+        follow_start(progress, log);
     }
     if (systemd.is_unsent) {
         send_state();
@@ -103,7 +101,6 @@ void esk_systemd_tick(const struct esk_log *log) {
 
 static void end_start(bool serves, const char *label, const char *detail) {
     pthread_mutex_lock(&systemd.mutex);
-    esk_start_progress_count(false);
     systemd.is_starting = false;
     systemd.is_started |= serves;
     snprintf(systemd.status, sizeof systemd.status, "%s%s", label, detail);

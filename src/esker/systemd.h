@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "observe/log.h"
+#include "observe/progress.h"
 
 #include <stdbool.h>
 
@@ -15,7 +16,7 @@ void esk_systemd_begin(void);
 /* Call this once a second. During the start, it reports the progress and extends the unit's
  * timeout. If the start waits for other nodes or has stalled, it reports the service as started,
  * so that systemctl returns, and systemd does not end the start. */
-void esk_systemd_tick(const struct esk_log *log);
+void esk_systemd_tick(const struct esk_progress *progress, const struct esk_log *log);
 
 /* Reports that the broker serves. Call it again whenever `problem`, which may be NULL, changes. */
 void esk_systemd_serving(const char *problem);

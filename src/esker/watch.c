@@ -2,20 +2,40 @@
 /* The thread of watch.h. */
 #include "esker/watch.h"
 
+#include "base/min_max.h"
 #include "esker/stop.h"
 #include "esker/systemd.h"
+#include "observe/progress.h"
 #include "runtime/data_directory.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
 #include <unistd.h>
 
+#define PROGRESS_LINE_TICKS 5
+
 static atomic_bool checks_directory;
 
+static void log_progress(const struct esk_progress *progress, const struct esk_log *log) {
+    const struct esk_field fields[] = {
+        esk_field_text("step", progress->step), esk_field_u64("read_bytes", progress->read_bytes),
+        esk_field_u64("written_bytes", progress->written_bytes),
+        esk_field_u64("done_bytes", ESK_MIN(progress->done_bytes, progress->total_bytes)),
+        esk_field_u64("total_bytes", progress->total_bytes)};
+    const size_t count = sizeof fields / sizeof *fields;
+    esk_log_line(log, ESK_LOG_INFO, "start-progress",
+                 "the broker is still starting, and opens its client ports afterwards", fields,
+                 progress->total_bytes > 0 ? count : count - 2);
+}
+
 static void *watch(void *log) {
-    for (;;) {
+    for (uint64_t tick = 1;; tick++) {
         sleep(1);
-        esk_systemd_tick(log);
+        const struct esk_progress progress = esk_progress_read();
+        if (progress.is_starting && progress.step != NULL && tick % PROGRESS_LINE_TICKS == 0) {
+            log_progress(&progress, log);
+        }
+        esk_systemd_tick(&progress, log);
         struct esk_error error;
         if (atomic_load(&checks_directory) && esk_data_directory_check(&error) != ESK_OK) {
             atomic_store(&checks_directory, false);

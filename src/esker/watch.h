@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The thread that, once a second, reports to systemd and checks that --data-dir still names the
- * held directory. If it names another, the thread stops the broker with a failure. The main thread
+/* The thread that reports the progress of a start (observe/progress.h): to systemd every second,
+ * and in the log every five. Each second, it also checks that --data-dir still names the held
+ * directory. If it names another, the thread stops the broker with a failure. The main thread
  * cannot do this work, because a recovery or a hung file system would block it. */
 #ifndef ESK_ESKER_WATCH_H
 #define ESK_ESKER_WATCH_H

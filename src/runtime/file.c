@@ -4,7 +4,7 @@
  * reported once and never retried here. */
 #include "base/assert.h"
 #include "base/memory.h"
-#include "observe/start_progress.h"
+#include "observe/progress.h"
 #include "runtime/aio.h"
 #include "runtime/data_directory.h"
 #include "runtime/runtime_private.h"
@@ -84,7 +84,7 @@ static enum esk_err read_cached(struct runtime_file *f, void *buffer, size_t siz
     }
     if (count >= 0) {
         *got = (size_t)count;
-        esk_start_progress_add(*got);
+        esk_progress_count(*got, 0);
         return ESK_OK;
     }
     if (number == EAGAIN || number == EOPNOTSUPP) { /* A file system may lack RWF_NOWAIT. */
@@ -117,7 +117,7 @@ static enum esk_err file_read(struct esk_file *file, void *buffer, size_t size, 
             break;
         }
     }
-    esk_start_progress_add(*got);
+    esk_progress_count(*got, 0);
     return ESK_OK;
 }
 
@@ -140,7 +140,7 @@ static enum esk_err file_write(struct esk_file *file, const struct esk_slice *sl
         return fail_at(f, "write", position, done < 0 ? errno : EIO, error);
     }
     *written = (size_t)done;
-    esk_start_progress_add(*written);
+    esk_progress_count(0, *written);
     return ESK_OK;
 }
 
@@ -159,7 +159,7 @@ void eski_file_write_ended(struct esk_write *write, int64_t result) {
     const struct runtime_file *f = runtime_file(write->file);
     if (result == (int64_t)write->bytes.size) {
         write->result = ESK_OK;
-        esk_start_progress_add(write->bytes.size);
+        esk_progress_count(0, write->bytes.size);
     } else if (result >= 0 || result == -EAGAIN || result == -EINTR || result == -EINVAL ||
                result == -EOPNOTSUPP || result == -ENOMEM) {
         write->result = ESK_ERR_AGAIN;
@@ -310,7 +310,7 @@ enum esk_err eski_file_open(struct esk_platform *platform, const char *path, uns
         enum esk_err err = refused ? ESK_ERR_UNSUPPORTED : esk_err_from_errno(errno);
         return esk_fail_errno(error, err, errno, "open %s", path);
     }
-    esk_start_progress_add(0);
+    esk_progress_count(0, 0);
     size_t length = strlen(path);
     struct runtime_file *f = esk_alloc(sizeof(*f) + length + 1);
     f->file = (struct esk_file){.ops = &ops};

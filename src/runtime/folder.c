@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements folder and path operations with system calls. The functions keep no state. */
 #include "base/memory.h"
-#include "observe/start_progress.h"
+#include "observe/progress.h"
 #include "runtime/data_directory.h"
 #include "runtime/runtime_private.h"
 
@@ -155,7 +155,7 @@ enum esk_err eski_runtime_path_rename(struct esk_platform *platform, const char 
     (void)platform;
     const struct esk_path_at old = esk_path_at(from), new = esk_path_at(to);
     if (renameat(old.folder, old.name, new.folder, new.name) == 0) {
-        esk_start_progress_add(0);
+        esk_progress_count(0, 0);
         return ESK_OK;
     }
     int number = errno;
@@ -168,7 +168,7 @@ enum esk_err eski_runtime_path_remove(struct esk_platform *platform, const char 
     if (esk_path_unlink(path) != 0) {
         return fail("remove", path, errno, error);
     }
-    esk_start_progress_add(0);
+    esk_progress_count(0, 0);
     return ESK_OK;
 }
 

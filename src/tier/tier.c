@@ -6,7 +6,7 @@
 #include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
-#include "observe/start_progress.h"
+#include "observe/progress.h"
 
 #include <stdlib.h>
 
@@ -214,7 +214,7 @@ static enum esk_err attempt_call(struct esk_tier *tier, struct esk_store_call *c
     atomic_fetch_add(&tier->calls_out, 1);
     enum esk_err err = tier->options.store->call(tier->options.store, call, error);
     if (err == ESK_OK) {
-        esk_start_progress_add(0);
+        esk_progress_count(0, 0);
     }
     atomic_fetch_sub(&tier->calls_out, 1);
     /* A long GET's Date header may be stale. */

@@ -63,6 +63,7 @@ def test_a_start_that_advances_extends_its_timeout(make_broker, data_root, syste
             counts.append(until(lambda: (count := int(re.search(
                 r"(\d+) operations", systemd.wait_for("EXTEND_TIMEOUT_USEC")["STATUS"])[1]))
                 > counts[-1] and count))
+        assert "unpacking the backup" in systemd.wait_for("EXTEND_TIMEOUT_USEC")["STATUS"]
         slow.write(archive[-1:])
     assert broker.wait_exit() == 0 and not systemd.is_started
 

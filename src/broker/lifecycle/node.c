@@ -14,7 +14,7 @@
 #include "broker/lifecycle/start_private.h"
 #include "broker/metadata/leaders_private.h"
 #include "broker/rpc/rpc.h"
-#include "observe/start_progress.h"
+#include "observe/progress.h"
 #include "storage/space/account.h"
 
 #define POLL_MS 2
@@ -166,7 +166,7 @@ static bool wait_for_flag(struct esk_broker *broker, const atomic_bool *flag) {
     for (uint64_t polls = 1; !atomic_load(flag) && !atomic_load(&broker->failed); polls++) {
         esk_pause(broker->options.platform, POLL_MS * ESK_NS_PER_MS);
         if (polls % (REMINDER_MS / POLL_MS) == 0) {
-            esk_start_progress_wait_for_nodes();
+            esk_progress_wait_for_nodes();
             ESK_LOG(broker->options.log, ESK_LOG_WARN, "start-waits",
                     "this node waits for the catalogue, so the other nodes must be able to reach "
                     "it at this address; if it began to join at another address, join again with "

@@ -4,7 +4,7 @@
 
 #include "base/time_units.h"
 #include "broker/cluster/joining/join_message.h"
-#include "observe/start_progress.h"
+#include "observe/progress.h"
 #include "transport/join_request.h"
 
 #include <stdlib.h>
@@ -193,6 +193,6 @@ void eski_copy_port_wait(struct eski_copy_port *port, const struct esk_error *re
         port->logged = *reason;
         log_waiting(port, reason->text);
     }
-    esk_start_progress_wait_for_nodes();
+    esk_progress_wait_for_nodes();
     esk_join_port_wait(port->join_port, RETRY_MS);
 }

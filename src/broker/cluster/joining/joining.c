@@ -5,7 +5,7 @@
 
 #include "base/time_units.h"
 #include "broker/cluster/joining/founding.h"
-#include "observe/start_progress.h"
+#include "observe/progress.h"
 #include "transport/join_request.h"
 
 #include <stdlib.h>
@@ -175,7 +175,7 @@ static enum esk_err join_or_found(struct joining *joining, struct esk_error *err
             }
         } else {
             log_waiting(joining, error);
-            esk_start_progress_wait_for_nodes();
+            esk_progress_wait_for_nodes();
             esk_join_port_wait(joining->port, RETRY_MS);
         }
     }
