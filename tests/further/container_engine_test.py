@@ -107,6 +107,17 @@ def test_one_broker_keeps_its_records_until_its_volume_is_removed(podman):
         assert status("127.0.0.1:9000", "/topics/orders") == 404
 
 
+def test_one_broker_starts_on_a_host_without_ipv6(podman):
+    with podman.serving():
+        # These settings belong to the engine's own network namespace.
+        for interfaces in "all", "default":
+            pathlib.Path(f"/proc/sys/net/ipv6/conf/{interfaces}/disable_ipv6").write_text("1")
+        assert run("ip", "-6", "address") == ""
+        Project(podman, "compose.yaml").up()
+        produce("127.0.0.1:9092", "first")
+        assert consume("127.0.0.1:9092") == ["first"]
+
+
 def test_three_nodes_keep_their_records_through_restarts_and_a_lost_volume(podman):
     addresses = [f"127.0.0.1:{node}9092" for node in (1, 2, 3)]
     with podman.serving():
