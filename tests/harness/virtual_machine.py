@@ -25,8 +25,9 @@ FILES = {
     "etc/resolv.conf": "",
     "etc/apt/sources.list": "",
     "etc/sudoers.d/ann": "ann ALL=(ALL) NOPASSWD: ALL\n",
+    # Without its link-local IPv6 address, librdkafka would never resolve localhost to ::1.
     "etc/systemd/network/wire.network":
-        "[Match]\nName=en*\n[Network]\nAddress=10.0.2.15/24\nLinkLocalAddressing=no\n",
+        "[Match]\nName=en*\n[Network]\nAddress=10.0.2.15/24\nIPv6AcceptRA=no\n",
 }
 SET_UP = """useradd --create-home --shell /bin/bash ann
     install -D -o ann -m 600 /key.pub /home/ann/.ssh/authorized_keys
@@ -80,7 +81,8 @@ class VirtualMachine:
             "qemu-system-x86_64", "-accel", "tcg", "-cpu", "Nehalem", "-m", "2048",
             "-nodefaults", "-display", "none", "-no-reboot", "-serial", "file:console.log",
             "-kernel", self.image / "kernel", "-initrd", self.image / "initrd",
-            "-append", ("root=/dev/vda ro quiet console=ttyS0 systemd.show_status=1 "
+            # With norandmaps, all processes share the emulator's translations of the libraries.
+            "-append", ("root=/dev/vda ro quiet console=ttyS0 systemd.show_status=1 norandmaps "
                         "mitigations=off cryptomgr.notests tsc=reliable no_timer_check"),
             "-netdev", "user,id=wire,restrict=on,hostfwd=tcp:127.0.0.1:22-10.0.2.15:22",
             "-device", "virtio-net-pci,netdev=wire,romfile=", "-device", "virtio-rng-pci",

@@ -8,29 +8,11 @@ import subprocess
 import pytest
 
 from harness.broker import esk_binary
+from harness.guides import all_steps, console_blocks, steps_of
 from harness.registries import required
 from harness.stock_host import has_stock_hosts
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-
-
-def console_blocks(text):
-    return re.findall(r"```console\n(.*?)```", text, re.DOTALL)
-
-
-def steps_of(block):
-    """[(command, expected output)] of a console block."""
-    steps = []
-    for part in block.split("\n\n"):
-        for step in re.split(r"^\$ ", part, flags=re.MULTILINE)[1:]:
-            if step.startswith("#"):
-                continue
-            lines = step.rstrip("\n").split("\n")
-            size = 1
-            while lines[size - 1].endswith("\\"):
-                size += 1
-            steps.append(("\n".join(lines[:size]), "\n".join(lines[size:])))
-    return steps
 
 
 def without_time(text):
@@ -65,10 +47,6 @@ def follow(shell, steps):
         result = shell(command)
         assert result.returncode == 0, result
         assert without_time(result.stdout.strip()) == without_time(expected), command
-
-
-def all_steps(text):
-    return steps_of("\n".join(console_blocks(text)))
 
 
 def test_the_first_session_answers_as_the_manual_says(reader):
