@@ -30,6 +30,7 @@ from peers.warmup import warm_up
 IN_FLIGHT_BYTES = 80 << 10  # Java's producer has five batches of 16 KiB in flight.
 DISK_RATIO_GOAL = 0.8
 WARMUP_PERIODS_MAX = 4  # The volume must hold all records of the warm-up.
+THREE_VOLUMES = dataclasses.replace(THREE_NODES, file_system="ext4")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -41,6 +42,9 @@ class Case:
     goal_mb_per_second: int = 0
     is_compared_with_dd: bool = False
     stretch: int = 1
+    caches_writes: bool = False  # Only Esker's topic gets the setting.
+    goal_ratio_to_kafka: float = 0
+    goal_ratio_to_durable: float = 0  # The same broker first runs without write caching.
 
 
 CASES = {
@@ -53,8 +57,15 @@ CASES = {
                  goal_mb_per_second=80),
     "librdkafka": Case("librdkafka's producer", librdkafka_producer),
     "consumer": Case("the consumer test", None),
-    "three-nodes": Case("three nodes", setup=dataclasses.replace(THREE_NODES, file_system="ext4")),
+    "three-nodes": Case("three nodes", setup=THREE_VOLUMES),
     "own-disk": Case("defaults, on the machine's disk", setup=ONE_NODE),
+    "cached": Case("defaults, with write caching", caches_writes=True, goal_ratio_to_kafka=1),
+    "cached-long": Case("defaults, with write caching, for a minute", stretch=5,
+                        caches_writes=True),
+    "cached-three-partitions": Case("three partitions, with write caching", partitions=3,
+                                    caches_writes=True, goal_ratio_to_kafka=0.9),
+    "cached-three-nodes": Case("three nodes, with write caching", setup=THREE_VOLUMES,
+                               caches_writes=True, goal_ratio_to_durable=1.5),
 }
 
 
@@ -84,6 +95,11 @@ def turn(run: Any, target: Target, case: Case) -> list[Figures]:
     if target.is_kafka and run.warmup_seconds and target.pids[0] not in run.warmed_pids:
         warm_kafka(run, target)
     with loads.new_topic(target, case.partitions) as topic:
+        if case.caches_writes and not target.is_kafka:
+            answer = target.nodes[0].client().put(f"/topics/{topic.name}/config",
+                                                  {"write_caching": True})
+            if answer.status != 200:
+                raise SystemExit(f"FAIL  {target.name} refuses write caching: {answer}")
         found = (perf_tools.produce(run, topic, case.producer(topic), run.rounds, case.stretch)
                  if case.producer else [perf_tools.consume(run, topic)])
     usual = mixed.medians({"": found})[""]
@@ -102,6 +118,8 @@ def on_file_system(case: Case, name: str) -> Case:
 
 
 def measure(run: Any, case: Case, targets: list[Target]) -> None:
+    durable_case = dataclasses.replace(case, title=f"{case.title}, turned off", caches_writes=False)
+    durable = turn(run, targets[0], durable_case) if case.goal_ratio_to_durable else []
     title, rounds = case.title, {target.name: turn(run, target, case) for target in targets}
     rates = {name: [each["mb_per_second"] for each in found] for name, found in rounds.items()}
     ours = rates.pop("Esker")
@@ -113,6 +131,13 @@ def measure(run: Any, case: Case, targets: list[Target]) -> None:
         rates |= {} if run.arguments.other else {"`dd`": [limit]}
     if case.goal_mb_per_second:
         run.goal(f"{title}: rate", median(ours), case.goal_mb_per_second, " MB/s", at_least=True)
+    if case.goal_ratio_to_kafka and (kafka := [each for each in targets if each.is_kafka]):
+        run.goal(f"{title}: rate, ratio to Kafka's", median(ours) / median(rates[kafka[0].name]),
+                 case.goal_ratio_to_kafka, at_least=True)
+    if durable:
+        run.goal(f"{title}: rate, ratio to the durable rate",
+                 median(ours) / median(each["mb_per_second"] for each in durable),
+                 case.goal_ratio_to_durable, at_least=True)
     run.headline(f"{title}: rate", ours, " MB/s", rates)
     mixed.headlines(run, title, rounds, "cpu_us")
 

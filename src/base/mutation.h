@@ -147,12 +147,14 @@
     ESK_MUTATION_TABLE(X)                                                                          \
     ESK_WITNESS_MUTATION_TABLE(X)                                                                  \
     ESK_FULL_MUTATION_TABLE(X)                                                                     \
+    ESK_CACHING_MUTATION_TABLE(X)                                                                  \
     ESK_BURST_MUTATION_TABLE(X)                                                                    \
     ESK_IMPAIRED_MUTATION_TABLE(X)                                                                 \
     ESK_CLOCK_MUTATION_TABLE(X)                                                                    \
     ESK_GROUP_MUTATION_TABLE(X)                                                                    \
     ESK_REPLICA_MUTATION_TABLE(X) ESK_CLUSTER_MUTATION_TABLE(X) ESK_TIER_MUTATION_TABLE(X)
 #define ESK_ALL_REACHED(X)                                                                         \
+    ESK_CACHING_REACHED_TABLE(X)                                                                   \
     ESK_REACHED_TABLE(X) ESK_CLUSTER_REACHED_TABLE(X) ESK_TIER_REACHED_TABLE(X)
 #define ESK_MUTATION_NAME(name, text) ESK_MUTATION_##name,
 #define ESK_REACHED_NAME(name, text) ESK_REACHED_##name,

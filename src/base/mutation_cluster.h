@@ -69,6 +69,13 @@
     X(DISCARDED_LOG_APPENDS, "a follower that discarded its segments continues its log")           \
     X(FULL_FOLLOWER_KEEPS_ALL, "a follower whose disk is full ignores the leader's log start")     \
     X(WEDGED_LEADER_STAYS, "a leader keeps waiting for an entry that its full journal rejects")    \
+    X(RECEIPT_OUTLIVES_TERM, "a receipt of an earlier term counts")                                \
+    X(RECEIPT_OUTLIVES_RESTART, "a receipt from a follower's previous process counts")             \
+    X(RECEIPT_OUTLIVES_LINK, "a receipt still counts after its node was disconnected")             \
+    X(RECEIPT_FOR_REJECTED, "a follower sends a receipt for an append that Raft has rejected")     \
+    X(EARLY_DURING_MOVE, "write caching goes on while a partition's members change")               \
+    X(EARLY_WITHOUT_SPACE, "a replica whose disk is full takes part in write caching")             \
+    X(EARLY_FORGOTTEN_BY_FOLLOWER, "a former leader reports an end before its early batches")      \
     X(FULL_LEADER_STAYS, "a leader whose disk is full does not transfer leadership")
 
 /* The multi-broker scenario detects these mutations. That scenario must also reach the states in
@@ -118,6 +125,27 @@
     X(TRIM_NEEDS_LEADER, "a trim does not reach a new leader that cannot commit")                  \
     X(TRIM_SETTLES_AGAIN, "a trim that has freed a disk asks for the log end again")               \
     X(SNAPSHOT_HAS_TRIMMED, "a follower without room must copy a segment's trimmed records")
+
+/* The scenario with write caching detects these mutations. */
+#define ESK_CACHING_MUTATION_TABLE(X)                                                              \
+    X(EARLY_BY_MAJORITY, "a batch is acknowledged once all voters but one have it in memory")      \
+    X(RECEIPT_AS_MATCH_INDEX, "Raft takes a receipt for the acknowledgement of a durable entry")   \
+    X(EARLY_UNBOUNDED, "early responses go on although no flush completes")                        \
+    X(EARLY_FOR_DURABLE_KINDS, "sequenced, conditional and strict batches are acknowledged early") \
+    X(EARLY_DESPITE_TOPIC_FLUSH, "a flush that flush_messages demands is not awaited")             \
+    X(EARLY_DESPITE_MIN_IN_SYNC, "a response does not wait for min.insync.replicas flushes")       \
+    X(STOP_SKIPS_EARLY, "a stop succeeds although an early batch cannot be flushed")               \
+    X(BARRIER_SKIPS_EARLY, "a read barrier does not wait for early batches")                       \
+    X(QUERY_SKIPS_EARLY, "an offset query does not wait for early batches")                        \
+    X(QUERY_REPORTS_EARLY, "an offset query reports the end of the uncommitted batches")           \
+    X(STATS_SKIP_EARLY, "a topic's description does not wait for early batches")                   \
+    X(CONSUME_SKIPS_EARLY, "a consume does not wait for early batches")                            \
+    X(FETCH_SKIPS_EARLY, "a fetch returns nothing although its partition has early batches")
+
+#define ESK_CACHING_REACHED_TABLE(X)                                                               \
+    X(EARLY_RESPONSE, "a batch is acknowledged before its commit")                                 \
+    X(EARLY_BATCH_AWAITED, "a reader waits until an early batch is applied")                       \
+    X(EARLY_BATCH_LOST, "a crash of a majority loses an acknowledged batch")
 
 /* The scenario with wrong clocks detects these mutations. */
 #define ESK_CLOCK_MUTATION_TABLE(X)                                                                \

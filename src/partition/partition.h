@@ -92,6 +92,10 @@ struct esk_submit {
     uint8_t kind;
     bool strict;     /* The entry is durable before `done`, whatever the flush setting. */
     bool frees_room; /* The entry deletes data, and is therefore accepted on a full disk. */
+    /* With the topic's write_caching, `done` may precede the commit (write_caching.h), unless
+     * another member or the batch itself calls for a durable write. */
+    bool may_be_early;
+    bool is_early; /* Output: `done` has preceded the commit. */
     /* The payload, which the partition takes. A batch's base offset and leader epoch are patched in
      * place. */
     struct esk_block *block;

@@ -103,12 +103,14 @@ void esk_log_shard_transfer_leaderships(struct esk_log_shard *shard, void (*done
 /* A barrier for a linearizable read (ReadIndex; Raft thesis, 6.4). */
 struct esk_read_barrier {
     /* Called once, never inside the starting call. ESK_OK means that every entry committed before
-     * that call is applied here. The errors are ESK_ERR_NOT_LEADER and ESK_ERR_NO_QUORUM. */
+     * that call is applied here, and so is every batch acknowledged before it. The errors are
+     * ESK_ERR_NOT_LEADER, ESK_ERR_NO_QUORUM and, with a single replica, ESK_ERR_UNAVAILABLE. */
     void (*done)(struct esk_read_barrier *read_barrier, enum esk_err err);
     struct esk_link link; /* This member and the following ones are internal. */
     struct esk_mail mail;
-    uint64_t round;
+    uint64_t round, early_index;
     enum esk_err err;
+    bool confirms_leader;
 };
 /* Starts a read barrier. Barriers started in the same loop iteration share one quorum round. */
 void esk_partition_read_barrier(struct esk_partition *partition,

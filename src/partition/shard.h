@@ -24,7 +24,8 @@ struct esk_log_shard_options {
     const struct esk_storage *storage; /* Shared by all shards. */
     /* Shared by all shards; NULL for no limit. */
     struct esk_read_memory *read_memory;
-    uint32_t node;                      /* This broker's node id in Raft configurations. */
+    uint32_t node;  /* This broker's node id in Raft configurations. */
+    uint64_t start; /* What other nodes have as this process's `start` in its health. */
     struct esk_journal_options journal; /* The shard fills in loop, failed, room and context. */
     /* The most bytes in all memory tails of this shard. Beyond it, submits wait for tail
      * flushes. */
@@ -216,6 +217,7 @@ struct esk_log_shard_metrics {
      */
     struct esk_counter uncompactable_group;
     struct esk_counter throttled_batches;
+    struct esk_counter early_responses; /* Also numbers the early batches (write_caching.h). */
     struct esk_counter scrub_passes;
     struct esk_counter scrub_bytes;
     struct esk_counter damaged_files; /* The files known to be damaged and not yet repaired. */

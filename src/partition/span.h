@@ -13,8 +13,8 @@ uint64_t esk_partition_end_offset(const struct esk_partition *partition);
 /* A one-shot notification. To cancel it, call esk_list_remove on its link. */
 struct esk_watch {
     struct esk_link link;
-    /* Called when records arrive, the partition is removed, or the broker stops. Must not call the
-     * partition. */
+    /* Called when records arrive, the partition begins to have early batches (write_caching.h) or
+     * is removed, or the broker stops. Must not call the partition. */
     void (*changed)(struct esk_watch *watch);
 };
 /* Registers the watch. Returns false, without registering it, if the broker is stopping. */

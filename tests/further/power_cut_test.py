@@ -7,18 +7,23 @@ the cuts and the writes that survive, but the order of the threads differs from 
 Clients append, trim, compact, commit offsets, run transactions, and create and delete topics. Of
 five cuts, one comes on a full disk and one during a recovery. A sector has 512 bytes under ext4,
 and 4 KiB otherwise. Two cases show that the test fails if the disk or the broker ignores flushes.
+
+With write caching, a cut of all nodes may lose only the last plain writes, and a cut of one node of
+three nothing.
 """
 import os
 
 import pytest
 
+from harness.kafka_admin import metric
 from harness.mounts import keep_mounts_private
 from power.disk import build_server
-from power.load import BrokenPromiseError
-from power.site import Site
+from power.load import BrokenPromiseError, CachedLog, Transactions
+from power.site import Site, SiteWithSingleCuts
 
 CUTS = int(os.environ.get("ESKER_POWER_CUTS", "5"))
 SEED = os.environ.get("ESKER_POWER_SEED", "1")
+CACHING = ("--topic-default", "write_caching=true")
 
 pytestmark = pytest.mark.root
 
@@ -46,6 +51,27 @@ def test_power_cuts_lose_nothing(make_site, file_system, size):
     site = make_site(file_system, size)
     site.cut(CUTS)
     assert sum(load.promise_count for load in site.loads) > 0
+
+
+@pytest.mark.parametrize("size", [1, 3], ids=["single", "cluster"])
+def test_write_caching_loses_only_its_last_responses(request, server, data_root, make_broker, size):
+    site = Site(data_root, server, f"{SEED} caching {size}", 0)
+    request.addfinalizer(site.close)
+    site.loads = [CachedLog(site.power, "log-a"), CachedLog(site.power, "log-b"),
+                  Transactions(site.power, "ledger", site.leader)]
+    site.create(make_broker, "ext4", size, *CACHING)
+    site.cut(CUTS)
+    assert sum(load.promise_count for load in site.loads) > 0
+
+
+def test_write_caching_survives_the_cut_of_one_node(request, server, data_root, make_broker):
+    site = SiteWithSingleCuts(data_root, server, f"{SEED} single cuts")
+    request.addfinalizer(site.close)
+    site.create(make_broker, "ext4", 3, *CACHING)
+    site.cut(CUTS)
+    for load in site.loads:  # The counters of a node end with its process.
+        load.run(site.brokers[0], 0, 20)
+    assert sum(metric(broker, "storage_early_responses_total") for broker in site.brokers) > 0
 
 
 def test_a_disk_that_ignores_its_last_flushes_is_detected(make_site):

@@ -13,7 +13,8 @@ in its place, the clients in SERVED do the same with group.protocol=consumer.
 
 trickle, which the clients in TRICKLING have, sends the numbers from 0 on with the client's default
 retries. Until it is killed it prints "NUMBER sent" or "NUMBER ERROR" for each. The clients in FED
-take the numbers from their input instead.
+take the numbers from their input instead. confluent-kafka and aiokafka, which are not idempotent by
+default, also have trickle-idempotently.
 """
 import functools
 import pathlib

@@ -331,6 +331,7 @@ def read(run, site, log, reader, offset, committed, pages_max=None, meanwhile=()
     with contextlib.closing(reader.pages(run, site, log, offset, committed)) as pages:
         patience, idle_pages = attempts(lambda: f"{name} to pass offset {offset} of {log}"), 0
         while pages_max != 0:
+            site.await_commits()
             has_more = (offset < log.visible_end(committed) if reader.reaches_end else
                         is_due(log, offset, committed))
             if not has_more and not meanwhile:

@@ -7,13 +7,17 @@ response must agree with the model (log.py). Each step draws from a generator of
 replay takes the same steps even if the brokers' timing changes what one step does.
 
 From SCARCE_SEED_MIN on, three of four seeds have fewer of those operations, and add the ones in
-which something runs out (shortages.py, full_disks.py)."""
+which something runs out (shortages.py, full_disks.py).
+
+With cache_writes, a seed takes the same steps on topics with write caching. The model still allows
+no loss, so a kill waits for the commits unless it is the only failure among three replicas."""
 
 import contextlib
 import functools
 import random
 import time
 
+from harness.broker import has_test_hooks
 from harness.bucket import Bucket
 from harness.certificates import Authority
 from harness.waiting import attempts, until
@@ -80,6 +84,14 @@ class Run:
         if self.has_any(large.OPERATIONS):
             self.options += large.OPTIONS
         self.site = self.standby = self.standby_logs = None
+        self.environment = self.store.environment
+
+    def cache_writes(self):
+        """With test hooks, some flushes lag, so that reads and kills meet early batches."""
+        for log in self.logs:
+            log.config["write_caching"] = True
+        if has_test_hooks():
+            self.environment = {**self.environment, "ESKER_FAULTS": "?write:%2:lag:*/journal/*"}
 
     def note(self, text):
         print(f"step {self.step} at {time.monotonic() - self.began:.2f} s: {text}")
@@ -140,7 +152,7 @@ class Run:
             disk = self.make_disk(DISK_MIB)
             data_dir, self.disks[disk.data_dir] = disk.data_dir, disk
         return self.make_plain_broker(*options, data_dir=data_dir,
-                                      environment=self.store.environment, **more)
+                                      environment=self.environment, **more)
 
     def make_site(self, nodes, **first):
         site = Site(self.make_cluster(0, *self.options), self.nodes > 1, self.authority, self.paths)
@@ -161,6 +173,8 @@ class Run:
                               for number in range(3)]
 
     def wrote(self, log):
+        if log.config.get("write_caching"):
+            self.site.unflushed.add(log)
         if self.cleans_always:
             log.allow_compaction()
 

@@ -40,6 +40,7 @@ class Site:
         self.cluster, self.is_cluster, self.paths = cluster, is_cluster, paths
         self.brokers, self.connections, self.leaders, self.topic_ids = [], {}, {}, {}
         self.paused = None
+        self.unflushed = set()  # The logs that may have early batches.
         self.tls = authority and ssl.create_default_context(cafile=authority.certificate)
         self.pair = authority and authority.server()
 
@@ -93,7 +94,27 @@ class Site:
         counts["snapshots_installed"] = len(broker.events("replica-installed"))
         self.paths.update(counts)
 
-    def stop(self, broker, kills=False, counts=True):
+    def await_commits(self):
+        """A query for the end and a read of the last record wait for the early batches, and must
+        see them. Other reads may end before them."""
+        while self.unflushed:
+            log = self.unflushed.pop()
+            last = max(log.end - 1, log.start)
+            if log.end % 3 == 0:
+                end = self.list_offset(log, -1)["Offset"]
+            elif log.end % 3 == 1:
+                asked = {"Partition": log.partition, "FetchOffset": last, "PartitionMaxBytes": 1}
+                topics = [{"Topic": log.topic, "Partitions": [asked]}]
+                end = self.ask(log, "Fetch", 12, ReplicaId=-1, Topics=topics)["HighWatermark"]
+            else:
+                end = self.call("GET", f"/topics/{log.topic}/consume?partition={log.partition}"
+                                       f"&offset={last}&isolation=read_uncommitted"
+                                )["high_watermark"]
+            assert end >= log.end, f"a read after an acknowledgement ends at {end} in {log}"
+
+    def stop(self, broker, kills=False, counts=True, is_only_failure=False):
+        if kills and not is_only_failure:
+            self.await_commits()
         if counts:
             self.count_paths(broker)
         code = broker.kill9() if kills else broker.stop()
@@ -101,6 +122,7 @@ class Site:
         self.disconnect(broker)
 
     def close(self):
+        self.unflushed.clear()
         for broker in self.running:
             self.count_paths(broker)
         for broker in self.running:

@@ -62,8 +62,9 @@ def restart(run, brokers, kills, site=None):
     """Some starts change the number of shards and journals."""
     run.note(f"{'kill' if kills else 'stop'} {[broker.rack for broker in brokers]}")
     site = site or run.site
+    is_only_failure = len(brokers) == 1 and all(has_other_replicas(run, log) for log in run.logs)
     for broker in brokers:
-        site.stop(broker, kills)
+        site.stop(broker, kills, is_only_failure=is_only_failure)
     for broker in brokers:
         if run.random.random() < 0.3:
             broker.options += run.draw_shards()
@@ -118,7 +119,7 @@ def outage(run, log):
     if not all(has_other_replicas(run, each) for each in run.logs):
         return
     broker = run.any_broker()
-    run.site.stop(broker, kills=run.random.random() < 0.5)
+    run.site.stop(broker, kills=run.random.random() < 0.5, is_only_failure=True)
     run.site.settle()
     run.write_some(8)
     run.random.choice([trim, compact, expire])(run, log)
@@ -136,6 +137,7 @@ def depose(run, log):
     site = run.site
     if len(site.brokers) != 3 or not all(has_other_replicas(run, each) for each in run.logs):
         return
+    site.await_commits()
     leader = site.leader(log)
     followers = [broker for broker in site.brokers if broker is not leader]
 

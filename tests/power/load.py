@@ -124,6 +124,43 @@ class Log(Load):
         self.promised, self.unknown = found, set()
 
 
+class CachedLog(Load):
+    """A topic with write caching. A cut may lose the last acknowledged records, but none that a
+    read has returned, none with an idempotency key, and none before those."""
+
+    pause_s = 0.002
+
+    def create(self, client: Any) -> None:
+        client.create_topic(self.topic, segment_bytes=256 << 10, write_caching=True)
+        self.acknowledged: dict[int, str] = {}
+        self.durable_end = 0
+
+    def step(self, client: Any, dice: random.Random) -> None:
+        kind = dice.choice(["plain"] * 8 + ["key", "read"])
+        if kind == "read":
+            end = max(self.acknowledged, default=-1) + 1
+            answer = self.call(client, "GET", f"/topics/{self.topic}/consume?partition=0"
+                                              f"&offset={max(end - 1, 0)}")
+            require(answer["high_watermark"] >= end, f"{self.topic}: a read ends before {end}")
+            self.durable_end = answer["high_watermark"]
+            return
+        value = f"{next(self.numbers)}:{dice.randbytes(dice.choice([10, 10, 2500, 35_000])).hex()}"
+        record = {"value": value} | ({"idempotency_key": value[:30]} if kind == "key" else {})
+        answer = self.call(client, "POST", f"/topics/{self.topic}/produce", {"records": [record]})
+        offset = answer["results"][0]["offset"]
+        self.acknowledged[offset] = value
+        self.durable_end = offset + 1 if kind == "key" else self.durable_end
+
+    def check(self, client: Any) -> None:
+        found = {record["offset"]: record["value"] for record in read_records(client, self.topic)}
+        require(len(found) >= self.durable_end, f"{self.topic}: lost the offsets from {len(found)}")
+        for offset in found.keys() & self.acknowledged:
+            require(found[offset] == self.acknowledged[offset],
+                    f"{self.topic}: a wrong value at offset {offset}")
+        print(f"{self.topic}: {len(self.acknowledged.keys() - found)} early responses were lost")
+        self.acknowledged, self.durable_end = found, len(found)
+
+
 class Registers(Load):
     """Named values. Each is the last promised one, or that of a request with an unknown outcome."""
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Brokers that lose their power together, again and again, on the same disks."""
+"""Brokers that lose their power together or in turn, again and again, on the same disks."""
 import concurrent.futures
 import pathlib
 import random
@@ -144,3 +144,55 @@ class Site:
             promises = sum(load.promise_count for load in self.loads)
             print(f"cut {number + 1} ({situation}), after {promises} acknowledgements in all")
         self.recover()
+
+
+class SiteWithSingleCuts(Site):
+    """Three nodes with a power supply each, of which one fails at a time. The clients' own power
+    stays on, so that every response is a promise."""
+
+    def __init__(self, folder: pathlib.Path, server: pathlib.Path, seed: str) -> None:
+        super().__init__(folder, server, seed, 0)
+        self.supplies = [Power(folder / f"power-{number}", 0) for number in range(3)]
+        self.loads = [Log(self.power, "log-a"), Log(self.power, "log-b")]
+        for load in self.loads:
+            load.pause_s = 0.002
+
+    def mount(self, number: int) -> None:
+        self.supplies[number].switch_on()
+        self.disks[number].mount(self.server, self.supplies[number], self.dice.getrandbits(31))
+
+    def switch_on(self) -> None:
+        self.power.switch_on()
+        for number in range(len(self.disks)):
+            self.mount(number)
+
+    def cut_power(self) -> None:
+        for supply in self.supplies:
+            supply.cut()
+        super().cut_power()
+
+    def cut(self, count: int) -> None:
+        """Most cuts hit the leader of the first log."""
+        for _ in range(count):
+            victim = self.dice.choice([self.leader("log-a", 0), self.dice.choice(self.brokers)])
+            self.cut_node(self.brokers.index(victim))
+            victim.start(ready=False).wait_for_event("ready")
+            self.cluster.settle()
+            self.check()
+
+    def cut_node(self, number: int) -> None:
+        victim, supply, disk = self.brokers[number], self.supplies[number], self.disks[number]
+        others = [broker for broker in self.brokers if broker is not victim]
+        supply.cut_after(self.dice.randrange(STEPS[0]))
+        with concurrent.futures.ThreadPoolExecutor(len(self.loads)) as pool:
+            runs = [pool.submit(load.run, self.dice.choice(others), self.dice.getrandbits(31),
+                                2 * STEPS[0]) for load in self.loads]
+            until(lambda: supply.is_cut_due or all(run.done() for run in runs), "the cut")
+            victim.allow_exit(1)  # Its disk fails before the process is killed.
+            supply.cut()
+            disk.end_last_flush()
+            victim.kill9()
+        for run in runs:
+            run.result()
+        disk.unmount()
+        self.mount(number)

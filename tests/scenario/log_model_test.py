@@ -18,6 +18,7 @@ QUICK_SEEDS = [33, 64]
 SLOW_SEEDS = [2, 3, 6, 8, 13, 22, 26,
               1001, 1003, 1005, 1007, 1017, 1037]  # In these, something runs out.
 SANITIZED_SEEDS = [*QUICK_SEEDS, 2, 3, 1005, 1017]  # A seed takes a minute under ThreadSanitizer.
+CACHING_SEEDS = [33]  # These run with write caching too, as slow cases.
 
 READ_PATHS = "tail", "batch_cache", "sendfile", "page_cache", "other_shard", "helper", "tier"
 # The counters of the brokers and of the model that the quick seeds together must raise.
@@ -69,6 +70,16 @@ def run_seed(factories, data_root):
 @pytest.mark.parametrize("seed", CHOSEN_SEEDS or cases(QUICK_SEEDS, SLOW_SEEDS))
 def test_every_reader_agrees_with_the_model(run_seed, seed):
     run_seed(seed)
+
+
+@pytest.mark.parametrize("seed", CHOSEN_SEEDS or cases([], CACHING_SEEDS))
+def test_every_reader_agrees_with_write_caching(factories, data_root, seed):
+    run = Run(seed, *factories, data_root, collections.Counter())
+    if run.is_scarce:
+        pytest.skip("a shortage kills nodes whose commits cannot be awaited")
+    run.cache_writes()
+    run.run()
+    assert run.paths["storage_early_responses_total"]
 
 
 def test_clients_outlast_a_failing_store_and_a_pause(factories, data_root):

@@ -46,6 +46,7 @@ endforeach()
 add_executable(sim_replica_rules replica_rules.c mutation.c)
 foreach(path partition/shard/replicas partition/shard/replicas_election
         partition/shard/replicas_disk partition/shard/replicas_repair partition/shard/replicas_loss
+        partition/shard/replicas_caching
         broker/cluster/integrity/replica_inventory broker/cluster/health/stall_detector)
     get_filename_component(test ${path} NAME)
     set(source ${CMAKE_SOURCE_DIR}/src/${path}_test.c)
@@ -82,6 +83,7 @@ sim_test(witness_seeds witness --seeds 3 10)
 sim_test(impaired_seeds impaired --seeds 2 60)
 sim_test(full_seeds full --seeds 2 60)
 sim_test(burst_seeds bursts --seeds 6 100)
+sim_test(caching_seeds caching --seeds 8 50)
 
 # No test runs these under a sanitizer or an emulator.
 if(ESK_SANITIZE OR CMAKE_CROSSCOMPILING)

@@ -31,8 +31,9 @@ struct cluster_node {
     bool serves;
     bool is_avoided; /* Actors do not choose this node. */
     bool is_to_stop;
-    bool has_ended; /* The main thread has ended. */
-    bool may_fail;  /* A disk fault is planned for this process, or the node is being removed. */
+    enum esk_err stop_err; /* The result of the last stop. */
+    bool has_ended;        /* The main thread has ended. */
+    bool may_fail; /* A disk fault is planned for this process, or the node is being removed. */
     bool may_lose_data;    /* The scenario damaged the node's files. */
     bool must_notice_loss; /* Set until the node logs journal-lost. */
     /* Set until the node gives up a replica because another node ran from an older copy. */
@@ -73,7 +74,8 @@ struct cluster {
     size_t log_count;
     struct history model;
     struct history_log logs[CLUSTER_LOGS];
-    bool is_alone; /* The first node is still a standalone broker. */
+    bool is_alone;      /* The first node is still a standalone broker. */
+    bool caches_writes; /* The logs' topics have write_caching. */
     bool injects_faults;
     /* In this fault phase, a node that reaches this state may crash soon afterwards. */
     enum esk_reached crash_trigger;
@@ -154,6 +156,12 @@ void cluster_free_disks(struct cluster *cluster);
 /* Overloads three converged nodes, and checks that they recover by themselves (cluster_bursts.c).
  */
 void cluster_burst(struct cluster *cluster);
+
+/* cluster_caching.c. Checks write caching on a standalone broker or on three converged nodes, which
+ * have no other clients. */
+void cluster_probe_write_caching(struct cluster *cluster);
+/* Adds a client that requires every acknowledged record after a read barrier. */
+void cluster_add_barrier_checker(struct cluster *cluster);
 
 /* cluster_losses.c. Both functions need a converged cluster in which every log is replicated. */
 void cluster_lose_data(struct cluster *cluster);

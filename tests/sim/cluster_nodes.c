@@ -86,7 +86,7 @@ static void run_process(void *argument) {
         }
         node->serves = false;
         sim_trace(&node->host->world, "STOPS", "", 0, 0);
-        err = esk_broker_stop(node->broker, &error);
+        err = node->stop_err = esk_broker_stop(node->broker, &error);
         if (node->cluster->forbids_errors) {
             check_forgotten(node);
         }

@@ -61,6 +61,9 @@ static void create_topic(struct cluster_actor *actor) {
     memset(&admin->config, 0, sizeof(admin->config));
     esk_setting_give(values, ESK_SETTING_SEGMENT_BYTES, (int64_t)sim_between(random, 4096, 32768));
     esk_setting_give(values, ESK_SETTING_RETENTION_MS, ESK_UNLIMITED);
+    if (actor->cluster->caches_writes) {
+        esk_setting_give(values, ESK_SETTING_WRITE_CACHING, true);
+    }
     if (which == RETAINED) {
         esk_setting_give(values, ESK_SETTING_RETENTION_BYTES,
                          (int64_t)sim_between(random, 1, 30000));

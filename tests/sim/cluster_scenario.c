@@ -538,3 +538,83 @@ void sim_full_scenario(struct sim_run *run) {
     }
     end_run(cluster);
 }
+
+/* --- write caching --- */
+
+static void inject_if_serving(struct cluster_node *node, enum node_fault node_fault) {
+    if (node != NULL && node->serves) {
+        inject_node_fault(node, node_fault);
+    }
+}
+
+/* Lets the clients run ten times as often, so that batches are in flight at any moment. */
+static void pass_time_in_haste(struct cluster *cluster, uint64_t ns) {
+    for (size_t i = 0; i < cluster->actor_count; i++) {
+        cluster->actors[i]->pause_ns /= 10;
+        cluster->actors[i]->next_ns = 0;
+    }
+    cluster_pass_time(cluster, ns);
+    for (size_t i = 0; i < cluster->actor_count; i++) {
+        cluster->actors[i]->pause_ns *= 10;
+    }
+}
+
+/* One node dies, or all stop, while early batches are in flight. Any other fault may accompany
+ * that, as long as no second process dies. Afterwards, a node that may have the only other copy in
+ * memory is often cut off. No acknowledged record may be lost. */
+static void lose_one_process(struct cluster *cluster) {
+    struct sim_random *random = cluster->random;
+    const bool hangs_all = sim_one_in(random, 2), stops_all = sim_one_in(random, 6);
+    cluster->network.late_one_in = sim_one_in(random, 2) ? 0 : 10 * sim_scaled(random, 50);
+    cluster->network.stray_one_in = sim_one_in(random, 2) ? 0 : 4 * sim_scaled(random, 30);
+    cluster->network.break_one_in = sim_one_in(random, 2) ? 0 : 50 * sim_scaled(random, 30);
+    for (size_t i = 0; i < SIM_HOSTS; i++) {
+        cluster->network.hosts[i].world.flush_ns = sim_scaled(random, 60) * ESK_NS_PER_MS;
+    }
+    pause_clients(cluster, false);
+    cluster_pass_time(cluster, sim_below(random, ESK_NS_PER_S));
+    for (uint64_t left = sim_below(random, 3); left > 0; left--) {
+        inject_if_serving(cluster_any_node(cluster),
+                          (enum node_fault)sim_between(random, CUT_OFF, HANG_DISK));
+        cluster_pass_time(cluster, sim_one_in(random, 2) ? 0 : sim_below(random, 3 * ESK_NS_PER_S));
+    }
+    CLUSTER_EACH_NODE(cluster, node) {
+        inject_if_serving(hangs_all ? node : NULL, HANG_DISK);
+    }
+    pass_time_in_haste(cluster, sim_between(random, 20, 300) * ESK_NS_PER_MS);
+    struct cluster_node *victim = cluster_any_node(cluster);
+    CLUSTER_EACH_NODE(cluster, node) {
+        if (stops_all || node == victim) {
+            inject_if_serving(node, stops_all ? STOP : (enum node_fault)sim_below(random, STOP));
+        }
+    }
+    heal_all(cluster);
+    inject_if_serving(sim_one_in(random, 4) ? NULL : cluster_any_node(cluster), CUT_OFF);
+    cluster_pass_time(cluster, sim_between(random, 1, 6) * ESK_NS_PER_S);
+}
+
+void sim_caching_scenario(struct sim_run *run) {
+    struct cluster *cluster = begin_run(run);
+    const bool probes = sim_one_in(cluster->random, 2);
+    cluster->is_alone = probes && sim_one_in(cluster->random, 2);
+    cluster->log_count = probes ? 0 : CLUSTER_SINGLE_LOG;
+    cluster->caches_writes = true;
+    uint64_t count = cluster->is_alone ? 1 : probes || sim_one_in(cluster->random, 2) ? 3 : 4;
+    while (count_members(cluster) < count) {
+        await_node(add_node(cluster));
+    }
+    if (probes) {
+        cluster_probe_write_caching(cluster);
+    } else {
+        cluster_create_topics(cluster);
+        cluster_add_writers(cluster);
+        cluster_add_readers(cluster);
+        cluster_add_barrier_checker(cluster);
+        stop_faults(cluster);
+        for (int left = 3; left > 0 && !run->failed; left--) {
+            lose_one_process(cluster);
+            stop_faults(cluster);
+        }
+    }
+    end_run(cluster);
+}

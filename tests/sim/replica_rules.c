@@ -18,6 +18,7 @@ int replicas_election_main(void);
 int replicas_disk_main(void);
 int replicas_repair_main(void);
 int replicas_loss_main(void);
+int replicas_caching_main(void);
 int replica_inventory_main(void);
 int stall_detector_main(void);
 
@@ -34,8 +35,9 @@ static bool tests_pass_with(enum esk_mutation mutation) {
         setenv("CMOCKA_TEST_ABORT", "1", 1);
         setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
         _exit(replica_inventory_main() != 0 || stall_detector_main() != 0 ||
-              replicas_loss_main() != 0 || replicas_repair_main() != 0 ||
-              replicas_disk_main() != 0 || replicas_main() != 0 || replicas_election_main() != 0);
+              replicas_caching_main() != 0 || replicas_loss_main() != 0 ||
+              replicas_repair_main() != 0 || replicas_disk_main() != 0 || replicas_main() != 0 ||
+              replicas_election_main() != 0);
     }
     if (child < 0 || waitpid(child, &status, 0) != child) {
         perror("run the tests");

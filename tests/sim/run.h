@@ -60,6 +60,7 @@ void sim_witness_scenario(struct sim_run *run);
 void sim_impaired_scenario(struct sim_run *run);
 void sim_full_scenario(struct sim_run *run);
 void sim_burst_scenario(struct sim_run *run);
+void sim_caching_scenario(struct sim_run *run);
 void sim_cluster_scenario(struct sim_run *run);
 void sim_broker_scenario(struct sim_run *run);
 

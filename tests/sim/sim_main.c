@@ -12,7 +12,7 @@
 
 static const char *const usage =
     "esk_sim [--scenario broker|journal|transactions|tier|group|cluster|clocks|witness|impaired|\n"
-    "        full|bursts] [--first S] [--jobs J] and one of\n"
+    "        full|bursts|caching] [--first S] [--jobs J] and one of\n"
     "  --seeds N       runs N seeds (2000); from 2000 on every state must be reached\n"
     "  --seed S        runs one seed; --trace prints what happens\n"
     "  --twice N       runs N seeds twice and compares the hashes of all that happened\n"
@@ -87,6 +87,8 @@ static const enum esk_mutation full_notices[] = {ESK_MUTATION_FULL_FOLLOWER_KEEP
                                                  ESK_FULL_MUTATION_TABLE(ESK_MUTATION_NAME)};
 static const enum esk_reached burst_reaches[] = {ESK_REACHED_FOLLOWER_FULL};
 static const enum esk_mutation burst_notices[] = {ESK_BURST_MUTATION_TABLE(ESK_MUTATION_NAME)};
+static const enum esk_reached caching_reaches[] = {ESK_CACHING_REACHED_TABLE(ESK_REACHED_NAME)};
+static const enum esk_mutation caching_notices[] = {ESK_CACHING_MUTATION_TABLE(ESK_MUTATION_NAME)};
 static const enum esk_reached clock_reaches[] = {ESK_REACHED_RETENTION};
 static const enum esk_mutation clock_notices[] = {ESK_CLOCK_MUTATION_TABLE(ESK_MUTATION_NAME)};
 static const enum esk_reached group_reaches[] = {
@@ -131,6 +133,7 @@ static const struct scenario scenarios[] = {
     {"impaired", sim_impaired_scenario, LIST(impaired_reaches), LIST(impaired_notices), false},
     {"full", sim_full_scenario, LIST(full_reaches), LIST(full_notices), false},
     {"bursts", sim_burst_scenario, LIST(burst_reaches), LIST(burst_notices), false},
+    {"caching", sim_caching_scenario, LIST(caching_reaches), LIST(caching_notices), false},
 };
 #define SCENARIO_COUNT (sizeof(scenarios) / sizeof(*scenarios))
 

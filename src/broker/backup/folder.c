@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A backup of only this node's data directory. The first read checks the files and then starts the
- * underlying backup (backup/backup.h), to which later reads are forwarded. */
+/* A backup of only this node's data directory. The first read waits until the acknowledged records
+ * are in the files, checks the files, and then starts the underlying backup (backup/backup.h), to
+ * which later reads are forwarded. */
 #include "broker/backup/rpc_private.h"
+
+#include "broker/core/visits_private.h"
 
 #include <stdlib.h>
 
@@ -13,6 +16,8 @@ struct folder_backup {
     void *context;
     struct esk_buffer missing; /* One line for each missing partition. */
     struct esk_arena arena;
+    struct eski_visits visits;
+    bool lacks_records; /* The disk has not taken all acknowledged records. */
     struct eski_part_rpc check;
     struct esk_backup *copy; /* The underlying backup; NULL until the files are checked. */
 };
@@ -65,10 +70,14 @@ static void on_files_checked(struct esk_rpc *rpc, enum esk_err err) {
     esk_backup_read(folder->copy);
 }
 
-static void read_folder(struct esk_backup *backup) {
-    struct folder_backup *folder = ESK_CONTAINER(backup, struct folder_backup, backup);
-    if (folder->copy != NULL) {
-        esk_backup_read(folder->copy);
+static void check_files(struct eski_visits *visits) {
+    struct folder_backup *folder = ESK_CONTAINER(visits, struct folder_backup, visits);
+    if (folder->lacks_records && !folder->is_partial) {
+        folder->backup.err = esk_fail(
+            &folder->backup.error, ESK_ERR_UNAVAILABLE,
+            "the backup would lack records that write caching has acknowledged, because the disk "
+            "is full or does not respond. --partial saves as much as possible");
+        folder->done(folder->context);
         return;
     }
     folder->check.step = ESKI_PART_CHECK;
@@ -78,6 +87,29 @@ static void read_folder(struct esk_backup *backup) {
                                          .arena = &folder->arena,
                                          .done = on_files_checked};
     esk_rpc_send(folder->home, &folder->check.rpc);
+}
+
+static enum eski_visited await_early_batches(struct eski_visits *visits,
+                                             struct esk_broker_shard *shard) {
+    const enum esk_err err = eski_visit_await_early_batches(visits, shard, NULL);
+    if (err == ESK_ERR_AGAIN) {
+        return ESKI_VISIT_WAITS;
+    }
+    ESK_CONTAINER(visits, struct folder_backup, visits)->lacks_records |= err != ESK_OK;
+    return ESKI_VISIT_DONE;
+}
+
+static void read_folder(struct esk_backup *backup) {
+    struct folder_backup *folder = ESK_CONTAINER(backup, struct folder_backup, backup);
+    if (folder->copy != NULL) {
+        esk_backup_read(folder->copy);
+        return;
+    }
+    folder->visits = (struct eski_visits){.home = folder->home,
+                                          .visit = await_early_batches,
+                                          .done = check_files,
+                                          .one_by_one = true};
+    eski_visits_start(&folder->visits);
 }
 
 static void destroy_folder(struct esk_backup *backup) {

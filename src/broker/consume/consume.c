@@ -14,6 +14,7 @@
 #include "broker/consume/consume.h"
 
 #include "base/min_max.h"
+#include "base/mutation.h"
 #include "base/time_units.h"
 #include "broker/access/quotas.h"
 #include "broker/consume/response_private.h"
@@ -25,6 +26,7 @@
 #include "partition/log_version.h"
 #include "partition/replicas.h"
 #include "partition/span.h"
+#include "partition/write_caching.h"
 
 #include <stdlib.h>
 
@@ -244,6 +246,20 @@ static void on_read_barrier(struct esk_read_barrier *read_barrier, enum esk_err 
     }
 }
 
+/* A read that would find nothing waits for the batches that were acknowledged before it. So does a
+ * read that is likely to reach the end, unless it is a long poll, whose client asks again. */
+static bool needs_early_batches(const struct esk_read *read,
+                                const struct esk_partition *partition) {
+    if (!esk_partition_has_early_batches(partition, ESK_EARLY_MARK_NOW) ||
+        ESK_MUTATED(CONSUME_SKIPS_EARLY)) {
+        return false;
+    }
+    const uint64_t offset = ESK_MAX(read->offset, esk_partition_start_offset(partition));
+    return offset >= esk_partition_end_offset(partition) ||
+           (read->wait_ms == 0 && esk_partition_leads(partition) &&
+            esk_partition_is_near_end(partition, read));
+}
+
 static void serve_read(struct esk_rpc *rpc, struct esk_partition *partition) {
     struct job *job = job_of(rpc);
     job->read.is_for_consumer = true;
@@ -253,10 +269,12 @@ static void serve_read(struct esk_rpc *rpc, struct esk_partition *partition) {
         begin_try(job, rpc->server->loop);
     }
     bool asks_for_end = job->read.offset >= INT64_MAX;
+    job->read_barrier.done = on_read_barrier;
     if (!asks_for_end && esk_offset_check(job->read.offset, 0, esk_partition_end_offset(partition),
                                           esk_broker_is_standalone(rpc->server)) == ESK_ERR_AGAIN) {
-        job->read_barrier.done = on_read_barrier;
         esk_partition_read_barrier(partition, &job->read_barrier);
+    } else if (needs_early_batches(&job->read, partition)) {
+        esk_partition_await_early_batches(partition, &job->read_barrier);
     } else {
         read_or_move(job, partition);
     }

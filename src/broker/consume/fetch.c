@@ -188,6 +188,7 @@ static void send_out(struct esk_fetch *fetch, void (*run)(struct esk_mail *mail)
             shard_fetch->is_out = true;
             shard_fetch->items = NULL;
             shard_fetch->bytes = 0;
+            shard_fetch->early_mark = 0;
             shard_fetch->unfit_bytes = shard_fetch->wanted_bytes = 0;
             shard_fetch->read.is_repeated = shard_fetch->is_full = false;
             shard_fetch->bytes_max =

@@ -44,10 +44,12 @@ struct esk_fetch_item {
     /* Internal state: */
     struct eski_shard_fetch *shard_fetch;
     struct esk_watch watch;
-    uint64_t first_offset; /* The offset at which `parts` begin. */
-    bool lacks_memory;     /* The item's first batch was refused its memory. */
-    bool is_examined;      /* The item is in its shard fetch's list. */
-    bool is_confirmed;     /* A read barrier has confirmed the log's bounds. */
+    uint64_t first_offset;  /* The offset at which `parts` begin. */
+    bool lacks_memory;      /* The item's first batch was refused its memory. */
+    bool is_examined;       /* The item is in its shard fetch's list. */
+    bool is_confirmed;      /* A read barrier has confirmed the log's bounds. */
+    bool has_early_batches; /* Its leader had some when it was examined (write_caching.h). */
+    bool has_awaited;       /* This fetch has waited for them. */
 };
 
 struct esk_fetch {

@@ -40,7 +40,9 @@ struct eski_shard_fetch {
      * drop ranges meanwhile. It is complete only up to the last stable offset at that moment, so no
      * later batches are taken. */
     struct esk_aborted aborted;
-    /* Runs instead of a read to confirm that an offset is out of range. */
+    /* The mark for early batches, or 0 until an item of this fetch has had some. */
+    uint64_t early_mark;
+    /* Runs instead of a read: confirms that an offset is out of range, or awaits early batches. */
     struct esk_read_barrier read_barrier;
     struct esk_mail mail;
     void (*back)(struct esk_mail *mail);

@@ -2,10 +2,12 @@
 /* Runs a shard fetch in the shard that owns its partitions, examining the items in `due` one at a
  * time. An item that has reached the end of its log watches the partition, and is examined again
  * when the partition changes. An item that fails or has more records than fit ends the wait,
- * because the client can act on it now. */
+ * because the client can act on it now. A fetch that would end without any record first waits for
+ * the batches that write caching has acknowledged before it. */
 #include "broker/consume/fetch_private.h"
 
 #include "base/min_max.h"
+#include "base/mutation.h"
 #include "broker/metadata/replica_set.h"
 #include "broker/metadata/stalled_leader.h"
 #include "broker/offsets/offsets_view.h"
@@ -15,6 +17,7 @@
 #include "partition/prefetch.h"
 #include "partition/tier.h"
 #include "partition/transactions.h"
+#include "partition/write_caching.h"
 
 #define ITEMS_PER_ITERATION 512
 /* A shard fetch stops reading once it has discarded this many bytes because they exceeded the
@@ -173,8 +176,62 @@ static void start_read_barrier(struct esk_fetch_item *item, struct esk_partition
 }
 
 static enum esk_err check_offset(const struct esk_fetch_item *item) {
+    bool needs_no_barrier = item->shard_fetch->owner->transport == NULL && !item->has_early_batches;
     return esk_offset_check(item->offset, item->start_offset, item->high_watermark,
-                            item->is_confirmed || item->shard_fetch->owner->transport == NULL);
+                            item->is_confirmed || needs_no_barrier);
+}
+
+static void note_early_batches(struct esk_fetch_item *item, const struct esk_partition *partition) {
+    struct eski_shard_fetch *shard_fetch = item->shard_fetch;
+    item->has_early_batches = esk_partition_has_early_batches(partition, ESK_EARLY_MARK_NOW) &&
+                              !ESK_MUTATED(FETCH_SKIPS_EARLY);
+    if (item->has_early_batches && shard_fetch->early_mark == 0) {
+        shard_fetch->early_mark = esk_log_shard_early_mark(shard_fetch->owner->owned->log);
+    }
+}
+
+static void examine_next(struct esk_fetch_item *item) {
+    esk_list_remove(&item->watch.link);
+    esk_list_prepend(&item->shard_fetch->due, &item->watch.link);
+}
+
+static void on_early_batches(struct esk_read_barrier *wait, enum esk_err err) {
+    struct eski_shard_fetch *shard_fetch =
+        ESK_CONTAINER(wait, struct eski_shard_fetch, read_barrier);
+    struct esk_fetch_item *item = shard_fetch->current;
+    if (err == ESK_OK) {
+        examine_next(item);
+    } else {
+        esk_list_remove(&item->watch.link);
+        item->err = ESK_ERR_NOT_LEADER;
+        shard_fetch->lacks_watch = true;
+    }
+    shard_fetch->is_reading = false;
+    eski_post(shard_fetch->owner, &shard_fetch->mail, eski_shard_fetch_run);
+}
+
+/* Returns true if a fetch without records has begun to wait for the early batches of an item. */
+static bool awaits_early_batches(struct eski_shard_fetch *shard_fetch) {
+    if (shard_fetch->early_mark == 0 || atomic_load(&shard_fetch->fetch->found_bytes) > 0) {
+        return false;
+    }
+    for (struct esk_fetch_item *item = shard_fetch->items; item != NULL; item = item->next) {
+        struct esk_partition *partition =
+            item->has_early_batches && item->err == ESK_OK && item->offset >= eski_fetch_end(item)
+                ? esk_log_shard_find(shard_fetch->owner->owned->log, item->group_id)
+                : NULL;
+        /* An item without a watch has not noticed if the batches were applied meanwhile. */
+        if (partition != NULL &&
+            (esk_partition_has_early_batches(partition, shard_fetch->early_mark) ||
+             (!item->has_awaited && esk_partition_end_offset(partition) > item->high_watermark))) {
+            item->has_awaited = shard_fetch->is_reading = true;
+            shard_fetch->current = item;
+            shard_fetch->read_barrier.done = on_early_batches;
+            esk_partition_await_early_batches(partition, &shard_fetch->read_barrier);
+            return true;
+        }
+    }
+    return false;
 }
 
 static enum esk_err check_position(struct esk_fetch_item *item, struct esk_partition *partition) {
@@ -190,7 +247,11 @@ static enum esk_err check_position(struct esk_fetch_item *item, struct esk_parti
         return eski_fetch_check_follower(item, partition);
     }
     enum esk_err err = eski_check_leader(item->shard_fetch->owner, partition, item->leader_epoch);
-    return err == ESK_OK ? check_offset(item) : err;
+    if (err != ESK_OK) {
+        return err;
+    }
+    note_early_batches(item, partition);
+    return check_offset(item);
 }
 
 static bool take_span(struct esk_fetch_item *item, struct esk_partition *partition) {
@@ -229,7 +290,7 @@ static void read_item(struct esk_fetch_item *item) {
     struct eski_shard_fetch *shard_fetch = item->shard_fetch;
     if (!item->is_examined) {
         item->is_examined = true;
-        item->is_confirmed = item->lacks_memory = false;
+        item->is_confirmed = item->lacks_memory = item->has_awaited = false;
         item->first_offset = item->offset;
         item->next = shard_fetch->items;
         shard_fetch->items = item;
@@ -237,6 +298,7 @@ static void read_item(struct esk_fetch_item *item) {
     struct esk_partition *partition =
         esk_log_shard_find(shard_fetch->owner->owned->log, item->group_id);
     bool is_view = esk_offsets_view_has_group(shard_fetch->owner, item->group_id);
+    item->has_early_batches = false;
     item->err = is_view ? read_offsets_view(item, partition) : check_position(item, partition);
     if (item->err == ESK_ERR_AGAIN) {
         start_read_barrier(item, partition);
@@ -323,11 +385,13 @@ void eski_shard_fetch_run(struct esk_mail *mail) {
         }
     } else if (shard_fetch->has_dropped_batches) {
         read_dropped_batches(shard_fetch);
-    } else {
+    } else if (!awaits_early_batches(shard_fetch)) {
         for (struct esk_fetch_item *item = shard_fetch->items; item != NULL; item = item->next) {
             item->is_examined = false;
             if (!fetch->keeps_watches) {
                 esk_list_remove(&item->watch.link);
+            } else if (item->has_early_batches) {
+                examine_next(item); /* The next fetch must wait for them too. */
             }
         }
         eski_post(fetch->home, mail, shard_fetch->back);

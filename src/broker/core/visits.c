@@ -3,6 +3,7 @@
 #include "broker/core/visits_private.h"
 
 #include "base/assert.h"
+#include "partition/write_caching.h"
 
 #include <stdlib.h>
 
@@ -10,6 +11,11 @@ struct eski_visit {
     struct esk_mail mail;
     struct eski_visits *visits;
     struct esk_broker_shard *shard;
+    /* The state of eski_visit_await_early_batches. The mark is 0 until the first wait. */
+    uint64_t early_mark;
+    struct esk_read_barrier early_wait;
+    uint64_t awaited_group;
+    enum esk_err early_err;
 };
 
 static uint32_t visit_count(const struct eski_visits *visits) {
@@ -51,6 +57,37 @@ static void visit_run(struct esk_mail *mail) {
 
 void eski_visit_resume(struct eski_visits *visits, struct esk_broker_shard *shard) {
     eski_post(shard, &visits->mails[shard->index].mail, visit_run);
+}
+
+static void on_early_batches(struct esk_read_barrier *wait, enum esk_err err) {
+    struct eski_visit *visit = ESK_CONTAINER(wait, struct eski_visit, early_wait);
+    visit->early_err = err;
+    visit_run(&visit->mail);
+}
+
+enum esk_err eski_visit_await_early_batches(struct eski_visits *visits,
+                                            struct esk_broker_shard *shard,
+                                            struct esk_partition *partition) {
+    struct eski_visit *visit = &visits->mails[shard->index];
+    const uint64_t mark = visit->early_mark != 0 ? visit->early_mark : ESK_EARLY_MARK_NOW;
+    const enum esk_err err = visit->early_err;
+    visit->early_err = ESK_OK;
+    if (partition == NULL) {
+        partition = esk_log_shard_find_early_batches(shard->owned->log, mark);
+    }
+    if (partition == NULL || !esk_partition_has_early_batches(partition, mark)) {
+        return ESK_OK;
+    }
+    if (err != ESK_OK && esk_partition_group_id(partition) == visit->awaited_group) {
+        return err;
+    }
+    if (visit->early_mark == 0) {
+        visit->early_mark = esk_log_shard_early_mark(shard->owned->log);
+    }
+    visit->awaited_group = esk_partition_group_id(partition);
+    visit->early_wait.done = on_early_batches;
+    esk_partition_await_early_batches(partition, &visit->early_wait);
+    return ESK_ERR_AGAIN;
 }
 
 void eski_visits_start(struct eski_visits *visits) {

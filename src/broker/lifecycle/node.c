@@ -15,6 +15,7 @@
 #include "broker/metadata/leaders_private.h"
 #include "broker/rpc/rpc.h"
 #include "observe/progress.h"
+#include "partition/write_caching.h"
 #include "storage/space/account.h"
 
 #define POLL_MS 2
@@ -57,7 +58,11 @@ static void node_connected(void *shard, uint32_t node) {
     eski_leaders_announce_to(shard, node);
 }
 
-static void node_disconnected(void *shard, uint32_t node) {
+static void node_disconnected(void *context, uint32_t node) {
+    struct esk_broker_shard *shard = context;
+    if (shard->owned != NULL) {
+        esk_log_shard_void_receipts(shard->owned->log, node);
+    }
     esk_rpc_channel_ended(shard, node);
 }
 

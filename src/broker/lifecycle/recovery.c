@@ -109,6 +109,7 @@ void eski_shard_options(struct esk_broker *broker, uint32_t index, const char *j
         .helpers = broker->readers,
         .storage = &broker->storage,
         .node = broker->node,
+        .start = broker->start,
         .journal =
             {
                 .folder = journal,

@@ -9,6 +9,7 @@
  * A cluster node then connects to the other nodes. It waits for their catalogue, but for none of
  * its own groups. */
 #include "broker/lifecycle/start.h"
+#include "base/mutation.h"
 #include "broker/access/keys_private.h"
 #include "broker/backup/backup.h"
 #include "broker/cluster/copies/addresses_private.h"
@@ -30,6 +31,7 @@
 #include "broker/topics/topics_private.h"
 #include "broker/transactions/orphans_private.h"
 #include "broker/transactions/transaction_coordinator_private.h"
+#include "partition/write_caching.h"
 
 #include "base/assert.h"
 #include "base/min_max.h"
@@ -334,6 +336,11 @@ static void drain_run(struct esk_mail *mail) {
     if (shard->owned != NULL) {
         esk_log_shard_end_waits(shard->owned->log);
         atomic_fetch_add(&shard->broker->full, !esk_log_shard_has_space(shard->owned->log));
+        /* An early batch counts like the produce that would still be waiting for it. */
+        if (esk_log_shard_find_early_batches(shard->owned->log, ESK_EARLY_MARK_NOW) != NULL &&
+            !ESK_MUTATED(STOP_SKIPS_EARLY)) {
+            atomic_fetch_add(&shard->broker->operations, 1);
+        }
     }
     atomic_fetch_add(&shard->broker->operations, shard->operations);
     eski_shard_step_done(shard);

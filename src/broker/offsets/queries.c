@@ -16,9 +16,11 @@
 #include "model/offset_range.h"
 #include "partition/backlog.h"
 #include "partition/replicas.h"
+#include "partition/salvage.h"
 #include "partition/search.h"
 #include "partition/sequences.h"
 #include "partition/tier.h"
+#include "partition/write_caching.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -142,7 +144,8 @@ static void record_bounds(struct esk_offset_query *query, const struct esk_parti
     struct esk_partition_stats stats;
     esk_partition_stats(partition, &stats);
     query->start_offset = stats.start_offset;
-    query->high_watermark = stats.high_watermark;
+    query->high_watermark = ESK_MUTATED(QUERY_REPORTS_EARLY) ? esk_partition_stored_end(partition)
+                                                             : stats.high_watermark;
     query->stable_offset = stats.stable_offset;
     query->gaps = stats.gaps;
     query->is_found = true;
@@ -232,14 +235,22 @@ static enum esk_err check_replica(const struct esk_broker_shard *shard,
     return eski_check_leader(shard, partition, query->checks_epoch ? query->current_epoch : -1);
 }
 
-static void begin_query(struct round *round, struct esk_broker_shard *shard,
-                        struct esk_offset_query *query) {
-    struct esk_partition *partition = esk_log_shard_find(shard->owned->log, query->group_id);
-    struct share *share = &round->shares[shard->index];
-    query->err = check_replica(shard, partition, query);
-    if (query->err != ESK_OK) {
-        return;
+/* Metrics must not wait for a disk, and a follower may be stale anyway. A trim must get through to
+ * a blocked leader, whose extent includes its early batches. */
+static bool needs_early_batches(const struct esk_offset_query *query,
+                                const struct esk_partition *partition) {
+    if (query->is_local || !esk_partition_has_early_batches(partition, ESK_EARLY_MARK_NOW) ||
+        ESK_MUTATED(QUERY_SKIPS_EARLY) || ESK_MUTATED(QUERY_REPORTS_EARLY)) {
+        return false;
     }
+    return esk_partition_leads(partition) ||
+           !(query->kind == ESK_OFFSET_PRODUCERS ||
+             (is_for_trim(query) && esk_partition_is_blocked_leader(partition)));
+}
+
+static void begin_query(struct round *round, struct esk_broker_shard *shard,
+                        struct esk_offset_query *query, struct esk_partition *partition) {
+    struct share *share = &round->shares[shard->index];
     if (esk_offsets_view_has_group(shard, query->group_id)) {
         if (is_for_trim(query)) {
             query->err = ESK_ERR_POLICY;
@@ -259,6 +270,24 @@ static void begin_query(struct round *round, struct esk_broker_shard *shard,
     }
 }
 
+/* Returns false if the query must be tried again after a wait for early batches. */
+static bool try_query(struct round *round, struct esk_broker_shard *shard,
+                      struct esk_offset_query *query) {
+    struct esk_partition *partition = esk_log_shard_find(shard->owned->log, query->group_id);
+    query->err = check_replica(shard, partition, query);
+    if (query->err == ESK_OK && needs_early_batches(query, partition)) {
+        const enum esk_err err = eski_visit_await_early_batches(&round->visits, shard, partition);
+        if (err == ESK_ERR_AGAIN) {
+            return false;
+        }
+        query->err = err == ESK_OK ? ESK_OK : ESK_ERR_NOT_LEADER;
+    }
+    if (query->err == ESK_OK) {
+        begin_query(round, shard, query, partition);
+    }
+    return true;
+}
+
 static enum eski_visited query_some(struct eski_visits *visits, struct esk_broker_shard *shard) {
     struct round *round = ESK_CONTAINER(visits, struct round, visits);
     struct share *share = &round->shares[shard->index];
@@ -267,10 +296,12 @@ static enum eski_visited query_some(struct eski_visits *visits, struct esk_broke
         if (share->next == iteration_end) {
             return ESKI_VISIT_AGAIN;
         }
-        struct esk_offset_query *query = &round->queries->items[share->next++];
-        if (query->group_id != NO_GROUP && eski_owner(shard->broker, query->group_id) == shard) {
-            begin_query(round, shard, query);
+        struct esk_offset_query *query = &round->queries->items[share->next];
+        if (query->group_id != NO_GROUP && eski_owner(shard->broker, query->group_id) == shard &&
+            !try_query(round, shard, query)) {
+            return ESKI_VISIT_WAITS;
         }
+        share->next++;
     }
     share->is_waiting = share->under_way > 0;
     return share->is_waiting ? ESKI_VISIT_WAITS : ESKI_VISIT_DONE;
@@ -288,6 +319,7 @@ static void all_queried(struct eski_visits *visits) {
 struct forwarded_query {
     struct esk_rpc rpc;
     struct esk_offset_query query;
+    struct esk_read_barrier early_wait;
     bool omits_backlog;   /* Other nodes may be too old to know ESK_OFFSET_BACKLOG. */
     bool has_trim_fields; /* The messages have the fields of ESK_LEVEL_TRIM_EXTENTS. */
 };
@@ -350,6 +382,24 @@ static void clean_query(struct esk_rpc *rpc) {
     free(query_of(rpc)->backlog);
 }
 
+static void answer_query(struct esk_rpc *rpc, struct esk_partition *partition) {
+    const struct slow_query slow = {
+        .rpc = rpc, .shard = rpc->server, .query = query_of(rpc), .group_id = rpc->group_id};
+    if (!try_begin_slow_query(slow, partition)) {
+        esk_rpc_respond(rpc, ESK_OK);
+    }
+}
+
+static void on_early_batches(struct esk_read_barrier *wait, enum esk_err err) {
+    struct esk_rpc *rpc = &ESK_CONTAINER(wait, struct forwarded_query, early_wait)->rpc;
+    struct esk_partition *partition = esk_log_shard_find(rpc->server->owned->log, rpc->group_id);
+    if (err != ESK_OK || partition == NULL) {
+        esk_rpc_respond(rpc, ESK_ERR_NOT_LEADER);
+    } else {
+        answer_query(rpc, partition);
+    }
+}
+
 static void serve_query(struct esk_rpc *rpc, struct esk_partition *partition) {
     struct esk_offset_query *query = query_of(rpc);
     query->timestamp_ms = -1;
@@ -358,12 +408,13 @@ static void serve_query(struct esk_rpc *rpc, struct esk_partition *partition) {
     }
     if (partition == NULL) {
         esk_rpc_respond(rpc, ESK_ERR_NOT_FOUND);
-        return;
-    }
-    const struct slow_query slow = {
-        .rpc = rpc, .shard = rpc->server, .query = query, .group_id = rpc->group_id};
-    if (!try_begin_slow_query(slow, partition)) {
-        esk_rpc_respond(rpc, ESK_OK);
+    } else if (needs_early_batches(query, partition)) {
+        struct esk_read_barrier *wait =
+            &ESK_CONTAINER(rpc, struct forwarded_query, rpc)->early_wait;
+        wait->done = on_early_batches;
+        esk_partition_await_early_batches(partition, wait);
+    } else {
+        answer_query(rpc, partition);
     }
 }
 

@@ -55,7 +55,7 @@ struct esk_offset_query {
      * current_epoch is the leader's epoch or -1. */
     bool checks_epoch;
     int32_t current_epoch;
-    bool is_local;    /* In a cluster, this node's replica answers even if it does not lead. */
+    bool is_local;    /* This node's replica answers at once, even if it does not lead. */
     enum esk_err err; /* Input and output. A query that already has an error is skipped. */
     struct esk_trim_step trim;
     /* Outputs: */

@@ -5,13 +5,14 @@
  * The callbacks stand for this sequential code:
  *
  *   go to the partition's shard, through its pacer       // esk_broker_append
- *   await the batch's commit                             // append_run, on_written
+ *   await the batch's commit, or write caching           // append_run, on_written
  *   if a majority is too few: await further replicas     // on_replicated
  *   return to the calling shard                          // return_result, append_back
  */
 #include "broker/produce/append.h"
 
 #include "base/assert.h"
+#include "base/mutation.h"
 #include "broker/core/broker_private.h"
 #include "model/record_batch.h"
 #include "partition/span.h"
@@ -46,7 +47,7 @@ static void on_written(struct esk_submit *submit, enum esk_err err) {
     struct esk_append *append = ESK_CONTAINER(submit, struct esk_append, submit);
     struct esk_broker_shard *owner = eski_owner(append->home->broker, append->group_id);
     append->base_offset = submit->base_offset;
-    if (err == ESK_OK) {
+    if (err == ESK_OK && !submit->is_early) {
         esk_pacer_report(&owner->owned->pacer, esk_loop_now_ns(owner->loop) - append->submitted_ns);
     }
     if (err != ESK_OK || !append->awaits_replicas) {
@@ -82,6 +83,7 @@ static void append_run(struct esk_mail *mail) {
     }
     append->submit = (struct esk_submit){
         .kind = ESK_ENTRY_BATCH,
+        .may_be_early = !append->awaits_replicas || ESK_MUTATED(EARLY_DESPITE_MIN_IN_SYNC),
         .block = append->batch,
         .record_count = esk_load_u32(head + ESK_BATCH_AT_RECORD_COUNT),
         .is_idempotent = (int64_t)esk_load_u64(head + ESK_BATCH_AT_PRODUCER_ID) >= 0,

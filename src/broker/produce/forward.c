@@ -188,6 +188,7 @@ static void serve_batch(struct esk_rpc *rpc, struct esk_partition *partition) {
                                         .is_conditional = rpc->kind == &esk_conditional_append_rpc,
                                         .expected_offset = batch->expected_offset,
                                         .strict = rpc->kind == &esk_strict_produce_rpc,
+                                        .may_be_early = true,
                                         .done = batch_written};
     if (batch->part == NULL &&
         batch->block != NULL) { /* The requesting node has taken its own sample. */

@@ -242,6 +242,7 @@ static void part_run(struct esk_mail *mail) {
         part->owner->owned->log, esk_partition_group(&part->job->groups, part->partition));
     part->submit.done = eski_produce_part_written;
     part->submit.strict = part->job->produce->is_strict;
+    part->submit.may_be_early = true;
     if (partition == NULL) { /* The topic was deleted after routing. */
         eski_post(part->owner, mail, eski_produce_part_fail);
         return;

@@ -27,6 +27,8 @@ void eski_log_bounds_add(struct eski_log_bounds *bounds, struct esk_slice topic)
         struct esk_offset_query query = {.topic = topic, .partition = p, .kind = ESK_OFFSET_END};
         if (bounds->prefers_local && !esk_broker_is_standalone(bounds->shard)) {
             avoid_election(bounds->shard, esk_partition_group(&known->groups, p), &query);
+        } else {
+            query.is_local = bounds->prefers_local;
         }
         esk_buffer_append(&bounds->items, &query, sizeof(query));
     }

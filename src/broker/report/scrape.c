@@ -747,6 +747,8 @@ static void register_owned(struct esk_broker_shard *shard) {
                     &metrics->direct_bytes);
     esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_THROTTLED_BATCHES_TOTAL, NULL,
                     &metrics->throttled_batches);
+    esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_EARLY_RESPONSES_TOTAL, NULL,
+                    &metrics->early_responses);
     esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_WRITTEN_BYTES_TOTAL, journal,
                     &metrics->journal.written_bytes);
     esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_WRITTEN_BYTES_TOTAL, segments,

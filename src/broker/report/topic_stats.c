@@ -36,6 +36,14 @@ static enum eski_visited count_some(struct eski_visits *visits, struct esk_broke
             continue;
         }
         struct esk_partition *partition = esk_log_shard_find(shard->owned->log, row->group_id);
+        if (partition != NULL && job->topic_stats->spans_cluster) {
+            const enum esk_err err = eski_visit_await_early_batches(visits, shard, partition);
+            if (err == ESK_ERR_AGAIN) {
+                return ESKI_VISIT_WAITS;
+            }
+            row->is_unconfirmed = err != ESK_OK;
+            job->topic_stats->has_unconfirmed |= row->is_unconfirmed;
+        }
         if (partition != NULL) {
             esk_partition_stats(partition, &row->stats);
             row->leader = esk_partition_leader(partition);

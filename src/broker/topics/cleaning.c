@@ -50,6 +50,9 @@ static enum eski_visited retain(struct eski_visits *visits, struct esk_broker_sh
     if (share->is_done) {
         return ESKI_VISIT_DONE;
     }
+    if (eski_visit_await_early_batches(visits, shard, NULL) == ESK_ERR_AGAIN) {
+        return ESKI_VISIT_WAITS;
+    }
     share->retention.done = retained;
     share->retention.everything = true;
     esk_log_shard_run_retention(shard->owned->log, &share->retention);
@@ -60,6 +63,9 @@ static enum eski_visited compact(struct eski_visits *visits, struct esk_broker_s
     struct share *share = share_of(visits, shard);
     if (share->is_done) {
         return ESKI_VISIT_DONE;
+    }
+    if (eski_visit_await_early_batches(visits, shard, NULL) == ESK_ERR_AGAIN) {
+        return ESKI_VISIT_WAITS;
     }
     share->compaction.done = compacted;
     share->compaction.everything = true;

@@ -35,6 +35,14 @@ static enum esk_err merge_defaults(struct esk_broker_settings_change *operation,
                                    struct esk_error *error) {
     const struct esk_slice before = esk_topic_defaults(&catalogue->broker_settings);
     struct esk_topic_config config;
+    for (enum esk_setting_id id = 0; id < ESK_SETTING_COUNT; id++) {
+        const struct esk_setting *setting = &esk_topic_settings[id];
+        if ((defaults->values.given & ESK_SETTING_BIT(id)) &&
+            esk_require_level(operation->broker, setting->level, setting->name, ESK_ERR_INVALID,
+                              error) != ESK_OK) {
+            return ESK_ERR_INVALID;
+        }
+    }
     enum esk_err err =
         esk_topic_config_apply(&before, defaults, &operation->stored, &config, error);
     const struct esk_slice after = esk_buffer_slice(&operation->stored);

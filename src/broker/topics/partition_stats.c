@@ -3,9 +3,12 @@
  * groups. In a cluster, one RPC for each row queries the leader. */
 #include "broker/topics/partition_stats.h"
 
+#include "base/mutation.h"
 #include "broker/core/visits_private.h"
+#include "broker/metadata/replica_set.h"
 #include "broker/offsets/queries.h"
 #include "broker/rpc/rpc.h"
+#include "partition/write_caching.h"
 
 #include <stdlib.h>
 
@@ -26,10 +29,17 @@ static enum eski_visited collect_local_rows(struct eski_visits *visits,
         if (eski_owner(shard->broker, row->group_id) != shard) {
             continue;
         }
-        const struct esk_partition *partition =
-            esk_log_shard_find(shard->owned->log, row->group_id);
+        struct esk_partition *partition = esk_log_shard_find(shard->owned->log, row->group_id);
         row->is_found = partition != NULL;
         if (partition != NULL) {
+            const enum esk_err err = ESK_MUTATED(STATS_SKIP_EARLY)
+                                         ? ESK_OK
+                                         : eski_visit_await_early_batches(visits, shard, partition);
+            if (err == ESK_ERR_AGAIN) {
+                job->next[shard->index] = next;
+                return ESKI_VISIT_WAITS;
+            }
+            row->is_unconfirmed = err != ESK_OK;
             esk_partition_stats(partition, &row->stats);
             row->condition = esk_broker_partition_condition(shard, row->group_id);
         }
@@ -59,6 +69,7 @@ void esk_broker_collect_stats(struct esk_broker_shard *shard, struct esk_stats_q
 struct stats_rpc {
     struct esk_rpc rpc;
     struct esk_partition_stats stats;
+    struct esk_read_barrier early_wait;
 };
 
 struct leaders_job {
@@ -93,9 +104,33 @@ static void serde_stats(struct esk_serde *serde, struct esk_rpc *rpc) {
     esk_rpc_serde_gaps(serde, rpc, &stats->gaps);
 }
 
-static void serve_stats(struct esk_rpc *rpc, struct esk_partition *partition) {
+static void respond_with_stats(struct esk_rpc *rpc, const struct esk_partition *partition) {
     esk_partition_stats(partition, stats_of(rpc));
     esk_rpc_respond(rpc, ESK_OK);
+}
+
+static void on_early_batches(struct esk_read_barrier *wait, enum esk_err err) {
+    struct esk_rpc *rpc = &ESK_CONTAINER(wait, struct stats_rpc, early_wait)->rpc;
+    const struct esk_partition *partition =
+        esk_log_shard_find(rpc->server->owned->log, rpc->group_id);
+    if (err != ESK_OK || partition == NULL) {
+        esk_rpc_respond(rpc, ESK_ERR_NOT_LEADER);
+    } else {
+        respond_with_stats(rpc, partition);
+    }
+}
+
+/* Without a majority, the early batches cannot commit, and the caller marks the row as unconfirmed.
+ */
+static void serve_stats(struct esk_rpc *rpc, struct esk_partition *partition) {
+    struct esk_read_barrier *wait = &ESK_CONTAINER(rpc, struct stats_rpc, rpc)->early_wait;
+    if (esk_partition_has_early_batches(partition, ESK_EARLY_MARK_NOW) &&
+        !esk_broker_is_unconfirmed(rpc->server, rpc->group_id) && !ESK_MUTATED(STATS_SKIP_EARLY)) {
+        wait->done = on_early_batches;
+        esk_partition_await_early_batches(partition, wait);
+    } else {
+        respond_with_stats(rpc, partition);
+    }
 }
 
 const struct esk_rpc_kind esk_stats_rpc = {

@@ -3,7 +3,8 @@
  * Functions run in the shard's event loop or, before the start, in the recovery thread.
  *
  * Only a LEADING partition (see state.h) turns submits into entries. When leadership ends, submits
- * that already have an index fail with ESK_ERR_OUTCOME_UNKNOWN.
+ * that already have an index fail with ESK_ERR_OUTCOME_UNKNOWN. Write caching may complete a submit
+ * from PENDING on, and does not change its entry's path (raft/early_responses.c).
  *
  * The path of an entry:
  *
@@ -194,6 +195,7 @@ void eski_segment_writer_raise_log_start(struct esk_partition *partition, uint64
 /* --- read/read.c: waking and ending the reads that wait for records --- */
 
 void eski_reads_wake(struct esk_partition *partition);
+void eski_watches_notify(struct esk_partition *partition);
 void eski_reads_end(struct esk_partition *partition, enum esk_err err);
 
 /* --- Reporting progress and failure to the shard's supervisor --- */

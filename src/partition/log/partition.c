@@ -37,6 +37,7 @@ struct esk_partition *eski_partition_create(struct esk_log_shard *shard,
     esk_list_init(&partition->reads);
     esk_list_init(&partition->watches);
     esk_list_init(&partition->awaits);
+    esk_list_init(&partition->early.waits);
     eski_producers_init(&partition->producers, &shard->producers, spec->group_id);
     esk_tail_init(&partition->tail);
     ESK_ASSERT(esk_u64_map_put(&shard->partitions, spec->group_id, partition) == NULL);

@@ -9,6 +9,7 @@
 #include "partition/log/file_lock.h"
 #include "partition/log/flush/segment_writer.h"
 #include "partition/log/job.h"
+#include "partition/log/raft/early_responses.h"
 #include "partition/log/raft/pending_entry.h"
 #include "partition/log/raft/replica.h"
 #include "partition/log/read/batch_cache.h"
@@ -115,6 +116,7 @@ struct esk_partition {
     struct esk_link *unapplied; /* The first unapplied entry in `pending`; NULL if none. */
     struct esk_link waiting; /* The submits that wait in the shard's queue (write/admission.h). */
     struct eski_direct_write_state direct_write;
+    struct eski_early_batches early;
 
     /* The following members describe the log as of the last applied entry. */
     /* The last index that is both committed and in this replica's journal, and so may be
@@ -215,6 +217,7 @@ struct esk_log_shard {
     struct eski_write_admission admission;
     struct eski_segment_writer segment_writer;
     struct eski_direct_writer direct_writer;
+    struct eski_early_responses early;
     struct eski_reads reads;
     struct eski_batch_cache batch_cache;
     struct eski_replication replicas;

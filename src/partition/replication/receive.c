@@ -139,6 +139,11 @@ static void receive_raft_message(struct esk_partition *partition,
     eski_partition_advance(partition, &arrived);
     if (raft->from == esk_raft_group_leader_replica(partition->group)) {
         partition->replica->shared_index = message->shared_index;
+        if (partition->settings.write_caching && raft->kind == ESK_RAFT_APPEND && raft->count > 0 &&
+            (has_entry(partition, &entries[raft->count - 1]) ||
+             ESK_MUTATED(RECEIPT_FOR_REJECTED))) {
+            eski_receipt_send(partition, raft);
+        }
     }
     const bool lacks_commit = false;
     adopt_log_start(partition, message, lacks_commit);
@@ -208,6 +213,11 @@ void esk_log_shard_receive(struct esk_log_shard *shard, uint32_t node, uint64_t 
         return;
     }
     eski_partition_retain(partition);
+    if (message.kind == ESKI_REPLICA_RECEIPT) {
+        eski_receipt_receive(partition, &message);
+        eski_partition_release(partition);
+        return;
+    }
     eski_partition_mark_ready(partition);
     eski_election_receive(partition, &message);
     if (eski_is_elected(partition)) {

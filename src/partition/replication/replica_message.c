@@ -42,6 +42,7 @@ static const size_t fields[][FIELDS_MAX] = {
                                          FIELD(applied_index), FIELD(segment_offset),
                                          FIELD(segment_bytes), FIELD(offset)},
     [ESKI_REPLICA_OVERDRAW] = {ADDRESS, FIELD(last_index)},
+    [ESKI_REPLICA_RECEIPT] = {ADDRESS, FIELD(last_index), FIELD(session)},
 };
 
 void eski_replica_message_write(struct esk_buffer *buffer,

@@ -48,6 +48,9 @@ enum eski_replica_message_kind {
     /* From the leader, from ESK_LEVEL_FULL_VOTERS on: the follower should store the entries up to
      * last_index although its disk is full. */
     ESKI_REPLICA_OVERDRAW = 29,
+    /* From a follower, from ESK_LEVEL_WRITE_CACHING on: it has the leader's entries up to
+     * last_index in memory. `session` is the `start` of its process. */
+    ESKI_REPLICA_RECEIPT = 30,
 };
 
 /* What a leader says about its clients in each chunk. */
@@ -87,7 +90,7 @@ struct eski_replica_message {
      * a refusal. `session` matches a response to its request. PULL_FROM: the next offset of the
      * follower's checkpoint. */
     uint64_t offset;
-    uint64_t last_index; /* OVERDRAW: the end of the leader's log. */
+    uint64_t last_index; /* OVERDRAW: the end of the leader's log. Also in RECEIPT. */
 };
 
 /* Encodes a message without the entry payloads or chunk bytes, which the caller sends after it. */

@@ -65,6 +65,13 @@ void eski_peer_cover(const struct eski_replica *replica, struct eski_replica_pee
 /* Makes the node report for a short time that it catches up, so that no leadership returns. */
 void eski_catch_up_expect_more(struct esk_log_shard *shard);
 
+/* --- receipts.c: what followers have in memory, for write caching --- */
+
+/* Sends a receipt if the topic needs one. The Raft log must have the append's last entry. */
+void eski_receipt_send(struct esk_partition *partition, const struct esk_raft_message *append);
+void eski_receipt_receive(struct esk_partition *partition,
+                          const struct eski_replica_message *message);
+
 /* --- entry_sender.c: catching up by entries --- */
 
 /* Returns true if a sender takes over the append, and false if the caller must send it. */

@@ -5,6 +5,7 @@
  * The terms are defined in log/raft/replica.h. */
 #include "partition/replication/replication_private.h"
 #include "partition/salvage.h"
+#include "partition/write_caching.h"
 
 #include "base/mutation.h"
 #include "base/time_units.h"
@@ -288,6 +289,9 @@ void esk_log_shard_set_node_health(struct esk_log_shard *shard, uint32_t node,
     struct esk_partition *partition;
     size_t position = 0;
     *known = health;
+    if (is_gone) {
+        esk_log_shard_void_receipts(shard, node);
+    }
     while (has_changed && shard->started && !shard->stopping &&
            (partition = next_replicated(shard, &position)) != NULL) {
         uint32_t leader = esk_raft_group_leader(partition->group);

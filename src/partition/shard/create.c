@@ -219,6 +219,7 @@ static void drop(struct esk_log_shard *shard, struct esk_partition *partition) {
     /* No entry may follow the group's forget record in the journal. */
     eski_direct_writer_drain(partition);
     eski_replication_end(partition);
+    eski_early_batches_end(partition, ESK_ERR_UNAVAILABLE);
     esk_journal_forget(shard->journal, partition->group_id);
     eski_reads_end(partition, ESK_ERR_NOT_FOUND);
     eski_sequences_end(partition);

@@ -58,6 +58,7 @@ static struct esk_log_shard *create(const struct esk_log_shard_options *options)
     uint64_t allowance_bytes = options->journal.frame_bytes_max / 8;
     eski_direct_writer_init(&made->direct_writer, allowance_bytes);
     eski_admission_init(made, allowance_bytes);
+    esk_list_init(&made->early.batches);
     esk_list_init(&made->files.recent);
     esk_list_init(&made->last_record_searches);
     esk_list_init(&made->indexes.loaded);

@@ -124,6 +124,7 @@ void esk_log_shard_stop(struct esk_log_shard *shard, void (*done)(void *context)
     void *partition;
     while (esk_u64_map_next(&shard->partitions, &position, NULL, &partition)) {
         eski_direct_writer_drain(partition);
+        eski_early_batches_end(partition, ESK_ERR_UNAVAILABLE);
     }
     eski_admission_stop(shard);
     step_stop(shard);

@@ -31,7 +31,8 @@ async def produce(codec):
 
 
 async def trickle(_):
-    async with AIOKafkaProducer(**options) as producer:
+    is_idempotent = action == "trickle-idempotently"
+    async with AIOKafkaProducer(**options, enable_idempotence=is_idempotent) as producer:
         while number := (await asyncio.to_thread(sys.stdin.readline)).strip():
             sent = await producer.send(topic, number.encode(), number.encode())
             sent.add_done_callback(lambda done, number=number: print(
@@ -49,4 +50,5 @@ async def consume(group):
                   (record.value or b"null").decode(), f"{name}={value.decode()}", flush=True)
 
 
-asyncio.run({"produce": produce, "trickle": trickle, "consume": consume}[action](argument))
+asyncio.run({"produce": produce, "trickle": trickle, "trickle-idempotently": trickle,
+             "consume": consume}[action](argument))

@@ -25,8 +25,8 @@ if action == "produce":
                          on_delivery=lambda error, _: results.append(error))
     producer.flush()
     assert not any(results), results
-elif action == "trickle":
-    producer = Producer(options)
+elif action.startswith("trickle"):
+    producer = Producer(options | {"enable.idempotence": action == "trickle-idempotently"})
     for number in map(str, itertools.count()):
         producer.produce(topic, number, number, on_delivery=lambda error, record: print(
             record.key().decode(), error or "sent", flush=True))

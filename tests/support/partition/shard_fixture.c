@@ -255,6 +255,7 @@ void write_begin(struct world *world, unsigned partition, struct write *write, u
     free(value);
     *write = (struct write){.submit = {.kind = ESK_ENTRY_BATCH,
                                        .block = esk_batch_builder_finish(&builder),
+                                       .may_be_early = true,
                                        .connection_id = world->connection_id,
                                        .record_count = 1,
                                        .done = write_done}};

@@ -199,7 +199,11 @@ static void apply_committed(struct esk_partition *partition) {
         bool has_records = pending->batch_bytes > 0;
         partition->unapplied = next == &partition->pending ? NULL : next;
         pending->applied = true;
-        eski_pending_answer(pending, apply_entry(partition, pending));
+        const enum esk_err err = apply_entry(partition, pending);
+        if (pending->early.mark != 0) {
+            eski_early_batch_on_applied(pending);
+        }
+        eski_pending_answer(pending, err);
         if (pending->durable) {
             esk_list_remove(&pending->link);
             free(pending);
@@ -234,6 +238,8 @@ void eski_partition_advance(struct esk_partition *partition, struct esk_link *ar
     }
     if (!eski_is_leading(partition)) {
         eski_leadership_begin(partition);
+    } else if (partition->settings.write_caching) {
+        eski_early_responses_send(partition); /* They may have waited for a durable entry. */
     }
 }
 

@@ -223,6 +223,7 @@ void eski_leadership_end(struct esk_partition *partition, enum esk_err why) {
     partition->submit.keeps_empty_values = false;
     eski_partition_mark_ready(partition);
     abandon_in_flight(partition);
+    eski_early_batches_end(partition, why);
     eski_proposals_close_grants(replica, UINT64_MAX);
     /* A submit of this period of leadership must not become an entry of the next. */
     eski_admission_drop(partition, why);

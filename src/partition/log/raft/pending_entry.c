@@ -4,6 +4,7 @@
  * the journal is writing it. */
 #include "partition/log/raft/raft.h"
 
+#include "base/min_max.h"
 #include "base/mutation.h"
 #include "model/record_batch.h"
 
@@ -159,6 +160,7 @@ void eski_pending_cut(struct esk_partition *partition, uint64_t index) {
         return;
     }
     eski_direct_writer_cut(partition, index);
+    partition->early.last_index = ESK_MIN(partition->early.last_index, index - 1);
     while ((pending = eski_pending_at(partition, partition->pending.previous)) != NULL &&
            pending->entry.entry.index >= index) {
         ESK_ASSERT(!pending->applied);

@@ -34,9 +34,16 @@ struct eski_pending_entry {
     uint64_t position;    /* The byte position of the batch in its segment. */
     uint32_t batch_bytes; /* 0 if the entry has no batch. */
     bool is_own;          /* The entry was held while this node led the partition. */
+    bool may_be_early;    /* Write caching may complete the submit before the commit. */
     bool applied;
     bool durable;
     bool is_void; /* The entry was removed by a Raft log truncation and is in no list. */
+    /* Set while the entry is an early batch of a leader (early_responses.c). */
+    struct {
+        struct esk_link link; /* The link in the shard's list. */
+        uint64_t mark;        /* The first mark that covers the batch; 0 if it is not early. */
+        uint64_t acknowledged_ns;
+    } early;
 };
 
 #endif

@@ -96,12 +96,30 @@ bool eski_majority_passes(const struct esk_partition *partition,
 
 /* --- read_barrier.c: ReadIndex rounds for read barriers --- */
 
+/* Continues a barrier whose early batches are applied. */
+void eski_read_barrier_confirm(struct esk_partition *partition,
+                               struct esk_read_barrier *read_barrier);
 /* Starts a ReadIndex round for new barriers and completes the confirmed barriers. Returns true if a
  * round was started, which generates heartbeats. */
 bool eski_read_barriers_advance(struct esk_partition *partition);
 /* Removes the barrier from its list, and posts a mail that calls its `done`. */
 void eski_read_barrier_complete(struct esk_partition *partition,
                                 struct esk_read_barrier *read_barrier, enum esk_err err);
+
+/* --- early_responses.c: write caching --- */
+
+/* Returns whether this replica takes part in write caching now, as a leader or a follower. */
+bool eski_partition_caches_writes(const struct esk_partition *partition);
+/* Acknowledges the batches that every voter has in memory, if the rules allow it. */
+void eski_early_responses_send(struct esk_partition *partition);
+uint64_t eski_receipt_lapse_count(const struct esk_log_shard *shard,
+                                  const struct eski_replica_peer *peer);
+/* Awaits the early batches, and then confirms the leader if wait->confirms_leader is set. */
+void eski_early_batches_await(struct esk_partition *partition, struct esk_read_barrier *wait);
+/* Completes the waits for an early batch that was applied. */
+void eski_early_batch_on_applied(struct eski_pending_entry *pending);
+/* Fails the waits of a partition that was removed, is stopping or no longer leads. */
+void eski_early_batches_end(struct esk_partition *partition, enum esk_err why);
 
 /* --- backlog.c: the peers, and the entries kept in memory for them --- */
 

@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Read barriers (ReadIndex; Raft thesis, 6.4). A barrier waits in its leader's list until a
  * majority has confirmed a round of heartbeats that began after the barrier did. The barriers that
- * are waiting share one round. */
+ * are waiting share one round. With write caching, a barrier first waits for the early batches
+ * (early_responses.c). */
 #include "partition/log/raft/raft.h"
+
+#include "base/mutation.h"
 
 static void notify_read_barrier(struct esk_mail *mail) {
     struct esk_read_barrier *read_barrier = ESK_CONTAINER(mail, struct esk_read_barrier, mail);
@@ -19,7 +22,16 @@ void eski_read_barrier_complete(struct esk_partition *partition,
 
 void esk_partition_read_barrier(struct esk_partition *partition,
                                 struct esk_read_barrier *read_barrier) {
-    eski_assert_in_loop(partition->shard);
+    read_barrier->confirms_leader = true;
+    if (ESK_MUTATED(BARRIER_SKIPS_EARLY)) {
+        eski_read_barrier_confirm(partition, read_barrier);
+    } else {
+        eski_early_batches_await(partition, read_barrier);
+    }
+}
+
+void eski_read_barrier_confirm(struct esk_partition *partition,
+                               struct esk_read_barrier *read_barrier) {
     esk_list_init(&read_barrier->link);
     read_barrier->round = 0;
     if (!eski_is_leading(partition)) {

@@ -56,6 +56,12 @@ struct eski_cleaned_report {
     bool has_remote_objects;
 };
 
+/* What a follower has said that it has in memory (replication/receipts.c). */
+struct eski_receipt {
+    uint64_t index, term;
+    uint64_t lapse_count; /* Of the follower's node, when the receipt arrived. */
+};
+
 /* A member of the group, which may be this replica. Only a leader uses the fields from
  * wants_heartbeat on. */
 struct eski_replica_peer {
@@ -84,6 +90,7 @@ struct eski_replica_peer {
      * (replication/entry_sender.c). */
     uint64_t covered_bytes;
     struct eski_cleaned_report cleaned;
+    struct eski_receipt receipt;
 };
 
 /* For how many ticks the entry after applied_index has been waiting (replication/waits.c). */
@@ -171,6 +178,7 @@ struct eski_replica {
 struct eski_known_node {
     uint32_t node;
     struct esk_node_health health;
+    uint64_t lapse_count; /* How often the node's receipts have become void. */
 };
 
 /* An append with a large batch that waits for room (replication/receive.c). */

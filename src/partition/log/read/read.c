@@ -167,7 +167,7 @@ void esk_partition_read_cancel(struct esk_read *read) {
     }
 }
 
-static void notify_watches(struct esk_partition *partition) {
+void eski_watches_notify(struct esk_partition *partition) {
     struct esk_link *link;
     while ((link = esk_list_first(&partition->watches)) != NULL) {
         struct esk_watch *watch = ESK_CONTAINER(link, struct esk_watch, link);
@@ -177,7 +177,7 @@ static void notify_watches(struct esk_partition *partition) {
 }
 
 void eski_reads_wake(struct esk_partition *partition) {
-    notify_watches(partition);
+    eski_watches_notify(partition);
     struct esk_link *link = partition->reads.next;
     while (link != &partition->reads) {
         struct esk_read *read = ESK_CONTAINER(link, struct esk_read, link);
@@ -191,7 +191,7 @@ void eski_reads_wake(struct esk_partition *partition) {
 
 void eski_reads_end(struct esk_partition *partition, enum esk_err err) {
     struct esk_link *link;
-    notify_watches(partition);
+    eski_watches_notify(partition);
     while ((link = esk_list_first(&partition->reads)) != NULL) {
         struct esk_read *read = ESK_CONTAINER(link, struct esk_read, link);
         stop_waiting(read);

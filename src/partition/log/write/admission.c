@@ -55,7 +55,7 @@ static bool holds_enough_for_the_disk(const struct esk_log_shard *shard) {
 }
 
 /* The segment writer, the journal and admission each notice a full disk by themselves. */
-static bool lacks_disk_space(const struct esk_log_shard *shard) {
+bool eski_shard_lacks_disk_space(const struct esk_log_shard *shard) {
     return shard->segment_writer.stuck || esk_journal_frames_left(shard->journal) != UINT64_MAX ||
            !esk_log_shard_has_space(shard) || esk_counter_get(&shard->metrics.is_full) != 0;
 }
@@ -65,7 +65,7 @@ static bool is_busy(const struct esk_log_shard *shard, const struct esk_submit *
     bool has_backlog =
         holds_enough_for_the_disk(shard) ||
         (batch->block->size > shard->admission.credit_bytes && is_nearly_full(shard));
-    return has_backlog && !shard->stopping && !shard->failed && !lacks_disk_space(shard);
+    return has_backlog && !shard->stopping && !shard->failed && !eski_shard_lacks_disk_space(shard);
 }
 
 bool eski_admission_awaits_room(const struct esk_log_shard *shard) {

@@ -16,6 +16,7 @@
 #include "model/record_batch.h"
 #include "partition/log/raft/raft.h"
 #include "partition/mirrored.h"
+#include "partition/write_caching.h"
 
 void eski_submit_log_start(struct esk_partition *partition, uint64_t offset,
                            struct esk_submit *submit) {
@@ -43,8 +44,11 @@ bool esk_partition_has_passed_epoch(const struct esk_partition *partition, int32
 
 uint64_t esk_partition_trim_end(struct esk_partition *partition, int64_t before_ms) {
     uint64_t end = partition->next_offset;
-    if (partition->replica == NULL ||
-        partition->applied_term == esk_raft_group_term(partition->group) ||
+    /* A leader that has timed out cannot await the batches that it has acknowledged early. */
+    const bool knows_end = partition->applied_term == esk_raft_group_term(partition->group) &&
+                           (eski_is_leading(partition) ||
+                            !esk_partition_has_early_batches(partition, ESK_EARLY_MARK_NOW));
+    if (partition->replica == NULL || knows_end ||
         !esk_log_shard_has_level(partition->shard, ESK_LEVEL_TRIM_EXTENTS)) {
         return end;
     }

@@ -2,11 +2,13 @@
 /* Turns an admitted submit into a log entry on the leader.
  *
  * A partition's entries get their indexes and offsets in submit order. A submit succeeds only after
- * its entry is persisted (as the flush policy defines), committed and applied (advance.c). */
+ * its entry is persisted (as the flush policy defines), committed and applied (advance.c), unless
+ * write caching acknowledges it earlier (early_responses.c). */
 #include "partition/log/raft/raft.h"
 
 #include "base/assert.h"
 #include "base/min_max.h"
+#include "base/mutation.h"
 #include "model/record_batch.h"
 #include "partition/mirrored.h"
 #include "partition/producers/key_window.h"
@@ -172,6 +174,23 @@ static bool topic_wants_flush(const struct esk_partition *partition, uint64_t co
            partition->submit.offset % every + count >= every;
 }
 
+/* Returns whether write caching may acknowledge the submit before its commit. A Kafka producer's
+ * sequence does not prevent that, because the default client sends one with every batch. */
+static bool may_be_early(const struct esk_submit *submit) {
+    const struct esk_topic_config *settings = &submit->partition->settings;
+    if (!settings->write_caching || !esk_entry_has_batch(submit->kind)) {
+        return false;
+    }
+    const uint16_t attributes = esk_load_u16(submit->block->data + ESK_BATCH_AT_ATTRIBUTES);
+    const bool needs_flush = settings->flush_ms < ESKI_EARLY_AGE_MS_MAX ||
+                             topic_wants_flush(submit->partition, submit->record_count);
+    const bool must_be_durable = !submit->may_be_early || submit->kind != ESK_ENTRY_BATCH ||
+                                 submit->strict || submit->is_conditional ||
+                                 (attributes & ESK_BATCH_TRANSACTIONAL) != 0;
+    return (!must_be_durable || ESK_MUTATED(EARLY_FOR_DURABLE_KINDS)) &&
+           (!needs_flush || ESK_MUTATED(EARLY_DESPITE_TOPIC_FLUSH));
+}
+
 void eski_submit_now(struct esk_submit *submit) {
     struct esk_partition *partition = submit->partition;
     bool batch = esk_entry_has_batch(submit->kind);
@@ -201,6 +220,7 @@ void eski_submit_now(struct esk_submit *submit) {
     struct eski_pending_entry *pending = eski_pending_create(partition, kind, submit->block);
     pending->append.strict = submit->strict || submit->is_conditional || trailer_bytes > 0 ||
                              (batch && topic_wants_flush(partition, submit->record_count));
+    pending->may_be_early = may_be_early(submit);
     submit->block = NULL;
     pending->submit = submit;
     pending->entry.timestamp_ms = esk_partition_time_ms(partition);
@@ -231,6 +251,9 @@ void eski_submit_now(struct esk_submit *submit) {
         return;
     }
     append(pending, trailer_bytes);
+    if (pending->may_be_early && partition->replica == NULL) {
+        eski_early_responses_send(partition);
+    }
 }
 
 uint64_t esk_partition_undelayed_offset(const struct esk_partition *partition) {

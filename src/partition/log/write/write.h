@@ -102,6 +102,7 @@ void eski_admission_credit(struct esk_log_shard *shard, uint64_t freed_bytes);
 void eski_admission_watch(struct esk_log_shard *shard);
 /* Fails the waiting submits of a partition that was removed or no longer leads. */
 void eski_admission_drop(struct esk_partition *partition, enum esk_err why);
+bool eski_shard_lacks_disk_space(const struct esk_log_shard *shard);
 /* Returns whether submits wait for tail flushes or checkpoints. */
 bool eski_admission_awaits_room(const struct esk_log_shard *shard);
 

@@ -221,8 +221,10 @@ static void append_parts(struct esk_kafka_call *call) {
         part->append.lacks_delays = part->validation.lacks_delays;
         part->append.connection_id = (uintptr_t)call->session;
         part->append.needs_min_in_sync = produce->acks == ACKS_ALL;
-        part->append.may_wait = produce->may_wait;
-        part->append.expects_next = produce->expects_next;
+        /* With write caching, a wait for a shared flush would only delay the response. */
+        const bool awaits_flush = !part->validation.config->write_caching;
+        part->append.may_wait = produce->may_wait && awaits_flush;
+        part->append.expects_next = produce->expects_next && awaits_flush;
         part->append.done = on_appended;
         produce->writing++;
         esk_broker_append(call->broker, &part->append);

@@ -49,7 +49,9 @@ struct eski_configs eski_topic_configs(struct esk_kafka_call *call,
     ESK_KAFKA_NEW(call, configs.items, ESK_SETTING_COUNT);
     for (enum esk_setting_id id = 0; id < ESK_SETTING_COUNT; id++) {
         const struct esk_setting *setting = &esk_topic_settings[id];
-        if (setting->kafka_name == NULL) {
+        /* Tools copy a topic's listed configs to Kafka, which refuses write.caching. */
+        const bool is_set = ((defaults.given | values->given) & ESK_SETTING_BIT(id)) != 0;
+        if (setting->kafka_name == NULL || (id == ESK_SETTING_WRITE_CACHING && !is_set)) {
             continue;
         }
         struct eski_config config = {
