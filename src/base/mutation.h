@@ -12,6 +12,7 @@
 /* Each row has a mutation's name and the incorrect behaviour that the mutation enables. */
 #define ESK_MUTATION_TABLE(X)                                                                      \
     X(ANSWER_BEFORE_DURABLE, "a produce is acknowledged before its journal write is durable")      \
+    X(DIRECT_AFTER_UNSYNCED, "a direct write makes earlier frames count as synced")                \
     X(LATER_BEFORE_EARLIER, "a later write is acknowledged before an earlier one")                 \
     X(FAILED_SYNC_TOLD_ONCE, "a failed sync is reported to only one waiter")                       \
     X(NO_GENERATION, "recovery does not increment the journal generation")                         \
@@ -123,6 +124,7 @@
     X(APPLY_NO_SPACE, "applying entries runs out of disk space")                                   \
     X(BALLAST_USED, "the ballast is released so that entries can be applied")                      \
     X(STOP_LEAVES_REST, "a shutdown leaves tail flushes and file removals to the next start")      \
+    X(JOURNAL_MODE_CHANGED, "relaxed flushing changes to direct writes, or back")                  \
     X(RELAXED_FLUSH, "an acknowledgement waits for the write but not for the sync")                \
     X(TOPIC_DELETED, "the files of a deleted topic have been removed")                             \
     X(MEMBER_EXPIRED, "a group member is removed because its session expired")                     \

@@ -336,10 +336,7 @@ static enum esk_err start_broker(struct startup *startup, struct esk_error *erro
     options.log = startup->log;
     options.flush_every_records = (uint32_t)number(startup, ESK_OPTION_FLUSH_EVERY_RECORDS);
     /* In a power cut, btrfs can lose a checksum of two concurrent synchronous direct writes. */
-    if (options.flush_every_records == 1 &&
-        esk_machine_has_journals_on_btrfs(options.data_folder)) {
-        options.journal_writes_max = 1;
-    }
+    options.has_single_direct_writes = esk_machine_has_journals_on_btrfs(options.data_folder);
     options.flush_interval_ms = (uint32_t)number(startup, ESK_OPTION_FLUSH_INTERVAL);
     options.write_once_bytes = number(startup, ESK_OPTION_WRITE_ONCE_BYTES);
     options.adapts_write_once_bytes =

@@ -8,7 +8,11 @@
  * durable), adds the checksum and writes.
  *
  * Submitting a small frame with Linux's native AIO and RWF_NOWAIT saves the hand-over to a thread,
- * which would cost a third of that write's CPU time. */
+ * which would cost a third of that write's CPU time.
+ *
+ * With relaxed flushing, frames go to the page cache. Strict appends take the direct writes of the
+ * default mode whenever all earlier frames are durable, because a write and a separate sync would
+ * take twice as long. */
 #include "journal/journal_private.h"
 
 #include "base/assert.h"
@@ -55,12 +59,14 @@ static void flush_in_worker(struct esk_mail *mail) {
     slot->begun_ns = esk_monotonic_ns(journal->options.platform);
     slot->result_final = slot->syncing;
     if (!slot->syncing) {
-        err = flush_write(slot, slot->files[0]->descriptors[own]);
+        const struct eski_file *file = slot->files[0];
+        err = flush_write(slot, journal->mode == ESKI_MODE_DIRECT ? file->direct[own]
+                                                                  : file->buffered[own]);
     }
     if (err == ESK_OK && (slot->syncing || journal->mode == ESKI_MODE_SYNC)) {
         slot->result_final = true;
         for (unsigned i = 0; i < 2 && err == ESK_OK && slot->files[i]; i++) {
-            err = esk_file_sync(slot->files[i]->descriptors[own], &slot->error);
+            err = esk_file_sync(slot->files[i]->buffered[own], &slot->error);
         }
     }
     slot->duration_ns = esk_monotonic_ns(journal->options.platform) - slot->begun_ns;
@@ -109,7 +115,7 @@ static bool begin_write(struct eski_write_slot *slot) {
         .bytes = esk_slice(slot->buffer, slot->size),
         .position = slot->position,
     };
-    return esk_file_write_begin(file->descriptors[slot->number], &slot->write);
+    return esk_file_write_begin(file->direct[slot->number], &slot->write);
 }
 
 void eski_slot_post(struct eski_write_slot *slot) {
@@ -125,7 +131,9 @@ void eski_slot_post(struct eski_write_slot *slot) {
 }
 
 struct eski_write_slot *eski_slot_free(struct esk_journal *journal) {
-    for (unsigned i = 0; i < journal->options.writes_max; i++) {
+    const bool is_single =
+        journal->options.has_single_direct_writes && journal->mode != ESKI_MODE_RELAXED;
+    for (unsigned i = 0; i < (is_single ? 1 : journal->options.writes_max); i++) {
         if (!journal->commit.slots[i].busy && !journal->commit.slots[i].stalled) {
             return &journal->commit.slots[i];
         }
@@ -362,11 +370,43 @@ static void build_frame(struct esk_journal *journal, struct eski_write_slot *slo
     eski_slot_post(slot);
 }
 
+/* Returns the mode for the next frame. A direct write counts as durable when it ends, so it can
+ * follow only durable frames, or those that the running sync covers. */
+static enum eski_write_mode next_mode(const struct esk_journal *journal) {
+    const struct eski_journal_commit *commit = &journal->commit;
+    if (journal->options.flush_every_records == 1 || !journal->has_direct_io) {
+        return journal->mode;
+    }
+    if (commit->strict_position <= commit->built_position) {
+        return commit->relaxed_position > commit->built_position ? ESKI_MODE_RELAXED
+                                                                 : journal->mode;
+    }
+    const uint64_t synced =
+        journal->sync.is_running ? journal->sync.sequence : commit->durable_sequence;
+    return synced + 1 == commit->sequence_next || ESK_MUTATED(DIRECT_AFTER_UNSYNCED)
+               ? ESKI_MODE_DIRECT
+               : journal->mode;
+}
+
+static void enter_next_mode(struct esk_journal *journal) {
+    const enum eski_write_mode mode = next_mode(journal);
+    if (mode != journal->mode) {
+        ESK_REACHED(JOURNAL_MODE_CHANGED);
+        journal->mode = mode;
+        journal->sync.strict_written = false;
+        journal->sync.records_written = 0;
+    }
+}
+
 /* Returns true if a frame should be built now. While a write is in flight, a second write starts
  * only when as much data is queued as is in flight, or SECOND_WRITE_BYTES. Smaller frames would
  * double the CPU spent on writes and still could not be acknowledged before the first write. A
  * disk that favours latency needs only half as much. */
 static bool is_due(const struct esk_journal *journal) {
+    if ((journal->commit.frame_count > 0 || journal->sync.is_running) &&
+        next_mode(journal) != journal->mode) {
+        return false;
+    }
     if (journal->commit.frame_count == 0) {
         return !esk_list_empty(&journal->commit.queue) || journal->commit.want_empty ||
                eski_relocation_file(journal);
@@ -380,12 +420,12 @@ static bool is_due(const struct esk_journal *journal) {
 static void build_run(struct esk_mail *mail) {
     struct esk_journal *journal = ESK_CONTAINER(mail, struct esk_journal, commit.build_mail);
     journal->commit.build_posted = false;
-    struct eski_write_slot *slot;
     bool built = false;
     while (!eski_journal_has_failed(journal) && journal->commit.stalled == 0 &&
            !journal->cut.is_running && journal->commit.frame_count < ESKI_FRAMES_MAX - 1 &&
-           is_due(journal) && (slot = eski_slot_free(journal)) != NULL) {
-        build_frame(journal, slot);
+           is_due(journal) && eski_slot_free(journal) != NULL) {
+        enter_next_mode(journal);
+        build_frame(journal, eski_slot_free(journal));
         built = true;
     }
     if (built) {

@@ -642,6 +642,25 @@ static void a_strict_entry_is_synced_at_once_in_relaxed_mode(void **unused) {
     assert_int_equal(relaxed->callbacks, PERSISTED | DURABLE);
 }
 
+static void a_strict_entry_after_durable_ones_needs_no_sync_in_relaxed_mode(void **unused) {
+    (void)unused;
+    f.options.flush_every_records = 0;
+    start();
+    append(&f, 7, 1, "a");
+    fake_advance(&f.fake, 2000000000);
+    const uint64_t syncs = f.fake.disk.syncs;
+    struct entry *strict = append_state(&f, 7, 1, 0);
+    fake_run_all(&f.fake);
+    assert_int_equal(strict->callbacks, PERSISTED | DURABLE);
+    struct entry *relaxed = append(&f, 7, 2, "b");
+    fake_run_all(&f.fake);
+    assert_int_equal(relaxed->callbacks, PERSISTED);
+    assert_int_equal(f.fake.disk.syncs, syncs);
+    fixture_crash(&f);
+    fixture_recover(&f);
+    assert_entries(&f, "7/1:a ");
+}
+
 static void relaxed_mode_rolls_only_with_one_file_unsynced(void **unused) {
     (void)unused;
     f.options.flush_every_records = 0;
@@ -712,6 +731,7 @@ int main(void) {
         TEST(a_killed_process_loses_no_relaxed_entry_that_was_written),
         TEST(relaxed_entries_are_durable_after_the_interval),
         TEST(a_strict_entry_is_synced_at_once_in_relaxed_mode),
+        TEST(a_strict_entry_after_durable_ones_needs_no_sync_in_relaxed_mode),
         TEST(relaxed_mode_rolls_only_with_one_file_unsynced),
         TEST(a_slow_disk_gets_filled_files_unless_its_bandwidth_is_short),
     };

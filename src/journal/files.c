@@ -54,8 +54,9 @@ struct eski_file *eski_file_create(struct esk_journal *journal, uint64_t number)
 
 void eski_file_close(struct eski_file *file) {
     for (unsigned i = 0; i < ESKI_WRITES_MAX; i++) {
-        esk_file_close(file->descriptors[i]);
-        file->descriptors[i] = NULL;
+        esk_file_close(file->direct[i]);
+        esk_file_close(file->buffered[i]);
+        file->direct[i] = file->buffered[i] = NULL;
     }
 }
 

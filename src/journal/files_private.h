@@ -53,8 +53,9 @@ struct eski_file {
     /* The number of groups that have entries above their checkpoints in this file. */
     uint64_t held;
     struct esk_link states; /* The groups whose newest whole state is in this file. */
-    struct esk_file *descriptors[ESKI_WRITES_MAX]; /* One descriptor per flusher thread. */
-    enum esk_err result;                           /* The result of the release. */
+    /* One descriptor per flusher thread, of each kind that the journal may need. */
+    struct esk_file *direct[ESKI_WRITES_MAX], *buffered[ESKI_WRITES_MAX];
+    enum esk_err result; /* The result of the release. */
     bool gone;           /* The release removed the file and left no spare. */
     bool has_old_frames; /* The release left frames of an earlier use in the spare. */
     struct esk_error error;
@@ -71,7 +72,8 @@ void eski_file_close(struct eski_file *file); /* Closes the file's descriptors. 
 void eski_file_destroy(struct eski_file *file);
 void eski_files_destroy(struct esk_link *files); /* Destroys every file in the list. */
 
-/* How entries become durable. */
+/* How entries become durable. With relaxed flushing, the mode changes between ESKI_MODE_RELAXED and
+ * ESKI_MODE_DIRECT, and only while no write or sync is in flight (commit.c). */
 enum eski_write_mode {
     ESKI_MODE_DIRECT,  /* Writes use O_DIRECT and O_DSYNC. */
     ESKI_MODE_SYNC,    /* Writes are buffered, and a sync follows each write. */

@@ -30,7 +30,8 @@ struct esk_journal_options {
     uint64_t replay_bytes_max;
     /* The most payload bytes in one frame, unless a single entry is larger. */
     uint32_t frame_bytes_max;
-    unsigned writes_max; /* The most writes in flight; normally 2. */
+    unsigned writes_max;           /* The most writes in flight; normally 2. */
+    bool has_single_direct_writes; /* A synchronous direct write must not overlap with another. */
     /* The flush policy. 1 makes every write durable before it is acknowledged. Other values select
      * relaxed mode: N > 1 syncs after N records, and 0 syncs only by flush_interval_ms. */
     uint32_t flush_every_records;

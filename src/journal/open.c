@@ -189,12 +189,13 @@ static enum esk_err make_file(struct esk_journal *journal, const struct head *he
     };
     prepare.header.file = journal->rotation.current->number;
     enum esk_err err = eski_prepare_run(journal, &prepare, error);
-    if (err == ESK_ERR_UNSUPPORTED && journal->mode == ESKI_MODE_DIRECT) {
+    if (err == ESK_ERR_UNSUPPORTED && journal->has_direct_io) {
         ESK_REACHED(JOURNAL_BUFFERED);
         ESK_LOG(journal->options.log, ESK_LOG_WARN, "journal_buffered",
                 "the file system does not support O_DIRECT, so buffered writes and syncs are used",
                 esk_field_text("folder", journal->folder));
-        journal->mode = ESKI_MODE_SYNC;
+        journal->has_direct_io = false;
+        journal->mode = journal->mode == ESKI_MODE_DIRECT ? ESKI_MODE_SYNC : ESKI_MODE_RELAXED;
         prepare.spare.number =
             0; /* The first attempt already renamed the spare to ESKI_NEXT_NAME. */
         err = eski_prepare_run(journal, &prepare, error);
@@ -247,6 +248,7 @@ static struct esk_journal *create(const struct esk_journal_options *options,
     journal->options = *options;
     journal->folder = esk_text_copy(options->folder);
     journal->mode = options->flush_every_records == 1 ? ESKI_MODE_DIRECT : ESKI_MODE_RELAXED;
+    journal->has_direct_io = true;
     journal->groups = recovery->groups;
     eski_journal_groups_init(&recovery->groups);
     esk_list_init(&journal->rotation.files);

@@ -26,7 +26,7 @@
 #define CLEARED_BYTES_MAX (1u << 20)
 /* The least size of a new file on a nearly full disk; a smaller file is not worth a roll. */
 #define FILE_BYTES_LEAST (1u << 20)
-#define SYNC_BYTES (1u << 20)     /* In the buffered modes, the bytes filled between syncs. */
+#define SYNC_BYTES (1u << 20)     /* Without direct I/O, the bytes filled between syncs. */
 #define LIMIT_PAUSE_NS 100000000u /* The retry delay after running out of descriptors: 0.1 s. */
 
 char *eski_path(const char *folder, uint64_t number, const char *suffix) {
@@ -278,8 +278,7 @@ static enum esk_err extend(struct esk_journal *journal, struct esk_file *file,
         err = esk_disk_write(journal->options.scheduler, ESK_DISK_BACKGROUND_WRITE, file, part,
                              *filled_bytes, error);
         *filled_bytes += part.size;
-        if (err == ESK_OK && journal->mode != ESKI_MODE_DIRECT &&
-            *filled_bytes % SYNC_BYTES < part.size) {
+        if (err == ESK_OK && !journal->has_direct_io && *filled_bytes % SYNC_BYTES < part.size) {
             err = final_error(esk_file_sync(file, error)); /* Avoids one large sync at the end. */
         }
         const uint64_t slice_ns = esk_monotonic_ns(platform) - begun_ns;
@@ -302,7 +301,7 @@ static enum esk_err write_next(struct esk_journal *journal, struct eski_prepare 
                                const char *path, uint64_t *prepared_bytes,
                                struct esk_error *error) {
     unsigned flags = ESK_FILE_READ | ESK_FILE_WRITE | ESK_FILE_CREATE |
-                     (journal->mode == ESKI_MODE_DIRECT ? ESK_FILE_DIRECT : 0);
+                     (journal->has_direct_io ? ESK_FILE_DIRECT : 0);
     uint8_t *block = eski_aligned_alloc(ESKI_BLOCK_BYTES);
     struct esk_file *file = NULL;
     uint64_t bytes = 0;
@@ -351,18 +350,19 @@ static enum esk_err write_next(struct esk_journal *journal, struct eski_prepare 
 
 static enum esk_err open_descriptors(struct esk_journal *journal, struct eski_file *file,
                                      const char *path, struct esk_error *error) {
-    unsigned flags = ESK_FILE_WRITE;
-    if (journal->mode == ESKI_MODE_DIRECT) {
-        flags |= ESK_FILE_DIRECT | ESK_FILE_DSYNC;
-    }
-    for (unsigned i = 0; i < journal->options.writes_max; i++) {
-        enum esk_err err =
-            esk_file_open(journal->options.platform, path, flags, &file->descriptors[i], error);
-        if (err != ESK_OK) {
-            return err;
+    struct esk_platform *platform = journal->options.platform;
+    enum esk_err err = ESK_OK;
+    for (unsigned i = 0; i < journal->options.writes_max && err == ESK_OK; i++) {
+        if (journal->has_direct_io) {
+            err = esk_file_open(platform, path, ESK_FILE_WRITE | ESK_FILE_DIRECT | ESK_FILE_DSYNC,
+                                &file->direct[i], error);
+        }
+        if (err == ESK_OK &&
+            (!journal->has_direct_io || journal->options.flush_every_records != 1)) {
+            err = esk_file_open(platform, path, ESK_FILE_WRITE, &file->buffered[i], error);
         }
     }
-    return ESK_OK;
+    return err;
 }
 
 enum esk_err eski_prepare_run(struct esk_journal *journal, struct eski_prepare *prepare,

@@ -56,6 +56,22 @@ def test_options_send_them_through_the_journal(make_broker, options):
     assert metric(broker, 'written_bytes_total{to="journal"}') > 5 * 65536
 
 
+def test_relaxed_flushing_writes_idempotent_batches_once_and_delays_none(make_broker):
+    broker = make_broker("--flush-every-records", "0", "--flush-interval", "1h")
+    values, kafka = fill(broker, []), broker.kafka()
+    producer = kafka.call("InitProducerId", 1, TransactionalId=None)["ProducerId"]
+    for number in range(40):
+        if number % 4 == 3:  # The next batch follows one that no timer will flush.
+            values.append(large(len(values)))
+            broker.client().produce("log", values[-1])
+        values.append(large(len(values)))
+        data = batch(values[-1].encode(), producer_id=producer, epoch=0, sequence=number)
+        assert kafka.produce("log", data)["BaseOffset"] == len(values) - 1
+    assert 20 <= metric(broker, "written_once") // 65536 <= 30
+    broker.kill9()
+    assert broker.start().client().values("log") == values
+
+
 def test_small_and_large_keep_their_order_over_kills_and_numbers_of_shards(broker):
     values = fill(broker, [], segment_bytes=1 << 20)
     for shards in ("3", "1", "1", "2"):

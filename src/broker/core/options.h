@@ -119,7 +119,8 @@ struct esk_broker_options {
     uint64_t journal_held_bytes_max;
     uint32_t journal_frame_bytes_max;
     uint64_t tail_bytes; /* The total of all memory tails; 0 selects a part of memory_bytes. */
-    unsigned journal_writes_max; /* Concurrent writes per journal; default 2. */
+    unsigned journal_writes_max;   /* Concurrent writes per journal; default 2. */
+    bool has_single_direct_writes; /* As in struct esk_journal_options. */
     /* The time within which a journal begins to overwrite a deleted Raft group's data, and the
      * least time between two such erasures; default 30 s. See journal.h. */
     uint32_t journal_erase_interval_ms;

@@ -119,6 +119,7 @@ void eski_shard_options(struct esk_broker *broker, uint32_t index, const char *j
                 .replay_bytes_max = budgets->tail_bytes,
                 .frame_bytes_max = given->journal_frame_bytes_max,
                 .writes_max = given->journal_writes_max,
+                .has_single_direct_writes = given->has_single_direct_writes,
                 .flush_every_records = given->flush_every_records,
                 .flush_interval_ms = given->flush_interval_ms,
                 .log = given->log,
@@ -134,7 +135,7 @@ void eski_shard_options(struct esk_broker *broker, uint32_t index, const char *j
         .producer_expiry_ms = (int64_t)given->producer_id_expiry_ms,
         .tail_flush_bytes = ESK_MIN(MOVE_BYTES, budgets->tail_bytes / 8),
         /* A direct write waits for its sync, which relaxed flushing must avoid. */
-        .range_bytes_min = given->flush_every_records == 1 ? given->write_once_bytes : 0,
+        .range_bytes_min = given->write_once_bytes,
         .adapts_range_bytes = given->adapts_write_once_bytes,
         .open_files_max = OPEN_FILES_MAX * broker->shard_count / broker->journal_count,
         .scrub_bytes_per_second =

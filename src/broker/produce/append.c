@@ -105,7 +105,10 @@ static void append_run(struct esk_mail *mail) {
  * waiting for it. */
 static enum esk_pacer_wait choose_wait(const struct esk_broker_shard *shard,
                                        const struct esk_append *append) {
-    if (append->expects_next && shard->broker->options.flush_every_records == 1 &&
+    const bool is_idempotent =
+        (int64_t)esk_load_u64(append->batch->data + ESK_BATCH_AT_PRODUCER_ID) >= 0;
+    if (append->expects_next &&
+        (shard->broker->options.flush_every_records == 1 || is_idempotent) &&
         esk_disk_load_favours_latency(esk_disk_load_of(shard->broker->storage.scheduler),
                                       esk_loop_now_ns(shard->loop))) {
         return ESK_WAIT_FOR_NEXT;

@@ -8,7 +8,8 @@ struct fake_file {
     struct esk_file file;
     struct fake_disk *disk;
     struct fake_node *node;
-    bool direct; /* The file was opened with ESK_FILE_DIRECT. */
+    bool direct;         /* The file was opened with ESK_FILE_DIRECT. */
+    bool is_synchronous; /* And with ESK_FILE_DSYNC, so its writes need no sync. */
 };
 
 static bool is_aligned(uint64_t value) {
@@ -94,6 +95,7 @@ static enum esk_err fake_write(struct esk_file *file, const struct esk_slice *sl
     }
     uint64_t room = f->node->size - ESK_MIN(position, f->node->size) + disk->capacity - disk->used;
     room = disk->refuses_writes ? 0 : ESK_MIN(room, disk->write_max);
+    const bool was_dirty = f->node->dirty;
     *written = 0;
     for (size_t i = 0; i < count && *written < room; i++) {
         uint64_t size = ESK_MIN(slices[i].size, room - *written);
@@ -110,7 +112,7 @@ static enum esk_err fake_write(struct esk_file *file, const struct esk_slice *sl
     if (f->direct && disk->tracks_device && *written > 0) {
         store(f->node, position, *written);
     }
-    f->node->dirty = true;
+    f->node->dirty = was_dirty || !f->is_synchronous;
     if (*written == 0) {
         err = esk_fail(error, ESK_ERR_NO_SPACE, "%s: the disk is full", f->node->path);
     }
@@ -235,7 +237,11 @@ static const struct esk_file_ops fake_file_ops = {
 
 struct esk_file *fake_file_create(struct fake_disk *disk, struct fake_node *node, unsigned flags) {
     struct fake_file *f = esk_alloc(sizeof(*f));
-    *f = (struct fake_file){{.ops = &fake_file_ops}, disk, node, (flags & ESK_FILE_DIRECT) != 0};
+    *f = (struct fake_file){{.ops = &fake_file_ops},
+                            disk,
+                            node,
+                            (flags & ESK_FILE_DIRECT) != 0,
+                            (flags & ESK_FILE_DSYNC) != 0};
     node->opens++;
     return &f->file;
 }

@@ -426,7 +426,7 @@ static void choose_cache(struct eski_tail_flush *flush) {
     for (size_t i = 0; i < flush->run_count; i++) {
         bytes += flush->runs[i].bytes;
     }
-    flush->is_large = least > 0 && bytes >= least;
+    flush->is_large = least > 0 && bytes >= least && !partition->direct_write.has_relaxed_batches;
     if (flush->is_large && eski_partition_is_read(partition)) {
         flush->stage = eski_stage_take(partition);
     }

@@ -95,12 +95,24 @@ static struct eski_pending_entry *next_pending(const struct eski_pending_entry *
     return pending_at(pending->partition, pending->link.next);
 }
 
+/* Returns whether the entry may stay unflushed until the journal's next periodic sync. Such an
+ * entry takes no part of the window, gets no direct write, and nothing waits until it is durable.
+ */
+static bool is_relaxed(const struct eski_pending_entry *pending) {
+    return !pending->append.strict &&
+           pending->partition->shard->options.journal.flush_every_records != 1;
+}
+
+/* Returns whether the entry waits only for the held entries before it. */
+static bool passes_freely(const struct eski_pending_entry *pending) {
+    return pending->batch_bytes == 0 || is_relaxed(pending);
+}
+
 /* --- Passing entries to the journal --- */
 
 /* The journal's window shrinks when its writes are slow, so that more batches are written only
  * once. While the direct writes leave a thread idle and the disk can write the load twice, a small
- * window would only keep a backlog alive. With relaxed flushing, entries become durable too late to
- * say anything about the disk. */
+ * window would only keep a backlog alive. */
 static bool journal_has_room(const struct esk_log_shard *shard) {
     const struct esk_disk_scheduler *scheduler = shard->options.storage->scheduler;
     uint64_t most = esk_disk_journal_window_bytes(scheduler);
@@ -110,17 +122,13 @@ static bool journal_has_room(const struct esk_log_shard *shard) {
                !esk_disk_load_needs_single_writes(load_of(shard), esk_loop_now_ns(shard->loop))) {
         most = ESK_MAX(most, IDLE_THREAD_UNITS * (uint64_t)esk_disk_sizes(scheduler).unit_bytes);
     }
-    return shard->direct_writer.journal_bytes < most ||
-           shard->options.journal.flush_every_records != 1;
+    return shard->direct_writer.journal_bytes < most;
 }
 
 /* Returns true, and charges the topic, if the journal may have the entry now. */
 static bool try_enter_journal(const struct eski_pending_entry *pending, bool has_turn) {
     struct esk_partition *partition = pending->partition;
     struct eski_flow_queue *turns = &partition->shard->direct_writer.journal_turns;
-    if (pending->batch_bytes == 0) {
-        return true;
-    }
     if (journal_has_room(partition->shard) && (has_turn || eski_flow_queue_first(turns) == NULL)) {
         eski_flow_charge(turns, eski_topic_flow(partition), pending->batch_bytes);
         return true;
@@ -137,8 +145,12 @@ static void to_journal(struct eski_pending_entry *pending) {
         direct_writer->holding_count -= direct_write->held == NULL;
         eski_admission_wake(pending->partition->shard);
     }
-    direct_write->journal_bytes += pending->batch_bytes;
-    direct_writer->journal_bytes += pending->append.entry.payload.size;
+    if (is_relaxed(pending)) {
+        direct_write->relaxed_index = pending->append.entry.index;
+    } else {
+        direct_write->journal_bytes += pending->batch_bytes;
+        direct_writer->journal_bytes += pending->append.entry.payload.size;
+    }
     /* The commit index ensures that recovery applies the segment's roll before a reference into
      * it. */
     if (pending->partition->replica != NULL) {
@@ -307,7 +319,7 @@ static struct eski_pending_entry *select_range(const struct esk_partition *parti
         most = RANGE_BYTES_MAX; /* The window would split a producer's requests in flight. */
     }
     while ((*bytes < most || *bytes < partition->shard->options.range_bytes_min) &&
-           (next = next_pending(last)) != NULL && next->batch_bytes > 0) {
+           (next = next_pending(last)) != NULL && !passes_freely(next)) {
         last = next;
         *bytes += last->batch_bytes;
     }
@@ -328,6 +340,7 @@ static bool should_gather(struct esk_partition *partition) {
 static bool allows_ranges(const struct esk_partition *partition) {
     uint64_t least = partition->shard->options.range_bytes_min;
     return least > 0 && partition->direct_write.lone_roll_offset == 0 &&
+           partition->durable_index >= partition->direct_write.relaxed_index &&
            eski_active_segment(partition)->limit_bytes >= SEGMENT_RANGES_MIN * least;
 }
 
@@ -359,7 +372,7 @@ static void write_held_entries(struct esk_partition *partition, struct eski_flow
     struct eski_direct_write_state *direct_write = &partition->direct_write;
     uint64_t least = partition->shard->options.range_bytes_min;
     while (direct_write->held != NULL) {
-        if (first_held(partition)->batch_bytes == 0) {
+        if (passes_freely(first_held(partition))) {
             to_journal(first_held(partition));
             continue;
         }
@@ -427,7 +440,7 @@ static bool must_hold(const struct eski_pending_entry *pending) {
     struct esk_partition *partition = pending->partition;
     uint64_t least = partition->shard->options.range_bytes_min;
     uint64_t bytes = pending->batch_bytes;
-    if (bytes == 0 || !eski_is_serving(partition) || partition->shard->stopping) {
+    if (passes_freely(pending) || !eski_is_serving(partition) || partition->shard->stopping) {
         return false;
     }
     bool is_large = bytes * RANGE_BATCHES_MAX >= least &&
@@ -463,6 +476,7 @@ static void report_batch(const struct eski_pending_entry *pending) {
 void eski_direct_writer_take(struct eski_pending_entry *pending) {
     if (pending->batch_bytes > 0) {
         report_batch(pending);
+        pending->partition->direct_write.has_relaxed_batches = is_relaxed(pending);
     }
     struct esk_log_shard *shard = pending->partition->shard;
     struct eski_direct_write_state *direct_write = &pending->partition->direct_write;
@@ -482,8 +496,10 @@ void eski_direct_writer_take(struct eski_pending_entry *pending) {
 
 void eski_direct_writer_on_durable(struct eski_pending_entry *pending) {
     struct esk_log_shard *shard = pending->partition->shard;
-    shard->direct_writer.journal_bytes -= pending->append.entry.payload.size;
-    pending->partition->direct_write.journal_bytes -= pending->batch_bytes;
+    if (!is_relaxed(pending)) {
+        shard->direct_writer.journal_bytes -= pending->append.entry.payload.size;
+        pending->partition->direct_write.journal_bytes -= pending->batch_bytes;
+    }
     if (pending->batch_bytes > 0) {
         set_backlog(shard, shard->direct_writer.backlog_bytes - pending->batch_bytes);
         backlog_of(pending->partition)->bytes -= pending->batch_bytes;

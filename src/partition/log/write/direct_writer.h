@@ -31,6 +31,10 @@ struct eski_direct_write_state {
     /* The offset of a roll that neither an entry nor a checkpoint describes yet, or 0. No direct
      * write begins meanwhile, because a replay would not find its segment. */
     uint64_t lone_roll_offset;
+    /* The last entry that relaxed flushing may leave unflushed. No direct write begins until it is
+     * durable. */
+    uint64_t relaxed_index;
+    bool has_relaxed_batches; /* The last batch was such an entry. */
     bool needs_index; /* A direct write was left out, because the index was not in memory. */
     /* A direct write was left out, because the segment writer had the files. That writer leaves the
      * tail to the next direct write, since it would otherwise never let one begin. */
