@@ -57,5 +57,6 @@ def add_package_records(image: Path, packages: set[str], root: Path = Path("/"))
     """Copies dpkg's records of these packages, and the files that name their distribution."""
     for package in packages:
         write(image / "var/lib/dpkg/status.d" / package, query(root, "--status", package) + "\n")
-    for name in "etc/os-release", "etc/debian_version":
+    # The broker knows an image by its lack of /etc/os-release (src/esker/kafka/config.c).
+    for name in "usr/lib/os-release", "etc/debian_version":
         write(image / name, Path("/", name).read_bytes())

@@ -201,7 +201,8 @@ def test_scanners_can_find_all_third_party_code(packages, ending):
     assert copied == {name for name, url in urls.items() if url.startswith("pkg:deb/")}
     assert any(name.startswith("libgnutls") for name in copied) == (ending != ".deb")
     if ending.endswith(".oci.tar"):
-        assert b"\nID=" in files["etc/os-release"]
+        assert b"\nID=" in files["usr/lib/os-release"]
+        assert "etc/os-release" not in files  # The broker would not know that it is in an image.
         for name in copied - {"node-llhttp"}:  # Its sources are compiled in.
             assert b"\nVersion: " in files[f"var/lib/dpkg/status.d/{name}"]
 
