@@ -42,6 +42,7 @@ os.environ["no_proxy"] = os.environ["NO_PROXY"] = (
 REQUIREMENTS = {
     "hooks": (has_test_hooks, "needs a build with test hooks (./do check hooks)"),
     "root": (lambda: os.geteuid() == 0, "needs root"),
+    "mounts": (namespaces.can_mount, "needs root, and the right to mount in a namespace"),
     "namespaces": (namespaces.is_possible, "needs root, iproute2 and iptables"),
 }
 

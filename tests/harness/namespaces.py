@@ -10,6 +10,12 @@ CLONE_NEWNET = 0x40000000
 LIBC = ctypes.CDLL(None, use_errno=True)
 
 
+def can_mount():
+    trial = ["unshare", "--mount", "mount", "-t", "tmpfs", "trial", "/mnt"]
+    return shutil.which("unshare") is not None and subprocess.run(
+        trial, capture_output=True, check=False).returncode == 0
+
+
 def is_possible():
     trial = "ip link add name hub type bridge && iptables -w -A INPUT -j DROP"
     return shutil.which("unshare") is not None and subprocess.run(

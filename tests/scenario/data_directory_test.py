@@ -74,7 +74,7 @@ def test_a_broker_stops_when_its_path_names_another_directory(make_broker, data_
         assert make_broker(data_dir=place).client().values("t") == ["own"]
 
 
-@pytest.mark.root
+@pytest.mark.mounts
 def test_a_disk_that_is_mounted_under_a_running_broker_keeps_its_records(make_broker):
     volume = write(make_broker("--shards", "1"), "on the disk")
     assert volume.stop() == 0
@@ -87,7 +87,7 @@ def test_a_disk_that_is_mounted_under_a_running_broker_keeps_its_records(make_br
     assert broker.start().client().values("t") == ["stray"]
 
 
-@pytest.mark.root
+@pytest.mark.mounts
 def test_folders_inside_may_be_links_and_mounts(make_broker, data_root):
     data, elsewhere = data_root / "data", data_root / "elsewhere"
     (data / "journal").mkdir(parents=True)
@@ -101,7 +101,7 @@ def test_folders_inside_may_be_links_and_mounts(make_broker, data_root):
     assert any(elsewhere.iterdir()) and not any((data / "journal").iterdir())
 
 
-@pytest.mark.root
+@pytest.mark.mounts
 @pytest.mark.parametrize("below", [".", "data", "link"])
 def test_the_service_refuses_its_mount_point_without_a_disk(make_broker, data_root, below):
     mount, state = data_root / "mount", data_root / "esker-service"

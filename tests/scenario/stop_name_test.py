@@ -39,6 +39,7 @@ def respond(server, answer):
     return query[-4:-2] == TYPE_A
 
 
+@pytest.mark.mounts
 def test_only_the_deletion_of_the_name_ends_the_wait(name_server, cluster, tmp_path):
     (tmp_path / "resolv.conf").write_text("nameserver 127.0.0.1\nsearch example\n"
                                           "options ndots:5 attempts:1 timeout:30\n")

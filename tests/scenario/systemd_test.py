@@ -112,6 +112,7 @@ def test_a_missing_file_asks_for_another_start(data_root, systemd, options):
     assert not systemd.is_started
 
 
+@pytest.mark.mounts
 @pytest.mark.namespaces
 @pytest.mark.parametrize("option", ["--bind-kafka", "--cluster-bind"])
 @pytest.mark.parametrize("host", ["10.77.0.1", "late.invalid"])
@@ -172,6 +173,7 @@ def test_a_failed_reload_is_in_both_statuses(make_cluster, make_broker, data_roo
     assert "could not be reloaded" not in broker.esk("status").stdout
 
 
+@pytest.mark.mounts
 @pytest.mark.namespaces
 def test_a_new_node_refuses_a_name_that_only_it_knows_as_loopback(make_broker, data_root,
                                                                   node_options):
