@@ -240,7 +240,10 @@ static enum esk_err check_replica(const struct esk_broker_shard *shard,
 static bool needs_early_batches(const struct esk_offset_query *query,
                                 const struct esk_partition *partition) {
     if (query->is_local || !esk_partition_has_early_batches(partition, ESK_EARLY_MARK_NOW) ||
-        ESK_MUTATED(QUERY_SKIPS_EARLY) || ESK_MUTATED(QUERY_REPORTS_EARLY)) {
+        ESK_MUTATED(QUERY_SKIPS_EARLY)) {
+        return false;
+    }
+    if (ESK_MUTATED(QUERY_REPORTS_EARLY)) {
         return false;
     }
     return esk_partition_leads(partition) ||
