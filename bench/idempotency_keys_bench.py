@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Produces over HTTP with and without idempotency keys, in turn, and measures the keys' memory.
 
-The values have 100 bytes, and the keys 36, like a UUID. The memory is that of a broker with the
+The values have 100 bytes, and the keys 36, like a UUID. A third load sends the same text as the
+record's key, which shows what the larger request costs. The memory is that of a broker with the
 Helm chart's --memory after 600,000 keys, which is ten minutes at 1,000 records a second.
 """
 import concurrent.futures
@@ -17,12 +18,13 @@ from lib import Process, Run, median
 
 CONNECTIONS = 8
 MARK = "#" * 28  # Each request replaces it with a text of its own.
+FIELDS = {"without keys": None, "with keys": "idempotency_key", "with record keys": "key"}
 WINDOW_KEYS = 600_000
 CHART_MEMORY_MIB = 512
 
 
-def make_body(count: int, has_keys: bool) -> bytes:
-    records = [{"value": "v" * 100} | ({"idempotency_key": f"{MARK}{i:08}"} if has_keys else {})
+def make_body(count: int, field: str | None) -> bytes:
+    records = [{"value": "v" * 100} | ({field: f"{MARK}{i:08}"} if field else {})
                for i in range(count)]
     return json.dumps({"records": records}, separators=(",", ":")).encode()
 
@@ -36,7 +38,7 @@ def send(connection: http.client.HTTPConnection, body: bytes) -> None:
         raise SystemExit(f"a produce got {response.status}: {text[:200]!r}")
 
 
-def measure(run: Run, broker: Any, count: int, has_keys: bool) -> tuple[float, float]:
+def measure(run: Run, broker: Any, count: int, field: str | None) -> tuple[float, float]:
     """Returns the records per second, and the broker's CPU time for each in microseconds."""
     def load(_: int) -> int:
         connection, sent = http.client.HTTPConnection(broker.address), 0
@@ -47,7 +49,7 @@ def measure(run: Run, broker: Any, count: int, has_keys: bool) -> tuple[float, f
         return sent
 
     broker.client().create_topic("t", 3)
-    body, process, began = make_body(count, has_keys), Process(broker.pid), time.monotonic()
+    body, process, began = make_body(count, field), Process(broker.pid), time.monotonic()
     with concurrent.futures.ThreadPoolExecutor(CONNECTIONS) as pool:
         records = sum(pool.map(load, range(CONNECTIONS)))
     figures = records / (time.monotonic() - began), process.used_cpu_seconds() * 1e6 / records
@@ -58,7 +60,8 @@ def measure(run: Run, broker: Any, count: int, has_keys: bool) -> tuple[float, f
 def measure_memory(run: Run) -> None:
     broker = run.broker("--memory", f"{CHART_MEMORY_MIB}MiB", "--shards", "1")
     broker.client().create_topic("t")
-    connection, body = http.client.HTTPConnection(broker.address), make_body(1000, True)
+    connection = http.client.HTTPConnection(broker.address)
+    body = make_body(1000, "idempotency_key")
     for _ in range(WINDOW_KEYS // 1000):
         send(connection, body)
     [used] = re.findall(rb'limit_used\{limit="producer_memory"\} (\d+)',
@@ -71,14 +74,17 @@ def main() -> int:
     with Run("produces with idempotency keys", seconds=3) as run:
         broker = run.broker("--memory", "8GiB")
         for count in 1, 10, 100, 1000:
-            rounds = [(measure(run, broker, count, False), measure(run, broker, count, True))
+            rounds = [[measure(run, broker, count, field) for field in FIELDS.values()]
                       for _ in range(run.rounds)]
-            for name, results in zip(("without", "with"), zip(*rounds, strict=True), strict=True):
-                run.note(f"{count} records in a request, {name} keys: "
+            for name, results in zip(FIELDS, zip(*rounds, strict=True), strict=True):
+                run.note(f"{count} records in a request, {name}: "
                          f"{median([rate for rate, _ in results]):,.0f} records/s, "
                          f"{median([cpu for _, cpu in results]):.2f} us of CPU time for each")
+            run.note(f"{count} records in a request, rate with keys / with record keys: "
+                     f"{median([keyed[0] / other[0] for _, keyed, other in rounds]):.2f}")
             run.goal(f"rate with keys / without, {count} records in a request",
-                     median([keyed[0] / plain[0] for plain, keyed in rounds]), 0.8, at_least=True)
+                     median([keyed[0] / plain[0] for plain, keyed, _ in rounds]), 0.8,
+                     at_least=True)
         run.stop(broker)
         measure_memory(run)
     return int(run.code)
