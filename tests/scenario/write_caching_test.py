@@ -330,6 +330,7 @@ def test_readers_give_up_on_a_hung_disk(delayed):
     disks.switch.touch()
     broker.client().produce("t", "new")
     assert broker.client().values("other") == []
+    assert broker.kafka(timeout=3).call("Metadata", 9, Topics=None)["Topics"]
     assert broker.client().get("/topics/t/consume?partition=0&offset=0").status == 503
     assert broker.client().get("/topics/t").headers["X-Es-Unconfirmed"]
     assert "write caching" in broker.client().post("/admin/backup").error

@@ -17,6 +17,7 @@
 struct collect_job {
     struct esk_stats_query *query;
     struct eski_visits visits;
+    bool awaits_early_batches;
     size_t next[]; /* The next row to scan, for each shard. */
 };
 
@@ -32,7 +33,7 @@ static enum eski_visited collect_local_rows(struct eski_visits *visits,
         struct esk_partition *partition = esk_log_shard_find(shard->owned->log, row->group_id);
         row->is_found = partition != NULL;
         if (partition != NULL) {
-            const enum esk_err err = ESK_MUTATED(STATS_SKIP_EARLY)
+            const enum esk_err err = !job->awaits_early_batches || ESK_MUTATED(STATS_SKIP_EARLY)
                                          ? ESK_OK
                                          : eski_visit_await_early_batches(visits, shard, partition);
             if (err == ESK_ERR_AGAIN) {
@@ -55,13 +56,19 @@ static void end_collect(struct eski_visits *visits) {
     query->done(query);
 }
 
-void esk_broker_collect_stats(struct esk_broker_shard *shard, struct esk_stats_query *query) {
+static void start_collect(struct esk_broker_shard *shard, struct esk_stats_query *query,
+                          bool awaits_early_batches) {
     struct collect_job *job =
         esk_alloc_zeroed(1, sizeof(*job) + shard->broker->journal_count * sizeof(job->next[0]));
     job->query = query;
+    job->awaits_early_batches = awaits_early_batches;
     job->visits =
         (struct eski_visits){.home = shard, .visit = collect_local_rows, .done = end_collect};
     eski_visits_start(&job->visits);
+}
+
+void esk_broker_collect_stats(struct esk_broker_shard *shard, struct esk_stats_query *query) {
+    start_collect(shard, query, false);
 }
 
 /* --- In a cluster: querying each Raft group's leader for its stats --- */
@@ -169,7 +176,7 @@ static void end_leaders(struct esk_rpc_round *round) {
 void esk_broker_collect_leader_stats(struct esk_broker_shard *shard,
                                      struct esk_stats_query *query) {
     if (shard->transport == NULL) {
-        esk_broker_collect_stats(shard, query);
+        start_collect(shard, query, true);
         return;
     }
     struct leaders_job *job = esk_alloc(sizeof(*job));

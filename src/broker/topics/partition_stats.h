@@ -24,7 +24,7 @@ struct esk_stats_query {
     size_t count;
     void (*done)(struct esk_stats_query *query);
 };
-/* Collects the stats of this node's replicas. */
+/* Collects the stats of this node's replicas, without waiting for early batches. */
 void esk_broker_collect_stats(struct esk_broker_shard *shard, struct esk_stats_query *query);
 /* Collects the stats from the leaders, on whichever nodes they are. */
 void esk_broker_collect_leader_stats(struct esk_broker_shard *shard, struct esk_stats_query *query);
