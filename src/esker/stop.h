@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Decides when the broker stops. The first SIGTERM or SIGINT requests a clean stop, a failure
- * forces a stop, and a second signal ends the process immediately (no acknowledged data is lost). A
+ * forces a stop, and a second signal ends the process immediately, like a crash. A
  * dedicated thread waits for signals, so they also take effect during a long startup or shutdown.
  *
  * SIGHUP requests a reload (esk_stop_on_hangup) and does not end the process. SIGPIPE and SIGXFSZ

@@ -368,8 +368,9 @@ static enum esk_err drain(struct esk_broker *broker, struct esk_error *error) {
         }
         if (timeout_ns == 0) {
             return esk_fail(error, ESK_ERR_NO_SPACE,
-                            "the disk is full: changes in the journal wait for room; free some "
-                            "space before the next start");
+                            "the disk is full: changes in the journal wait for room, and are "
+                            "lost even if write caching has acknowledged them; free some space "
+                            "before the next start");
         }
     }
     return ESK_OK;
