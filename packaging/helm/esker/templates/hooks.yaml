@@ -27,7 +27,7 @@ output would otherwise run all the hooks at once. */ -}}
 
 {{- /* An upgrade runs the guard only if it drops pods. */}}
 {{- if and $dropped (not (.Values.recovery).from) }}
-{{- $remedy := printf "to keep these pods, upgrade with --set replicas=%d" (add $first $running.replicas) }}
+{{- $remedy := printf "to keep these pods, upgrade with --set replicas=%d, and delete the pod and the claim of each node that you have already removed" (add $first $running.replicas) }}
 {{- include "esker.hook" (merge (dict "name" "members" "hook" "pre-upgrade" "env" (list
     (dict "name" "ESK_NODES" "value" $dropped) (dict "name" "REMEDY" "value" $remedy))) $check) }}
 {{- end }}
