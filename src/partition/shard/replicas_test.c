@@ -184,7 +184,9 @@ static void a_follower_flushes_whatever_its_option_says(void **state) {
     (void)state;
     on_node(2)->options.journal.flush_every_records = 0;
     crash(2);
-    write_numbers(0, 1);
+    write_numbers(0, 1); /* This batch may share a direct write with the restart's records. */
+    pass_ms(2000);
+    write_numbers(1, 2);
     assert_int_equal(records_at(2)->durable_index, records_at(1)->applied_index);
 }
 
