@@ -378,8 +378,7 @@ static enum eski_write_mode next_mode(const struct esk_journal *journal) {
         return journal->mode;
     }
     if (commit->strict_position <= commit->built_position) {
-        return commit->relaxed_position > commit->built_position ? ESKI_MODE_RELAXED
-                                                                 : journal->mode;
+        return commit->position > commit->built_position ? ESKI_MODE_RELAXED : journal->mode;
     }
     const uint64_t synced =
         journal->sync.is_running ? journal->sync.sequence : commit->durable_sequence;

@@ -46,8 +46,6 @@ void esk_journal_append(struct esk_journal *journal, struct esk_journal_append *
     append->position = journal->commit.position;
     if (append->strict) {
         journal->commit.strict_position = append->position;
-    } else if (append->records > 0) {
-        journal->commit.relaxed_position = append->position;
     }
     esk_list_append(&journal->commit.queue, &append->link);
     eski_build_schedule(journal);

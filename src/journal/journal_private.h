@@ -138,8 +138,7 @@ struct eski_journal_commit {
     struct esk_link pending; /* Appends in frames, in order, until their `durable` is called. */
     struct esk_link *unpersisted; /* The first append in `pending` not yet reported as persisted. */
     uint64_t position;            /* The running total of appended bytes, across files. */
-    /* The positions of the last strict append, and of the last other append with records. */
-    uint64_t strict_position, relaxed_position;
+    uint64_t strict_position;     /* That total after the last strict append. */
     uint64_t built_position;
     uint64_t written_sequence, written_position;
     uint64_t durable_sequence, durable_position;
