@@ -82,6 +82,7 @@
     X(JOURNAL_FULL, "appends wait because too much of the journal is not checkpointed")            \
     X(JOURNAL_FAILED, "a failed write or sync stops the journal")                                  \
     X(JOURNAL_NO_SPACE, "a journal write runs out of disk space")                                  \
+    X(JOURNAL_COMPRESSED, "a journal compresses a frame")                                          \
     X(JOURNAL_UNFILLED_LEFT, "a journal leaves an unfilled file after a heavy load")               \
     X(JOURNAL_END_GIVEN, "a journal on a full disk frees the unused end of its file")              \
     X(JOURNAL_ERASE, "a journal retires the files that may hold deleted data")                     \

@@ -341,6 +341,8 @@ static enum esk_err start_broker(struct startup *startup, struct esk_error *erro
     options.write_once_bytes = number(startup, ESK_OPTION_WRITE_ONCE_BYTES);
     options.adapts_write_once_bytes =
         startup->options->values[ESK_OPTION_WRITE_ONCE_BYTES].is_default;
+    options.journal_compression =
+        (enum esk_journal_compression)number(startup, ESK_OPTION_JOURNAL_COMPRESSION);
     /* Direct I/O needs a file size that is a multiple of the block size. */
     options.journal_file_bytes = number(startup, ESK_OPTION_JOURNAL_FILE_BYTES) >> 20 << 20;
     options.memory_bytes = startup->memory_bytes;

@@ -202,7 +202,8 @@ static uint8_t *put_entry(struct esk_journal *journal, struct eski_write_slot *s
                           const struct esk_journal_append *append) {
     const struct esk_slice *payload = &append->entry.payload;
     at = eski_entry_encode(at, append->group_id, &append->entry, append->commit_index);
-    if (payload->size >= ESKI_COPY_BYTES_MIN && slot->copy_count < ESKI_COPIES_MAX) {
+    if (payload->size >= ESKI_COPY_BYTES_MIN && slot->copy_count < ESKI_COPIES_MAX &&
+        !slot->compresses) {
         slot->copies[slot->copy_count++] = (struct eski_payload_copy){at, *payload};
     } else if (payload->size > 0) {
         memcpy(at, payload->data, payload->size);
@@ -316,9 +317,10 @@ static void frame_finish(struct esk_journal *journal, struct eski_write_slot *sl
                          uint32_t records) {
     struct eski_frame *frame = slot->frame;
     struct eski_file *file = journal->rotation.current;
-    size_t used = (size_t)(end - slot->buffer);
+    const size_t content = (size_t)(end - slot->buffer);
+    size_t used = slot->compresses ? eski_frame_compress(journal, slot->buffer, content) : content;
     size_t size = ESK_ALIGN_UP(used, (size_t)ESKI_BLOCK_BYTES);
-    memset(end, 0, size - used);
+    memset(slot->buffer + used, 0, size - used);
     slot->size = (uint32_t)size;
     slot->files[0] = file;
     slot->files[1] = NULL;
@@ -327,6 +329,7 @@ static void frame_finish(struct esk_journal *journal, struct eski_write_slot *sl
     struct eski_frame_header header = {
         .size = slot->size,
         .used = (uint32_t)used,
+        .flags = used < content ? ESKI_FRAME_COMPRESSED : 0,
         .records = records,
         .file = file->number,
         .position = file->position,
@@ -337,7 +340,11 @@ static void frame_finish(struct esk_journal *journal, struct eski_write_slot *sl
     };
     eski_frame_header_encode(&header, slot->buffer);
     file->position += size;
-    eski_file_count_frame(file, slot->size);
+    const uint32_t saved_bytes = eski_file_count_frame(file, slot->size, (uint32_t)content);
+    if (saved_bytes > 0) {
+        ESK_REACHED(JOURNAL_COMPRESSED);
+        esk_counter_add(&journal->options.metrics->saved_bytes, saved_bytes);
+    }
     file->last_sequence = header.sequence;
     frame->sequence = header.sequence;
     frame->end_position = journal->commit.built_position;
@@ -359,6 +366,7 @@ static void build_frame(struct esk_journal *journal, struct eski_write_slot *slo
     slot->frame = frame_push(journal);
     *slot->frame = (struct eski_frame){.strict = journal->commit.want_empty};
     slot->copy_count = 0;
+    slot->compresses = eski_frame_should_compress(journal, bytes + relocated);
     journal->commit.want_empty = false;
     uint32_t records = 0;
     uint8_t *at = put_queue(journal, slot, slot->buffer + ESKI_FRAME_HEADER_BYTES, count, &records);

@@ -103,7 +103,7 @@ void eski_files_account(struct esk_journal *journal) {
          link = link->next) {
         const struct eski_file *file = ESK_CONTAINER(link, struct eski_file, link);
         held = held || file->held > 0;
-        bytes += held ? file->position : 0;
+        bytes += held ? eski_file_counted_bytes(file) : 0;
         excess_bytes = held ? ESK_MAX(file->excess_bytes, excess_bytes) : 0;
     }
     journal->held_bytes = bytes - excess_bytes;
@@ -114,7 +114,7 @@ void eski_files_account(struct esk_journal *journal) {
 /* Measures the fill rate: records the elapsed time whenever another 1/PACE_STEPS of the current
  * file has been written. */
 static void record_pace(struct esk_journal *journal, uint64_t now) {
-    uint64_t position = journal->rotation.current->position;
+    uint64_t position = eski_file_counted_bytes(journal->rotation.current);
     if (position >= journal->rotation.pace_position + journal->options.file_bytes / PACE_STEPS) {
         journal->rotation.pace_ns = now - journal->rotation.pace_since_ns;
         journal->rotation.pace_position = position;
@@ -132,7 +132,7 @@ static double time_to_write_ns(const struct esk_journal *journal, uint64_t bytes
 static double time_until_full_ns(const struct esk_journal *journal) {
     const struct eski_file *current = journal->rotation.current;
     uint64_t end = current->prepared_bytes ? current->prepared_bytes : journal->options.file_bytes;
-    return time_to_write_ns(journal, end - ESK_MIN(end, current->position));
+    return time_to_write_ns(journal, end - ESK_MIN(end, eski_file_counted_bytes(current)));
 }
 
 bool eski_journal_favours_latency(const struct esk_journal *journal) {
@@ -239,10 +239,11 @@ void eski_files_prepare(struct esk_journal *journal) {
     struct eski_file *current = journal->rotation.current;
     record_pace(journal, esk_loop_now_ns(journal->options.loop));
     double left_ns = ESK_MIN(time_until_full_ns(journal), FILL_LEFT_NS_MAX);
-    bool wanted = current->stale || wants_filled_file(journal) ||
-                  (current->prepared_bytes == 0
-                       ? journal->commit.durable_position > 0
-                       : left_ns < LEAD_NS || current->position > current->prepared_bytes / 2);
+    bool wanted =
+        current->stale || wants_filled_file(journal) ||
+        (current->prepared_bytes == 0
+             ? journal->commit.durable_position > 0
+             : left_ns < LEAD_NS || eski_file_counted_bytes(current) > current->prepared_bytes / 2);
     atomic_store_explicit(&journal->rotation.fill_pause_ns, fill_pause_ns(journal, left_ns),
                           memory_order_relaxed);
     atomic_store_explicit(&journal->rotation.fill_left_ns, (uint64_t)left_ns, memory_order_relaxed);
@@ -313,9 +314,13 @@ static void truncate_in_helper(struct esk_mail *mail) {
  * evidence may still name the old size, so one unused block stays: it shows recovery that no frame
  * was cut off. */
 static void truncate_unfilled(struct eski_file *file) {
+    const uint64_t bytes = ESK_MAX(file->position + ESKI_BLOCK_BYTES, file->filled_bytes);
+    if (bytes >= file->prepared_bytes) {
+        return;
+    }
     struct truncation *job = esk_alloc(sizeof(*job));
     ESK_REACHED(JOURNAL_UNFILLED_LEFT);
-    file->prepared_bytes = file->position + ESKI_BLOCK_BYTES;
+    file->prepared_bytes = bytes;
     *job = (struct truncation){.mail = {.run = truncate_in_helper},
                                .journal = file->journal,
                                .number = file->number,
@@ -326,8 +331,8 @@ static void truncate_unfilled(struct eski_file *file) {
 
 bool eski_files_roll(struct esk_journal *journal, size_t frame_bytes) {
     struct eski_file *current = journal->rotation.current;
-    bool full =
-        current->prepared_bytes == 0 || current->position + frame_bytes > current->prepared_bytes;
+    bool full = current->prepared_bytes == 0 ||
+                eski_file_counted_bytes(current) + frame_bytes > current->prepared_bytes;
     if (!full && !eski_files_should_leave(journal)) {
         return false;
     }
@@ -341,6 +346,8 @@ bool eski_files_roll(struct esk_journal *journal, size_t frame_bytes) {
         /* The heavy load's pace would make the following file an unfilled one too. */
         journal->rotation.pace_ns =
             esk_loop_now_ns(journal->options.loop) - journal->rotation.pace_since_ns;
+    } else if (current->saved_bytes > 0) {
+        truncate_unfilled(current);
     }
     if (!eski_relocation_file(journal) || current->stale) {
         journal->rotation.relocate_below = journal->rotation.next->number;

@@ -42,6 +42,7 @@ struct eski_file {
     uint64_t reserved_bytes; /* The space that a growing file has from the start (start_room.h). */
     uint64_t last_sequence;  /* The sequence number of the last frame. */
     uint64_t copied_bytes;   /* The size of the relocated entries in the file. */
+    uint64_t saved_bytes;    /* By how much compression has shortened its frames. */
     uint32_t excess_bytes;   /* By how much the largest frame exceeds ESK_ENTRY_BYTES_MAX. */
     /* The file's release waits until the frame with this sequence number is durable. */
     uint64_t release_sequence;
@@ -61,10 +62,23 @@ struct eski_file {
     struct esk_error error;
 };
 
-static inline void eski_file_count_frame(struct eski_file *file, uint32_t size) {
+/* Counts a frame that takes `size` bytes in the file and has content_bytes when decompressed.
+ * Returns what compression has saved. */
+static inline uint32_t eski_file_count_frame(struct eski_file *file, uint32_t size,
+                                             uint32_t content_bytes) {
     if (size > ESK_ENTRY_BYTES_MAX + file->excess_bytes) {
         file->excess_bytes = size - ESK_ENTRY_BYTES_MAX;
     }
+    const uint32_t saved_bytes = content_bytes > size ? content_bytes - size : 0;
+    file->saved_bytes += saved_bytes;
+    return saved_bytes;
+}
+
+/* Returns the size that rolls and checkpoints follow. It includes half of what compression has
+ * saved, so a start replays at most twice as much as without compression. Including all of it would
+ * take more checkpoints than a busy disk has time for. */
+static inline uint64_t eski_file_counted_bytes(const struct eski_file *file) {
+    return file->position + file->saved_bytes / 2;
 }
 
 struct eski_file *eski_file_create(struct esk_journal *journal, uint64_t number);
@@ -217,6 +231,7 @@ struct eski_read_window {
     size_t capacity;
     uint64_t base;
     size_t size;
+    struct esk_buffer decompressed; /* The last frame that was compressed. */
     bool is_unreadable; /* A read has returned ESK_ERR_CORRUPT because of an I/O error. */
 };
 enum esk_err eski_read_window_open(struct eski_read_window *window, struct esk_platform *platform,
@@ -228,7 +243,8 @@ void eski_read_window_close(struct eski_read_window *window);
 enum esk_err eski_read_window_get(struct eski_read_window *window, uint64_t position, size_t size,
                                   const uint8_t **bytes, struct esk_error *error);
 /* Points *frame at the frame that starts at `position`, or sets it to NULL if no intact frame of
- * this file `number` and `generation` starts there. */
+ * this file `number` and `generation` starts there. A compressed frame is returned decompressed,
+ * and header->size remains its size in the file. */
 enum esk_err eski_read_window_frame(struct eski_read_window *window, uint64_t position,
                                     uint64_t generation, uint64_t number,
                                     struct eski_frame_header *header, const uint8_t **frame,

@@ -4,6 +4,7 @@
 #ifndef ESK_JOURNAL_FORMAT_PRIVATE_H
 #define ESK_JOURNAL_FORMAT_PRIVATE_H
 
+#include "base/memory.h"
 #include "journal/journal.h"
 #include "model/limits.h"
 
@@ -15,6 +16,9 @@
 #define ESKI_FRAME_BYTES_MAX (ESK_BATCH_ENTRY_BYTES_MAX + (8u << 20))
 #define ESKI_OLD_FRAME_BYTES_MAX (24u << 20)
 #define ESKI_FRAME_HEADER_BYTES 72u
+#define ESKI_FRAME_COMPRESSED 1u /* The flag of a frame whose records are a Zstandard frame. */
+/* Compressing more would hold up the loop for longer than a few milliseconds. */
+#define ESKI_COMPRESSED_CONTENT_BYTES_MAX (2u << 20)
 #define ESKI_RECORD_HEADER_BYTES 16u
 #define ESKI_ENTRY_HEADER_BYTES 32u /* The record header plus the entry's index and term. */
 #define ESKI_STATE_BYTES_MAX (16u + 16u + 24u + ESK_CONFIGURATION_BYTES_MAX + 104u)
@@ -39,7 +43,7 @@ enum esk_err eski_file_header_decode(const uint8_t *block, struct eski_file_head
 struct eski_frame_header {
     uint32_t size;    /* The frame's size in bytes, a multiple of ESKI_BLOCK_BYTES. */
     uint32_t used;    /* The bytes of header and records; the rest is zero padding. */
-    uint32_t flags;   /* Always 0; any other value means a newer format version. */
+    uint32_t flags;   /* 0 or ESKI_FRAME_COMPRESSED; any other flag is from a newer release. */
     uint32_t records; /* The number of records. */
     uint64_t file;
     uint64_t position; /* The frame's byte position in the file. */
@@ -59,6 +63,11 @@ void eski_frame_seal(uint8_t *frame, uint32_t size);
 bool eski_frame_header_decode(const uint8_t *block, struct eski_frame_header *header);
 /* Returns true if the checksum of the frame's header->size bytes matches. */
 bool eski_frame_intact(const uint8_t *frame, const struct eski_frame_header *header);
+
+/* Replaces the content of `output` by the intact, compressed frame with its records decompressed,
+ * and sets header->used to that size. Returns ESK_ERR_CORRUPT if they cannot be decompressed. */
+enum esk_err eski_frame_decompress(const uint8_t *frame, struct eski_frame_header *header,
+                                   struct esk_buffer *output, struct esk_error *error);
 
 /* The kind of a decoded record. On disk, each esk_state_part has its own kind number. */
 enum eski_record_kind { ESKI_RECORD_ENTRY = 1, ESKI_RECORD_STATE = 2, ESKI_RECORD_FORGET = 3 };

@@ -58,7 +58,7 @@ static enum esk_err accept_frames(struct eski_journal_scan *scan, struct eski_re
             esk_wrap(error, "%s at %" PRIu64, window->path, place->position);
             return err;
         }
-        eski_file_count_frame(file, header.size);
+        eski_file_count_frame(file, header.size, header.used);
         recovery->sequence = header.sequence;
         recovery->oldest_file = header.oldest_file;
         place->sequence = header.sequence + 1;

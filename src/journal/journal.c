@@ -138,7 +138,7 @@ bool esk_journal_is_erasing(const struct esk_journal *journal) {
 double esk_journal_fullness(const struct esk_journal *journal) {
     double fullness = (double)journal->held_bytes / (double)journal->options.held_bytes_max;
     if (journal->rotation.is_short_of_space &&
-        journal->held_bytes > journal->rotation.current->position) {
+        journal->held_bytes > eski_file_counted_bytes(journal->rotation.current)) {
         fullness = ESK_MAX(fullness, SHORT_FULLNESS);
     }
     if (esk_journal_is_erasing(journal) && fullness < ERASE_FULLNESS) {
@@ -309,6 +309,7 @@ static void handle_time(struct esk_journal *journal) {
         }
     } else if (now >= journal->active_ns + BUFFERS_AFTER_NS) {
         buffers_free(journal, 0);
+        eski_frame_compressor_fini(&journal->commit.compressor);
     }
 }
 
@@ -352,6 +353,7 @@ static void finish(struct esk_journal *journal) {
         esk_worker_destroy(journal->options.platform, journal->commit.slots[i].worker);
         eski_slot_drop_buffer(&journal->commit.slots[i]);
     }
+    eski_frame_compressor_fini(&journal->commit.compressor);
     esk_worker_destroy(journal->options.platform, journal->helper);
     eski_evidence_fini(journal);
     own_appends_free(&journal->commit.queue);

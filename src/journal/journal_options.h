@@ -13,8 +13,16 @@
 struct esk_journal_metrics {
     struct esk_counter flushes;
     struct esk_counter written_bytes; /* The total size of the frames written. */
+    struct esk_counter saved_bytes;   /* By how much compression has reduced that. */
     struct esk_histogram flush_duration_ns;
     struct esk_histogram commit_records;
+};
+
+/* The values are in the order of the option's choices. */
+enum esk_journal_compression {
+    ESK_JOURNAL_COMPRESSION_AUTO, /* See platform/disk_compression.h. */
+    ESK_JOURNAL_COMPRESSION_OFF,
+    ESK_JOURNAL_COMPRESSION_ON,
 };
 
 struct esk_journal_options {
@@ -32,6 +40,7 @@ struct esk_journal_options {
     uint32_t frame_bytes_max;
     unsigned writes_max;           /* The most writes in flight; normally 2. */
     bool has_single_direct_writes; /* A synchronous direct write must not overlap with another. */
+    enum esk_journal_compression compression;
     /* The flush policy. 1 makes every write durable before it is acknowledged. Other values select
      * relaxed mode: N > 1 syncs after N records, and 0 syncs only by flush_interval_ms. */
     uint32_t flush_every_records;
@@ -41,8 +50,8 @@ struct esk_journal_options {
      * It is also the minimum time between two erasures, each of which writes a whole new file. With
      * 0, the data stays until the files are reused. */
     uint32_t erase_interval_ms;
-    /* The cluster's feature level, which decides whether an evidence file is created. With NULL,
-     * none is created. */
+    /* The cluster's feature level, which decides whether an evidence file is created and whether
+     * frames may be compressed. With NULL, neither happens. */
     const atomic_uint *feature_level;
     const struct esk_log *log;
     struct esk_journal_metrics *metrics;

@@ -46,6 +46,7 @@ struct eski_write_slot {
     bool busy;
     bool stalled; /* The write found the disk full and is retried until it succeeds. */
     bool syncing; /* The operation is a sync, not a write. */
+    bool compresses;
     uint8_t *buffer;
     size_t capacity;
     bool has_huge_page;         /* The buffer is from platform/huge_page.h. */
@@ -122,6 +123,12 @@ struct eski_journal_cut {
     enum esk_err result;
 };
 
+/* The memory for compressing frames, which an idle journal frees (compression.c). */
+struct eski_frame_compressor {
+    struct ZSTD_CCtx_s *context;
+    struct esk_buffer output;
+};
+
 /* Group commit: appends on their way from the queue to durability (commit.c, deliver.c). */
 struct eski_journal_commit {
     struct eski_write_slot slots[ESKI_WRITES_MAX];
@@ -145,6 +152,7 @@ struct eski_journal_commit {
     bool want_empty; /* The next frame is built even without an append. */
     struct esk_mail build_mail, deliver_mail;
     bool build_posted, deliver_posted;
+    struct eski_frame_compressor compressor;
 };
 
 /* The syncs of relaxed mode, which run separately from the writes (deliver.c). */
@@ -213,6 +221,13 @@ void eski_slot_post(struct eski_write_slot *slot);
 void eski_slot_drop_buffer(struct eski_write_slot *slot);
 struct eski_write_slot *eski_slot_free(struct esk_journal *journal);
 size_t eski_append_size(const struct esk_journal_append *append);
+
+/* --- compression.c --- */
+bool eski_frame_should_compress(const struct esk_journal *journal, size_t frame_bytes);
+/* Compresses the records of a frame of `used` bytes in place, and returns its new size. Returns
+ * `used` and changes nothing if that would not save a block. */
+size_t eski_frame_compress(struct esk_journal *journal, uint8_t *frame, size_t used);
+void eski_frame_compressor_fini(struct eski_frame_compressor *compressor);
 
 /* --- deliver.c: handling completed writes and syncs --- */
 void eski_flushed(struct eski_write_slot *slot);

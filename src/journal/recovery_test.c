@@ -182,7 +182,7 @@ static void newer_formats_are_refused(void **unused) {
     memcpy(file->device.data, header, sizeof(header));
 
     uint8_t *frame = file->device.data + last_frame_with_records(file);
-    esk_store_u32(frame + 16, 1); /* Sets an unknown flag. */
+    esk_store_u32(frame + 16, 2); /* Sets an unknown flag. */
     eski_frame_seal(frame, ESKI_BLOCK_BYTES);
     assert_refused(ESK_ERR_VERSION, file->path, (size_t)(frame - file->device.data));
     esk_store_u32(frame + 16, 0);

@@ -35,8 +35,9 @@ static uint8_t *copy_entry(uint8_t *at, uint64_t group_id, const struct esk_entr
  * frame, so a relocation has to supply that frame. */
 static bool is_overgrown(const struct esk_journal *journal) {
     const struct eski_file *current = journal->rotation.current;
-    return journal->rotation.next != NULL && current->position > current->prepared_bytes &&
-           current->position - current->excess_bytes > journal->options.held_bytes_max;
+    const uint64_t bytes = eski_file_counted_bytes(current);
+    return journal->rotation.next != NULL && bytes > current->prepared_bytes &&
+           bytes - current->excess_bytes > journal->options.held_bytes_max;
 }
 
 /* A large batch fills a file on its own, so its copy would be in an old file again at once. It is
@@ -59,7 +60,7 @@ static bool is_worth_emptying(const struct esk_journal *journal, const struct es
             return false;
         }
         copied_bytes += has_passed ? each->copied_bytes : 0;
-        other_bytes += has_passed ? each->position - each->copied_bytes : 0;
+        other_bytes += has_passed ? eski_file_counted_bytes(each) - each->copied_bytes : 0;
     }
     const uint64_t held_max = journal->options.held_bytes_max;
     bool is_short = journal->rotation.is_short_of_space || journal->held_bytes >= held_max / 4 * 3;
@@ -75,7 +76,7 @@ static bool has_room_for_copies(const struct esk_journal *journal) {
     uint64_t end = rotation->current->prepared_bytes;
     end += rotation->next != NULL ? rotation->next->prepared_bytes : 0;
     return journal->relocating_bytes == 0 ||
-           rotation->current->position + journal->relocating_bytes < end;
+           eski_file_counted_bytes(rotation->current) + journal->relocating_bytes < end;
 }
 
 static size_t relocated_bytes_max(const struct esk_journal *journal) {

@@ -84,6 +84,7 @@ void eski_read_window_close(struct eski_read_window *window) {
     esk_file_close(window->file);
     free(window->path);
     free(window->data);
+    esk_buffer_fini(&window->decompressed);
     memset(window, 0, sizeof(*window));
 }
 
@@ -170,7 +171,14 @@ enum esk_err eski_read_window_frame(struct eski_read_window *window, uint64_t po
     if (err != ESK_OK || !bytes || !eski_frame_intact(bytes, header)) {
         return err;
     }
-    if (header->flags != 0) {
+    if (header->flags == ESKI_FRAME_COMPRESSED) {
+        err = eski_frame_decompress(bytes, header, &window->decompressed, error);
+        if (err != ESK_OK) {
+            esk_wrap(error, "%s at %" PRIu64, window->path, position);
+            return err;
+        }
+        bytes = window->decompressed.data;
+    } else if (header->flags != 0) {
         return esk_fail(error, ESK_ERR_VERSION,
                         "%s at %" PRIu64 ": frame flags %" PRIx32
                         " are not known; a newer release may have written them",

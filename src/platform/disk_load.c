@@ -11,7 +11,6 @@
  * that a flush takes. */
 #define FLUSH_NS_PER_UNIT 800000
 #define BREAK_EVEN_UNITS_MAX 3
-#define USUAL_MB_PER_SECOND 125
 #define LOW_MB_PER_SECOND_MAX 90 /* A busy processor can lower the rate this far. */
 #define LOW_MB_PER_SECOND_MIN                                                                      \
     20 /* Below this rate, slow flushes have other causes than bandwidth. */
@@ -22,6 +21,8 @@
 /* The accepted rate follows quickly, because the journal meanwhile builds up unwritten tails. */
 #define ACCEPTED_SPAN_S 0.1
 #define SHORT_NS ESK_NS_PER_S
+/* This outlasts the moment between a round of responses and the next requests. */
+#define HEAVY_NS (20 * ESK_NS_PER_MS)
 /* The shards report eighths of a unit, so that small batches seldom write the shared counter. */
 #define STEPS_PER_UNIT 8
 #define INTERVAL_NS (5 * ESK_NS_PER_S)
@@ -80,6 +81,15 @@ static void smooth(double *rate, uint64_t bytes, uint64_t duration_ns, double sp
     *rate = (*rate * span_s + (double)bytes / 1e6) / (span_s + (double)duration_ns / 1e9);
 }
 
+static double rate_of(const struct esk_disk_period *period, uint64_t bytes) {
+    return (double)bytes * ESK_NS_PER_US / (double)period->duration_ns;
+}
+
+static bool has_slow_flushes(const struct esk_disk_load *load,
+                             const struct esk_disk_period *period) {
+    return period->flush_ns > QUEUED_FLUSH_FACTOR * period->flush_count * load->fastest_flush_ns;
+}
+
 static void update_rates(struct esk_disk_load *load, const struct esk_disk_period *period,
                          uint64_t now_ns) {
     smooth(&load->accepted_rate, atomic_exchange(&load->accepted_bytes, 0), period->duration_ns,
@@ -87,18 +97,27 @@ static void update_rates(struct esk_disk_load *load, const struct esk_disk_perio
     smooth(&load->rate, period->bytes, period->duration_ns, 1);
     load->rate_max = ESK_MAX(load->rate_max, load->rate);
     const uint64_t low = load->low_mb_per_second;
-    const double limit =
-        low > 0 ? (double)low : ESK_MAX(load->rate_max, (double)USUAL_MB_PER_SECOND);
+    const double highest = ESK_MAX(load->rate_max, (double)ESK_DISK_USUAL_MB_PER_SECOND);
+    const double limit = low > 0 ? (double)low : highest;
     if (2 * load->accepted_rate > limit) {
         load->above_half_until_ns = now_ns + SHORT_NS / 2;
     }
+    const struct esk_disk_demand demand = {
+        .duration_ns = period->duration_ns,
+        .backlog_bytes = load->backlog_bytes,
+        .accepted_rate = is_slow(load) ? load->accepted_rate : 0,
+        .transfer_rate = rate_of(period, period->bytes),
+        .journal_rate = rate_of(period, period->flush_bytes),
+        .has_slow_flushes = has_slow_flushes(load, period),
+        .limit_rate = highest,
+    };
+    esk_disk_compression_note_period(&load->compression, &demand, now_ns);
 }
 
 void esk_disk_load_note_period(struct esk_disk_load *load, const struct esk_disk_period *period,
                                uint64_t now_ns) {
-    bool is_queued =
-        period->flush_ns > QUEUED_FLUSH_FACTOR * period->flush_count * load->fastest_flush_ns &&
-        period->bytes * ESK_NS_PER_US >= LOW_MB_PER_SECOND_MIN * period->duration_ns;
+    bool is_queued = has_slow_flushes(load, period) &&
+                     period->bytes * ESK_NS_PER_US >= LOW_MB_PER_SECOND_MIN * period->duration_ns;
     load->queued_ns = is_queued ? load->queued_ns + period->duration_ns : 0;
     load->queued_bytes = is_queued ? load->queued_bytes + period->bytes : 0;
     load->is_at_limit = load->queued_ns >= AT_LIMIT_NS;
@@ -115,7 +134,7 @@ void esk_disk_load_note_period(struct esk_disk_load *load, const struct esk_disk
 uint64_t esk_disk_load_break_even_bytes(const struct esk_disk_load *load) {
     uint64_t bytes = load->unit_bytes * load->fastest_flush_ns / FLUSH_NS_PER_UNIT;
     const uint64_t low = load->low_mb_per_second;
-    bytes = low > 0 ? bytes * low / USUAL_MB_PER_SECOND : bytes;
+    bytes = low > 0 ? bytes * low / ESK_DISK_USUAL_MB_PER_SECOND : bytes;
     return ESK_MIN(bytes, BREAK_EVEN_UNITS_MAX * load->unit_bytes);
 }
 
@@ -130,6 +149,9 @@ void esk_disk_load_note_backlog(struct esk_disk_load *load, uint64_t before_byte
         load->accepted_bytes += change;
     }
     const uint64_t total = atomic_fetch_add(&load->backlog_bytes, change) + change;
+    if (total > load->unit_bytes && load->heavy_until_ns < now_ns + HEAVY_NS / 2) {
+        load->heavy_until_ns = now_ns + HEAVY_NS;
+    }
     const uint64_t size = esk_disk_load_break_even_bytes(load);
     const uint64_t most = now_ns < load->short_until_ns || load->is_at_limit ? size : size * 9 / 4;
     if (is_slow(load) && total > most) {
@@ -142,5 +164,9 @@ bool esk_disk_load_needs_single_writes(const struct esk_disk_load *load, uint64_
 }
 
 bool esk_disk_load_favours_latency(const struct esk_disk_load *load, uint64_t now_ns) {
-    return is_slow(load) && now_ns >= load->short_until_ns;
+    return is_slow(load) && now_ns >= load->short_until_ns && !load->compression.is_on;
+}
+
+bool esk_disk_load_is_fast_and_light(const struct esk_disk_load *load, uint64_t now_ns) {
+    return !is_slow(load) && now_ns >= load->heavy_until_ns;
 }

@@ -13,6 +13,8 @@
  * size for a second. The disk is assumed to write 125 MB/s, unless it has lately shown a lower
  * limit.
  *
+ * On a fast disk, only a backlog of up to one unit is worth writing twice to save a flush.
+ *
  * The disk's latency is that of its fastest recent flushes. Time is divided into intervals of at
  * least 5 s, and the median of the last seven intervals' fastest flushes counts. So a few seconds
  * of another speed change nothing, and a lasting change shows after 25 s. The estimate rises only
@@ -24,6 +26,7 @@
 #ifndef ESK_PLATFORM_DISK_LOAD_H
 #define ESK_PLATFORM_DISK_LOAD_H
 
+#include "platform/disk_compression.h"
 #include "platform/disk_window.h"
 
 #include <stdatomic.h>
@@ -44,7 +47,7 @@ struct esk_disk_load {
     /* The current interval: its beginning, its fastest flush, and the flushes that count. */
     uint64_t interval_begun_ns, interval_flush_count;
     uint32_t interval_fastest_ns;
-    atomic_uint_fast64_t backlog_bytes, short_until_ns;
+    atomic_uint_fast64_t backlog_bytes, short_until_ns, heavy_until_ns;
     /* The latest periods in a row in which flushes have waited behind many other bytes. */
     uint64_t queued_ns, queued_bytes;
     atomic_bool is_at_limit;
@@ -55,6 +58,7 @@ struct esk_disk_load {
     double accepted_rate, rate, rate_max;
     /* Batches arrive at more than half of the disk's rate, so not all can be written twice. */
     atomic_uint_fast64_t above_half_until_ns;
+    struct esk_disk_compression compression;
 };
 
 /* queued_bytes are those of the flush and of the bulk work that is in flight. */
@@ -65,6 +69,8 @@ void esk_disk_load_note_period(struct esk_disk_load *load, const struct esk_disk
 /* Reports that one shard's part of the backlog has changed. */
 void esk_disk_load_note_backlog(struct esk_disk_load *load, uint64_t before_bytes, uint64_t bytes,
                                 uint64_t now_ns);
+/* Returns whether the disk is not slow, and the backlog has lately been at most one unit. */
+bool esk_disk_load_is_fast_and_light(const struct esk_disk_load *load, uint64_t now_ns);
 /* Returns false on a disk so fast that the processor limits a producer, and not the latency. */
 bool esk_disk_load_favours_latency(const struct esk_disk_load *load, uint64_t now_ns);
 /* Returns whether bandwidth is short because of the load itself, and not after a mere stall. */

@@ -36,6 +36,18 @@ static void one_fast_flush_shows_a_fast_disk(void **state) {
     assert_false(favours_latency_after(0, 1));
 }
 
+static void a_fast_disk_is_lightly_loaded_up_to_one_unit(void **state) {
+    (void)state;
+    begin(200);
+    (void)favours_latency_after(200, 1);
+    assert_true(esk_disk_load_is_fast_and_light(&load, 2 * ESK_NS_PER_MS));
+    (void)favours_latency_after(400, 3);
+    assert_false(esk_disk_load_is_fast_and_light(&load, 4 * ESK_NS_PER_MS));
+    assert_true(esk_disk_load_is_fast_and_light(&load, 100 * ESK_NS_PER_MS));
+    begin(2000);
+    assert_false(esk_disk_load_is_fast_and_light(&load, 100 * ESK_NS_PER_MS));
+}
+
 /* Reports ten flushes a second, and returns how often the verdict on the disk has changed. */
 static int flush_for(int seconds, uint64_t flush_us, uint64_t queued_kib) {
     int changes = 0;
@@ -168,6 +180,7 @@ static void only_a_load_above_half_of_the_bandwidth_needs_single_writes(void **s
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_fast_flush_shows_a_fast_disk),
+        cmocka_unit_test(a_fast_disk_is_lightly_loaded_up_to_one_unit),
         cmocka_unit_test(seconds_of_another_speed_change_nothing),
         cmocka_unit_test(a_lasting_change_shows_within_half_a_minute),
         cmocka_unit_test(a_disk_near_the_limit_keeps_its_verdict),

@@ -46,6 +46,7 @@ void eski_disk_queue_note_flush(struct eski_disk_queue *queue, uint64_t bytes,
                                 uint64_t duration_ns) {
     queue->bounded_until_ns = queue->now_ns + ESKI_DISK_BOUNDED_NS;
     queue->period.bytes += bytes;
+    queue->period.flush_bytes += bytes;
     queue->period.flush_count++;
     queue->period.flush_ns += duration_ns;
 }

@@ -42,7 +42,8 @@ static void publish(struct esk_disk_scheduler *scheduler) {
 
 struct esk_disk_scheduler *esk_disk_scheduler_create(struct esk_platform *platform,
                                                      const struct esk_disk_sizes *sizes) {
-    static const struct esk_disk_sizes usual = {ESK_DISK_UNIT_BYTES, ESK_HUGE_PAGE_BYTES, 0};
+    static const struct esk_disk_sizes usual = {.unit_bytes = ESK_DISK_UNIT_BYTES,
+                                                .chunk_bytes = ESK_HUGE_PAGE_BYTES};
     struct esk_disk_scheduler *scheduler = esk_alloc_zeroed(1, sizeof(*scheduler));
     scheduler->platform = platform;
     scheduler->sizes = sizes != NULL ? *sizes : usual;
@@ -79,6 +80,10 @@ static void lock(struct esk_disk_scheduler *scheduler) {
         struct esk_disk_period period = scheduler->queue.period;
         period.duration_ns = now_ns - scheduler->queue.period_began_ns;
         esk_disk_load_note_period(&scheduler->load, &period, now_ns);
+        if (scheduler->sizes.needs_compression) {
+            scheduler->load.compression.is_on = true;
+        }
+        scheduler->queue.period.has_compressed_journals = scheduler->load.compression.is_on;
         eski_disk_queue_end_period(&scheduler->queue,
                                    now_ns < atomic_load(&scheduler->bulk_until_ns) &&
                                        now_ns >= atomic_load(&scheduler->service_until_ns));

@@ -28,9 +28,10 @@ enum esk_disk_work {
 /* The sizes from which all thresholds of bulk work derive. Tests and the simulation make them
  * small. */
 struct esk_disk_sizes {
-    uint32_t unit_bytes;   /* The smallest window. A transfer up to this size is never split. */
-    uint32_t chunk_bytes;  /* What the readahead loads at once: whole blocks, up to a huge page. */
-    uint32_t flush_ns_min; /* Makes a disk count as at least this slow (disk_load.h); usually 0. */
+    uint32_t unit_bytes;    /* The smallest window. A transfer up to this size is never split. */
+    uint32_t chunk_bytes;   /* What the readahead loads at once: whole blocks, up to a huge page. */
+    uint32_t flush_ns_min;  /* Makes a disk count as at least this slow (disk_load.h); usually 0. */
+    bool needs_compression; /* Makes it count as short of bandwidth (disk_compression.h). */
 };
 
 struct esk_disk_permit {

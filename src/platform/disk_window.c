@@ -10,6 +10,8 @@
 #define TOLERATED_NS (5 * ESK_NS_PER_MS)
 #define BULK_GOAL_NS (40 * ESK_NS_PER_MS)
 #define PEAK_FADING 0.98
+#define COMPRESSED_UNITS 6
+#define COMPRESSED_JOURNAL_UNITS 16
 
 static uint64_t bytes_in(double rate, uint64_t ns) {
     return (uint64_t)(rate * (double)ns);
@@ -50,6 +52,11 @@ void esk_disk_window_adapt(struct esk_disk_window *window, const struct esk_disk
     uint64_t latency_ns = period->flush_count > 0 ? period->flush_ns / period->flush_count : 0;
     double rate = (double)period->bytes / (double)period->duration_ns;
     update_peak(window, rate);
+    if (period->has_compressed_journals) {
+        window->bytes = COMPRESSED_UNITS * window->unit_bytes;
+        window->journal_bytes = COMPRESSED_JOURNAL_UNITS * window->unit_bytes;
+        return;
+    }
     if (period->flush_count > 0) {
         update_base(window, rate, latency_ns);
     }

@@ -11,6 +11,9 @@
  * rate of the last period justifies. Busy processors raise the latency too. So the window does not
  * shrink below what the disk has lately been seen to transfer within the goal.
  *
+ * While the journals are compressed, every batch passes through them, and its copy to a segment
+ * must keep up. Both windows are then fixed, because a smaller one would only postpone that work.
+ *
  * The functions are pure. */
 #ifndef ESK_PLATFORM_DISK_WINDOW_H
 #define ESK_PLATFORM_DISK_WINDOW_H
@@ -29,7 +32,9 @@ struct esk_disk_period {
     uint64_t duration_ns;
     uint64_t bytes;                 /* Of the bulk work and the journals. */
     uint64_t flush_count, flush_ns; /* The journals' flushes, and the sum of their durations. */
+    uint64_t flush_bytes;
     bool has_only_bulk_producers;
+    bool has_compressed_journals; /* See disk_compression.h. */
 };
 
 struct esk_disk_window {

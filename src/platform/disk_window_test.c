@@ -25,9 +25,12 @@ static uint64_t run(struct esk_disk_window *window, struct disk disk, unsigned p
     uint64_t latency_ns = 0;
     while (periods-- > 0) {
         latency_ns = ESK_MAX(window->bytes * MS / disk.bytes_per_ms, disk.latency_ns);
-        const struct esk_disk_period period = {100 * MS, window->bytes * 100 * MS / latency_ns, 1,
-                                               latency_ns + disk.cpu_ns,
-                                               disk.has_only_bulk_producers};
+        const struct esk_disk_period period = {.duration_ns = 100 * MS,
+                                               .bytes = window->bytes * 100 * MS / latency_ns,
+                                               .flush_count = 1,
+                                               .flush_ns = latency_ns + disk.cpu_ns,
+                                               .has_only_bulk_producers =
+                                                   disk.has_only_bulk_producers};
         esk_disk_window_adapt(window, &period);
     }
     return latency_ns;
@@ -54,7 +57,10 @@ static void an_idle_disk_does_not_widen_the_window(void **state) {
     (void)state;
     struct esk_disk_window window = esk_disk_window_idle(ESK_DISK_UNIT_BYTES);
     for (int i = 0; i < 100; i++) {
-        esk_disk_window_adapt(&window, &(struct esk_disk_period){100 * MS, 200000, 1, MS, false});
+        esk_disk_window_adapt(&window, &(struct esk_disk_period){.duration_ns = 100 * MS,
+                                                                 .bytes = 200000,
+                                                                 .flush_count = 1,
+                                                                 .flush_ns = MS});
     }
     assert_int_equal(window.bytes, 1u << 20);
 }
@@ -63,8 +69,10 @@ static void a_stall_before_bulk_work_does_not_lengthen_the_queue(void **state) {
     (void)state;
     struct esk_disk_window window = esk_disk_window_idle(ESK_DISK_UNIT_BYTES);
     for (int i = 0; i < 33; i++) {
-        const struct esk_disk_period period = {100 * MS, 200000, 1, i < 30 ? 2 * MS : 30 * MS,
-                                               false};
+        const struct esk_disk_period period = {.duration_ns = 100 * MS,
+                                               .bytes = 200000,
+                                               .flush_count = 1,
+                                               .flush_ns = i < 30 ? 2 * MS : 30 * MS};
         esk_disk_window_adapt(&window, &period);
     }
     (void)run(&window, cloud, 10);

@@ -26,6 +26,7 @@ OPTIONS = [
     ("--flush-every-records", "1000"),
     ("--flush-every-records", "0", "--flush-interval", "20ms"),
     ("--memory", "32MiB"),
+    ("--journal-compression", "on"),
 ]
 pytestmark = pytest.mark.shortened
 

@@ -32,6 +32,10 @@ def prepare(broker):
     return client
 
 
+def end_offsets(description):
+    return [each["records_max"] for each in description["partitions"]]
+
+
 def is_written_once(client, written, *values):
     def count():
         return [line for line in client.get("/metrics").body.splitlines()
@@ -57,6 +61,32 @@ def test_the_journal_takes_large_batches_while_bandwidth_is_spare(volume, make_b
 def test_a_given_size_applies_under_any_load(volume, make_broker):
     client = prepare(make_broker("--write-once-bytes", "56KiB", data_dir=volume / "given"))
     assert any(is_written_once(client, [], LARGE) for _ in range(3))
+
+
+@pytest.mark.parametrize("choice", ["auto", "off"])
+def test_a_heavy_load_on_many_partitions_gets_compressed_journals(tmp_path, make_broker, choice):
+    def saves_bytes():
+        broker.esk("bench", "produce", "--topic", "t", "--connections", "32", "--records", "16",
+                   "--size", "1KiB", "--rate", "3500", "--seconds", "4", "--warmup-seconds", "0",
+                   "--in-flight", "32", "--binary", "--binary-server", broker.door("binary"))
+        return b"\nesker_journal_saved_bytes_total 0\n" not in broker.client().get("/metrics").body
+
+    keep_mounts_private()
+    with cloud_volume(tmp_path) as mount:
+        broker = make_broker("--shards", "2", "--journal-compression", choice, "--bind-binary",
+                             "127.0.0.1:0", data_dir=mount / "data")
+        try:
+            broker.client().create_topic("t", 100)
+            if choice == "auto":
+                until(saves_bytes, "compressed frames")
+            else:
+                assert not saves_bytes()
+            ends = broker.client().get("/topics/t/partitions").json
+            broker.kill9()
+            assert end_offsets(broker.start().client().get("/topics/t/partitions").json) == (
+                end_offsets(ends))
+        finally:
+            broker.kill9()
 
 
 def test_a_start_with_empty_caches_reads_the_partitions_on_other_threads(tmp_path, make_broker):

@@ -5,6 +5,7 @@ import re
 from contextlib import suppress
 from pathlib import Path
 
+from harness.journal import searchable_bytes
 from harness.waiting import until
 
 SECRET = "private-address"
@@ -17,7 +18,7 @@ def holders(*brokers, text=SECRET):
         for folder, _, names in os.walk(broker.data_dir):
             for path in (Path(folder, name) for name in names if name != "ballast"):
                 with suppress(FileNotFoundError):
-                    if text.encode() in path.read_bytes():
+                    if text.encode() in searchable_bytes(path):
                         found.add(path.relative_to(broker.data_dir).parts[0])
     return found
 

@@ -12,6 +12,7 @@ import re
 
 from harness import damage
 from harness.copies import advised
+from harness.journal import searchable_bytes
 from harness.waiting import attempts, until
 from log_model import readers, upkeep, writers
 
@@ -75,7 +76,7 @@ class Holdings:
         for path in [pathlib.Path(folder, name) for root in roots
                      for folder, _, names in os.walk(root) for name in names]:
             with contextlib.suppress(FileNotFoundError):
-                if batch in path.read_bytes():
+                if batch in searchable_bytes(path):
                     return True
         return False
 

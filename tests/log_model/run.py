@@ -77,6 +77,7 @@ class Run:
             "--flush-every-records", draw.choice(["1", "1", "1", "1", "0"]),
             "--retention-interval", interval, "--compaction-interval", interval,
             *self.store.options, "--tier-interval", "100ms", "--scrub-rate", "0",
+            "--journal-compression", "on" if self.seed % 3 == 0 else "auto",
             "--log-level", "debug", *["--tier-delete-delay", "500ms"] * self.is_scarce]
         self.logs = [log for number, policy in enumerate(draw.sample(POLICIES, 2))
                      for log in self.draw_topic(f"topic-{number}", policy)]

@@ -5,6 +5,7 @@ import contextlib
 import os
 import pathlib
 
+from harness.journal import searchable_bytes
 from harness.waiting import TIMEOUT_S, until
 from log_model import clients, store, successors, upkeep, writers
 from log_model.log import Log
@@ -38,12 +39,13 @@ def find_record(run, log):
             subfolders[:] = [name for name in subfolders if name != "lost"]
             for path in [pathlib.Path(folder, name) for name in names]:
                 with contextlib.suppress(FileNotFoundError):
-                    if (position := path.read_bytes().find(log.label)) >= 0:
+                    if (position := searchable_bytes(path).find(log.label)) >= 0:
                         return path, position
     return None
 
 
 def holds_record(log, path, position):
+    """Returns false for a record in a compressed frame, which must be searched for again."""
     with contextlib.suppress(FileNotFoundError), path.open("rb") as file:
         return os.pread(file.fileno(), len(log.label), position) == log.label
 

@@ -235,6 +235,7 @@ static void draw_options(struct broker_run *broker_run) {
     broker_sim->options.write_once_bytes =
         broker_run->places && !sim_one_in(random, 8) ? 64 + sim_scaled(random, 2000) : 0;
     broker_sim->options.adapts_write_once_bytes = true;
+    broker_sim->options.journal_compression = sim_run_compression(broker_sim->run);
     broker_sim->options.retention_interval_ms = sim_scaled(random, 1000);
     broker_sim->options.compaction_interval_ms = sim_scaled(random, 1000);
     broker_sim->options.key_map_bytes =

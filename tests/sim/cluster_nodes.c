@@ -146,6 +146,7 @@ static void start_node(struct cluster_node *node) {
     options->failed = record_failure;
     options->context = node;
     draw_sizes(cluster->random, options);
+    options->journal_compression = sim_run_compression(cluster->run);
     node->may_fail = sim_disk_has_unreported_error(&host->world.disk);
     if (cluster->injects_faults && sim_one_in(cluster->random, 4)) {
         host->world.crash_at = host->world.points + sim_between(cluster->random, 1, 3000);

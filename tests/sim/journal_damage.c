@@ -29,6 +29,7 @@ struct found_file {
 struct found_frame {
     size_t file;
     struct eski_frame_header header;
+    struct esk_buffer decompressed;
 };
 
 struct found {
@@ -109,7 +110,7 @@ static void find_frames(struct found *found) {
                 found->frames =
                     esk_realloc(found->frames, found->frame_capacity * sizeof(struct found_frame));
             }
-            found->frames[found->frame_count++] = (struct found_frame){i, header};
+            found->frames[found->frame_count++] = (struct found_frame){.file = i, .header = header};
             next = header.sequence + 1;
         }
     }
@@ -135,6 +136,9 @@ static uint64_t vouched(const struct found *found) {
 static void found_free(struct found *found) {
     for (size_t i = 0; i < found->file_count; i++) {
         free(found->files[i].bytes);
+    }
+    for (size_t i = 0; i < found->frame_count; i++) {
+        esk_buffer_fini(&found->frames[i].decompressed);
     }
     free(found->frames);
     free(found);
@@ -255,9 +259,14 @@ void journal_damage_repair(struct journal_damage *damage) {
 /* --- edges of ranges --- */
 
 /* Keeps each group's last reference in `last`, until a checkpoint passes it. */
-static void record_references(const struct found *found, const struct found_frame *frame,
+static void record_references(const struct found *found, struct found_frame *frame,
                               struct esk_u64_map *last) {
     const uint8_t *bytes = found->files[frame->file].bytes + frame->header.position;
+    if (frame->header.flags == ESKI_FRAME_COMPRESSED) {
+        ESK_ASSERT(eski_frame_decompress(bytes, &frame->header, &frame->decompressed, NULL) ==
+                   ESK_OK);
+        bytes = frame->decompressed.data;
+    }
     struct esk_reader reader = esk_reader(
         esk_slice(bytes + ESKI_FRAME_HEADER_BYTES, frame->header.used - ESKI_FRAME_HEADER_BYTES));
     for (uint32_t i = 0; i < frame->header.records; i++) {

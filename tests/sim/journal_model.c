@@ -97,7 +97,7 @@ void journal_model_payload(uint64_t seed, uint8_t *bytes, uint32_t size) {
     struct sim_random random = sim_random_seed(seed, 77);
     uint64_t value = sim_random_u64(&random);
     for (uint32_t i = 0; i < size; i++) {
-        if (i % 8 == 0) {
+        if (i % (seed % 4 == 0 ? 8 : 64) == 0) { /* Most payloads can be compressed. */
             value = sim_mix(value);
         }
         bytes[i] = (uint8_t)(value >> (i % 8 * 8));

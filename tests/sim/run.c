@@ -56,6 +56,7 @@ void sim_run_seed(sim_scenario scenario, uint64_t seed, bool trace, struct sim_r
     sim_world_init(&run->world, seed, 64u << 20);
     run->world.trace = trace;
     run->random = sim_random_seed(seed, 3);
+    run->compresses = seed % 3 == 0;
     run->log = sim_log_of(&run->world);
     scenario(run);
     result->complete = true;
@@ -151,6 +152,7 @@ struct esk_disk_scheduler *sim_run_create_scheduler(struct sim_run *run, struct 
     struct esk_disk_sizes sizes;
     sizes.unit_bytes = 256u << sim_below(&run->random, 5);
     sizes.flush_ns_min = sizes.unit_bytes <= 512 ? 2000000 : 0;
+    sizes.needs_compression = run->compresses && sizes.flush_ns_min > 0;
     sizes.chunk_bytes = SIM_PAGE * (uint32_t)sim_scaled(&run->random, 3);
     return esk_disk_scheduler_create(&world->platform, sim_one_in(&run->random, 4) ? NULL : &sizes);
 }

@@ -5,6 +5,7 @@
 #define ESK_SIM_RUN_H
 
 #include "base/mutation.h"
+#include "journal/journal_options.h"
 #include "observe/log.h"
 #include "world.h"
 
@@ -14,9 +15,14 @@ struct sim_run {
     struct sim_world world;
     struct sim_random random; /* The workload's random stream. */
     struct esk_log log;       /* The broker's log, which is printed when tracing. */
+    bool compresses;          /* The journals compress their frames. */
     bool failed;
     char text[SIM_TEXT_BYTES]; /* The reason for the failure. */
 };
+
+static inline enum esk_journal_compression sim_run_compression(const struct sim_run *run) {
+    return run->compresses ? ESK_JOURNAL_COMPRESSION_ON : ESK_JOURNAL_COMPRESSION_AUTO;
+}
 
 typedef void (*sim_scenario)(struct sim_run *run);
 

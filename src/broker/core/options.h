@@ -4,6 +4,7 @@
 #define ESK_BROKER_CORE_OPTIONS_H
 
 #include "base/error.h"
+#include "journal/journal_options.h"
 #include "observe/log.h"
 #include "platform/platform.h"
 
@@ -119,7 +120,8 @@ struct esk_broker_options {
     uint64_t journal_held_bytes_max;
     uint32_t journal_frame_bytes_max;
     uint64_t tail_bytes; /* The total of all memory tails; 0 selects a part of memory_bytes. */
-    unsigned journal_writes_max;   /* Concurrent writes per journal; default 2. */
+    unsigned journal_writes_max; /* Concurrent writes per journal; default 2. */
+    enum esk_journal_compression journal_compression;
     bool has_single_direct_writes; /* As in struct esk_journal_options. */
     /* The time within which a journal begins to overwrite a deleted Raft group's data, and the
      * least time between two such erasures; default 30 s. See journal.h. */

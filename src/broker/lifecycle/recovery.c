@@ -120,6 +120,7 @@ void eski_shard_options(struct esk_broker *broker, uint32_t index, const char *j
                 .frame_bytes_max = given->journal_frame_bytes_max,
                 .writes_max = given->journal_writes_max,
                 .has_single_direct_writes = given->has_single_direct_writes,
+                .compression = given->journal_compression,
                 .flush_every_records = given->flush_every_records,
                 .flush_interval_ms = given->flush_interval_ms,
                 .log = given->log,
@@ -134,7 +135,6 @@ void eski_shard_options(struct esk_broker *broker, uint32_t index, const char *j
         .producer_bytes_max = budgets->producer_bytes,
         .producer_expiry_ms = (int64_t)given->producer_id_expiry_ms,
         .tail_flush_bytes = ESK_MIN(MOVE_BYTES, budgets->tail_bytes / 8),
-        /* A direct write waits for its sync, which relaxed flushing must avoid. */
         .range_bytes_min = given->write_once_bytes,
         .adapts_range_bytes = given->adapts_write_once_bytes,
         .open_files_max = OPEN_FILES_MAX * broker->shard_count / broker->journal_count,

@@ -753,6 +753,8 @@ static void register_owned(struct esk_broker_shard *shard) {
                     &metrics->journal.written_bytes);
     esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_WRITTEN_BYTES_TOTAL, segments,
                     &metrics->segment_bytes);
+    esk_metrics_add(shard->metrics, ESK_METRIC_JOURNAL_SAVED_BYTES_TOTAL, NULL,
+                    &metrics->journal.saved_bytes);
     esk_metrics_add(shard->metrics, ESK_METRIC_JOURNAL_FLUSHES_TOTAL, NULL,
                     &metrics->journal.flushes);
     esk_metrics_add_histogram(shard->metrics, ESK_METRIC_JOURNAL_FLUSH_DURATION_SECONDS, NULL,

@@ -6,6 +6,7 @@
 #include "esk/output/listing.h"
 #include "esk/output/record_print.h"
 #include "esk/output/terminal.h"
+#include "model/codec.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,6 +18,12 @@
 
 #define SEGMENT_HEADER_BYTES 4096 /* docs/internals/format-segment.md */
 #define SEGMENT_AT_GENERATION 16  /* The number of segments that have used the file (u64). */
+/* A journal's frames are described in docs/internals/format-journal.md. */
+#define FRAME_ALIGNMENT 4096
+#define FRAME_HEADER_BYTES 72
+#define FRAME_AT_USED 12
+#define FRAME_AT_FLAGS 16
+#define FRAME_COMPRESSED 1
 #define INFLATED_BYTES_MAX (256u << 20)
 
 /* --- esk cluster accept-loss --- */
@@ -165,9 +172,9 @@ static int print_batches(struct esk_printer *printer, const char *path, struct e
     return code;
 }
 
-/* Prints each intact batch of a journal file. Its frames are ignored, because the file is usually
- * damaged. Batches of many partitions alternate, so their offsets have no order. */
-static int print_journal(struct esk_printer *printer, struct esk_slice file) {
+/* Prints each intact batch in a part of a journal. Its structure is ignored, because the file is
+ * usually damaged. Batches of many partitions alternate, so their offsets have no order. */
+static int print_scattered_batches(struct esk_printer *printer, struct esk_slice file) {
     struct esk_buffer scratch = {0};
     int code = ESK_EXIT_DONE;
     for (size_t at = 0; code == ESK_EXIT_DONE && file.size - at >= ESK_BATCH_HEADER_BYTES;) {
@@ -188,6 +195,42 @@ static int print_journal(struct esk_printer *printer, struct esk_slice file) {
     }
     esk_buffer_fini(&scratch);
     return code;
+}
+
+/* Returns the used bytes of the compressed frame at `at`, or 0 if none begins there. */
+static size_t inflate_frame(struct esk_slice file, size_t at, struct esk_buffer *content) {
+    const uint8_t *frame = file.data + at;
+    const size_t used = esk_load_u32(frame + FRAME_AT_USED);
+    content->size = 0;
+    if (memcmp(frame, "ESKF", 4) != 0 || esk_load_u32(frame + FRAME_AT_FLAGS) != FRAME_COMPRESSED ||
+        used < FRAME_HEADER_BYTES || used > file.size - at) {
+        return 0;
+    }
+    const struct esk_slice input = esk_slice(frame + FRAME_HEADER_BYTES, used - FRAME_HEADER_BYTES);
+    return esk_inflate(ESK_CODEC_ZSTD, input, INFLATED_BYTES_MAX, content, NULL) == ESK_OK ? used
+                                                                                           : 0;
+}
+
+static int print_journal(struct esk_printer *printer, struct esk_slice file) {
+    struct esk_buffer content = {0};
+    int code = ESK_EXIT_DONE;
+    size_t printed = 0;
+    for (size_t at = 0; code == ESK_EXIT_DONE && at + FRAME_HEADER_BYTES <= file.size;
+         at += FRAME_ALIGNMENT) {
+        const size_t used = at >= printed ? inflate_frame(file, at, &content) : 0;
+        if (used == 0) {
+            continue;
+        }
+        code = print_scattered_batches(printer, esk_slice(file.data + printed, at - printed));
+        if (code == ESK_EXIT_DONE) {
+            code = print_scattered_batches(printer, esk_buffer_slice(&content));
+        }
+        printed = at + used;
+    }
+    esk_buffer_fini(&content);
+    return code == ESK_EXIT_DONE ? print_scattered_batches(
+                                       printer, esk_slice(file.data + printed, file.size - printed))
+                                 : code;
 }
 
 static int print_segment(struct esk_printer *printer, const char *path, bool *is_damaged) {

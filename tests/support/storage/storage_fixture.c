@@ -7,7 +7,8 @@
 #include "storage/space/account.h"
 
 void storage_start(struct esk_storage *storage, struct fake_disk *disk, uint64_t pool_bytes) {
-    static const struct esk_disk_sizes sizes = {16u << 10, ESK_HUGE_PAGE_BYTES, 0};
+    static const struct esk_disk_sizes sizes = {.unit_bytes = 16u << 10,
+                                                .chunk_bytes = ESK_HUGE_PAGE_BYTES};
     struct esk_error error;
     *storage = (struct esk_storage){
         .platform = &disk->platform,

@@ -9,7 +9,9 @@
  *
  * A checkpoint costs several syncs however little it writes. When the shard is behind, or has so
  * many partitions to checkpoint that it soon would be, further threads run the checkpoints of small
- * tails concurrently. Each file is still synced through the descriptor that wrote it. */
+ * tails concurrently. Each file is still synced through the descriptor that wrote it. While the
+ * journals are compressed, the writer thread must copy every batch, so it leaves urgent checkpoints
+ * to two of those threads. */
 #include "partition/log/raft/raft.h"
 
 #include "base/assert.h"
@@ -29,6 +31,7 @@
 /* With this many partitions to checkpoint, concurrent checkpoints begin at CHECKPOINT_FULLNESS
  * instead of URGENT_FULLNESS. One thread would need many seconds for them. */
 #define MANY_PARTITIONS 8192
+#define COMPRESSED_SYNCS_MAX 2
 /* Writes that wait this long for checkpoints degrade the node's health: 1 s. */
 #define LONG_WAIT_NS ESK_NS_PER_S
 /* A waiting write is retried at least each second, so a wait has ended after 1.5 s of silence. */
@@ -434,7 +437,8 @@ static void choose_cache(struct eski_tail_flush *flush) {
 
 static void start_flush(struct esk_log_shard *shard) {
     struct eski_tail_flush *flush = NULL;
-    bool urgent = esk_journal_fullness(shard->journal) >= URGENT_FULLNESS;
+    bool urgent = esk_journal_fullness(shard->journal) >= URGENT_FULLNESS &&
+                  !eski_shard_relies_on_compression(shard);
     if (!urgent) {
         flush = pick_full(shard);
     }
@@ -472,11 +476,15 @@ static void sync_done(struct eski_job *job) {
     eski_shard_advance(shard);
 }
 
-static bool needs_concurrency(const struct esk_log_shard *shard) {
+/* Returns how many checkpoints should now run beside the writer thread. */
+static unsigned wanted_syncs(const struct esk_log_shard *shard) {
     size_t count = shard->segment_writer.oldest.count;
     double least = count >= MANY_PARTITIONS ? CHECKPOINT_FULLNESS : URGENT_FULLNESS;
-    return is_room_awaited(shard) ||
-           (count >= FEW_PARTITIONS && esk_journal_fullness(shard->journal) >= least);
+    bool is_behind = esk_journal_fullness(shard->journal) >= least;
+    if (is_room_awaited(shard) || (count >= FEW_PARTITIONS && is_behind)) {
+        return ESKI_SYNCS_OUT_MAX;
+    }
+    return is_behind && eski_shard_relies_on_compression(shard) ? COMPRESSED_SYNCS_MAX : 0;
 }
 
 /* Starts a checkpoint on another thread, if it has little to write and needs no order with the jobs
@@ -503,7 +511,8 @@ static bool try_start_sync(struct esk_partition *partition) {
  * thread. */
 static void start_syncs(struct esk_log_shard *shard) {
     struct eski_segment_writer *writer = &shard->segment_writer;
-    while (writer->syncs_out < ESKI_SYNCS_OUT_MAX && writer->oldest.count > 1 &&
+    const unsigned wanted = wanted_syncs(shard);
+    while (writer->syncs_out < wanted && writer->oldest.count > 1 &&
            try_start_sync(ESK_CONTAINER(esk_deadlines_min(&writer->oldest), struct esk_partition,
                                         flush.oldest))) {
     }
@@ -530,7 +539,7 @@ void eski_segment_writer_kick(struct esk_log_shard *shard) {
         shard->flushes_end) {
         return;
     }
-    if (needs_concurrency(shard) && !would_exhaust_journal(shard)) {
+    if (!would_exhaust_journal(shard)) {
         start_syncs(shard);
     }
     if (shard->replicas.installs > 1) { /* Each offered snapshot needs a checkpoint first. */

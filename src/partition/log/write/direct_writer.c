@@ -6,7 +6,9 @@
  *
  * The journal writes in order, so its queue has a window too. While that is full, the topics that
  * receive the most hold their entries and take turns (flow_queue.h). A partition that gathers
- * enough meanwhile makes a direct write, which spares a slow disk half of the bytes.
+ * enough meanwhile makes a direct write, which spares a slow disk half of the bytes. If the
+ * records compress well, a compressed journal does that with fewer operations
+ * (platform/disk_compression.h).
  *
  * Invariants:
  * - A reference in the journal proves that its batch and all earlier batches are durable in
@@ -51,6 +53,10 @@
 /* A tail of this many times tail_flush_bytes (4 MiB) shows that the segment writer is behind. A
  * producer whose batches grow would otherwise stay far below a slow disk's bandwidth. */
 #define LAGGING_TAIL_FLUSHES 8
+/* With more partitions that hold entries, each waits for several direct writes of others. */
+#define MANY_HOLDING (2 * ESKI_RANGES_OUT_MAX)
+/* A compressed journal that is fuller shows the same of all partitions together. */
+#define COMPRESSED_FULLNESS_MAX 0.75
 
 void eski_direct_writer_init(struct eski_direct_writer *direct_writer, uint64_t allowance_bytes) {
     esk_list_init(&direct_writer->queue);
@@ -70,6 +76,11 @@ uint64_t eski_disk_window_bytes(const struct esk_log_shard *shard) {
 
 static struct esk_disk_load *load_of(const struct esk_log_shard *shard) {
     return esk_disk_load_of(shard->options.storage->scheduler);
+}
+
+bool eski_shard_relies_on_compression(const struct esk_log_shard *shard) {
+    return load_of(shard)->compression.is_on &&
+           esk_journal_fullness(shard->journal) < COMPRESSED_FULLNESS_MAX;
 }
 
 uint64_t eski_topic_flow(struct esk_partition *partition) {
@@ -334,7 +345,8 @@ static struct eski_topic_backlog *backlog_of(struct esk_partition *partition) {
 /* While all threads are busy, a bulk producer's batches gather instead of being written twice. */
 static bool should_gather(struct esk_partition *partition) {
     return partition->shard->direct_writer.out == ESKI_RANGES_OUT_MAX &&
-           esk_loop_now_ns(partition->shard->loop) < backlog_of(partition)->bulk_until_ns;
+           esk_loop_now_ns(partition->shard->loop) < backlog_of(partition)->bulk_until_ns &&
+           !eski_shard_relies_on_compression(partition->shard);
 }
 
 static bool allows_ranges(const struct esk_partition *partition) {
@@ -349,7 +361,8 @@ static bool allows_ranges(const struct esk_partition *partition) {
 static bool prefers_journal(const struct esk_partition *partition) {
     const struct esk_log_shard *shard = partition->shard;
     return shard->options.adapts_range_bytes &&
-           esk_disk_load_favours_latency(load_of(shard), esk_loop_now_ns(shard->loop)) &&
+           (esk_disk_load_favours_latency(load_of(shard), esk_loop_now_ns(shard->loop)) ||
+            eski_shard_relies_on_compression(shard)) &&
            partition->tail.bytes < LAGGING_TAIL_FLUSHES * shard->options.tail_flush_bytes;
 }
 
@@ -436,6 +449,13 @@ static void serve_queue(struct eski_job *job) {
     }
 }
 
+/* Returns whether no direct write should begin, because the disk would spend the second flush's
+ * time idle. */
+static bool is_light_for_fast_disk(const struct esk_log_shard *shard) {
+    return shard->options.adapts_range_bytes &&
+           esk_disk_load_is_fast_and_light(load_of(shard), esk_loop_now_ns(shard->loop));
+}
+
 static bool must_hold(const struct eski_pending_entry *pending) {
     struct esk_partition *partition = pending->partition;
     uint64_t least = partition->shard->options.range_bytes_min;
@@ -443,7 +463,8 @@ static bool must_hold(const struct eski_pending_entry *pending) {
     if (passes_freely(pending) || !eski_is_serving(partition) || partition->shard->stopping) {
         return false;
     }
-    bool is_large = bytes * RANGE_BATCHES_MAX >= least &&
+    bool is_large = !is_light_for_fast_disk(partition->shard) &&
+                    bytes * RANGE_BATCHES_MAX >= least &&
                     partition->direct_write.journal_bytes + bytes >= least;
     if (prefers_journal(partition)) { /* Batches that arrive together must stay together. */
         is_large =
@@ -487,7 +508,9 @@ void eski_direct_writer_take(struct eski_pending_entry *pending) {
     }
     if (direct_write->held == NULL) {
         direct_write->held = &pending->link;
-        shard->direct_writer.holding_count++;
+        if (++shard->direct_writer.holding_count > MANY_HOLDING) {
+            load_of(shard)->compression.has_many_waiting = true;
+        }
     }
     pending->is_own = eski_is_leading(pending->partition);
     shard->direct_writer.own_held_bytes += pending->is_own ? pending->batch_bytes : 0;

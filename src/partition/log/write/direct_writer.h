@@ -74,6 +74,9 @@ void eski_direct_writer_init(struct eski_direct_writer *direct_writer, uint64_t 
 void eski_direct_writer_fini(struct eski_direct_writer *direct_writer);
 /* Returns the disk scheduler's window. */
 uint64_t eski_disk_window_bytes(const struct esk_log_shard *shard);
+/* Returns whether small batches go through a compressed journal instead of gathering for direct
+ * writes. */
+bool eski_shard_relies_on_compression(const struct esk_log_shard *shard);
 /* Returns a flow id that the partitions of a topic share, and that never changes. */
 uint64_t eski_topic_flow(struct esk_partition *partition);
 /* Passes the partition's newest entry to the journal, or holds it for a direct write. */

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides when the journals compress their frames.
+ *
+ * Above half of its bandwidth, a disk cannot write every batch twice. Zeros for new journal files
+ * and checkpoints lower that limit to a third. Direct writes avoid it, but each takes several
+ * operations, so a load on many partitions waits a tenth of a second or more for them. With
+ * compressed journals, such a load fits the disk again, at the cost of CPU time.
+ *
+ * Compression begins when all of these have held for a moment:
+ * - Batches arrive at more than 30 % of the disk's rate.
+ * - The disk is busy, so neither a stall nor the processor is the limit.
+ * - The batches wait long, and in many partitions. At a somewhat higher rate, it suffices that they
+ * are written twice with slow flushes. The direct writes that would follow must first write all
+ * memory tails, which takes up to a second.
+ * - Sample frames shrink by half or more, and the load would then fit.
+ *
+ * It ends when the load has fallen below a quarter of the disk's rate, or no longer fits. Short
+ * waits do not end it, because they are its own effect. If the waits stay long, it ends too,
+ * and is not tried again for a minute. A load above a usual cloud volume's rate is never
+ * compressed, which bounds the CPU time.
+ *
+ * Periods come one at a time. Any thread may call the other functions, which take no lock. */
+#ifndef ESK_PLATFORM_DISK_COMPRESSION_H
+#define ESK_PLATFORM_DISK_COMPRESSION_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#define ESK_DISK_USUAL_MB_PER_SECOND 125
+
+/* What is known about the disk at the end of a period. The rates are in MB/s. */
+struct esk_disk_demand {
+    uint64_t duration_ns;
+    uint64_t backlog_bytes; /* The batches that are accepted but not yet durable. */
+    double accepted_rate;   /* 0 on a disk that is not slow. */
+    double transfer_rate;
+    double journal_rate; /* The part of it that the journals have written. */
+    bool has_slow_flushes;
+    double limit_rate; /* The highest rate seen, and at least the usual one. */
+};
+
+struct esk_disk_compression {
+    atomic_bool is_on, wants_sample;
+    atomic_bool has_many_waiting; /* The direct writers set this, and each period clears it. */
+    atomic_uint_fast64_t offered_bytes, stored_bytes; /* The frames of this period. */
+    bool has_share;
+    double stored_share; /* The size of the latest compressed frames, relative to their content. */
+    double rate, backlog_mb; /* The averages of the accepted rate and of the backlog. */
+    double previous_rate;
+    /* Rises while a change is indicated, and falls otherwise. */
+    uint64_t indicated_ns;
+    uint64_t barred_until_ns;
+};
+
+void esk_disk_compression_note_period(struct esk_disk_compression *compression,
+                                      const struct esk_disk_demand *demand, uint64_t now_ns);
+/* Returns whether the caller should compress its next large frame, if only as a sample. */
+bool esk_disk_compression_take_turn(struct esk_disk_compression *compression);
+/* Reports what compression has made of a frame. */
+void esk_disk_compression_note_frame(struct esk_disk_compression *compression,
+                                     uint64_t offered_bytes, uint64_t stored_bytes);
+
+#endif

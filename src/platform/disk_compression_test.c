@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "platform/disk_compression.h"
+
+#include "base/time_units.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#define PERIOD_NS (100 * ESK_NS_PER_MS)
+
+/* How a load behaves on a disk of 125 MB/s, without and with compression. */
+struct load {
+    double rate, wait_s, compressed_wait_s, stored_share;
+    bool is_stalled, is_written_twice_slowly;
+    bool has_few_partitions;
+};
+
+static const struct load scattered = {80, 0.15, 0.02, 0.2, false, false, false};
+static struct esk_disk_compression compression;
+static uint64_t clock_ns;
+static unsigned frame_count; /* The frames that were compressed. */
+
+static int setup(void **state) {
+    (void)state;
+    compression = (struct esk_disk_compression){0};
+    clock_ns = frame_count = 0;
+    return 0;
+}
+
+/* Writes ten frames in each period, and returns how often compression began or ended. */
+static int run_for(int seconds, struct load load) {
+    int changes = 0;
+    for (int period = 0; period < 10 * seconds; period++) {
+        const bool was_on = compression.is_on;
+        const double rate = load.rate * (period % 2 == 0 ? 0.7 : 1.3);
+        for (int i = 0; i < 10; i++) {
+            if (esk_disk_compression_take_turn(&compression)) {
+                esk_disk_compression_note_frame(&compression, 1000,
+                                                (uint64_t)(1000 * load.stored_share));
+                frame_count++;
+            }
+        }
+        const double wait_s = was_on ? load.compressed_wait_s : load.wait_s;
+        const struct esk_disk_demand demand = {.duration_ns = PERIOD_NS,
+                                               .backlog_bytes = (uint64_t)(rate * wait_s * 1e6),
+                                               .accepted_rate = rate,
+                                               .transfer_rate = load.is_stalled ? 0 : load.rate,
+                                               .journal_rate =
+                                                   load.is_written_twice_slowly ? rate : 0,
+                                               .has_slow_flushes = load.is_written_twice_slowly,
+                                               .limit_rate = 125};
+        compression.has_many_waiting = !load.has_few_partitions;
+        clock_ns += PERIOD_NS;
+        esk_disk_compression_note_period(&compression, &demand, clock_ns);
+        changes += was_on != compression.is_on;
+    }
+    return changes;
+}
+
+static void compression_lasts_as_long_as_its_load(void **state) {
+    (void)state;
+    struct load lower = scattered, light = scattered;
+    lower.rate = 35;
+    light.rate = 20;
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(run_for(1, scattered), 1);
+        assert_int_equal(run_for(600, scattered) + run_for(600, lower), 0);
+        assert_int_equal(run_for(4, light), 1);
+    }
+}
+
+static void a_load_that_needs_no_compression_is_not_even_sampled(void **state) {
+    (void)state;
+    const struct load loads[] = {{20, 0.15, 0.02, 0.2, false, false, false},
+                                 {80, 0.015, 0.02, 0.2, false, false, false},
+                                 {80, 1, 0.02, 0.2, true, false, false},
+                                 {80, 0.15, 0.02, 0.2, false, false, true},
+                                 {40, 0.015, 0.02, 0.2, false, true, false}};
+    for (size_t i = 0; i < sizeof(loads) / sizeof(*loads); i++) {
+        assert_int_equal(run_for(60, loads[i]) + run_for(5, (struct load){0}), 0);
+    }
+    assert_int_equal(frame_count, 0);
+}
+
+static void slow_flushes_begin_it_before_the_waits_are_long(void **state) {
+    (void)state;
+    assert_int_equal(run_for(60, (struct load){60, 0.015, 0.02, 0.2, false, true, false}), 1);
+}
+
+static void records_that_do_not_shrink_cost_one_sample_in_a_period(void **state) {
+    (void)state;
+    struct load random = scattered;
+    random.stored_share = 1;
+    assert_int_equal(run_for(60, random), 0);
+    assert_in_range(frame_count, 1, 600);
+}
+
+static void a_load_at_the_disks_rate_keeps_its_direct_writes(void **state) {
+    (void)state;
+    struct load full = scattered;
+    full.rate = 120;
+    assert_int_equal(run_for(60, full), 0);
+}
+
+static void compression_that_does_not_help_is_tried_once_a_minute(void **state) {
+    (void)state;
+    struct load closed_loop = scattered;
+    closed_loop.compressed_wait_s = closed_loop.wait_s;
+    assert_int_equal(run_for(60, closed_loop), 2);
+    assert_false(compression.is_on);
+    assert_int_equal(run_for(60, closed_loop), 2);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(compression_lasts_as_long_as_its_load, setup),
+        cmocka_unit_test_setup(a_load_that_needs_no_compression_is_not_even_sampled, setup),
+        cmocka_unit_test_setup(slow_flushes_begin_it_before_the_waits_are_long, setup),
+        cmocka_unit_test_setup(records_that_do_not_shrink_cost_one_sample_in_a_period, setup),
+        cmocka_unit_test_setup(a_load_at_the_disks_rate_keeps_its_direct_writes, setup),
+        cmocka_unit_test_setup(compression_that_does_not_help_is_tried_once_a_minute, setup),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
