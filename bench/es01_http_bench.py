@@ -50,6 +50,11 @@ ROWS = {
     "es01-batches": Row("produce over ES01, 100 B × 1,300, 16 × 5 in flight", "records",
                         {"connections": 16, "in_flight": 5, "records": 1300, "size": 100},
                         RETAINED),
+    **{f"{protocol.lower()}-{size}k": Row(
+        f"produce over {protocol}, 16 connections to one partition, batches of {size} KB",
+        "records", {"connections": 16, "records": records, "size": 100}, RETAINED, partitions=1,
+        seconds=2)
+       for protocol in ("ES01", "HTTP") for size, records in ((11, 100), (100, 900))},
     "es01-read-1": Row("consume over ES01, 1 KiB records, connections: 1", "bytes",
                        READ | {"connections": 1}),
     "es01-read-16": Row("consume over ES01, 1 KiB records, connections: 16", "bytes",

@@ -27,8 +27,8 @@ from peers.loads import Figures, Topic
 from peers.perf_tools import java_producer, librdkafka_producer
 from peers.warmup import warm_up
 
-IN_FLIGHT_BYTES = 80 << 10  # Java's producer has five batches of 16 KiB in flight.
-DISK_RATIO_GOAL = 0.8
+IN_FLIGHT_KIB = 80  # Java's producer has five batches of 16 KiB in flight for each partition.
+DD_KIB = 128_000
 WARMUP_PERIODS_MAX = 4  # The volume must hold all records of the warm-up.
 THREE_VOLUMES = dataclasses.replace(THREE_NODES, file_system="ext4")
 
@@ -40,7 +40,8 @@ class Case:
     partitions: int = 1
     setup: Setup = CLOUD_VOLUME
     goal_mb_per_second: int = 0
-    is_compared_with_dd: bool = False
+    in_flight_kib: int = 0  # dd shows what the volume can do with this much at a time.
+    goal_ratio_to_dd: float = 0
     stretch: int = 1
     caches_writes: bool = False  # Only Esker's topic gets the setting.
     goal_ratio_to_kafka: float = 0
@@ -48,14 +49,15 @@ class Case:
 
 
 CASES = {
-    "defaults": Case("defaults", is_compared_with_dd=True),
+    "defaults": Case("defaults", in_flight_kib=IN_FLIGHT_KIB, goal_ratio_to_dd=0.8),
     # The producer's own JVM first compiles its code, on the cores that it shares with the broker.
     # A longer run also includes the writeback of Kafka's page cache.
-    "long": Case("defaults, for a minute", stretch=5),
-    "three-partitions": Case("three partitions", partitions=3, goal_mb_per_second=40),
+    "long": Case("defaults, for a minute", stretch=5, in_flight_kib=IN_FLIGHT_KIB),
+    "three-partitions": Case("three partitions", partitions=3, goal_mb_per_second=40,
+                             in_flight_kib=3 * IN_FLIGHT_KIB),
     "256k": Case("`batch.size=262144`", functools.partial(java_producer, batch_bytes=256 << 10),
-                 goal_mb_per_second=80),
-    "librdkafka": Case("librdkafka's producer", librdkafka_producer),
+                 goal_mb_per_second=80, in_flight_kib=5 * 256),
+    "librdkafka": Case("librdkafka's producer", librdkafka_producer, in_flight_kib=5000),
     "consumer": Case("the consumer test", None),
     "three-nodes": Case("three nodes", setup=THREE_VOLUMES),
     "own-disk": Case("defaults, on the machine's disk", setup=ONE_NODE),
@@ -69,18 +71,18 @@ CASES = {
 }
 
 
-def disk_mb_per_second(run: Any, setup: Setup) -> float:
+def disk_mb_per_second(run: Any, setup: Setup, write_kib: int) -> float:
     """Returns the rate of synchronous writes into a file whose blocks are already written."""
-    writes = 100 if run.quick else 800
+    writes = DD_KIB // write_kib // (16 if run.quick else 1)
     with (tempfile.TemporaryDirectory(dir=run.folder) as folder,
           simulated_volume(pathlib.Path(folder), setup.bytes_per_second,
                            run.arguments.file_system) as volume):
-        command = ["dd", "if=/dev/zero", f"of={volume.mount}/filled", f"bs={IN_FLIGHT_BYTES}",
+        command = ["dd", "if=/dev/zero", f"of={volume.mount}/filled", f"bs={write_kib}K",
                    f"count={writes}", "status=none"]
         subprocess.run([*command, "conv=fsync"], check=True)
         began = time.monotonic()
         subprocess.run([*command, "conv=notrunc", "oflag=direct,dsync"], check=True)
-        return writes * IN_FLIGHT_BYTES / (time.monotonic() - began) / 1e6
+        return writes * write_kib * 1024 / (time.monotonic() - began) / 1e6
 
 
 def warm_kafka(run: Any, kafka: Target) -> None:
@@ -123,11 +125,12 @@ def measure(run: Any, case: Case, targets: list[Target]) -> None:
     title, rounds = case.title, {target.name: turn(run, target, case) for target in targets}
     rates = {name: [each["mb_per_second"] for each in found] for name, found in rounds.items()}
     ours = rates.pop("Esker")
-    if case.is_compared_with_dd:
-        limit = disk_mb_per_second(run, case.setup)
+    if case.in_flight_kib:
+        limit = disk_mb_per_second(run, case.setup, case.in_flight_kib)
         run.note(f"{title}, dd: {limit:.1f} MB/s")
-        run.goal(f"{title}: rate, ratio to dd's", median(ours) / limit, DISK_RATIO_GOAL,
-                 at_least=True)
+        if case.goal_ratio_to_dd:
+            run.goal(f"{title}: rate, ratio to dd's", median(ours) / limit, case.goal_ratio_to_dd,
+                     at_least=True)
         rates |= {} if run.arguments.other else {"`dd`": [limit]}
     if case.goal_mb_per_second:
         run.goal(f"{title}: rate", median(ours), case.goal_mb_per_second, " MB/s", at_least=True)

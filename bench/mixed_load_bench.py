@@ -90,7 +90,7 @@ CASES = {
     "cluster-full": Case(Load("three nodes, full speed, 16 partitions", 16), 0.4, THREE_NODES),
     **{f"volume-{rate // 1000}k": Case(
         Load(f"{rate:,}/s on a cloud volume", 100, rate, keyed=True, seconds=5), setup=CLOUD_VOLUME)
-       for rate in (20000, 40000, 80000)},
+       for rate in (20000, 40000, 60000, 80000)},
     "backlog": Case(Load("draining a backlog of 4 GiB beside 5,000/s", 16, 5000), setup=LIMITED,
                     take_rounds=drain_backlog),
     "long-20k": Case(
