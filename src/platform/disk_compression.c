@@ -28,8 +28,12 @@ static bool is_about_to_wait(const struct esk_disk_compression *compression,
            demand->journal_rate > compression->rate / 2;
 }
 
+static bool shrinks_enough(const struct esk_disk_compression *compression) {
+    return compression->has_share && compression->stored_share <= STORED_SHARE_MAX;
+}
+
 static bool fits(const struct esk_disk_compression *compression, double rate) {
-    return compression->has_share && compression->stored_share <= STORED_SHARE_MAX &&
+    return shrinks_enough(compression) &&
            rate * (1 + compression->stored_share) < USABLE_SHARE * ESK_DISK_USUAL_MB_PER_SECOND;
 }
 
@@ -73,6 +77,7 @@ static void consider_beginning(struct esk_disk_compression *compression,
     const double recent_rate = (demand->accepted_rate + compression->previous_rate) / 2;
     compression->previous_rate = demand->accepted_rate;
     compression->wants_sample = is_wanted;
+    compression->has_share &= is_wanted || compression->indicated_ns > 0; /* Or it may be stale. */
     if (is_confirmed(compression,
                      is_wanted && fits(compression, ESK_MAX(compression->rate, recent_rate)),
                      demand->duration_ns)) {
@@ -83,10 +88,11 @@ static void consider_beginning(struct esk_disk_compression *compression,
 
 static void consider_ending(struct esk_disk_compression *compression,
                             const struct esk_disk_demand *demand, uint64_t now_ns) {
-    const bool is_needed = compression->rate > END_SHARE * demand->limit_rate;
-    const bool has_failed = is_needed && waits_long(compression);
-    if (is_confirmed(compression, has_failed || !is_needed || !fits(compression, compression->rate),
-                     demand->duration_ns)) {
+    const bool is_suitable =
+        compression->rate > END_SHARE * demand->limit_rate && shrinks_enough(compression);
+    const bool has_failed =
+        is_suitable && (waits_long(compression) || !fits(compression, compression->rate));
+    if (is_confirmed(compression, has_failed || !is_suitable, demand->duration_ns)) {
         compression->is_on = false;
         compression->indicated_ns = 0;
         compression->barred_until_ns = has_failed ? now_ns + BARRED_NS : 0;

@@ -9,14 +9,17 @@
  * Compression begins when all of these have held for a moment:
  * - Batches arrive at more than 30 % of the disk's rate.
  * - The disk is busy, so neither a stall nor the processor is the limit.
- * - The batches wait long, and in many partitions. At a somewhat higher rate, it suffices that they
- * are written twice with slow flushes. The direct writes that would follow must first write all
- * memory tails, which takes up to a second.
+ * - The batches wait long and in many partitions, or are about to.
  * - Sample frames shrink by half or more, and the load would then fit.
  *
- * It ends when the load has fallen below a quarter of the disk's rate, or no longer fits. Short
- * waits do not end it, because they are its own effect. If the waits stay long, it ends too,
- * and is not tried again for a minute. A load above a usual cloud volume's rate is never
+ * Batches are about to wait if they arrive somewhat faster, and are written twice with slow
+ * flushes. The direct writes that would follow must first write all memory tails, which takes up to
+ * a second.
+ *
+ * Compression ends when the load falls below a quarter of the disk's rate, or stops shrinking.
+ * Short waits do not end it, because they are its own effect. It also ends if the waits stay long
+ * or the load outgrows it, and is then not tried again for a minute, because producers that wait
+ * for their responses would make it oscillate. A load above a usual cloud volume's rate is never
  * compressed, which bounds the CPU time.
  *
  * Periods come one at a time. Any thread may call the other functions, which take no lock. */

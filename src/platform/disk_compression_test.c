@@ -114,6 +114,40 @@ static void compression_that_does_not_help_is_tried_once_a_minute(void **state) 
     assert_int_equal(run_for(60, closed_loop), 2);
 }
 
+static void producers_that_speed_up_do_not_make_it_oscillate(void **state) {
+    (void)state;
+    struct load faster = scattered;
+    faster.rate = 105;
+    int changes = 0;
+    for (int i = 0; i < 60; i++) {
+        changes += run_for(1, compression.is_on ? faster : scattered);
+    }
+    assert_int_equal(changes, 2);
+}
+
+static void a_burst_of_random_records_ends_it_only_meanwhile(void **state) {
+    (void)state;
+    struct load random = scattered;
+    random.stored_share = 1;
+    random.compressed_wait_s = random.wait_s;
+    assert_int_equal(run_for(5, scattered) + run_for(3, random) + run_for(1, scattered), 3);
+}
+
+static void the_sample_of_an_earlier_load_does_not_count(void **state) {
+    (void)state;
+    const struct esk_disk_demand unsampled = {.duration_ns = PERIOD_NS,
+                                              .backlog_bytes = 10000000,
+                                              .accepted_rate = 80,
+                                              .transfer_rate = 80,
+                                              .limit_rate = 125};
+    assert_int_equal(run_for(5, scattered) + run_for(10, (struct load){0}), 2);
+    for (int i = 0; i < 50; i++) {
+        compression.has_many_waiting = true;
+        esk_disk_compression_note_period(&compression, &unsampled, clock_ns += PERIOD_NS);
+        assert_false(compression.is_on);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(compression_lasts_as_long_as_its_load, setup),
@@ -122,6 +156,9 @@ int main(void) {
         cmocka_unit_test_setup(records_that_do_not_shrink_cost_one_sample_in_a_period, setup),
         cmocka_unit_test_setup(a_load_at_the_disks_rate_keeps_its_direct_writes, setup),
         cmocka_unit_test_setup(compression_that_does_not_help_is_tried_once_a_minute, setup),
+        cmocka_unit_test_setup(producers_that_speed_up_do_not_make_it_oscillate, setup),
+        cmocka_unit_test_setup(a_burst_of_random_records_ends_it_only_meanwhile, setup),
+        cmocka_unit_test_setup(the_sample_of_an_earlier_load_does_not_count, setup),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

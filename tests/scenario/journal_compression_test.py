@@ -69,8 +69,9 @@ def test_a_salvage_keeps_the_frames_around_a_damaged_one_readable(make_broker):
     [line] = broker.start("--accept-data-loss").events("journal-preserved")
     assert broker.client().values("log")[:11] == ["plain", *VALUES[:10]]
     paths = sorted(map(str, pathlib.Path(line["directory"]).glob("*.journal")))
-    printed = broker.esk("admin", "read-segment", *paths, "--json").stdout.splitlines()
-    assert [json.loads(text)["value"] for text in printed] == [
+    result = broker.esk("admin", "read-segment", *paths, "--json")
+    assert f"the compressed batches at byte {position} are damaged" in result.stderr
+    assert [json.loads(text)["value"] for text in result.stdout.splitlines()] == [
         "plain", *VALUES[:10], *VALUES[11:], "plain too"]
 
 

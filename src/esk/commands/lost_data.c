@@ -197,8 +197,9 @@ static int print_scattered_batches(struct esk_printer *printer, struct esk_slice
     return code;
 }
 
-/* Returns the used bytes of the compressed frame at `at`, or 0 if none begins there. */
-static size_t inflate_frame(struct esk_slice file, size_t at, struct esk_buffer *content) {
+/* Returns the used bytes of the compressed frame at `at`, or 0 if no readable one begins there. */
+static size_t inflate_frame(const char *path, struct esk_slice file, size_t at,
+                            struct esk_buffer *content) {
     const uint8_t *frame = file.data + at;
     const size_t used = esk_load_u32(frame + FRAME_AT_USED);
     content->size = 0;
@@ -207,17 +208,22 @@ static size_t inflate_frame(struct esk_slice file, size_t at, struct esk_buffer 
         return 0;
     }
     const struct esk_slice input = esk_slice(frame + FRAME_HEADER_BYTES, used - FRAME_HEADER_BYTES);
-    return esk_inflate(ESK_CODEC_ZSTD, input, INFLATED_BYTES_MAX, content, NULL) == ESK_OK ? used
-                                                                                           : 0;
+    if (esk_inflate(ESK_CODEC_ZSTD, input, INFLATED_BYTES_MAX, content, NULL) != ESK_OK) {
+        (void)esk_print_error(ESK_EXIT_DONE,
+                              "%s: the compressed batches at byte %zu are damaged, and are skipped",
+                              path, at);
+        return 0;
+    }
+    return used;
 }
 
-static int print_journal(struct esk_printer *printer, struct esk_slice file) {
+static int print_journal(struct esk_printer *printer, const char *path, struct esk_slice file) {
     struct esk_buffer content = {0};
     int code = ESK_EXIT_DONE;
     size_t printed = 0;
     for (size_t at = 0; code == ESK_EXIT_DONE && at + FRAME_HEADER_BYTES <= file.size;
          at += FRAME_ALIGNMENT) {
-        const size_t used = at >= printed ? inflate_frame(file, at, &content) : 0;
+        const size_t used = at >= printed ? inflate_frame(path, file, at, &content) : 0;
         if (used == 0) {
             continue;
         }
@@ -251,7 +257,7 @@ static int print_segment(struct esk_printer *printer, const char *path, bool *is
     const struct esk_slice file = esk_slice(bytes, (size_t)status.st_size);
     const char *suffix = strrchr(path, '.');
     int code = suffix != NULL && strcmp(suffix, ".journal") == 0
-                   ? print_journal(printer, file)
+                   ? print_journal(printer, path, file)
                    : print_batches(printer, path, file, is_damaged);
     munmap(bytes, (size_t)status.st_size);
     return code;
