@@ -12,7 +12,8 @@ set(ESK_LONG_TESTS interop.clients crash.damage scenario.http_input scenario.rec
     further.power_cut further.valgrind scenario.log_model scenario.programs scenario.incidents
     scenario.watermark scenario.tier_stores crash.copying_file_systems scenario.stored_features
     scenario.stored_mirror scenario.log_model.slow scenario.faults.hooks further.rust
-    further.deployment further.openapi server.http.reservation storage.space.ballast
+    further.data_tools further.deployment further.openapi
+    server.http.reservation storage.space.ballast
     sim.seeds.slow sim.journal_seeds.slow sim.mutations sim.replica_rules)
 
 # Gives a test its time limit in seconds and its labels.
