@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Brokers on FUSE, below squashfs, and on btrfs with blocks that fail to read with EIO."""
+import concurrent.futures
 import mmap
 import os
 import pathlib
@@ -113,15 +114,24 @@ def test_the_parent_of_the_data_directory_may_be_on_squashfs(mount_point, data_r
     assert broker.restart().client().values("log") == VALUES
 
 
-def test_a_journal_on_btrfs_has_one_writer(btrfs, make_broker):
-    def flushers():
-        names = pathlib.Path(f"/proc/{broker.pid}/task").glob("*/comm")
-        return sum("flusher" in name.read_text() for name in names)
+def writers_under_load(broker):
+    """Sends frames that are too large for the event loop's own writes, and returns how many of the
+    journal's threads have written any."""
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        list(pool.map(produce, [broker] * 4, [["x" * 200_000] * 10] * 4))
+    return sum("flusher" in (task / "comm").read_text() and
+               "\nwchar: 0\n" not in (task / "io").read_text()
+               for task in pathlib.Path(f"/proc/{broker.pid}/task").iterdir())
 
-    broker = filled_broker(btrfs, make_broker)
-    assert flushers() == 1
-    produce(broker.restart(), VALUES)
-    assert flushers() == 1
+
+def test_a_journal_on_btrfs_has_one_writer(btrfs, make_broker):
+    options = *SMALL, "--shards", "1", "--write-once-bytes", "0"
+    elsewhere, broker = make_broker(*options), make_broker(*options, data_dir=btrfs.data_dir)
+    for each in elsewhere, broker:
+        each.client().create_topic("log")
+    until(lambda: writers_under_load(elsewhere) == 2, "two threads write on another file system")
+    assert writers_under_load(broker) == 1
+    assert writers_under_load(broker.restart()) == 1
 
 
 def test_an_unreadable_frame_is_not_taken_for_the_end_of_the_journal(btrfs, make_broker):
