@@ -139,7 +139,7 @@ def test_split_keys_are_shown_to_the_writer_and_their_banner_closes(broker, clie
     tab.see("keys_split: Kafka clients put")
     tab.click("Close")
     tab.look(phone=True)
-    tab.see("the keys of people")
+    tab.wait("document.getElementById('health').innerText.includes('the keys of people')")
     assert tab.run("document.getElementById('health').offsetHeight / innerHeight") < 0.12
     tab.run("document.querySelector('#health button').click()")
     tab.wait("!document.querySelector('#health p')")
