@@ -79,12 +79,12 @@ enum esk_err esk_snapshot_newest(const struct esk_storage *storage, uint64_t gro
 }
 
 enum esk_err esk_snapshot_prune(const struct esk_storage *storage, uint64_t group_id,
-                                uint64_t keep_index, struct esk_error *error) {
+                                struct esk_kept_snapshots kept, struct esk_error *error) {
     uint64_t *indexes = NULL;
     size_t count = 0;
     enum esk_err err = list(storage, group_id, &indexes, &count, error);
     for (size_t i = 0; err == ESK_OK && i < count; i++) {
-        if (indexes[i] != keep_index) {
+        if (indexes[i] != kept.current && indexes[i] != kept.recovered) {
             char *path = eski_file_path(storage, group_id, indexes[i], ESKI_SNAPSHOT_SUFFIX);
             err = eski_storage_path_remove(storage->platform, path, error);
             free(path);

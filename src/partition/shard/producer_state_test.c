@@ -68,6 +68,38 @@ static void five_batches_are_submitted_before_the_first_is_durable(void **state)
     }
 }
 
+/* A replay that exceeds its memory stores a snapshot with each flush. If a flush finds the disk
+ * full, the new journal refers to the snapshot of the flush before it. */
+static void a_full_disk_during_a_replay_leaves_the_snapshot_that_the_journal_needs(void **state) {
+    enum { BATCHES = 4 };
+    bool was_full = true;
+    for (uint64_t free_bytes = 0; was_full; free_bytes += 16) {
+        teardown(state);
+        setup(state);
+        struct world *world = *state;
+        struct fake_disk *disk = &world->fake.disk;
+        const uint64_t usual_capacity = disk->capacity;
+        const uint64_t usual_tail_bytes = world->options.tail_bytes_max;
+        for (int32_t i = 0; i < BATCHES; i++) {
+            assert_int_equal(send_one(world, 0, i), i);
+        }
+        world_kill(world);
+        assert_int_equal(esk_ballast_spend(world->storage.ballast, NULL), ESK_OK);
+        disk->capacity = disk->used + free_bytes;
+        world->options.tail_bytes_max = 1;
+        assert_int_equal(world_recover(world), ESK_OK);
+        was_full = world->shard->admission.no_room_count > 0;
+        assert_true(was_full || free_bytes > 0);
+
+        disk->capacity = usual_capacity;
+        world->shard->options.tail_bytes_max = world->options.tail_bytes_max = usual_tail_bytes;
+        assert_int_equal(world_open(world), ESK_OK);
+        assert_int_equal(world_crash(world), ESK_OK);
+        assert_int_equal(send_one(world, 0, 0), 0);
+        assert_int_equal(send_one(world, 0, BATCHES), BATCHES);
+    }
+}
+
 static void pass_done(struct esk_retention_pass *pass) {
     (void)pass;
 }
@@ -285,6 +317,9 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(five_batches_are_submitted_before_the_first_is_durable,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            a_full_disk_during_a_replay_leaves_the_snapshot_that_the_journal_needs, setup,
+            teardown),
         cmocka_unit_test_setup_teardown(a_window_ends_after_a_day_unused_and_stays_ended, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(full_memory_forgets_the_longest_unused, setup, teardown),

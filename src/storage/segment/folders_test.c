@@ -207,19 +207,21 @@ static void a_wrong_snapshot_is_named_and_refused(void **state) {
                      ESK_ERR_CORRUPT);
 }
 
-static void pruning_keeps_the_named_snapshot_and_all_segments(void **state) {
+static void pruning_keeps_the_named_snapshots_and_all_segments(void **state) {
     struct fixture *fixture = *state;
-    assert_int_equal(esk_snapshot_prune(&fixture->storage, GROUP, 2, NULL), ESK_OK);
+    const struct esk_kept_snapshots kept = {.current = 4, .recovered = 2};
+    assert_int_equal(esk_snapshot_prune(&fixture->storage, GROUP, kept, NULL), ESK_OK);
     make_segment(fixture, GROUP, 1);
-    for (uint64_t index = 1; index <= 3; index++) {
+    for (uint64_t index = 1; index <= 4; index++) {
         assert_int_equal(
             esk_snapshot_store(&fixture->storage, GROUP, index, 1, esk_slice_text("x"), NULL),
             ESK_OK);
     }
-    assert_int_equal(esk_snapshot_prune(&fixture->storage, GROUP, 2, NULL), ESK_OK);
+    assert_int_equal(esk_snapshot_prune(&fixture->storage, GROUP, kept, NULL), ESK_OK);
     assert_false(fake_disk_has(&fixture->disk, FOLDER "/00000000000000000001.snapshot"));
     assert_true(fake_disk_has(&fixture->disk, FOLDER "/00000000000000000002.snapshot"));
     assert_false(fake_disk_has(&fixture->disk, FOLDER "/00000000000000000003.snapshot"));
+    assert_true(fake_disk_has(&fixture->disk, FOLDER "/00000000000000000004.snapshot"));
     assert_true(fake_disk_has(&fixture->disk, FOLDER "/00000000000000000001.segment"));
 }
 
@@ -233,7 +235,7 @@ int main(void) {
         WITH_DISK(a_folder_set_aside_is_kept_under_lost),
         WITH_DISK(a_stored_snapshot_is_durable_and_comes_back),
         WITH_DISK(a_wrong_snapshot_is_named_and_refused),
-        WITH_DISK(pruning_keeps_the_named_snapshot_and_all_segments),
+        WITH_DISK(pruning_keeps_the_named_snapshots_and_all_segments),
     };
     return cmocka_run_group_tests_name("storage.folders", tests, NULL, NULL);
 }

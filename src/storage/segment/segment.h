@@ -200,8 +200,15 @@ enum esk_err esk_snapshot_load(const struct esk_storage *storage, uint64_t group
 /* Finds the highest index among the group's snapshot files, or 0 if there are none. */
 enum esk_err esk_snapshot_newest(const struct esk_storage *storage, uint64_t group_id,
                                  uint64_t *index, struct esk_error *error);
-/* Removes all of the group's snapshot files except the one with Raft index keep_index. */
+
+/* The Raft indexes of the snapshots that a group's checkpoints refer to, or 0 for none. */
+struct esk_kept_snapshots {
+    uint64_t current;
+    uint64_t recovered; /* That of the journal which a start is replaying. */
+};
+
+/* Removes all of the group's snapshot files except the kept ones. */
 enum esk_err esk_snapshot_prune(const struct esk_storage *storage, uint64_t group_id,
-                                uint64_t keep_index, struct esk_error *error);
+                                struct esk_kept_snapshots kept, struct esk_error *error);
 
 #endif

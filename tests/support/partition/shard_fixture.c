@@ -99,6 +99,13 @@ static void set_options(struct world *world) {
 }
 
 enum esk_err world_recover(struct world *world) {
+    esk_readahead_destroy(world->storage.readahead); /* Its worker ends with the others. */
+    world->storage.readahead = esk_readahead_create(&world->storage, 0);
+    world->fake.worker_count = 0;
+    world->started = world->stopped = world->failed = 0;
+    world->numbers = (struct numbers){.machine = {&numbers_ops, ESK_ENTRY_CATALOGUE}};
+    executor_clear(&world->fake.loop);
+    world->options.helpers = &fake_add_worker(&world->fake)->loop.executor;
     esk_node_links_destroy(world->options.links);
     world->options.links = esk_node_links_create();
     enum esk_err err = esk_log_shard_recover(&world->options, &world->shard, &world->error);
@@ -131,23 +138,20 @@ enum esk_err world_recover(struct world *world) {
     return err == ESK_OK ? esk_log_shard_verify(world->shard, &world->error) : err;
 }
 
-enum esk_err world_start(struct world *world) {
-    esk_readahead_destroy(world->storage.readahead); /* Its worker ends with the others. */
-    world->storage.readahead = esk_readahead_create(&world->storage, 0);
-    world->fake.worker_count = 0;
-    world->started = world->stopped = world->failed = 0;
-    world->numbers = (struct numbers){.machine = {&numbers_ops, ESK_ENTRY_CATALOGUE}};
-    executor_clear(&world->fake.loop);
-    world->options.helpers = &fake_add_worker(&world->fake)->loop.executor;
-    enum esk_err err = world_recover(world);
-    if (err == ESK_OK) {
-        err = esk_log_shard_open(world->shard, &world->error);
-    }
+enum esk_err world_open(struct world *world) {
+    enum esk_err err = esk_log_shard_open(world->shard, &world->error);
     if (err == ESK_OK) {
         esk_log_shard_start(world->shard, on_started, world);
         run_all(world);
         assert_int_equal(world->started, 1);
-    } else if (world->shard != NULL) {
+    }
+    return err;
+}
+
+enum esk_err world_start(struct world *world) {
+    enum esk_err err = world_recover(world);
+    err = err == ESK_OK ? world_open(world) : err;
+    if (err != ESK_OK && world->shard != NULL) {
         esk_log_shard_destroy(world->shard);
         world->shard = NULL;
     }
@@ -196,7 +200,7 @@ void world_destroy(struct world *world) {
 
 /* --- crashes --- */
 
-enum esk_err world_crash(struct world *world) {
+void world_kill(struct world *world) {
     struct fake_disk *disk = &world->fake.disk;
     struct fake_node *nodes = esk_alloc_zeroed(disk->count, sizeof(*nodes));
     size_t count = 0;
@@ -232,6 +236,10 @@ enum esk_err world_crash(struct world *world) {
         free(nodes[i].bytes);
     }
     free(nodes);
+}
+
+enum esk_err world_crash(struct world *world) {
+    world_kill(world);
     return world_start(world);
 }
 

@@ -80,6 +80,9 @@ void on_stopped(void *context);
 /* Recovers, replays and verifies the shard without opening it. Errors are in world->error. */
 enum esk_err world_recover(struct world *world);
 
+/* Opens and starts a recovered shard. */
+enum esk_err world_open(struct world *world);
+
 enum esk_err world_start(struct world *world);
 
 void world_stop(struct world *world);
@@ -92,7 +95,10 @@ void world_destroy(struct world *world);
 
 /* --- crashes --- */
 
-/* Simulates a killed process: restarts the shard on the disk's current contents. */
+/* Simulates a killed process: ends the shard, and leaves the disk's current contents. */
+void world_kill(struct world *world);
+
+/* Kills the shard and starts it again. */
 enum esk_err world_crash(struct world *world);
 
 /* --- records --- */

@@ -182,11 +182,18 @@ static void set_checkpoint(struct eski_tail_flush *flush) {
     };
 }
 
-/* Returns the snapshot that must not be pruned. During recovery, the journal still refers to the
- * snapshot of the recovered checkpoint. */
-static uint64_t kept_snapshot(const struct esk_partition *partition) {
-    return partition->shard->journal == NULL ? partition->recovered.checkpoint.snapshot_index
-                                             : partition->checkpoint.snapshot_index;
+/* Makes the flush store a snapshot, and keep those that a start may need if the flush fails. During
+ * recovery there are two: the old journal refers to that of the recovered checkpoint, and the new
+ * journal will refer to that of the current one. */
+static void plan_snapshot(struct eski_tail_flush *flush, uint64_t index) {
+    const struct esk_partition *partition = flush->partition;
+    flush->store_snapshot = true;
+    flush->snapshot_index = flush->checkpoint.snapshot_index = index;
+    flush->kept_snapshots = (struct esk_kept_snapshots){
+        .current = partition->checkpoint.snapshot_index,
+        .recovered =
+            partition->shard->journal == NULL ? partition->recovered.checkpoint.snapshot_index : 0,
+    };
 }
 
 static void set_snapshot(struct eski_tail_flush *flush) {
@@ -201,10 +208,7 @@ static void set_snapshot(struct eski_tail_flush *flush) {
         return;
     }
     partition->machine_changed = false;
-    flush->store_snapshot = true;
-    flush->keep_snapshot = kept_snapshot(partition);
-    flush->snapshot_index = flush->index;
-    flush->checkpoint.snapshot_index = flush->index;
+    plan_snapshot(flush, flush->index);
     eski_tail_flush_snapshot_machine(flush);
 }
 
@@ -218,10 +222,7 @@ static void set_producer_snapshot(struct eski_tail_flush *flush) {
     }
     partition->producers.changed = false;
     eski_producers_begin_snapshot(&partition->producers, &flush->snapshot);
-    flush->store_snapshot = true;
-    flush->keep_snapshot = kept_snapshot(partition);
-    flush->snapshot_index = partition->producers.applied_index;
-    flush->checkpoint.snapshot_index = flush->snapshot_index;
+    plan_snapshot(flush, partition->producers.applied_index);
     ESK_REACHED(PRODUCERS_SNAPSHOT);
 }
 

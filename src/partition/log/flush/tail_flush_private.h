@@ -75,9 +75,7 @@ struct eski_tail_flush {
     struct esk_buffer shared_blocks; /* What `snapshot` lacks; see eski_tail_flush_fill_in. */
     bool store_snapshot;
     uint64_t snapshot_index; /* The Raft index that names the new snapshot file. */
-    /* The index of the snapshot file to keep, because the newest durable checkpoint refers to
-     * it. */
-    uint64_t keep_snapshot;
+    struct esk_kept_snapshots kept_snapshots;
     enum esk_err err;
     struct esk_error error;
 };

@@ -92,7 +92,7 @@ static enum esk_err execute_snapshot(struct eski_tail_flush *flush) {
         return ESK_OK;
     }
     /* If an older snapshot cannot be removed, the next checkpoint tries again. */
-    (void)esk_snapshot_prune(flush->storage, flush->group_id, flush->keep_snapshot, NULL);
+    (void)esk_snapshot_prune(flush->storage, flush->group_id, flush->kept_snapshots, NULL);
     struct esk_buffer whole = {0};
     if (flush->shared_blocks.size > 0) {
         eski_tail_flush_fill_in(flush, &whole);
