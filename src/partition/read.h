@@ -80,7 +80,7 @@ struct esk_read {
     bool lists_origins;
     bool is_repeated; /* The batches were read before, and do not count as consumed again. */
     /* Called once in the reader's loop. If that is the partition's loop, the call may happen inside
-     * esk_partition_read. */
+     * esk_partition_read. ESK_ERR_NOT_FOUND means that the partition was deleted. */
     void (*done)(struct esk_read *read, enum esk_err err);
     /* Output: the batches read. The caller may take over the array (to free() it) together with its
      * block references. */

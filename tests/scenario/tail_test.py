@@ -271,6 +271,7 @@ def test_a_resumed_tail_reads_a_new_topic_of_the_same_name_from_its_start(client
     assert named_id == f"2@{client.consume('orders', with_topic_id=1)['topic_id']}"
     client.produce("orders", "third")
     assert Events(broker, path, Last_Event_ID=named_id).record()[1]["value"] == "third"
+    assert connected.record()[0] == 3  # The tail now waits for the next record.
 
     recreate(client, *"abcd")
     last_id = None
@@ -278,6 +279,35 @@ def test_a_resumed_tail_reads_a_new_topic_of_the_same_name_from_its_start(client
         last_id = event.get("id", last_id)
     for resumed_id in last_id, named_id, "5":
         assert Events(broker, path, Last_Event_ID=resumed_id).record()[1]["value"] == "a"
+
+
+def test_a_deletion_resets_the_id_whichever_shard_learns_of_it_first(client, broker):
+    for _ in range(30):
+        client.create_topic("t", 3)
+        tails = [Events(broker, f"/topics/t/tail?partition={number % 3}") for number in range(12)]
+        for tail in tails:
+            tail.next()
+        assert client.delete("/topics/t").status == 200
+        for tail in tails:
+            assert tail.next() == {"id": "0"}
+            assert tail.next()["event"] == "error"
+            tail.close()
+
+
+def test_a_missing_segment_is_reported_as_damage_and_keeps_the_id(client, broker):
+    client.create_topic("t", segment_bytes=300_000)
+    client.produce("t", "first")
+    for _ in range(9):
+        client.produce("t", "x" * 280_000)
+    broker.restart()
+    sorted(broker.data_dir.glob("groups/*/*.segment"))[4].unlink()
+    tail = Events(broker, "/topics/t/tail?partition=0&offset=0")
+    ids = []
+    while (event := tail.next()).get("event") != "error":
+        ids.append(int(event["id"]))
+    assert ids == list(range(len(ids))) and len(ids) > 1
+    assert broker.client().get(f"/topics/t/consume?partition=0&offset={ids[-1]}").status == 500
+    assert broker.kafka().fetch("t", ids[-1])["ErrorCode"] == Errors.KAFKA_STORAGE_ERROR
 
 
 @pytest.mark.parametrize("query", ["", "?partition=0"])

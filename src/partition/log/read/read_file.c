@@ -121,6 +121,8 @@ static void explain_failure(const struct eski_segment_read *io) {
     struct esk_read *read = io->read;
     const struct eski_partition_name name = eski_partition_name(io->shard, io->group_id);
     read->error = io->error;
+    /* A missing file is damage. To a reader, ESK_ERR_NOT_FOUND means a deleted partition. */
+    read->error.code = io->err == ESK_ERR_NOT_FOUND ? ESK_ERR_CORRUPT : io->err;
     esk_wrap(
         &read->error,
         "topic %s, partition %u: cannot read offset %llu in the segment of offsets %llu to %llu",
@@ -157,7 +159,7 @@ static bool take_result(struct eski_segment_read *io) {
     eski_segment_read_destroy(io);
     if (err != ESK_OK && !gone) {
         if (!eski_is_damage(err) || !recover_from_damage(read)) {
-            eski_read_finish(read, err);
+            eski_read_finish(read, read->error.code);
         }
         return false;
     }

@@ -336,12 +336,9 @@ static bool fill_tail(struct esk_request *request, struct esk_buffer *out) {
         drop(request);
     }
     if (call->err) {
-        /* A browser that reconnects after the topic is back must read the new one from its start.
-         */
-        struct esk_topic_view topic;
-        if (call->err == ESK_ERR_NOT_FOUND &&
-            (!esk_broker_topic_find(request->broker, call->consume.topic, &topic) ||
-             topic.groups.first != call->topic_id)) {
+        /* The topic was deleted, although this shard's catalogue may still list it. A browser that
+         * reconnects after the topic is back must read the new one from its start. */
+        if (call->err == ESK_ERR_NOT_FOUND) {
             esk_buffer_append_text(out, "id: 0\n\n");
         }
         eski_tail_write_error(request, call->err, out);
