@@ -73,11 +73,13 @@ def rows_of(section: dict[str, Any], results: Results) -> tables.Rows:
 
 
 def faster_broker(row: tables.Row) -> str:
-    """The rate decides. If the rates are similar, as under a fixed load, the latency does."""
+    """The rate decides. If the rates are similar, as under a fixed load, the latency does. A lead
+    does not count if the medians, which the page shows too, have the opposite order."""
     for name, margin, higher, lower in (("rate", RATE_MARGIN, "Esker", "Kafka"),
                                         ("end-to-end p99", LATENCY_MARGIN, "Kafka", "Esker")):
         ratio = median(tables.ratios(row[name], KAFKA)) if name in row else 1
-        if not 1 / margin <= ratio <= margin:
+        if not 1 / margin <= ratio <= margin and (
+                (ratio > 1) == (row[name]["value"] > row[name]["beside"][KAFKA])):
             return higher if ratio > 1 else lower
     return "neither"
 

@@ -207,6 +207,11 @@ def test_the_latency_decides_who_is_faster_if_the_rates_are_similar(rate, p99, f
     assert report.faster_broker(rows["a"]) == faster
 
 
+def test_a_lead_in_most_rounds_does_not_count_against_the_medians():
+    rows = rows_of(("a: end-to-end p99", [25, 35, 485], {report.KAFKA: [33, 87, 17]}))
+    assert report.faster_broker(rows["a"]) == "neither"
+
+
 def test_the_page_names_the_cases_whose_warmup_reached_its_limit(files, monkeypatch):
     periods = []
     monkeypatch.setattr(warmup, "busy_share", lambda _, load, __: load() or 0.5)
