@@ -43,6 +43,16 @@ def test_the_search_finds_a_page_without_a_network(tab, site):
     tab.wait("all('ul.search a').some(link => link.href.includes('guides/backup.html'))")
 
 
+def test_the_search_for_an_option_finds_only_the_pages_that_name_it(tab, site):
+    option = "--max-transaction-timeout"
+    tab.submit(q=option)
+    tab.arrive(str(site / "search.html"))
+    tab.wait("document.querySelector('.search-summary')?.textContent.includes('finished')")
+    links = tab.run("all('ul.search a').map(link => link.getAttribute('href'))")
+    assert "docs/guides/frameworks.html" in links
+    assert all(option in (site / link).read_text() for link in links)
+
+
 def test_every_page_fits_a_phone_and_shows_its_pictures(tab, site):
     tab.look(phone=True)
     pages = sorted(site.glob("docs/**/*.html"))

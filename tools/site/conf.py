@@ -9,6 +9,8 @@ import pathlib
 import re
 from typing import Any
 
+from sphinx.search.en import SearchEnglish
+
 ROOT = pathlib.Path(os.environ["ESKER_SITE_SOURCE"])
 LINK = re.compile(r"\[([^\]\[]*)\]\(([^)#:\s]+)(?:#[^)]*)?\)")
 
@@ -30,6 +32,20 @@ html_title = f"Esker {release}"
 html_static_path = ["static"]
 html_css_files = ["manual.css"]
 html_copy_source = html_show_copyright = html_use_index = False
+
+
+class SearchWithOptions(SearchEnglish):  # type: ignore[misc]  # mypy does not see Sphinx.
+    """Treats a name such as --flush-delay as one word too, in the index and in a query."""
+
+    js_splitter_code = r"""
+        var splitQuery = (query) => query
+            .replace(/--(\w[\w-]*)/g, (option, name) => name.replaceAll("-", "_"))
+            .split(/[^\p{Letter}\p{Number}_]+/u).filter((word) => word);
+    """
+
+    def split(self, input: str) -> list[str]:
+        options = [name.replace("-", "_") for name in re.findall(r"--(\w[\w-]*)", input)]
+        return [*super().split(input), *options]
 
 
 def navigation(index: str) -> str:
@@ -55,5 +71,6 @@ def prepare_page(_application: Any, name: str, source: list[str]) -> None:
 
 
 def setup(application: Any) -> dict[str, bool]:
+    application.add_search_language(SearchWithOptions)
     application.connect("source-read", prepare_page)
     return {"parallel_read_safe": True}
