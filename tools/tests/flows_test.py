@@ -19,8 +19,9 @@ def test_a_call_or_a_misspelling_is_no_definition():
 
 def test_each_step_of_the_page_names_functions_of_its_file():
     page = (ROOT / "docs/internals/flows.md").read_text("utf-8")
-    rows = re.findall(r"^\| `(\S+\.c)` \| ([^|]+) \|", page, re.MULTILINE)
-    assert len(rows) == page.count("\n| `") > 50
+    rows = re.findall(r"\| `(\S+\.c)` \| ([^|]+) \|$", page, re.MULTILINE)
+    tables = re.findall(r"^\| step \|.*\n.*\n((?:\|.*\n)+)", page, re.MULTILINE)
+    assert len(rows) == "".join(tables).count("\n") > 50
     assert [each for file, names in rows
             for each in undefined(file, re.findall(r"`(\w+)`", names))] == []
 
