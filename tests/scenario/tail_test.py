@@ -294,6 +294,17 @@ def test_a_deletion_resets_the_id_whichever_shard_learns_of_it_first(client, bro
             tail.close()
 
 
+def test_a_tail_that_lags_during_a_recreation_resets_its_id_before_any_record(client, broker):
+    client.create_topic("t")
+    for _ in range(4):
+        client.produce("t", *["x" * 250_000] * 15)  # more than the sockets' buffers hold
+    tail = Events(broker, "/topics/t/tail?partition=0&offset=0")
+    tail.next()
+    assert client.delete("/topics/t").status == 200
+    client.create_topic("t")
+    assert next(event for event in iter(tail.next, None) if "data" not in event) == {"id": "0"}
+
+
 def test_a_missing_segment_is_reported_as_damage_and_keeps_the_id(client, broker):
     client.create_topic("t", segment_bytes=300_000)
     client.produce("t", "first")

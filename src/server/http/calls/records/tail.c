@@ -35,6 +35,8 @@
 /* The most bytes in one read, which still returns one record of any size. */
 #define READ_BYTES_MAX (256u * 1024)
 #define READ_RECORDS_MAX 1000
+/* Makes a browser that reconnects read a new topic of the same name from its start. */
+#define RESET_ID_EVENT "id: 0\n\n"
 
 struct tail_call {
     struct esk_request *request;
@@ -202,13 +204,6 @@ static void keep(struct esk_request *request) {
 static void consumed(struct esk_consume *consume, enum esk_err err) {
     struct esk_request *request = request_of(consume);
     struct tail_call *call = esk_request_call(request, sizeof *call);
-    if (err == ESK_OK && consume->topic_id != call->topic_id) {
-        call->topic_id = consume->topic_id;
-        drop(request);
-        consume->offset = 0;
-        (void)end_wait(request);
-        return;
-    }
     if (err == ESK_OK && starts_decoding(call)) {
         return;
     }
@@ -243,7 +238,16 @@ static void consume_records(struct esk_request *request, uint32_t wait_ms,
     esk_broker_consume(request->broker, consume);
 }
 
-static void read_next(struct esk_request *request) {
+static void read_next(struct esk_request *request, struct esk_buffer *out) {
+    struct tail_call *call = esk_request_call(request, sizeof *call);
+    struct esk_topic_view topic;
+    if (esk_broker_topic_find(request->broker, call->consume.topic, &topic) &&
+        topic.groups.first != call->topic_id) {
+        /* The topic was created anew since the last read. */
+        call->topic_id = topic.groups.first;
+        call->consume.offset = 0;
+        esk_buffer_append_text(out, RESET_ID_EVENT);
+    }
     request->is_waiting = true;
     request->cancel = cancel_read;
     consume_records(request, WAIT_MS, consumed);
@@ -336,16 +340,15 @@ static bool fill_tail(struct esk_request *request, struct esk_buffer *out) {
         drop(request);
     }
     if (call->err) {
-        /* The topic was deleted, although this shard's catalogue may still list it. A browser that
-         * reconnects after the topic is back must read the new one from its start. */
+        /* The topic was deleted, although this shard's catalogue may still list it. */
         if (call->err == ESK_ERR_NOT_FOUND) {
-            esk_buffer_append_text(out, "id: 0\n\n");
+            esk_buffer_append_text(out, RESET_ID_EVENT);
         }
         eski_tail_write_error(request, call->err, out);
         return true;
     }
     if (!esk_connection_has_spill(request->connection)) {
-        read_next(request);
+        read_next(request, out);
     }
     return false;
 }
