@@ -17,8 +17,13 @@ jobs:
           apt-get update && apt-get install -y git ca-certificates
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v4
-      - name: Compare the tag with VERSION
-        run: test "$GITHUB_REF_NAME" = "v$(cat VERSION)"
+      - name: Compare the tag with VERSION, the chart and the changelog
+        run: |
+          version=$(cat VERSION)
+          test "$GITHUB_REF_NAME" = "v$version"
+          grep -xF "version: $version" packaging/helm/esker/Chart.yaml
+          grep -xF "appVersion: $version" packaging/helm/esker/Chart.yaml
+          grep -Ex "## $version( .*)?" CHANGELOG.md
       - run: ./do package && ./do package --arm64 && ./do docs
         env:
           ESKER_WERROR: "1"
@@ -68,6 +73,7 @@ jobs:
           sed -i "s|^  repository: localhost/esker\$|  repository: $IMAGE|" packaging/helm/esker/values.yaml
           grep -qxF "  repository: $IMAGE" packaging/helm/esker/values.yaml
           helm package packaging/helm/esker --destination packages
+          (cd packages && sha256sum "esker-$VERSION.tgz" >>SHA256SUMS)
           helm push "packages/esker-$VERSION.tgz" "oci://$IMAGE/charts"
       - name: Publish the packages, with the release's section of the changelog
         run: |
