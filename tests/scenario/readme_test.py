@@ -81,9 +81,12 @@ def prose(page):
 
 
 def links(page):
-    """[(file, anchor)] for each relative link of a page. The anchor may be empty."""
-    targets = [target.partition("#") for target in re.findall(r"\]\(([^)\s]+)\)", prose(page))
-               if "://" not in target]
+    """[(file, anchor)] for each relative link of a page. The anchor may be empty. The pages use no
+    titles or references in links, so these count as files that do not exist."""
+    forms = r"\]\(([^)]+)\)", r"\]\[([^]]+)\]", r"^\[.+\]: (\S+)", r' (?:href|src)="([^"]+)'
+    found = re.finditer("|".join(forms), re.sub(r"`[^`\n]*`", "", prose(page)), re.MULTILINE)
+    targets = [each[each.lastindex].partition("#") for each in found
+               if "://" not in each[each.lastindex]]
     return [((page.parent / file).resolve() if file else page, anchor)
             for file, _, anchor in targets]
 
@@ -118,6 +121,13 @@ def test_a_missing_file_or_anchor_is_found(tmp_path):
                     "[](#get-a-its-here) [](a.md#twice-1) [](a.md#twice-2)\n"
                     "[](#comment) [](b.md)\n")
     assert broken_links(page) == ["a.md#twice-2", "a.md#comment", "b.md"]
+
+
+@pytest.mark.parametrize("text", ['<img src="b.png">', '<a href="b.md">', "[a][b]", "[a](b c.md)",
+                                  '[a](a "title")', "[a]: b"])
+def test_a_broken_link_of_another_form_is_found(tmp_path, text):
+    (tmp_path / "a.md").write_text(text)
+    assert len(broken_links(tmp_path / "a.md")) == 1
 
 
 def test_the_index_lists_every_page():
