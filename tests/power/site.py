@@ -188,7 +188,9 @@ class SiteWithSingleCuts(Site):
             runs = [pool.submit(load.run, self.dice.choice(others), self.dice.getrandbits(31),
                                 2 * STEPS[0]) for load in self.loads]
             until(lambda: supply.is_cut_due or all(run.done() for run in runs), "the cut")
-            victim.allow_exit(1)  # Its disk fails before the process is killed.
+            # After the cut, flushes succeed and keep nothing, so the node must not tell its peers
+            # of them. Its process can end only once the last flush has returned.
+            victim.process.kill()
             supply.cut()
             disk.end_last_flush()
             victim.kill9()
