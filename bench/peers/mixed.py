@@ -24,6 +24,7 @@ from peers.warmup import warm_up
 
 CLIENTS = 4  # producers, and consumers for each read of the topic
 BUFFERED_RECORDS = 10000  # of each producer, as in peerload/mixed.go
+AGING_RECORDS = 480000
 FIGURES = {
     "records_per_second": ("rate", " records/s"),
     "cpu_us": ("broker CPU per record", " µs"),
@@ -117,10 +118,12 @@ def is_writing(target: Target) -> bool:
 
 def age_journals(run: Any, esker: Target) -> Target:
     """Brings Esker to the state of a broker that has run for a while, which reuses its journal
-    files instead of filling new ones. Deleting a topic would discard those files."""
+    files instead of filling new ones. Deleting a topic would discard those files. On a cloud
+    volume, a faster load would bypass the journals or be compressed in them."""
     aged = esker.with_options(keep=True)
-    turn(run, aged, Load("filling the journals", 100, 40000, keyed=True),
-         secs=0.1 if run.quick else 12)
+    rate = 20000 if esker.volumes else 40000
+    turn(run, aged, Load("filling the journals", 100, rate, keyed=True),
+         secs=0.1 if run.quick else AGING_RECORDS / rate)
     return aged
 
 
