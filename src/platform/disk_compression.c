@@ -15,6 +15,9 @@
 #define USABLE_SHARE 0.92
 #define STORED_SHARE_MAX 0.5
 #define LONG_WAIT_S 0.04
+/* A full disk has slow flushes only in about every second period, so they count for this long. It
+ * is less than BEGIN_NS, so that one slow period does not begin compression. */
+#define SLOW_FLUSHES_NS (250 * ESK_NS_PER_MS)
 /* Producers that wait long send in bursts, so the rate and the backlog are averaged. */
 #define AVERAGE_NS (400 * ESK_NS_PER_MS)
 
@@ -23,8 +26,9 @@ static bool waits_long(const struct esk_disk_compression *compression) {
 }
 
 static bool is_about_to_wait(const struct esk_disk_compression *compression,
-                             const struct esk_disk_demand *demand) {
-    return demand->has_slow_flushes && compression->rate > EARLY_SHARE * demand->limit_rate &&
+                             const struct esk_disk_demand *demand, uint64_t now_ns) {
+    return now_ns < compression->slow_until_ns &&
+           compression->rate > EARLY_SHARE * demand->limit_rate &&
            demand->journal_rate > compression->rate / 2;
 }
 
@@ -69,8 +73,11 @@ static void consider_beginning(struct esk_disk_compression *compression,
                                const struct esk_disk_demand *demand, uint64_t now_ns) {
     const double least_rate = BEGIN_SHARE * demand->limit_rate;
     const bool has_many_waiting = atomic_exchange(&compression->has_many_waiting, false);
-    const bool is_slow =
-        (has_many_waiting && waits_long(compression)) || is_about_to_wait(compression, demand);
+    if (demand->has_slow_flushes) {
+        compression->slow_until_ns = now_ns + SLOW_FLUSHES_NS;
+    }
+    const bool is_slow = (has_many_waiting && waits_long(compression)) ||
+                         is_about_to_wait(compression, demand, now_ns);
     const bool is_wanted = now_ns >= compression->barred_until_ns && is_slow &&
                            compression->rate > least_rate && demand->transfer_rate > least_rate;
     /* The average lags behind a load that has just begun at the disk's full rate. */

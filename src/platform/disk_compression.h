@@ -54,6 +54,7 @@ struct esk_disk_compression {
     /* Rises while a change is indicated, and falls otherwise. */
     uint64_t indicated_ns;
     uint64_t barred_until_ns;
+    uint64_t slow_until_ns; /* The latest slow flushes count until then. */
 };
 
 void esk_disk_compression_note_period(struct esk_disk_compression *compression,

@@ -90,6 +90,32 @@ static void slow_flushes_begin_it_before_the_waits_are_long(void **state) {
     assert_int_equal(run_for(60, (struct load){60, 0.015, 0.02, 0.2, false, true, false}), 1);
 }
 
+/* Runs a load that is written twice. In `periods`, each 'x' has slow flushes. */
+static bool begins_with_slow_flushes(const char *periods) {
+    const struct load calm = {80, 0.01, 0.01, 0.2, false, false, false};
+    assert_int_equal(run_for(5, calm), 0);
+    for (const char *period = periods; *period != '\0'; period++) {
+        if (esk_disk_compression_take_turn(&compression)) {
+            esk_disk_compression_note_frame(&compression, 1000, 200);
+        }
+        const struct esk_disk_demand demand = {.duration_ns = PERIOD_NS,
+                                               .accepted_rate = calm.rate,
+                                               .transfer_rate = 125,
+                                               .journal_rate = calm.rate,
+                                               .has_slow_flushes = *period == 'x',
+                                               .limit_rate = 125};
+        esk_disk_compression_note_period(&compression, &demand, clock_ns += PERIOD_NS);
+    }
+    return compression.is_on;
+}
+
+static void flushes_need_not_be_slow_in_every_period(void **state) {
+    assert_false(begins_with_slow_flushes("x.........x.........x........."));
+    assert_true(begins_with_slow_flushes("xx.."));
+    setup(state);
+    assert_true(begins_with_slow_flushes("x.x."));
+}
+
 static void records_that_do_not_shrink_cost_one_sample_in_a_period(void **state) {
     (void)state;
     struct load random = scattered;
@@ -153,6 +179,7 @@ int main(void) {
         cmocka_unit_test_setup(compression_lasts_as_long_as_its_load, setup),
         cmocka_unit_test_setup(a_load_that_needs_no_compression_is_not_even_sampled, setup),
         cmocka_unit_test_setup(slow_flushes_begin_it_before_the_waits_are_long, setup),
+        cmocka_unit_test_setup(flushes_need_not_be_slow_in_every_period, setup),
         cmocka_unit_test_setup(records_that_do_not_shrink_cost_one_sample_in_a_period, setup),
         cmocka_unit_test_setup(a_load_at_the_disks_rate_keeps_its_direct_writes, setup),
         cmocka_unit_test_setup(compression_that_does_not_help_is_tried_once_a_minute, setup),
