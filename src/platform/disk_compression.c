@@ -15,8 +15,8 @@
 #define USABLE_SHARE 0.92
 #define STORED_SHARE_MAX 0.5
 #define LONG_WAIT_S 0.04
-/* A full disk has slow flushes only in about every second period, so they count for this long. It
- * is less than BEGIN_NS, so that one slow period does not begin compression. */
+/* At its bandwidth limit, a disk has slow flushes in only about half of the periods, so they count
+ * for this long. It is less than BEGIN_NS, so that one slow period does not begin compression. */
 #define SLOW_FLUSHES_NS (250 * ESK_NS_PER_MS)
 /* Producers that wait long send in bursts, so the rate and the backlog are averaged. */
 #define AVERAGE_NS (400 * ESK_NS_PER_MS)
