@@ -17,6 +17,7 @@ from harness.losses import (
     reasons,
     wait_until_remembered,
 )
+from harness.restores import set_aside
 from harness.waiting import attempts, until
 
 
@@ -96,9 +97,11 @@ def test_a_witness_that_returns_too_late_sets_its_records_aside(cluster, data_ro
     expect_rebuilt(cluster, a, [*EARLY, "after"])
     assert metric(a, "cluster_replicas_contradicted_total") > 0
     assert "records_set_aside" in reasons(c)
-    aside = sorted(str(path) for path in a.data_dir.glob("lost/*/*.segment"))
-    lines = a.esk("admin", "read-segment", *aside, "--json").stdout.splitlines()
-    assert [json.loads(line)["value"] for line in lines] == EARLY + LATE
+    # Raft may find the contradiction before b reports its vote. The witness cannot tell whether its
+    # rebuilt replica is older than that vote, so it then sets that replica aside too.
+    values = set_aside(a)
+    assert values[:len(EARLY + LATE)] == EARLY + LATE
+    assert set(values) <= {*EARLY, *LATE, "after"}
 
 
 def test_an_operator_accepts_the_loss_of_a_partition_without_a_sound_majority(cluster):
