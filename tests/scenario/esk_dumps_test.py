@@ -137,12 +137,13 @@ def test_consume_resumes_at_its_written_offsets_and_names_deleted_ones(broker, c
     client.produce("t", *({"value": f"{p}/{n}", "partition": p} for p in (0, 1) for n in range(4)))
     file = tmp_path / "next"
     first = broker.esk("consume", "t", "--max", "5", "--write-offsets", file)
-    assert file.read_text() == "0=4,1=1\n"
+    uuid = client.consume("t", with_topic_id=1)["topic_uuid"]
+    assert file.read_text() == f"0=4,1=1@{uuid}\n"
     broker.esk("consume", "t", "--group", "g", "--max", "5")
     broker.esk("topic", "trim", "t", "--partition", "1", "--before", "2", "--yes")
-    second = broker.esk("consume", "t", "--offset", "0=4,1=1", "--write-offsets", file)
+    second = broker.esk("consume", "t", "--offset", f"0=4,1=1@{uuid}", "--write-offsets", file)
     assert first.stdout + second.stdout == "0/0\n0/1\n0/2\n0/3\n1/0\n1/2\n1/3\n"
-    assert file.read_text() == "0=4,1=4\n"
+    assert file.read_text() == f"0=4,1=4@{uuid}\n"
     for said in (second, broker.esk("consume", "t", "--offset", "1"),
                  broker.esk("consume", "t", "--group", "g")):
         assert said.stderr == ("esk: t/1: offsets 1 to 1 have been deleted; "
@@ -150,6 +151,11 @@ def test_consume_resumes_at_its_written_offsets_and_names_deleted_ones(broker, c
     assert broker.esk("consume", "t").stderr == ""
     for offsets, code in ("0=5", 1), ("2=0", 1), ("0=1,0=2", 2), ("0=", 2):
         assert broker.esk("consume", "t", "--offset", offsets, check=False).returncode == code
+    broker.esk("topic", "delete", "t")
+    client.create_topic("t", partitions=2)
+    client.produce("t", *({"value": "new", "partition": p} for p in (0, 1) for _ in range(9)))
+    refused = broker.esk("consume", "t", "--offset", file.read_text().strip(), check=False)
+    assert (refused.returncode, refused.stdout) == (1, "") and "another topic" in refused.stderr
 
 
 @pytest.mark.parametrize("command", [("topic", "export", "t", "-"),
@@ -187,4 +193,4 @@ def test_an_output_file_that_is_a_link_stays_a_link(broker, client, tmp_path):
     (tmp_path / "real").write_text("old")
     (tmp_path / "link").symlink_to("real")
     broker.esk("consume", "linked", "--write-offsets", str(tmp_path / "link"))
-    assert (tmp_path / "link").is_symlink() and (tmp_path / "real").read_text().strip() == "0=1"
+    assert (tmp_path / "link").is_symlink() and (tmp_path / "real").read_text().startswith("0=1@")

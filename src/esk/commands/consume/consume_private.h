@@ -52,6 +52,7 @@ struct eski_consume_state {
     /* Both have ESK_TOPIC_PARTITIONS_MAX entries, by partition. `listed` has each offset of an
      * --offset such as 0=12,1=40 plus one, or 0. It is NULL for the other forms. */
     uint64_t *log_starts, *listed;
+    char *listed_uuid;   /* The id of the topic that the listed offsets belong to, or NULL. */
     uint64_t counted_ms; /* When the topic's partitions were last counted. */
 };
 

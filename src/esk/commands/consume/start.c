@@ -263,11 +263,12 @@ static int move_to(const struct eski_consume_state *consumer, struct start place
     return ESK_EXIT_DONE;
 }
 
-/* --- An offset for each partition, as in 0=12,1=40 --- */
+/* --- An offset for each partition, as in 0=12,1=40, and optionally @ and the topic's id --- */
 
 static int read_list(struct eski_consume_state *consumer, const char *text) {
-    char *copy = esk_text_copy(text), *rest = copy;
+    char *copy = esk_text_copy(text), *uuid = copy, *rest = strsep(&uuid, "@");
     bool is_valid = true;
+    consumer->listed_uuid = uuid != NULL ? esk_text_copy(uuid) : NULL;
     consumer->listed = esk_alloc_zeroed(ESK_TOPIC_PARTITIONS_MAX, sizeof *consumer->listed);
     for (char *item; is_valid && (item = strsep(&rest, ",")) != NULL;) {
         uint64_t partition, offset;
@@ -296,6 +297,33 @@ static int check_listed(const struct eski_consume_state *consumer) {
         }
     }
     return ESK_EXIT_DONE;
+}
+
+/* Offsets mean nothing in another topic of the same name. The later reads check `topic_id`. */
+static int identify_topic(struct eski_consume_state *consumer) {
+    struct esk_json_value root;
+    char query[128];
+    snprintf(query, sizeof(query),
+             "/consume?partition=%" PRIu32 "&offset=%" PRId64 "&with_topic_id=1",
+             consumer->cursors[0].partition, INT64_MAX);
+    char *path = esk_path("/topics/", consumer->topic, query);
+    int code = eski_consume_get(consumer->session, path, &root);
+    free(path);
+    if (code != ESK_EXIT_DONE) {
+        return code;
+    }
+    const struct esk_slice uuid = esk_json_field_text(&root, "topic_uuid");
+    consumer->topic_id = esk_json_field_number(&root, "topic_id");
+    if (consumer->listed_uuid == NULL && uuid.size > 0) {
+        consumer->listed_uuid = esk_text_format("%.*s", (int)uuid.size, (const char *)uuid.data);
+    }
+    return uuid.size == 0 || esk_slice_equal(uuid, esk_slice_text(consumer->listed_uuid))
+               ? ESK_EXIT_DONE
+               : esk_print_error(ESK_EXIT_FAILED,
+                                 "--offset has the offsets of another topic named %s; if the topic "
+                                 "was created anew, begin with --offset start, and if it is a "
+                                 "mirrored copy, remove the @ and the id",
+                                 consumer->topic);
 }
 
 /* Continuing from the end would skip what a recreated topic has got so far. */
@@ -337,6 +365,9 @@ int eski_consume_write_offsets(struct eski_consume_state *consumer) {
                               consumer->listed[i] - 1);
         }
     }
+    if (consumer->listed_uuid != NULL) {
+        esk_buffer_format(&text, "@%s", consumer->listed_uuid);
+    }
     esk_buffer_u8(&text, '\n');
     struct esk_output_file file;
     int code = esk_output_file_open(&file, path, 0666);
@@ -366,6 +397,12 @@ static int find_starts(struct eski_consume_state *consumer) {
     code = code == ESK_EXIT_DONE ? find_partitions(consumer, asked) : code;
     code = code == ESK_EXIT_DONE && asked->count == 0 ? check_listed(consumer) : code;
     code = code == ESK_EXIT_DONE ? choose_partitions(consumer, asked) : code;
+    bool needs_id = consumer->listed_uuid != NULL ||
+                    (arguments->command == &esk_tool_commands[ESK_TOOL_CONSUME] &&
+                     esk_arguments_given(arguments, "write-offsets"));
+    if (code == ESK_EXIT_DONE && needs_id && consumer->cursor_count > 0) {
+        code = identify_topic(consumer);
+    }
     for (size_t i = 0; code == ESK_EXIT_DONE && i < consumer->cursor_count; i++) {
         struct eski_cursor *cursor = &consumer->cursors[i];
         if (has_until) {
@@ -408,5 +445,6 @@ int eski_consume_fini(struct eski_consume_state *consumer, int code) {
     free(consumer->cursors);
     free(consumer->log_starts);
     free(consumer->listed);
+    free(consumer->listed_uuid);
     return consumer->has_stopped ? ESK_EXIT_FAILED : code;
 }
