@@ -82,12 +82,18 @@ static void the_next_file_is_made_in_time_for_the_pace(void **unused) {
     assert_non_null(f.journal->rotation.next); /* At this pace, preparation starts early. */
 }
 
+/* Makes the disk's backlog large or small for the rest of the test. */
+static void set_heavy(bool is_heavy) {
+    esk_disk_load_of(f.options.scheduler)->heavy_until_ns = is_heavy ? UINT64_MAX : 0;
+}
+
 static void a_heavy_load_gets_allocated_files_without_zeros(void **unused) {
     (void)unused;
     uint64_t index = 2;
     f.options.file_bytes = 16 * FILE_BYTES;
     f.options.held_bytes_max = 4 * f.options.file_bytes;
     start();
+    set_heavy(true);
     append_many(1, 1);
     fill(&index, f.options.file_bytes / 2, 1000);
     assert_int_equal(f.journal->rotation.current->filled_bytes, f.options.file_bytes);
@@ -108,11 +114,39 @@ static uint64_t write_burst(void) {
     f.options.file_bytes = 16 * FILE_BYTES;
     f.options.held_bytes_max = 4 * f.options.file_bytes;
     start();
+    set_heavy(true);
     append_many(1, 1);
     fill(&index, f.options.file_bytes, 1000);
     append_many(index, index + 1);
     assert_int_equal(f.journal->rotation.current->filled_bytes, 0);
     return index + 2;
+}
+
+/* Quickly writes three files' worth of frames, and returns how many frames met unfilled blocks. */
+static unsigned count_unfilled_frames(size_t frame_bytes) {
+    static const uint8_t payload[8 * ESKI_BLOCK_BYTES];
+    unsigned count = 0;
+    f.options.file_bytes = 16 * FILE_BYTES;
+    f.options.held_bytes_max = 4 * f.options.file_bytes;
+    start();
+    append_many(1, 1);
+    for (uint64_t i = 0; i < 3 * f.options.file_bytes / frame_bytes; i++) {
+        fake_advance(&f.fake, 1000);
+        append_bytes(&f, 7, i + 2, esk_slice(payload, frame_bytes - ESKI_BLOCK_BYTES / 2));
+        fake_run_all(&f.fake);
+        count += f.journal->rotation.current->position > f.journal->rotation.current->filled_bytes;
+    }
+    return count;
+}
+
+static void one_record_at_a_time_gets_filled_files_at_any_pace(void **unused) {
+    (void)unused;
+    assert_int_equal(count_unfilled_frames(ESKI_BLOCK_BYTES), 0);
+}
+
+static void large_frames_at_that_pace_get_no_zeros(void **unused) {
+    (void)unused;
+    assert_true(count_unfilled_frames(8 * ESKI_BLOCK_BYTES) > 32);
 }
 
 static void a_light_load_leaves_the_unfilled_files_of_a_burst(void **unused) {
@@ -704,6 +738,8 @@ int main(void) {
         TEST(the_first_file_is_prepared_after_the_first_response),
         TEST(the_next_file_is_made_in_time_for_the_pace),
         TEST(a_heavy_load_gets_allocated_files_without_zeros),
+        TEST(one_record_at_a_time_gets_filled_files_at_any_pace),
+        TEST(large_frames_at_that_pace_get_no_zeros),
         TEST(a_light_load_leaves_the_unfilled_files_of_a_burst),
         TEST(an_idle_journal_leaves_them_too),
         TEST(a_disk_too_slow_to_fill_a_file_causes_no_further_rolls),

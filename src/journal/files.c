@@ -8,8 +8,8 @@
  * time, or if a single frame is larger than the file.
  *
  * Under a heavy load, new files are filled with zeros (prepare.c) only if the disk favours latency
- * (platform/disk_load.h). The journal leaves an unfilled file as soon as it can afford a filled
- * one, because each write to it is several times slower.
+ * (platform/disk_load.h), or if a fast disk gets small frames. The journal leaves an unfilled file
+ * as soon as it can afford a filled one, because each write to it is several times slower.
  *
  * To erase a forgotten group, the journal removes the files that may have its payloads. It leaves
  * the current file early if that is one of them, and expedites checkpoints until all are released.
@@ -40,6 +40,8 @@
  * checkpoints would release more smaller files than can be kept as spares. */
 #define SETTLED_FILES 8
 #define FILL_PAUSE_NS_MAX 20e6
+/* Writing this many zeros takes a fast disk less time than they save a frame. */
+#define SMALL_FRAME_BYTES (16u << 10)
 #define LIGHT_STEP_NS_MIN ESK_NS_PER_S /* A light load takes at least this long for a step. */
 
 struct eski_file *eski_file_create(struct esk_journal *journal, uint64_t number) {
@@ -111,14 +113,22 @@ void eski_files_account(struct esk_journal *journal) {
 
 /* --- Preparing the next file and rolling to it --- */
 
-/* Measures the fill rate: records the elapsed time whenever another 1/PACE_STEPS of the current
- * file has been written. */
+static void begin_step(struct esk_journal *journal) {
+    journal->rotation.pace_position = eski_file_counted_bytes(journal->rotation.current);
+    journal->rotation.pace_sequence = journal->commit.sequence_next;
+    journal->rotation.pace_since_ns = esk_loop_now_ns(journal->options.loop);
+}
+
+/* Measures the load whenever another 1/PACE_STEPS of the current file has been written. */
 static void record_pace(struct esk_journal *journal, uint64_t now) {
-    uint64_t position = eski_file_counted_bytes(journal->rotation.current);
-    if (position >= journal->rotation.pace_position + journal->options.file_bytes / PACE_STEPS) {
-        journal->rotation.pace_ns = now - journal->rotation.pace_since_ns;
-        journal->rotation.pace_position = position;
-        journal->rotation.pace_since_ns = now;
+    struct eski_journal_rotation *rotation = &journal->rotation;
+    const uint64_t position = eski_file_counted_bytes(rotation->current);
+    if (position >= rotation->pace_position + journal->options.file_bytes / PACE_STEPS) {
+        const uint64_t frames = journal->commit.sequence_next - rotation->pace_sequence;
+        rotation->has_small_frames =
+            position - rotation->pace_position <= frames * SMALL_FRAME_BYTES;
+        rotation->pace_ns = now - rotation->pace_since_ns;
+        begin_step(journal);
     }
 }
 
@@ -141,6 +151,16 @@ bool eski_journal_favours_latency(const struct esk_journal *journal) {
                                          esk_loop_now_ns(journal->options.loop));
 }
 
+/* Returns whether zeros are worth their bandwidth at any pace. They cost in proportion to the
+ * bytes, and an unfilled file in proportion to the writes. One record at a time has a high pace on
+ * a fast disk, because each frame takes a whole block. */
+static bool needs_zeros(const struct esk_journal *journal) {
+    return eski_journal_favours_latency(journal) ||
+           (journal->rotation.has_small_frames && journal->mode != ESKI_MODE_RELAXED &&
+            esk_disk_load_is_fast_and_light(esk_disk_load_of(journal->options.scheduler),
+                                            esk_loop_now_ns(journal->options.loop)));
+}
+
 /* Returns whether frames go to unfilled blocks, although the disk has bandwidth to spare, or the
  * load is so light that each file could be filled while half of the previous one is written. */
 static bool wants_filled_file(const struct esk_journal *journal) {
@@ -152,7 +172,7 @@ static bool wants_filled_file(const struct esk_journal *journal) {
     }
     uint64_t slices = journal->options.file_bytes / PACE_STEPS / ESKI_FILL_SLICE_BYTES;
     uint64_t step_ns = 2 * slices * ESKI_FILL_SHARE * rotation->fastest_slice_ns;
-    return eski_journal_favours_latency(journal) ||
+    return needs_zeros(journal) ||
            esk_loop_now_ns(journal->options.loop) - rotation->pace_since_ns >=
                ESK_MAX(step_ns, LIGHT_STEP_NS_MIN);
 }
@@ -166,8 +186,8 @@ static uint64_t next_file_bytes(const struct esk_journal *journal) {
     uint64_t bytes = FIRST_FILE_BYTES;
     grown = wants_filled_file(journal) ? 0 : grown; /* A small file is ready sooner. */
     while (bytes < options->file_bytes &&
-           (bytes < grown || (time_to_write_ns(journal, bytes) < FILE_LIFE_NS &&
-                              !eski_journal_favours_latency(journal)))) {
+           (bytes < grown ||
+            (time_to_write_ns(journal, bytes) < FILE_LIFE_NS && !needs_zeros(journal)))) {
         bytes *= 2;
     }
     return ESK_MIN(bytes, options->file_bytes);
@@ -248,8 +268,7 @@ void eski_files_prepare(struct esk_journal *journal) {
                           memory_order_relaxed);
     atomic_store_explicit(&journal->rotation.fill_left_ns, (uint64_t)left_ns, memory_order_relaxed);
     atomic_store_explicit(&journal->rotation.always_fills,
-                          eski_journal_favours_latency(journal) &&
-                              !journal->rotation.is_short_of_space,
+                          needs_zeros(journal) && !journal->rotation.is_short_of_space,
                           memory_order_relaxed);
     if (!wanted || journal->rotation.next || journal->rotation.preparing ||
         journal->state != ESKI_JOURNAL_RUNNING || journal->commit.stalled > 0 ||
@@ -355,8 +374,7 @@ bool eski_files_roll(struct esk_journal *journal, size_t frame_bytes) {
     journal->rotation.is_fill_too_slow = false;
     journal->rotation.current = journal->rotation.next;
     journal->rotation.next = NULL;
-    journal->rotation.pace_position = journal->rotation.current->position;
-    journal->rotation.pace_since_ns = esk_loop_now_ns(journal->options.loop);
+    begin_step(journal);
     esk_list_append(&journal->rotation.files, &journal->rotation.current->link);
     return true;
 }

@@ -103,6 +103,8 @@ struct eski_journal_rotation {
     /* When the journal began to fill the current step, which is 1/PACE_STEPS of a file. */
     uint64_t pace_since_ns;
     uint64_t pace_position; /* The file position at which the current step began. */
+    uint64_t pace_sequence; /* The sequence of the current step's first frame. */
+    bool has_small_frames;  /* The previous step had so many frames that zeros pay off. */
     uint64_t pace_ns;       /* How long the previous step took to fill; initially UINT64_MAX. */
 };
 

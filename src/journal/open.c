@@ -261,7 +261,7 @@ static struct esk_journal *create(const struct esk_journal_options *options,
     journal->rotation.pace_ns = UINT64_MAX;
     atomic_init(&journal->abandon, false);
     journal->rotation.number_next = recovery->number_max + 2;
-    journal->commit.sequence_next = recovery->sequence + 1;
+    journal->rotation.pace_sequence = journal->commit.sequence_next = recovery->sequence + 1;
     journal->rotation.current = eski_file_create(journal, recovery->number_max + 1);
     journal->rotation.current->reserved_bytes = recovery->reserved_bytes;
     journal->rotation.header.generation = recovery->generation + !ESK_MUTATED(NO_GENERATION);
