@@ -135,6 +135,8 @@
     X(EARLY_DESPITE_TOPIC_FLUSH, "a flush that flush_messages demands is not awaited")             \
     X(EARLY_DESPITE_MIN_IN_SYNC, "a response does not wait for min.insync.replicas flushes")       \
     X(STOP_SKIPS_EARLY, "a stop succeeds although an early batch cannot be flushed")               \
+    X(DEFERRAL_UNBOUNDED, "a batch that nobody reads waits for another write without a limit")     \
+    X(READER_AWAITS_DEFERRAL, "a reader of early batches does not start their flush")              \
     X(BARRIER_SKIPS_EARLY, "a read barrier does not wait for early batches")                       \
     X(QUERY_SKIPS_EARLY, "an offset query does not wait for early batches")                        \
     X(QUERY_REPORTS_EARLY, "an offset query reports the end of the uncommitted batches")           \
@@ -144,6 +146,7 @@
 
 #define ESK_CACHING_REACHED_TABLE(X)                                                               \
     X(EARLY_RESPONSE, "a batch is acknowledged before its commit")                                 \
+    X(FLUSH_DEFERRED, "the flush of an early batch is deferred")                                   \
     X(EARLY_BATCH_AWAITED, "a reader waits until an early batch is applied")                       \
     X(EARLY_BATCH_LOST, "a crash of a majority loses an acknowledged batch")
 

@@ -19,12 +19,11 @@
 #include "base/checked.h"
 #include "base/min_max.h"
 #include "base/mutation.h"
+#include "journal/deferral.h"
 #include "platform/huge_page.h"
 
 #include <stdlib.h>
 
-/* With this many bytes queued, a second write starts even while a first write is in flight. */
-#define SECOND_WRITE_BYTES (64u << 10)
 /* A larger frame is built in a huge page, which the kernel writes with less work. */
 #define SMALL_PAGES_BYTES_MAX (256u << 10)
 
@@ -368,6 +367,7 @@ static void build_frame(struct esk_journal *journal, struct eski_write_slot *slo
     slot->copy_count = 0;
     slot->compresses = eski_frame_should_compress(journal, bytes + relocated);
     journal->commit.want_empty = false;
+    eski_deferral_end(journal);
     uint32_t records = 0;
     uint8_t *at = put_queue(journal, slot, slot->buffer + ESKI_FRAME_HEADER_BYTES, count, &records);
     at = put_relocated(journal, at, relocated, &records);
@@ -406,12 +406,15 @@ static void enter_next_mode(struct esk_journal *journal) {
 }
 
 /* Returns true if a frame should be built now. While a write is in flight, a second write starts
- * only when as much data is queued as is in flight, or SECOND_WRITE_BYTES. Smaller frames would
- * double the CPU spent on writes and still could not be acknowledged before the first write. A
- * disk that favours latency needs only half as much. */
+ * only when as much data is queued as is in flight, or ESKI_SECOND_WRITE_BYTES. Smaller frames
+ * would double the CPU spent on writes and still could not be acknowledged before the first write.
+ * A disk that favours latency needs only half as much. */
 static bool is_due(const struct esk_journal *journal) {
     if ((journal->commit.frame_count > 0 || journal->sync.is_running) &&
         next_mode(journal) != journal->mode) {
+        return false;
+    }
+    if (esk_journal_is_deferring(journal)) {
         return false;
     }
     if (journal->commit.frame_count == 0) {
@@ -421,7 +424,7 @@ static bool is_due(const struct esk_journal *journal) {
     uint64_t waiting = journal->commit.position - journal->commit.built_position;
     uint64_t out = journal->commit.built_position - journal->commit.written_position;
     out /= eski_journal_favours_latency(journal) ? 2 : 1;
-    return waiting > 0 && (waiting >= out || waiting >= SECOND_WRITE_BYTES);
+    return waiting > 0 && (waiting >= out || waiting >= ESKI_SECOND_WRITE_BYTES);
 }
 
 static void build_run(struct esk_mail *mail) {

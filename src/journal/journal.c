@@ -412,6 +412,7 @@ void esk_journal_close(struct esk_journal *journal, void (*done)(void *context),
     assert_in_loop(journal);
     eski_journal_set_state(journal, eski_journal_has_failed(journal) ? ESKI_JOURNAL_CLOSING_FAILED
                                                                      : ESKI_JOURNAL_CLOSING);
+    eski_deferral_end(journal);
     journal->done = done;
     journal->done_context = context;
     journal->close_posted = true;

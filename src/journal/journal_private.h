@@ -15,6 +15,9 @@
 #define ESKI_COPY_BYTES_MIN (64u << 10)
 /* The largest frame that the loop submits itself, which costs at most 20 us of CPU. */
 #define ESKI_BEGIN_BYTES_MAX (128u << 10)
+/* With this many bytes queued, a write starts even if another is in flight, or they are
+ * deferred. */
+#define ESKI_SECOND_WRITE_BYTES (64u << 10)
 /* The bytes of group states relocated per frame: about 350 states, which take 30 us. */
 #define ESKI_RELOCATE_BYTES (64u << 10)
 
@@ -151,7 +154,9 @@ struct eski_journal_commit {
     uint64_t built_position;
     uint64_t written_sequence, written_position;
     uint64_t durable_sequence, durable_position;
-    bool want_empty; /* The next frame is built even without an append. */
+    uint64_t deferred_bytes;         /* The size of the queue's deferred appends (deferral.h). */
+    struct esk_timer deferral_timer; /* Runs while deferred_bytes is not 0. */
+    bool want_empty;                 /* The next frame is built even without an append. */
     struct esk_mail build_mail, deliver_mail;
     bool build_posted, deliver_posted;
     struct eski_frame_compressor compressor;
@@ -223,6 +228,9 @@ void eski_slot_post(struct eski_write_slot *slot);
 void eski_slot_drop_buffer(struct eski_write_slot *slot);
 struct eski_write_slot *eski_slot_free(struct esk_journal *journal);
 size_t eski_append_size(const struct esk_journal_append *append);
+
+/* Ends the deferral of the queued appends, but schedules no frame. Defined in deferral.c. */
+void eski_deferral_end(struct esk_journal *journal);
 
 /* --- compression.c --- */
 bool eski_frame_should_compress(const struct esk_journal *journal, size_t frame_bytes);

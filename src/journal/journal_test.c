@@ -2,6 +2,8 @@
 /* Tests a running journal on an in-memory disk: callback order, files, limits and failures. */
 #include "support/journal/journal_fixture.h"
 
+#include "journal/deferral.h"
+
 static struct fixture f;
 
 static int setup(void **unused) {
@@ -43,6 +45,18 @@ static void appends_of_one_iteration_share_a_write(void **unused) {
     fake_run_loop(&f.fake);
     assert_int_equal(f.told_durable, 10);
     assert_int_equal(esk_counter_get(&f.metrics.flushes), 1);
+}
+
+static void deferred_appends_wait_until_they_are_worth_a_write(void **unused) {
+    (void)unused;
+    static const uint8_t payload[ESKI_SECOND_WRITE_BYTES / 4];
+    for (uint64_t i = 1; i <= 4; i++) {
+        assert_int_equal(f.told_durable, 0);
+        struct entry *entry = append_bytes(&f, 7, i, esk_slice(payload, sizeof(payload)));
+        esk_journal_defer(f.journal, &entry->append);
+        fake_run_all(&f.fake);
+    }
+    assert_int_equal(f.told_durable, 4);
 }
 
 static void appends_gather_while_all_slots_are_busy(void **unused) {
@@ -251,6 +265,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(an_append_is_reported_once_durable_and_replayed),
         TEST(appends_of_one_iteration_share_a_write),
+        TEST(deferred_appends_wait_until_they_are_worth_a_write),
         TEST(appends_gather_while_all_slots_are_busy),
         TEST(a_later_write_acknowledges_nothing_while_an_earlier_one_is_out),
         TEST(a_write_without_its_earlier_one_is_cut),

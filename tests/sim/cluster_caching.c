@@ -2,7 +2,8 @@
 /* Checks the rules of write caching on a topic of its own, on one broker or on three. A round first
  * reads each record directly after its acknowledgement. It then writes while too few disks work for
  * a commit, so that every acknowledgement is an early one, and ends with a stop or a crash of all
- * nodes. cluster.h defines nodes and actors. */
+ * nodes. One broker often gets its writes long after the last read, so that it defers their
+ * flushes. cluster.h defines nodes and actors. */
 #include "cluster.h"
 
 #include "base/min_max.h"
@@ -13,7 +14,9 @@
 #include "broker/offsets/trim.h"
 #include "broker/produce/append.h"
 #include "broker/topics/partition_stats.h"
+#include "journal/deferral.h"
 #include "model/record_batch.h"
+#include "partition/log/state.h"
 #include "partition/replicas.h"
 
 #include <inttypes.h>
@@ -23,6 +26,8 @@
 #define RECOVERY_NS (30 * ESK_NS_PER_S)
 /* The bound of 100 ms, and the time that a response takes from its shard to the client's. */
 #define EARLY_SPAN_NS (120 * ESK_NS_PER_MS)
+#define UNREAD_NS (11 * ESK_NS_PER_S) /* After this time, a partition has no recent reader. */
+#define DEFERRED_FLUSH_NS (50 * ESK_NS_PER_MS) /* This suffices for a deferral and its flush. */
 
 enum write_kind { PLAIN, KAFKA, SEQUENCED, CONDITIONAL, STRICT, WRITE_KINDS };
 enum read_kind { BARRIER, QUERY, TRIM, STATS, CONSUME, FETCH, FETCH_BEHIND, READ_KINDS };
@@ -64,7 +69,7 @@ struct probe {
     enum write_kind next_kind;
     uint64_t next_offset; /* Where the next record goes, unless a write has failed. */
     bool is_hung;         /* Nothing can commit. */
-    bool is_disk_full;
+    bool is_unread;       /* No read follows an acknowledgement. */
     uint64_t first_early_ns;
     struct operation *early[HUNG_WRITES];
     size_t early_count;
@@ -162,6 +167,8 @@ static void begin_read(struct operation *operation, enum read_kind kind) {
     if (kind == BARRIER) {
         esk_partition_read_barrier(esk_log_shard_find(shard->owned->log, group_id),
                                    &operation->barrier);
+        expect(operation->probe, !esk_journal_is_deferring(shard->owned->log->journal),
+               "a flush stays deferred although a read barrier waits for it");
     } else if (kind == QUERY) {
         operation->trim.queries.no_forwarding =
             sim_one_in(operation->probe->actor.cluster->random, 2);
@@ -207,9 +214,11 @@ static void take_response(struct operation *operation, enum esk_err err, uint64_
     } else {
         history_record_acknowledge(&cluster->model, operation->id, offset);
     }
-    /* A waiting reader would itself keep a stop on a full disk from succeeding. */
-    if (operation->ends_step || (operation->probe->is_hung && !operation->probe->is_disk_full &&
-                                 !operation->shard->stopping)) {
+    if (operation->probe->is_unread) {
+        if (operation->ends_step) {
+            take_end(operation, ESK_OK, offset + 1, "");
+        }
+    } else if (operation->ends_step || !operation->shard->stopping) {
         /* A stop does not wait for a read barrier, which is no operation of the broker. */
         begin_read(operation, (enum read_kind)sim_between(cluster->random, !operation->ends_step,
                                                           READ_KINDS - 1));
@@ -359,6 +368,15 @@ static void check_log(struct probe *probe) {
     probe->next_offset = probe->reading.next;
 }
 
+static bool may_wait_until_unread(struct probe *probe) {
+    struct cluster *cluster = probe->actor.cluster;
+    const bool waits = cluster->is_alone && sim_one_in(cluster->random, 2);
+    if (waits) {
+        cluster_pass_time(cluster, UNREAD_NS);
+    }
+    return waits;
+}
+
 static void read_own_writes(struct probe *probe) {
     struct cluster *cluster = probe->actor.cluster;
     const uint64_t flush_ns = sim_between(cluster->random, 1, 50) * ESK_NS_PER_MS;
@@ -367,6 +385,7 @@ static void read_own_writes(struct probe *probe) {
     }
     for (int left = 10; left > 0 && !cluster->run->failed; left--) {
         require(probe, find_leader, "the election of a leader");
+        (void)may_wait_until_unread(probe);
         probe->next_kind = (enum write_kind)sim_below(cluster->random, KAFKA + 1);
         probe->actor.step = write_record;
         (void)cluster_actor_call(&probe->actor,
@@ -389,6 +408,8 @@ static void write_without_commits(struct probe *probe, bool fills_disk) {
     struct cluster_node *leader = cluster_node_of(cluster, probe->leader);
     const bool spares_leader = !cluster->is_alone && sim_one_in(cluster->random, 2);
     const uint64_t durable_at = sim_below(cluster->random, 2 * HUNG_WRITES) / 4;
+    /* A waiting reader would itself keep a stop on a full disk from succeeding. */
+    probe->is_unread = may_wait_until_unread(probe) || fills_disk;
     CLUSTER_EACH_NODE(cluster, node) {
         struct sim_world *world = world_of(node, cluster);
         if (fills_disk) { /* The broker learns of that only from a failed write. */
@@ -399,7 +420,6 @@ static void write_without_commits(struct probe *probe, bool fills_disk) {
         }
     }
     probe->is_hung = true;
-    probe->is_disk_full = fills_disk;
     probe->early_count = 0;
     probe->actor.step = write_record;
     for (uint64_t i = 0; i < (fills_disk ? 1 : HUNG_WRITES); i++) {
@@ -451,10 +471,25 @@ static bool end_processes(struct probe *probe, enum ending ending) {
     return may_lose;
 }
 
+/* Neither a reader nor another write starts the flush, but a power loss must find it done. */
+static void write_unread_record(struct probe *probe) {
+    struct cluster *cluster = probe->actor.cluster;
+    require(probe, find_leader, "the election of a leader");
+    cluster_pass_time(cluster, UNREAD_NS);
+    probe->is_unread = true;
+    probe->next_kind = PLAIN;
+    require(probe, write_record, "a write");
+    cluster_pass_time(cluster, DEFERRED_FLUSH_NS);
+    (void)end_processes(probe, POWER_OFF_ALL);
+    cluster_pass_time(cluster, ESK_NS_PER_S);
+    check_log(probe);
+}
+
 static void run_round(struct probe *probe) {
     struct cluster *cluster = probe->actor.cluster;
     const enum ending ending =
         (enum ending)sim_below(cluster->random, cluster->is_alone ? ENDINGS : STOP_ON_FULL_DISK);
+    probe->is_unread = false;
     read_own_writes(probe);
     cluster_pass_time(cluster, ESK_NS_PER_S);
     check_log(probe);
@@ -494,6 +529,9 @@ void cluster_probe_write_caching(struct cluster *cluster) {
     require(probe, create_topic, "the creation of a topic");
     for (int left = 3; left > 0 && !cluster->run->failed; left--) {
         run_round(probe);
+    }
+    if (cluster->is_alone && !cluster->run->failed) {
+        write_unread_record(probe);
     }
 }
 

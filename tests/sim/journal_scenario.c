@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "base/min_max.h"
 #include "base/time_units.h"
+#include "journal/deferral.h"
 #include "platform/descriptors.h"
 
 #include <inttypes.h>
@@ -190,6 +191,11 @@ static void append_entry(struct journal_sim *journal_sim, uint64_t group_id, uin
     own->append.records = (uint32_t)sim_scaled(random, 10);
     sim_trace(&journal_sim->run->world, "append", "", group_id, index);
     esk_journal_append(journal_sim->journal, &own->append);
+    if (sim_one_in(random, 3)) {
+        esk_journal_defer(journal_sim->journal, &own->append);
+    } else if (sim_one_in(random, 10)) {
+        esk_journal_expedite(journal_sim->journal);
+    }
 }
 
 static struct esk_raft_group_state make_state(struct journal_sim *journal_sim, uint64_t group_id,

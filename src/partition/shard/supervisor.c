@@ -8,6 +8,7 @@
 
 #include "base/mutation.h"
 #include "base/time_units.h"
+#include "journal/deferral.h"
 #include "partition/repair/repair.h"
 #include "partition/replication/replication.h"
 
@@ -103,6 +104,9 @@ void esk_log_shard_end_waits(struct esk_log_shard *shard) {
         esk_timer_start(shard->loop, &shard->stop_timer, esk_loop_now_ns(shard->loop) + TIMEOUT_NS);
     }
     shard->no_waits = true;
+    if (!esk_list_empty(&shard->early.batches)) {
+        esk_journal_expedite(shard->journal);
+    }
     shard->cleaner->stop(shard);
     eski_repairs_stop(shard);
     size_t position = 0;

@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Write caching: acknowledges a batch as soon as every voter has it in memory. Nothing else
- * changes. The flush starts as usual, Raft counts only durable entries, and readers see only
- * applied ones. partition/write_caching.h defines early batches, and replication/receipts.c the
- * followers' receipts.
+/* Write caching: acknowledges a batch as soon as every voter has it in memory. Raft still counts
+ * only durable entries, and readers see only applied ones. partition/write_caching.h defines early
+ * batches, and replication/receipts.c the followers' receipts.
+ *
+ * With a single replica, the flush of an early batch is deferred (journal/deferral.h) unless the
+ * partition has a reader. Whoever begins to read or to wait expedites the flush, and so does a
+ * stop. With several replicas, the flush starts as usual.
  *
  * A majority in memory would not be enough. One of its nodes could lose the batch in a crash, and
  * then elect a leader together with the nodes that never had it. If every voter has the batch, a
@@ -16,6 +19,7 @@
 #include "base/min_max.h"
 #include "base/mutation.h"
 #include "base/time_units.h"
+#include "journal/deferral.h"
 #include "partition/log/raft/raft.h"
 
 /* A wait fails once an early batch has this age, because the disk is then full or hangs. */
@@ -96,6 +100,12 @@ static bool has_old_early_batch(const struct esk_log_shard *shard) {
            !ESK_MUTATED(EARLY_UNBOUNDED);
 }
 
+/* A recent reader counts too, because it is probably between two requests. */
+static bool is_awaited(const struct esk_partition *partition) {
+    return eski_partition_is_read(partition) || !esk_list_empty(&partition->reads) ||
+           !esk_list_empty(&partition->watches);
+}
+
 static void acknowledge(struct eski_pending_entry *pending) {
     struct esk_partition *partition = pending->partition;
     struct esk_log_shard *shard = partition->shard;
@@ -110,6 +120,10 @@ static void acknowledge(struct eski_pending_entry *pending) {
     pending->submit = NULL;
     submit->base_offset = pending->entry.base_offset;
     submit->is_early = true;
+    if (partition->replica == NULL && !is_awaited(partition)) {
+        ESK_REACHED(FLUSH_DEFERRED);
+        esk_journal_defer(shard->journal, &pending->append);
+    }
     eski_submit_end(submit, ESK_OK);
 }
 
@@ -231,6 +245,9 @@ void eski_early_batches_await(struct esk_partition *partition, struct esk_read_b
         finish_wait(partition, wait, overdue_err(partition));
     } else {
         ESK_REACHED(EARLY_BATCH_AWAITED);
+        if (!ESK_MUTATED(READER_AWAITS_DEFERRAL)) {
+            esk_journal_expedite(shard->journal);
+        }
         wait->early_index = partition->early.last_index;
         esk_list_append(&partition->early.waits, &wait->link);
         if (shard->early.wait_count++ == 0) {

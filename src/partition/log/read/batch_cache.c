@@ -4,6 +4,7 @@
 
 #include "base/min_max.h"
 #include "base/time_units.h"
+#include "journal/deferral.h"
 #include "storage/segment/readahead.h"
 
 /* A batch is cached for this long after it became readable. The timer may double the time. */
@@ -23,6 +24,9 @@ static uint64_t now_ns(const struct esk_partition *partition) {
 
 void eski_batch_cache_note_read(struct esk_partition *partition) {
     partition->cached.read_until_ns = now_ns(partition) + READ_NS;
+    if (partition->early.last != NULL) { /* Its flush may be deferred (early_responses.c). */
+        esk_journal_expedite(partition->shard->journal);
+    }
 }
 
 void eski_batch_cache_note_miss(struct esk_partition *partition) {
