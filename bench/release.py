@@ -6,6 +6,7 @@ the steps that are already recorded on this release are left out. A failed step 
 others, but makes the exit code 1. Other options, such as --quick, go to the benchmarks.
 """
 import argparse
+import os
 import subprocess
 import sys
 import time
@@ -19,8 +20,17 @@ def recorded_releases(step: str) -> str:
     return tables.releases_of(report.headlines_of(report.load(), [step]))
 
 
+def missing_input(step: str) -> str:
+    """Returns why the step cannot run in this environment, or an empty text."""
+    return " and ".join(f"{name} must name {what}"
+                        for name, what in report.STEPS[step].get("needs", {}).items()
+                        if not os.environ.get(name))
+
+
 def run_step(step: str, options: list[str]) -> tuple[bool, str]:
     """Returns whether the step has passed, and a line for the summary."""
+    if missing := missing_input(step):
+        return False, f"{step}: NOT RUN, because {missing}"
     name, *arguments = report.STEPS[step]["command"].split()
     before, began = report.load().get(step), time.monotonic()
     # Unlike subprocess.run, this lets the benchmark unmount its volumes after a Ctrl-C.
@@ -49,6 +59,8 @@ def main() -> int:
     for step in steps:
         print(f"{step:<16}{report.STEPS[step]['minutes']:>5} minutes, recorded on "
               f"{recorded_releases(step) or 'no release'}")
+        if missing := missing_input(step):
+            print(f"  This step will not run, because {missing}.")
     print(f"{len(steps)} of {len(report.STEPS)} steps, about "
           f"{sum(report.STEPS[step]['minutes'] for step in steps):.0f} minutes")
     if arguments.list:

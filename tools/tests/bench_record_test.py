@@ -272,6 +272,11 @@ if "--record" in sys.argv:
     assert steps_run("--record") == (0, [])
     assert steps_run("--record", "--step", "start") == (0, ["start"])
     assert steps_run("--record", "--again") == (0, ["first", "mirror", "start"])
+    monkeypatch.setitem(report.STEPS["mirror"], "needs", {"BENCH_PEER": "a folder"})
+    assert steps_run("--record", "--again") == (1, ["first", "start"])
+    assert "mirror: NOT RUN, because BENCH_PEER must name a folder" in capsys.readouterr().out
+    monkeypatch.setenv("BENCH_PEER", "peer")
+    assert steps_run("--step", "mirror") == (0, ["mirror"])
 
 
 def test_the_readme_has_one_figure_in_each_cell(files):
