@@ -14,7 +14,7 @@ from typing import Any
 
 from lib import Run, fio
 from peers import brokers, mixed
-from peers.brokers import CLOUD_VOLUME, ONE_NODE, THREE_NODES, Setup, Target
+from peers.brokers import CLOUD_VOLUME, ONE_NODE, THREE_NODES, THROTTLED_DISK, Setup, Target
 from peers.mixed import Load, Rounds
 
 LIMITED = Setup(memory_bytes=2 << 30, esker_options=["--retention-interval=5s"],
@@ -91,6 +91,8 @@ CASES = {
     **{f"volume-{rate // 1000}k": Case(
         Load(f"{rate:,}/s on a cloud volume", 100, rate, keyed=True, seconds=5), setup=CLOUD_VOLUME)
        for rate in (20000, 40000, 60000, 80000)},
+    "throttled-80k": Case(Load("80,000/s on a throttled disk", 100, 80000, keyed=True, seconds=5),
+                          setup=THROTTLED_DISK),
     "backlog": Case(Load("draining a backlog of 4 GiB beside 5,000/s", 16, 5000), setup=LIMITED,
                     take_rounds=drain_backlog),
     "long-20k": Case(

@@ -12,6 +12,10 @@ class Disk:
         device = pathlib.Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}").resolve()
         self.device = device.parent if (device / "partition").exists() else device
 
+    def number(self) -> str:
+        """MAJOR:MINOR"""
+        return (self.device / "dev").read_text(encoding="ascii").strip()
+
     def writes(self) -> int:
         """The write requests that the device has completed."""
         return int((self.device / "stat").read_text(encoding="ascii").split()[4])

@@ -16,11 +16,12 @@ from harness.cluster import Cluster
 from harness.kafka import KafkaClient
 from harness.kafka_cluster import PASSWORD, keystore
 from harness.kafka_node import PATIENCE_S, KafkaNode
-from harness.volume import BYTES_PER_SECOND, Volume, simulated_volume
+from harness.volume import BYTES_PER_SECOND, OPERATIONS_PER_SECOND, Volume, simulated_volume
 from harness.waiting import attempts
 from interop.clients import jars
 from lib import report
-from lib.cgroup import memory_limit
+from lib.cgroup import memory_limit, write_limit
+from lib.disk import Disk
 
 JVM = ["-Xmx1G", "-Xms1G", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
        "-XX:InitiatingHeapOccupancyPercent=35", "-XX:MaxInlineLevel=15",
@@ -49,6 +50,7 @@ class Setup:
     nodes: int = 1
     file_system: str | None = None  # of each node's cloud volume; None is the machine's disk
     bytes_per_second: int = BYTES_PER_SECOND  # of such a volume
+    is_throttled: bool = False  # The kernel gives the machine's disk such a volume's limits.
     memory_bytes: int = 0  # a limit for all nodes together, which includes their page cache
     has_tls: bool = False  # only for a single node
     esker_options: Sequence[str] = ()
@@ -58,6 +60,7 @@ class Setup:
 ONE_NODE = Setup()
 THREE_NODES = Setup(nodes=3, kafka_settings={"min.insync.replicas": 2})
 CLOUD_VOLUME = Setup(file_system="ext4", kafka_settings=PROMPT_GROUPS)
+THROTTLED_DISK = Setup(is_throttled=True)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -212,6 +215,9 @@ class Launcher(contextlib.ExitStack):
         server = None
         if self.setup.memory_bytes:
             self.wrapper = self.enter_context(memory_limit(self.setup.memory_bytes))
+        elif self.setup.is_throttled:
+            self.wrapper = self.enter_context(write_limit(
+                Disk(self.run.folder).number(), self.setup.bytes_per_second, OPERATIONS_PER_SECOND))
         if self.setup.has_tls:
             authority = Authority(self.new_folder() / "certificates")
             server, options["ca"] = authority.server(), authority.certificate

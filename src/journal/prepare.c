@@ -16,6 +16,7 @@
 #include "base/memory.h"
 #include "base/min_max.h"
 #include "base/mutation.h"
+#include "platform/disk_load.h"
 #include "platform/disk_scheduler.h"
 
 #include <inttypes.h>
@@ -245,6 +246,9 @@ static enum esk_err plan_size(struct esk_journal *journal, struct eski_prepare *
  * and whether that needs only a small share of what the disk can do. */
 static bool has_time_to_fill(struct esk_journal *journal, uint64_t bytes, uint64_t slice_ns) {
     const struct eski_journal_rotation *rotation = &journal->rotation;
+    if (esk_disk_load_of(journal->options.scheduler)->compression.is_on) {
+        return false; /* However quick its writes are, the disk has no bandwidth to spare. */
+    }
     const uint64_t fastest_ns = rotation->fastest_slice_ns;
     uint64_t each_ns = ESK_MAX(ESKI_FILL_SHARE * fastest_ns, slice_ns + ESKI_FILL_PAUSE_NS_MIN);
     return (bytes + ESKI_FILL_SLICE_BYTES - 1) / ESKI_FILL_SLICE_BYTES * each_ns <=

@@ -5,35 +5,27 @@
 #include "base/min_max.h"
 #include "base/time_units.h"
 
-#define BEGIN_NS (300 * ESK_NS_PER_MS)
+#define SAMPLE_NS ESK_NS_PER_S /* An older sample may be of another load. */
 #define END_NS (2 * ESK_NS_PER_S)
 #define BARRED_NS (60 * ESK_NS_PER_S)
 /* Shares of the disk's rate. The rest of it is for checkpoints and for the file system. */
-#define BEGIN_SHARE 0.3
-#define EARLY_SHARE 0.36
+#define BEGIN_SHARE 0.36
+#define WAITING_SHARE 0.3
 #define END_SHARE 0.25
 #define USABLE_SHARE 0.92
 #define STORED_SHARE_MAX 0.5
 #define LONG_WAIT_S 0.04
-/* At its bandwidth limit, a disk has slow flushes in only about half of the periods, so they count
- * for this long. It is less than BEGIN_NS, so that one slow period does not begin compression. */
-#define SLOW_FLUSHES_NS (250 * ESK_NS_PER_MS)
+/* Direct writes to many partitions take this long, so ending compression helps no shorter wait. */
+#define FAILED_WAIT_S 0.12
 /* Producers that wait long send in bursts, so the rate and the backlog are averaged. */
 #define AVERAGE_NS (400 * ESK_NS_PER_MS)
 
-static bool waits_long(const struct esk_disk_compression *compression) {
-    return compression->backlog_mb > LONG_WAIT_S * compression->rate;
-}
-
-static bool is_about_to_wait(const struct esk_disk_compression *compression,
-                             const struct esk_disk_demand *demand, uint64_t now_ns) {
-    return now_ns < compression->slow_until_ns &&
-           compression->rate > EARLY_SHARE * demand->limit_rate &&
-           demand->journal_rate > compression->rate / 2;
+static bool waits_over(const struct esk_disk_compression *compression, double seconds) {
+    return compression->backlog_mb > seconds * compression->rate;
 }
 
 static bool shrinks_enough(const struct esk_disk_compression *compression) {
-    return compression->has_share && compression->stored_share <= STORED_SHARE_MAX;
+    return compression->stored_share > 0 && compression->stored_share <= STORED_SHARE_MAX;
 }
 
 static bool fits(const struct esk_disk_compression *compression, double rate) {
@@ -49,59 +41,49 @@ static void update_averages(struct esk_disk_compression *compression,
         weight * ((double)demand->backlog_bytes / 1e6 - compression->backlog_mb);
 }
 
-static void update_share(struct esk_disk_compression *compression) {
+static void update_share(struct esk_disk_compression *compression, uint64_t now_ns) {
     const uint64_t offered_bytes = atomic_exchange(&compression->offered_bytes, 0);
     const uint64_t stored_bytes = atomic_exchange(&compression->stored_bytes, 0);
     if (offered_bytes > 0) {
         compression->stored_share = (double)stored_bytes / (double)offered_bytes;
-        compression->has_share = true;
+        compression->sampled_ns = now_ns;
+    } else if (now_ns >= compression->sampled_ns + SAMPLE_NS) {
+        compression->stored_share = 0;
     }
-}
-
-/* Returns whether a change has been indicated for long enough. */
-static bool is_confirmed(struct esk_disk_compression *compression, bool is_indicated,
-                         uint64_t duration_ns) {
-    if (is_indicated) {
-        compression->indicated_ns += duration_ns;
-    } else {
-        compression->indicated_ns -= ESK_MIN(compression->indicated_ns, duration_ns);
-    }
-    return compression->indicated_ns >= (compression->is_on ? END_NS : BEGIN_NS);
 }
 
 static void consider_beginning(struct esk_disk_compression *compression,
                                const struct esk_disk_demand *demand, uint64_t now_ns) {
-    const double least_rate = BEGIN_SHARE * demand->limit_rate;
     const bool has_many_waiting = atomic_exchange(&compression->has_many_waiting, false);
-    if (demand->has_slow_flushes) {
-        compression->slow_until_ns = now_ns + SLOW_FLUSHES_NS;
-    }
-    const bool is_slow = (has_many_waiting && waits_long(compression)) ||
-                         is_about_to_wait(compression, demand, now_ns);
-    const bool is_wanted = now_ns >= compression->barred_until_ns && is_slow &&
-                           compression->rate > least_rate && demand->transfer_rate > least_rate;
-    /* The average lags behind a load that has just begun at the disk's full rate. */
-    const double recent_rate = (demand->accepted_rate + compression->previous_rate) / 2;
-    compression->previous_rate = demand->accepted_rate;
-    compression->wants_sample = is_wanted;
-    compression->has_share &= is_wanted || compression->indicated_ns > 0; /* Or it may be stale. */
-    if (is_confirmed(compression,
-                     is_wanted && fits(compression, ESK_MAX(compression->rate, recent_rate)),
-                     demand->duration_ns)) {
-        compression->is_on = true;
-        compression->indicated_ns = 0;
-    }
+    const bool has_cheap_direct_writes =
+        !has_many_waiting && demand->journal_rate < demand->accepted_rate / 2;
+    const double share =
+        has_many_waiting && waits_over(compression, LONG_WAIT_S) ? WAITING_SHARE : BEGIN_SHARE;
+    const double least_rate = share * demand->limit_rate;
+    /* The average lags behind a load that has just begun, so the last two periods count too. */
+    const double rate = demand->accepted_rate, previous_rate = compression->previous_rate;
+    compression->wants_sample = demand->is_limited && now_ns >= compression->barred_until_ns &&
+                                !has_cheap_direct_writes &&
+                                ESK_MAX(compression->rate, rate) > least_rate;
+    compression->is_on = compression->wants_sample &&
+                         ESK_MAX(compression->rate, previous_rate) > least_rate &&
+                         fits(compression, ESK_MAX(compression->rate, (rate + previous_rate) / 2));
 }
 
 static void consider_ending(struct esk_disk_compression *compression,
                             const struct esk_disk_demand *demand, uint64_t now_ns) {
     const bool is_suitable =
         compression->rate > END_SHARE * demand->limit_rate && shrinks_enough(compression);
-    const bool has_failed =
-        is_suitable && (waits_long(compression) || !fits(compression, compression->rate));
-    if (is_confirmed(compression, has_failed || !is_suitable, demand->duration_ns)) {
+    const bool has_failed = is_suitable && (waits_over(compression, FAILED_WAIT_S) ||
+                                            !fits(compression, compression->rate));
+    if (has_failed || !is_suitable) {
+        compression->useless_ns += demand->duration_ns;
+    } else {
+        compression->useless_ns -= ESK_MIN(compression->useless_ns, demand->duration_ns);
+    }
+    if (compression->useless_ns >= END_NS) {
         compression->is_on = false;
-        compression->indicated_ns = 0;
+        compression->useless_ns = 0;
         compression->barred_until_ns = has_failed ? now_ns + BARRED_NS : 0;
     }
 }
@@ -109,12 +91,13 @@ static void consider_ending(struct esk_disk_compression *compression,
 void esk_disk_compression_note_period(struct esk_disk_compression *compression,
                                       const struct esk_disk_demand *demand, uint64_t now_ns) {
     update_averages(compression, demand);
-    update_share(compression);
+    update_share(compression, now_ns);
     if (compression->is_on) {
         consider_ending(compression, demand, now_ns);
     } else {
         consider_beginning(compression, demand, now_ns);
     }
+    compression->previous_rate = demand->accepted_rate;
 }
 
 bool esk_disk_compression_take_turn(struct esk_disk_compression *compression) {

@@ -6,21 +6,20 @@
  * operations, so a load on many partitions waits a tenth of a second or more for them. With
  * compressed journals, such a load fits the disk again, at the cost of CPU time.
  *
- * Compression begins when all of these have held for a moment:
- * - Batches arrive at more than 30 % of the disk's rate.
- * - The disk is busy, so neither a stall nor the processor is the limit.
- * - The batches wait long and in many partitions, or are about to.
+ * Compression begins by the rate, and not once batches wait. The direct writes that would come
+ * first must create segments and write all memory tails, which takes up to a second. These must
+ * hold:
+ * - The disk is a network volume, or is throttled (disk_throttle.h).
+ * - Batches arrive at more than 36 % of the disk's rate, on average or for two periods in a row. If
+ *   they already wait long in many partitions, 30 % suffice.
+ * - Most bytes are written twice, or many partitions wait. A few get their direct writes in time.
  * - Sample frames shrink by half or more, and the load would then fit.
  *
- * Batches are about to wait if they arrive somewhat faster, and are written twice with slow
- * flushes. The direct writes that would follow must first write all memory tails, which takes up to
- * a second.
- *
  * Compression ends when the load falls below a quarter of the disk's rate, or stops shrinking.
- * Short waits do not end it, because they are its own effect. It also ends if the waits stay long
- * or the load outgrows it, and is then not tried again for a minute, because producers that wait
- * for their responses would make it oscillate. A load above a usual cloud volume's rate is never
- * compressed, which bounds the CPU time.
+ * Short waits do not end it, because they are its own effect. It also ends if the waits stay as
+ * long as those of direct writes or the load outgrows it, and is then not tried again for a minute,
+ * because producers that wait for their responses would make it oscillate. A load above a usual
+ * cloud volume's rate is never compressed, which bounds the CPU time.
  *
  * Periods come one at a time. Any thread may call the other functions, which take no lock. */
 #ifndef ESK_PLATFORM_DISK_COMPRESSION_H
@@ -36,25 +35,23 @@
 struct esk_disk_demand {
     uint64_t duration_ns;
     uint64_t backlog_bytes; /* The batches that are accepted but not yet durable. */
-    double accepted_rate;   /* 0 on a disk that is not slow. */
-    double transfer_rate;
-    double journal_rate; /* The part of it that the journals have written. */
-    bool has_slow_flushes;
-    double limit_rate; /* The highest rate seen, and at least the usual one. */
+    double accepted_rate;
+    double journal_rate; /* What the journals have written. */
+    bool is_limited;     /* The disk is a network volume, or is throttled. */
+    double limit_rate;   /* The highest rate seen, and at least the usual one. */
 };
 
 struct esk_disk_compression {
     atomic_bool is_on, wants_sample;
     atomic_bool has_many_waiting; /* The direct writers set this, and each period clears it. */
     atomic_uint_fast64_t offered_bytes, stored_bytes; /* The frames of this period. */
-    bool has_share;
-    double stored_share; /* The size of the latest compressed frames, relative to their content. */
+    /* The size of the latest compressed frames, relative to their content; 0 if it is unknown. */
+    double stored_share;
+    uint64_t sampled_ns;
     double rate, backlog_mb; /* The averages of the accepted rate and of the backlog. */
     double previous_rate;
-    /* Rises while a change is indicated, and falls otherwise. */
-    uint64_t indicated_ns;
+    uint64_t useless_ns; /* Rises while compression does not help, and falls otherwise. */
     uint64_t barred_until_ns;
-    uint64_t slow_until_ns; /* The latest slow flushes count until then. */
 };
 
 void esk_disk_compression_note_period(struct esk_disk_compression *compression,

@@ -14,7 +14,7 @@
 /* How a load behaves on a disk of 125 MB/s, without and with compression. */
 struct load {
     double rate, wait_s, compressed_wait_s, stored_share;
-    bool is_stalled, is_written_twice_slowly;
+    bool is_unlimited, is_written_twice;
     bool has_few_partitions;
 };
 
@@ -47,10 +47,8 @@ static int run_for(int seconds, struct load load) {
         const struct esk_disk_demand demand = {.duration_ns = PERIOD_NS,
                                                .backlog_bytes = (uint64_t)(rate * wait_s * 1e6),
                                                .accepted_rate = rate,
-                                               .transfer_rate = load.is_stalled ? 0 : load.rate,
-                                               .journal_rate =
-                                                   load.is_written_twice_slowly ? rate : 0,
-                                               .has_slow_flushes = load.is_written_twice_slowly,
+                                               .journal_rate = load.is_written_twice ? rate : 0,
+                                               .is_limited = !load.is_unlimited,
                                                .limit_rate = 125};
         compression.has_many_waiting = !load.has_few_partitions;
         clock_ns += PERIOD_NS;
@@ -73,47 +71,51 @@ static void compression_lasts_as_long_as_its_load(void **state) {
 }
 
 static void a_load_that_needs_no_compression_is_not_even_sampled(void **state) {
-    (void)state;
     const struct load loads[] = {{20, 0.15, 0.02, 0.2, false, false, false},
-                                 {80, 0.015, 0.02, 0.2, false, false, false},
-                                 {80, 1, 0.02, 0.2, true, false, false},
+                                 {80, 1, 0.02, 0.2, true, true, false},
                                  {80, 0.15, 0.02, 0.2, false, false, true},
-                                 {40, 0.015, 0.02, 0.2, false, true, false}};
+                                 {33, 0.015, 0.02, 0.2, false, true, false}};
     for (size_t i = 0; i < sizeof(loads) / sizeof(*loads); i++) {
-        assert_int_equal(run_for(60, loads[i]) + run_for(5, (struct load){0}), 0);
+        setup(state);
+        assert_int_equal(run_for(60, loads[i]), 0);
+        assert_int_equal(frame_count, 0);
     }
-    assert_int_equal(frame_count, 0);
 }
 
-static void slow_flushes_begin_it_before_the_waits_are_long(void **state) {
-    (void)state;
-    assert_int_equal(run_for(60, (struct load){60, 0.015, 0.02, 0.2, false, true, false}), 1);
-}
-
-/* Runs a load that is written twice. In `periods`, each 'x' has slow flushes. */
-static bool begins_with_slow_flushes(const char *periods) {
-    const struct load calm = {80, 0.01, 0.01, 0.2, false, false, false};
-    assert_int_equal(run_for(5, calm), 0);
-    for (const char *period = periods; *period != '\0'; period++) {
-        if (esk_disk_compression_take_turn(&compression)) {
-            esk_disk_compression_note_frame(&compression, 1000, 200);
-        }
-        const struct esk_disk_demand demand = {.duration_ns = PERIOD_NS,
-                                               .accepted_rate = calm.rate,
-                                               .transfer_rate = 125,
-                                               .journal_rate = calm.rate,
-                                               .has_slow_flushes = *period == 'x',
-                                               .limit_rate = 125};
-        esk_disk_compression_note_period(&compression, &demand, clock_ns += PERIOD_NS);
+/* Runs one period of a load that is written twice without any wait. */
+static bool is_on_after(double rate) {
+    if (esk_disk_compression_take_turn(&compression)) {
+        esk_disk_compression_note_frame(&compression, 1000, 200);
     }
+    const struct esk_disk_demand demand = {.duration_ns = PERIOD_NS,
+                                           .accepted_rate = rate,
+                                           .journal_rate = rate,
+                                           .is_limited = true,
+                                           .limit_rate = 125};
+    esk_disk_compression_note_period(&compression, &demand, clock_ns += PERIOD_NS);
     return compression.is_on;
 }
 
-static void flushes_need_not_be_slow_in_every_period(void **state) {
-    assert_false(begins_with_slow_flushes("x.........x.........x........."));
-    assert_true(begins_with_slow_flushes("xx.."));
-    setup(state);
-    assert_true(begins_with_slow_flushes("x.x."));
+static void two_periods_at_a_high_rate_begin_it_before_any_wait(void **state) {
+    (void)state;
+    assert_false(is_on_after(60));
+    assert_true(is_on_after(60));
+    for (int i = 0; i < 600; i++) {
+        assert_true(is_on_after(60));
+    }
+}
+
+static void single_bursts_do_not_begin_it(void **state) {
+    (void)state;
+    for (int i = 0; i < 600; i++) {
+        assert_false(is_on_after(i % 5 == 0 ? 90 : 5));
+    }
+}
+
+static void long_waits_begin_it_at_a_lower_rate(void **state) {
+    (void)state;
+    assert_int_equal(run_for(60, (struct load){41, 0.015, 0.02, 0.2, false, true, false}), 0);
+    assert_int_equal(run_for(60, (struct load){41, 0.15, 0.02, 0.2, false, false, false}), 1);
 }
 
 static void records_that_do_not_shrink_cost_one_sample_in_a_period(void **state) {
@@ -140,6 +142,13 @@ static void compression_that_does_not_help_is_tried_once_a_minute(void **state) 
     assert_int_equal(run_for(60, closed_loop), 2);
 }
 
+static void waits_that_direct_writes_would_lengthen_do_not_end_it(void **state) {
+    (void)state;
+    struct load busy = scattered;
+    busy.compressed_wait_s = 0.08;
+    assert_int_equal(run_for(600, busy), 1);
+}
+
 static void producers_that_speed_up_do_not_make_it_oscillate(void **state) {
     (void)state;
     struct load faster = scattered;
@@ -164,7 +173,7 @@ static void the_sample_of_an_earlier_load_does_not_count(void **state) {
     const struct esk_disk_demand unsampled = {.duration_ns = PERIOD_NS,
                                               .backlog_bytes = 10000000,
                                               .accepted_rate = 80,
-                                              .transfer_rate = 80,
+                                              .is_limited = true,
                                               .limit_rate = 125};
     assert_int_equal(run_for(5, scattered) + run_for(10, (struct load){0}), 2);
     for (int i = 0; i < 50; i++) {
@@ -178,11 +187,13 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(compression_lasts_as_long_as_its_load, setup),
         cmocka_unit_test_setup(a_load_that_needs_no_compression_is_not_even_sampled, setup),
-        cmocka_unit_test_setup(slow_flushes_begin_it_before_the_waits_are_long, setup),
-        cmocka_unit_test_setup(flushes_need_not_be_slow_in_every_period, setup),
+        cmocka_unit_test_setup(two_periods_at_a_high_rate_begin_it_before_any_wait, setup),
+        cmocka_unit_test_setup(single_bursts_do_not_begin_it, setup),
+        cmocka_unit_test_setup(long_waits_begin_it_at_a_lower_rate, setup),
         cmocka_unit_test_setup(records_that_do_not_shrink_cost_one_sample_in_a_period, setup),
         cmocka_unit_test_setup(a_load_at_the_disks_rate_keeps_its_direct_writes, setup),
         cmocka_unit_test_setup(compression_that_does_not_help_is_tried_once_a_minute, setup),
+        cmocka_unit_test_setup(waits_that_direct_writes_would_lengthen_do_not_end_it, setup),
         cmocka_unit_test_setup(producers_that_speed_up_do_not_make_it_oscillate, setup),
         cmocka_unit_test_setup(a_burst_of_random_records_ends_it_only_meanwhile, setup),
         cmocka_unit_test_setup(the_sample_of_an_earlier_load_does_not_count, setup),

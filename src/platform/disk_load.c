@@ -92,8 +92,8 @@ static bool has_slow_flushes(const struct esk_disk_load *load,
 
 static void update_rates(struct esk_disk_load *load, const struct esk_disk_period *period,
                          uint64_t now_ns) {
-    smooth(&load->accepted_rate, atomic_exchange(&load->accepted_bytes, 0), period->duration_ns,
-           ACCEPTED_SPAN_S);
+    const uint64_t accepted_bytes = atomic_exchange(&load->accepted_bytes, 0);
+    smooth(&load->accepted_rate, accepted_bytes, period->duration_ns, ACCEPTED_SPAN_S);
     smooth(&load->rate, period->bytes, period->duration_ns, 1);
     load->rate_max = ESK_MAX(load->rate_max, load->rate);
     const uint64_t low = load->low_mb_per_second;
@@ -102,13 +102,13 @@ static void update_rates(struct esk_disk_load *load, const struct esk_disk_perio
     if (2 * load->accepted_rate > limit) {
         load->above_half_until_ns = now_ns + SHORT_NS / 2;
     }
+    esk_disk_throttle_note_period(&load->throttle, period, load->rate, now_ns);
     const struct esk_disk_demand demand = {
         .duration_ns = period->duration_ns,
         .backlog_bytes = load->backlog_bytes,
-        .accepted_rate = is_slow(load) ? load->accepted_rate : 0,
-        .transfer_rate = rate_of(period, period->bytes),
+        .accepted_rate = rate_of(period, accepted_bytes),
         .journal_rate = rate_of(period, period->flush_bytes),
-        .has_slow_flushes = has_slow_flushes(load, period),
+        .is_limited = is_slow(load) || esk_disk_is_throttled(&load->throttle, now_ns),
         .limit_rate = highest,
     };
     esk_disk_compression_note_period(&load->compression, &demand, now_ns);
@@ -132,6 +132,9 @@ void esk_disk_load_note_period(struct esk_disk_load *load, const struct esk_disk
 }
 
 uint64_t esk_disk_load_break_even_bytes(const struct esk_disk_load *load) {
+    if (load->compression.is_on) { /* The second write is cheap, and the disk is near its limit. */
+        return BREAK_EVEN_UNITS_MAX * load->unit_bytes;
+    }
     uint64_t bytes = load->unit_bytes * load->fastest_flush_ns / FLUSH_NS_PER_UNIT;
     const uint64_t low = load->low_mb_per_second;
     bytes = low > 0 ? bytes * low / ESK_DISK_USUAL_MB_PER_SECOND : bytes;
@@ -168,5 +171,5 @@ bool esk_disk_load_favours_latency(const struct esk_disk_load *load, uint64_t no
 }
 
 bool esk_disk_load_is_fast_and_light(const struct esk_disk_load *load, uint64_t now_ns) {
-    return !is_slow(load) && now_ns >= load->heavy_until_ns;
+    return !is_slow(load) && now_ns >= load->heavy_until_ns && !load->compression.is_on;
 }

@@ -13,7 +13,8 @@
  * size for a second. The disk is assumed to write 125 MB/s, unless it has lately shown a lower
  * limit.
  *
- * On a fast disk, only a backlog of up to one unit is worth writing twice to save a flush.
+ * On a fast disk, only a backlog of up to one unit is worth writing twice to save a flush. While
+ * the journals are compressed, the break-even size is the largest on any disk.
  *
  * The disk's latency is that of its fastest recent flushes. Time is divided into intervals of at
  * least 5 s, and the median of the last seven intervals' fastest flushes counts. So a few seconds
@@ -27,6 +28,7 @@
 #define ESK_PLATFORM_DISK_LOAD_H
 
 #include "platform/disk_compression.h"
+#include "platform/disk_throttle.h"
 #include "platform/disk_window.h"
 
 #include <stdatomic.h>
@@ -58,6 +60,7 @@ struct esk_disk_load {
     double accepted_rate, rate, rate_max;
     /* Batches arrive at more than half of the disk's rate, so not all can be written twice. */
     atomic_uint_fast64_t above_half_until_ns;
+    struct esk_disk_throttle throttle;
     struct esk_disk_compression compression;
 };
 
@@ -69,7 +72,8 @@ void esk_disk_load_note_period(struct esk_disk_load *load, const struct esk_disk
 /* Reports that one shard's part of the backlog has changed. */
 void esk_disk_load_note_backlog(struct esk_disk_load *load, uint64_t before_bytes, uint64_t bytes,
                                 uint64_t now_ns);
-/* Returns whether the disk is not slow, and the backlog has lately been at most one unit. */
+/* Returns whether the disk is not slow, the journals are not compressed, and the backlog has lately
+ * been at most one unit. */
 bool esk_disk_load_is_fast_and_light(const struct esk_disk_load *load, uint64_t now_ns);
 /* Returns false on a disk so fast that the processor limits a producer, and not the latency. */
 bool esk_disk_load_favours_latency(const struct esk_disk_load *load, uint64_t now_ns);

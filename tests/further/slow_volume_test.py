@@ -8,7 +8,7 @@ import pytest
 from harness import all_partitions
 from harness.kafka import batch
 from harness.mounts import keep_mounts_private
-from harness.volume import BYTES_PER_SECOND, cloud_volume, simulated_volume
+from harness.volume import BYTES_PER_SECOND, LATENCY_SECONDS, cloud_volume, simulated_volume
 from harness.waiting import until
 
 SMALL = [str(number) for number in range(40)]  # These flushes show the disk's latency.
@@ -63,8 +63,10 @@ def test_a_given_size_applies_under_any_load(volume, make_broker):
     assert any(is_written_once(client, [], LARGE) for _ in range(3))
 
 
-@pytest.mark.parametrize("choice", ["auto", "off"])
-def test_a_heavy_load_on_many_partitions_gets_compressed_journals(tmp_path, make_broker, choice):
+@pytest.mark.parametrize(("choice", "latency_seconds"),
+                         [("auto", LATENCY_SECONDS), ("auto", 0), ("off", LATENCY_SECONDS)])
+def test_a_heavy_load_on_many_partitions_gets_compressed_journals(tmp_path, make_broker, choice,
+                                                                  latency_seconds, monkeypatch):
     def saves_bytes():
         broker.esk("bench", "produce", "--topic", "t", "--connections", "32", "--records", "16",
                    "--size", "1KiB", "--rate", "3500", "--seconds", "4", "--warmup-seconds", "0",
@@ -72,6 +74,7 @@ def test_a_heavy_load_on_many_partitions_gets_compressed_journals(tmp_path, make
         return b"\nesker_journal_saved_bytes_total 0\n" not in broker.client().get("/metrics").body
 
     keep_mounts_private()
+    monkeypatch.setattr("harness.volume.LATENCY_SECONDS", latency_seconds)
     with cloud_volume(tmp_path) as mount:
         broker = make_broker("--shards", "2", "--journal-compression", choice, "--bind-binary",
                              "127.0.0.1:0", data_dir=mount / "data")

@@ -310,15 +310,14 @@ def test_the_page_has_the_ranges_and_the_median_of_the_ratios(files):
             in report.PAGE.read_text(encoding="utf-8"))
 
 
-@pytest.mark.parametrize("own, parent, file", [
-    ("4:memory:/a/b\n0::/", "memory/a/b", "memory.limit_in_bytes"),
-    ("4:cpu,memory:/not/mounted", "memory", "memory.limit_in_bytes"),
-    ("0::/a/b", "a", "memory.max")])
-def test_the_memory_cgroup_is_made_next_to_the_benchmarks(tmp_path, own, parent, file):
+@pytest.mark.parametrize("own, parent", [
+    ("4:memory:/a/b\n0::/", "memory/a/b"), ("4:cpu,memory:/not/mounted", "memory"),
+    ("0::/a/b", "a")])
+def test_the_memory_cgroup_is_made_next_to_the_benchmarks(tmp_path, own, parent):
     for folder, controllers in ("memory/a/b", ""), ("a/b", ""), ("a", "io memory"):
         (tmp_path / folder).mkdir(parents=True, exist_ok=True)
         (tmp_path / folder / "cgroup.subtree_control").write_text(controllers)
-    assert cgroup.place(own, tmp_path)[:2] == (tmp_path / parent, file)
+    assert cgroup.place(own, "memory", "memory", tmp_path) == tmp_path / parent
 
 
 def test_the_chart_has_a_bar_to_scale_for_each_series(files):

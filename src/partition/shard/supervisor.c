@@ -69,6 +69,7 @@ static void step_stop(struct esk_log_shard *shard) {
     }
     shard->closing = true;
     esk_timer_stop(shard->loop, &shard->segment_writer.timer);
+    esk_timer_stop(shard->loop, &shard->direct_writer.lateness_timer);
     esk_timer_stop(shard->loop, &shard->batch_cache.timer);
     esk_timer_stop(shard->loop, &shard->stop_timer);
     esk_journal_close(shard->journal, stopped, shard);

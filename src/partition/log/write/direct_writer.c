@@ -57,6 +57,7 @@
 #define MANY_HOLDING (2 * ESKI_RANGES_OUT_MAX)
 /* A compressed journal that is fuller shows the same of all partitions together. */
 #define COMPRESSED_FULLNESS_MAX 0.75
+#define LATENESS_TIMER_NS (5 * ESK_NS_PER_MS)
 
 void eski_direct_writer_init(struct eski_direct_writer *direct_writer, uint64_t allowance_bytes) {
     esk_list_init(&direct_writer->queue);
@@ -480,6 +481,27 @@ static void set_backlog(struct esk_log_shard *shard, uint64_t bytes) {
     shard->direct_writer.backlog_bytes = bytes;
 }
 
+static void report_lateness(struct esk_timer *timer) {
+    struct esk_log_shard *shard =
+        ESK_CONTAINER(timer, struct esk_log_shard, direct_writer.lateness_timer);
+    esk_disk_throttle_note_timer(&load_of(shard)->throttle,
+                                 esk_loop_now_ns(shard->loop) -
+                                     shard->direct_writer.lateness_due_ns);
+    shard->direct_writer.lateness_due_ns = 0;
+}
+
+/* Lets a timer show whether slow flushes are due to the disk or to the processor. */
+static void measure_lateness(struct esk_log_shard *shard, uint64_t now_ns) {
+    struct eski_direct_writer *direct_writer = &shard->direct_writer;
+    if (direct_writer->lateness_due_ns == 0 && load_of(shard)->throttle.wants_timers &&
+        !shard->stopping) {
+        direct_writer->lateness_due_ns = now_ns + LATENESS_TIMER_NS;
+        direct_writer->lateness_timer.run = report_lateness;
+        esk_timer_start(shard->loop, &direct_writer->lateness_timer,
+                        direct_writer->lateness_due_ns);
+    }
+}
+
 static void report_batch(const struct eski_pending_entry *pending) {
     struct esk_log_shard *shard = pending->partition->shard;
     struct esk_disk_scheduler *scheduler = shard->options.storage->scheduler;
@@ -492,6 +514,7 @@ static void report_batch(const struct eski_pending_entry *pending) {
         backlog->bulk_until_ns = now_ns + ESK_NS_PER_S;
     }
     esk_disk_report_batch(scheduler, now_ns < backlog->bulk_until_ns, now_ns);
+    measure_lateness(shard, now_ns);
 }
 
 void eski_direct_writer_take(struct eski_pending_entry *pending) {

@@ -67,6 +67,8 @@ struct eski_direct_writer {
     unsigned stage_count;
     struct eski_job job; /* Serves the queues. */
     bool posted;
+    struct esk_timer lateness_timer;                        /* See platform/disk_throttle.h. */
+    uint64_t lateness_due_ns;                               /* 0 while that timer does not run. */
     struct eski_topic_backlog backlogs[ESKI_BACKLOG_SLOTS]; /* By flow id; topics may share one. */
 };
 
