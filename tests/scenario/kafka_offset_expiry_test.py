@@ -105,3 +105,19 @@ def test_the_age_counts_from_the_upgrade(make_broker, data_root, monkeypatch):
 
     until(has_expired)
     assert time.monotonic() - upgraded_s >= 1
+
+
+@pytest.mark.hooks
+def test_a_former_owner_s_commit_outlasts_an_expiry_in_flight(make_broker):
+    broker = make_broker(*OPTIONS, environment=QUICK_EXPIRY | {"ESKER_FAULTS": "write:1-:lag"})
+    create_topics(broker)
+    [member] = served.settle(served.Consumer(broker.kafka(), "g", SubscribedTopicNames=["orders"]))
+    commit_all(broker, "g", member.id, member.epoch)
+    client = broker.client()
+    body = {"topic": "of_http", "partition": 0, "offset": 0, "member_id": "m_0123456789abcdef"}
+
+    def has_expired():  # A commit is almost always in flight, so the next one follows the expiry.
+        assert [client.post("/groups/g/commit", body).status for _ in range(10)] == [200] * 10
+        return "dropped" not in client.get("/groups/g/offsets").json["offsets"]
+
+    until(has_expired)

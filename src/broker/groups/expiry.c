@@ -16,7 +16,7 @@
 
 #include "base/min_max.h"
 #include "base/time_units.h"
-#include "broker/groups/coordinator_private.h"
+#include "broker/groups/coordinator_op_private.h"
 #include "broker/offsets/offsets_view.h"
 #include "broker/offsets/queries.h"
 #include "groups/consumer_protocol.h"
@@ -140,6 +140,8 @@ static void removed(struct esk_submit *submit, enum esk_err err) {
     (void)err;
     eski_operation_end(removal->group->coordinator->shard);
     removal->group->commits_out--;
+    /* A former owner's commit waits for all of its group's entries (commit_batch.c). */
+    eski_coordinator_ops_resume(&removal->group->coordinator->suspended_commits);
     eski_consumer_group_release_if_idle(removal->group);
     free(removal);
 }
