@@ -4,9 +4,11 @@ import re
 import time
 
 import pytest
+from es01_members_test import WRITE, call, written
 
 from harness import kafka, mirrors
 from harness.clock import set_clock
+from harness.es01 import Es01Client
 from harness.kafka_errors import Errors
 from harness.limits import assert_reported, used
 from harness.queues import Sharer, ack, seen, take
@@ -320,6 +322,9 @@ def test_one_node_s_wrong_clock_makes_no_job_early_or_late(cluster, monkeypatch)
     client.produce("jobs", later("soon", 300))
     assert until(lambda: seen(take(client, wait_ms=1000))) == [("soon", 1)]
     assert counts(client) == {"in_flight": 1, "delayed": 1}
+    with Es01Client(cluster[3].door("binary")) as door:
+        call(door, WRITE, written("over ES01", delay_ms=300, topic="jobs"))
+    assert until(lambda: seen(take(client, wait_ms=1000))) == [("over ES01", 1)]
 
 
 def test_every_node_obeys_delays_through_a_kill(cluster):

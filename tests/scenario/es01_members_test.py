@@ -94,8 +94,9 @@ def test_a_former_owner_can_raise_a_commit_but_not_lower_it(broker, client):
     assert client.get("/groups/g/offsets").json["offsets"] == {"t": {"0": 200}}
 
 
-def written(value="", is_null=0, timestamp_ms=-1, delay_ms=0, key="", header=(b"h", b"1")):
-    return produce_payload("t", [Encoded(
+def written(value="", is_null=0, timestamp_ms=-1, delay_ms=0, key="", header=(b"h", b"1"),
+            topic="t"):
+    return produce_payload(topic, [Encoded(
         record(value) + sized(">I", headers(header))
         + struct.pack(">BqQ", is_null, timestamp_ms, delay_ms) + text(key))])
 

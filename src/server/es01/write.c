@@ -4,6 +4,7 @@
  * functions run where the request is parsed. */
 #include "server/es01/es01_private.h"
 
+#include "broker/core/delays.h"
 #include "model/delayed_job.h"
 #include "model/idempotency.h"
 
@@ -60,7 +61,7 @@ static bool keep_headers(struct eski_es01_request *request, struct esk_produce_r
     }
     if (delay_ms > 0) {
         char *digits = (char *)headers + size;
-        int64_t now_ms = esk_wall_ms(request->shard->es01->options.platform);
+        int64_t now_ms = esk_delays_now_ms(request->shard->broker);
         (void)snprintf(digits, DIGITS_BYTES, "%" PRId64, now_ms + (int64_t)delay_ms);
         headers[count++] = (struct esk_produce_header){esk_slice_text(ESK_DELIVER_AT_HEADER),
                                                        esk_slice_text(digits)};
