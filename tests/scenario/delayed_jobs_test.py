@@ -353,3 +353,20 @@ def test_esk_sets_the_time(broker, client):
     for wrong in (["--delay", "367d"], ["--deliver-at", "soon"], ["--delay", "1s", "--binary"],
                   ["--delay", "1s", "--deliver-at", "2030-01-01"]):
         assert broker.esk("produce", "jobs", *wrong, stdin="c\n", check=False).returncode == 2
+
+
+@pytest.mark.hooks
+def test_jobs_that_become_due_keep_nobody_from_seeking_or_deleting_their_queue(make_broker):
+    client = make_broker(environment={"ESKER_FAULTS": "write:1-:lag"}).client()
+    client.create_topic("jobs")
+    groups = [f"q{number}" for number in range(8)]
+    for group in groups:
+        assert client.post(f"/groups/{group}/take", {"topic": "jobs"}).status == 200
+    client.produce("jobs", *(later(i, 1000 + 20 * i) for i in range(3000)))
+    until(lambda: all(client.get(f"/groups/{group}/queue").json["delayed"] for group in groups))
+    seek = {"to": "start", "dry_run": True}
+    for group in groups:
+        assert {client.post(f"/groups/{other}/seek", seek).status
+                for other in groups[groups.index(group):]} == {200}
+        assert client.delete(f"/groups/{group}").status == 200
+    assert client.get("/groups").json["groups"] == []

@@ -364,6 +364,11 @@ void eski_commit_batch_run(struct eski_coordinator_op *op) {
         .state = eski_coordinator_op_group_state(op),
         .group = eski_consumer_group_find(op->coordinator, op->request->group),
     };
+    if (job->batch->rule == ESK_COMMIT_SEEK && plan.group != NULL &&
+        plan.group->scan_waiters != NULL) {
+        eski_coordinator_op_suspend(op, plan.group->scan_waiters);
+        return;
+    }
     /* Validate the items first, so that they have their own errors even if the batch is
      * rejected. */
     enum esk_err items_err = plan_items(&plan);

@@ -88,6 +88,9 @@ struct eski_consumer_group {
     unsigned commits_out;
     /* A share group's members (queues/members.h); NULL unless broker/queues is using the group. */
     struct esk_map *queue_members;
+    /* Not NULL while the share group stores only its scheduler's findings. A seek or a deletion
+     * then waits in this list, because it would take that write for a worker's. */
+    struct esk_link *scan_waiters;
     bool deleting;
     /* A rebalance round is converting the classic group to a server-assigned group. */
     bool is_converting;

@@ -156,6 +156,14 @@ static enum esk_err resolve_topics(struct eski_member_job *job) {
 static void run_operation(struct eski_coordinator_op *op) {
     struct eski_member_op *member = ESK_CONTAINER(op, struct eski_member_op, op);
     struct eski_member_job *job = &member->job;
+    const struct eski_consumer_group *group =
+        member->action == ESKI_GROUP_DELETE
+            ? eski_consumer_group_find(op->coordinator, op->request->group)
+            : NULL;
+    if (group != NULL && group->scan_waiters != NULL) {
+        eski_coordinator_op_suspend(op, group->scan_waiters);
+        return;
+    }
     *job = (struct eski_member_job){
         .action = member->action,
         .op = op,

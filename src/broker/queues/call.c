@@ -22,10 +22,27 @@ static void answer_all(struct esk_link *line, enum esk_err err) {
     }
 }
 
+static bool has_only_scans(const struct esk_link *calls) {
+    for (struct esk_link *link = calls->next; link != calls; link = link->next) {
+        const struct eski_coordinator_op *op = &ESK_CONTAINER(link, struct eski_queue_op, link)->op;
+        if (ESK_CONTAINER(op->request, struct esk_queue_call, request)->action != ESK_QUEUE_SCAN) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* This precedes the response to the scheduler, whose next scan would otherwise come first. */
+static void resume_scan_waiters(struct eski_queue *queue) {
+    queue->group->scan_waiters = NULL;
+    eski_coordinator_ops_resume(&queue->scan_waiters);
+}
+
 static void run_batches(struct eski_queue *queue);
 
 static void on_written(struct esk_submit *submit, enum esk_err err) {
     struct eski_queue *queue = ESK_CONTAINER(submit, struct eski_queue, submit);
+    resume_scan_waiters(queue);
     answer_all(&queue->in_batch, err);
     queue->is_writing = queue->is_late = false;
     eski_operation_end(queue->group->coordinator->shard);
@@ -37,6 +54,7 @@ static void on_written(struct esk_submit *submit, enum esk_err err) {
 static void on_late(struct esk_submit *submit) {
     struct eski_queue *queue = ESK_CONTAINER(submit, struct eski_queue, submit);
     queue->is_late = true;
+    resume_scan_waiters(queue);
     answer_all(&queue->in_batch, ESK_ERR_AGAIN);
     answer_all(&queue->waiting, ESK_ERR_NO_SPACE);
 }
@@ -60,6 +78,7 @@ static void run_batches(struct eski_queue *queue) {
             continue;
         }
         queue->is_writing = true;
+        group->scan_waiters = has_only_scans(&queue->in_batch) ? &queue->scan_waiters : NULL;
         queue->submit = (struct esk_submit){.kind = ESK_ENTRY_OFFSETS,
                                             .strict = true,
                                             .block = entry,
@@ -79,6 +98,11 @@ void eski_queue_enqueue(struct eski_coordinator_op *op) {
     enum esk_err err = eski_queue_check(op);
     if (err == ESK_ERR_NOT_FOUND && creates) {
         err = eski_queue_check_room(op->coordinator, &op->request->error);
+    }
+    if (err == ESK_OK && call->action == ESK_QUEUE_SCAN) {
+        const struct eski_consumer_group *group =
+            eski_consumer_group_find(op->coordinator, op->request->group);
+        err = group != NULL && group->busy ? ESK_ERR_UNAVAILABLE : ESK_OK; /* With a deletion. */
     }
     if (err == ESK_OK && (call->action == ESK_QUEUE_MOVE || call->action == ESK_QUEUE_FORGET)) {
         err = eski_consumer_group_authorize_control(op->coordinator, op->request->group,

@@ -49,6 +49,7 @@ struct eski_queue *eski_queue_make(const struct eski_coordinator_op *op) {
         esk_map_init(&queue->members);
         esk_list_init(&queue->waiting);
         esk_list_init(&queue->in_batch);
+        esk_list_init(&queue->scan_waiters);
         group->queue_members = &queue->members;
     }
     return queue;

@@ -23,6 +23,7 @@ struct eski_queue {
     struct esk_timer timer; /* Fires when the next member's session expires. */
     struct esk_link waiting;
     struct esk_link in_batch; /* The calls of the call batch whose log entry is being written. */
+    struct esk_link scan_waiters; /* See struct eski_consumer_group. */
     struct esk_submit submit;
     bool is_writing;
     bool is_late; /* The call batch's log entry is waiting for disk space. */
