@@ -247,12 +247,21 @@ static enum esk_err plan_size(struct esk_journal *journal, struct eski_prepare *
 static bool has_time_to_fill(struct esk_journal *journal, uint64_t bytes, uint64_t slice_ns) {
     const struct eski_journal_rotation *rotation = &journal->rotation;
     if (esk_disk_load_of(journal->options.scheduler)->compression.is_on) {
-        return false; /* However quick its writes are, the disk has no bandwidth to spare. */
+        return false; /* However quick its writes are, the disk has little bandwidth to spare. */
     }
     const uint64_t fastest_ns = rotation->fastest_slice_ns;
     uint64_t each_ns = ESK_MAX(ESKI_FILL_SHARE * fastest_ns, slice_ns + ESKI_FILL_PAUSE_NS_MIN);
     return (bytes + ESKI_FILL_SLICE_BYTES - 1) / ESKI_FILL_SLICE_BYTES * each_ns <=
            atomic_load_explicit(&rotation->fill_left_ns, memory_order_relaxed);
+}
+
+/* Returns whether compressed frames will reach the position, and zeros for them are affordable.
+ * Such frames use only the beginning of a file (see eski_file_counted_bytes). */
+static bool fills_for_compressed_frames(const struct esk_journal *journal, uint64_t position,
+                                        uint64_t file_bytes) {
+    const uint64_t percent =
+        esk_disk_load_compressed_zeros_percent(esk_disk_load_of(journal->options.scheduler));
+    return position < file_bytes * 2 * percent / (100 + percent);
 }
 
 /* Extends the file from *filled_bytes to `until`, and advances *filled_bytes by the zeros that it
@@ -271,7 +280,8 @@ static enum esk_err extend(struct esk_journal *journal, struct esk_file *file,
         if (atomic_load_explicit(&journal->abandon, memory_order_relaxed)) {
             err = esk_fail(error, ESK_ERR_AGAIN, "the journal is closing");
         }
-        if (err != ESK_OK || (!has_time && !needs_zeros && !journal->rotation.always_fills)) {
+        if (err != ESK_OK || (!has_time && !needs_zeros && !journal->rotation.always_fills &&
+                              !fills_for_compressed_frames(journal, *filled_bytes, until))) {
             break;
         }
         const struct esk_slice part = esk_slice(

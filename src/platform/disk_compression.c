@@ -13,6 +13,8 @@
 #define WAITING_SHARE 0.3
 #define END_SHARE 0.25
 #define USABLE_SHARE 0.92
+#define ZEROS_SHARE 0.85
+#define PADDING_PERCENT 3 /* A frame takes whole blocks. */
 #define STORED_SHARE_MAX 0.5
 #define LONG_WAIT_S 0.04
 /* Direct writes to many partitions take this long, so ending compression helps no shorter wait. */
@@ -88,6 +90,18 @@ static void consider_ending(struct esk_disk_compression *compression,
     }
 }
 
+/* A single burst does not count, because a file whose zeros it interrupts stays unfilled. */
+static void consider_zeros(struct esk_disk_compression *compression,
+                           const struct esk_disk_demand *demand) {
+    const double recent_rate = ESK_MIN(demand->accepted_rate, compression->previous_rate);
+    const double share = compression->stored_share;
+    const double needed_rate = ESK_MAX(compression->rate, recent_rate) * (1 + 2 * share);
+    compression->affordable_percent =
+        compression->is_on && needed_rate < ZEROS_SHARE * ESK_DISK_USUAL_MB_PER_SECOND
+            ? (unsigned)(100 * share) + PADDING_PERCENT
+            : 0;
+}
+
 void esk_disk_compression_note_period(struct esk_disk_compression *compression,
                                       const struct esk_disk_demand *demand, uint64_t now_ns) {
     update_averages(compression, demand);
@@ -97,6 +111,7 @@ void esk_disk_compression_note_period(struct esk_disk_compression *compression,
     } else {
         consider_beginning(compression, demand, now_ns);
     }
+    consider_zeros(compression, demand);
     compression->previous_rate = demand->accepted_rate;
 }
 

@@ -50,6 +50,8 @@ struct esk_disk_compression {
     uint64_t sampled_ns;
     double rate, backlog_mb; /* The averages of the accepted rate and of the backlog. */
     double previous_rate;
+    /* stored_share in percent, while the disk could write the compressed frames twice; else 0. */
+    atomic_uint affordable_percent;
     uint64_t useless_ns; /* Rises while compression does not help, and falls otherwise. */
     uint64_t barred_until_ns;
 };

@@ -105,6 +105,18 @@ static void two_periods_at_a_high_rate_begin_it_before_any_wait(void **state) {
     }
 }
 
+static void zeros_are_affordable_only_beside_a_moderate_load(void **state) {
+    (void)state;
+    assert_false(is_on_after(60));
+    assert_int_equal(compression.affordable_percent, 0);
+    assert_true(is_on_after(60));
+    assert_in_range(compression.affordable_percent, 20, 25);
+    assert_true(is_on_after(85));
+    assert_in_range(compression.affordable_percent, 20, 25);
+    assert_true(is_on_after(85));
+    assert_int_equal(compression.affordable_percent, 0);
+}
+
 static void single_bursts_do_not_begin_it(void **state) {
     (void)state;
     for (int i = 0; i < 600; i++) {
@@ -188,6 +200,7 @@ int main(void) {
         cmocka_unit_test_setup(compression_lasts_as_long_as_its_load, setup),
         cmocka_unit_test_setup(a_load_that_needs_no_compression_is_not_even_sampled, setup),
         cmocka_unit_test_setup(two_periods_at_a_high_rate_begin_it_before_any_wait, setup),
+        cmocka_unit_test_setup(zeros_are_affordable_only_beside_a_moderate_load, setup),
         cmocka_unit_test_setup(single_bursts_do_not_begin_it, setup),
         cmocka_unit_test_setup(long_waits_begin_it_at_a_lower_rate, setup),
         cmocka_unit_test_setup(records_that_do_not_shrink_cost_one_sample_in_a_period, setup),

@@ -170,6 +170,10 @@ bool esk_disk_load_favours_latency(const struct esk_disk_load *load, uint64_t no
     return is_slow(load) && now_ns >= load->short_until_ns && !load->compression.is_on;
 }
 
+unsigned esk_disk_load_compressed_zeros_percent(const struct esk_disk_load *load) {
+    return is_slow(load) ? load->compression.affordable_percent : 0;
+}
+
 bool esk_disk_load_is_fast_and_light(const struct esk_disk_load *load, uint64_t now_ns) {
     return !is_slow(load) && now_ns >= load->heavy_until_ns && !load->compression.is_on;
 }

@@ -79,6 +79,9 @@ bool esk_disk_load_is_fast_and_light(const struct esk_disk_load *load, uint64_t 
 bool esk_disk_load_favours_latency(const struct esk_disk_load *load, uint64_t now_ns);
 /* Returns whether bandwidth is short because of the load itself, and not after a mere stall. */
 bool esk_disk_load_needs_single_writes(const struct esk_disk_load *load, uint64_t now_ns);
+/* Returns the size of compressed frames in percent of their content, if the disk is slow and has
+ * the bandwidth to write as many zeros before them. Otherwise it returns 0. */
+unsigned esk_disk_load_compressed_zeros_percent(const struct esk_disk_load *load);
 uint64_t esk_disk_load_break_even_bytes(const struct esk_disk_load *load);
 
 #endif
