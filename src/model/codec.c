@@ -46,6 +46,9 @@ static size_t offer_room(struct esk_buffer *output, size_t made, size_t input_si
 
 static enum esk_err inflate_gzip(struct esk_slice input, size_t limit_bytes,
                                  struct esk_buffer *output, struct esk_error *error) {
+    if (eski_gzip_inflate_blocks(input, limit_bytes, output)) {
+        return ESK_OK;
+    }
     z_stream stream = {0};
     /* Adding 16 accepts only the gzip format. */
     int result = inflateInit2(&stream, MAX_WBITS + 16);

@@ -43,5 +43,8 @@ struct ZSTD_DCtx_s *eski_inflater_zstd_context(void);
  * checksums. Returns false, with the buffer's size unchanged, for any other input, for damaged
  * input, and if the result exceeds limit_bytes. */
 bool eski_lz4_inflate_blocks(struct esk_slice input, size_t limit_bytes, struct esk_buffer *output);
+/* The same for a single gzip member of at least 1 KiB whose header has no optional fields. */
+bool eski_gzip_inflate_blocks(struct esk_slice input, size_t limit_bytes,
+                              struct esk_buffer *output);
 
 #endif

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests that the shortcuts for LZ4 and zstd apply to the frames that clients write and change no
- * result, and that a thread keeps only a bounded buffer. */
+/* Tests that the shortcuts for gzip, LZ4 and zstd apply to the frames that clients write and change
+ * no result, and that a thread keeps only a bounded buffer. */
 #include "model/inflater.h"
+
+#include "base/min_max.h"
 #include "support/model/compressors.h"
 #include "support/model/inflate_oracle.h"
 
@@ -54,6 +56,90 @@ static struct esk_slice pack_zstd(struct esk_slice plain, int window_log, int le
     assert_false(packed->data[4] & ESKI_ZSTD_SINGLE_SEGMENT);
     size_t header_bytes = AT_ZSTD_WINDOW + 1 + ((size_t)1 << (packed->data[4] >> 6));
     return esk_slice(packed->data + header_bytes, packed->size - header_bytes);
+}
+
+/* Ends a block with `flush` after each `piece` bytes of the text. */
+static struct esk_slice pack_gzip(struct esk_slice plain, int level, int strategy, size_t piece,
+                                  int flush, struct esk_buffer *packed) {
+    z_stream stream = {.next_in = (Bytef *)(uintptr_t)plain.data};
+    assert_int_equal(deflateInit2(&stream, level, Z_DEFLATED, MAX_WBITS + 16, 8, strategy), Z_OK);
+    packed->size = 0;
+    stream.next_out = esk_buffer_grow(packed, 2 * plain.size);
+    stream.avail_out = 2 * (uInt)plain.size;
+    for (size_t at = 0; at < plain.size; at += piece) {
+        stream.avail_in = (uInt)ESK_MIN(piece, plain.size - at);
+        assert_int_equal(deflate(&stream, flush), Z_OK);
+    }
+    assert_int_equal(deflate(&stream, Z_FINISH), Z_STREAM_END);
+    packed->size = stream.total_out;
+    deflateEnd(&stream);
+    return esk_buffer_slice(packed);
+}
+
+static void gzip_members_are_decoded_block_by_block(void **state) {
+    (void)state;
+    const int flushes[] = {Z_NO_FLUSH, Z_BLOCK, Z_SYNC_FLUSH, Z_PARTIAL_FLUSH};
+    struct esk_buffer text = {0}, packed = {0};
+    for (unsigned variant = 0; variant < 48; variant++) {
+        text.size = 0;
+        const struct esk_slice plain = make_text(30000 + variant * 5000, 270000, &text);
+        pack_gzip(plain, variant / 4 % 3 == 0 ? 0 : 6, variant / 4 % 3 == 1 ? Z_FIXED : 0,
+                  20000 + variant * 1531, flushes[variant % 4], &packed);
+        assert_true(check_gzip_against_library(esk_buffer_slice(&packed), plain.size));
+        assert_false(check_gzip_against_library(esk_buffer_slice(&packed), plain.size - 1));
+    }
+    /* Each block costs time, so many small ones are left to zlib. */
+    pack_gzip(esk_slice(text.data, 10000), 6, 0, 10, Z_BLOCK, &packed);
+    assert_false(check_gzip_against_library(esk_buffer_slice(&packed), LIMIT_BYTES));
+    esk_buffer_fini(&text);
+    esk_buffer_fini(&packed);
+}
+
+static void a_damaged_gzip_member_is_never_accepted_against_zlib(void **state) {
+    (void)state;
+    struct esk_buffer text = {0}, packed = {0};
+    pack_gzip(make_text(20000, 20000, &text), 6, 0, 19000, Z_BLOCK, &packed);
+    assert_true(check_gzip_against_library(esk_buffer_slice(&packed), LIMIT_BYTES));
+    for (size_t at = 0; at < packed.size; at++) {
+        assert_false(check_gzip_against_library(esk_slice(packed.data, at), LIMIT_BYTES));
+        for (unsigned bit = at < 80 || at + 250 > packed.size ? 0 : 7; bit < 8; bit++) {
+            packed.data[at] ^= (uint8_t)(1 << bit);
+            (void)check_gzip_against_library(esk_buffer_slice(&packed), LIMIT_BYTES);
+            packed.data[at] ^= (uint8_t)(1 << bit);
+        }
+    }
+    esk_buffer_u32(&packed, esk_load_u32(packed.data + packed.size - 4)); /* The size, again. */
+    assert_false(check_gzip_against_library(esk_buffer_slice(&packed), LIMIT_BYTES));
+    esk_buffer_fini(&text);
+    esk_buffer_fini(&packed);
+}
+
+/* ISA-L alone would accept both members, but consumers can read only the first. */
+static void a_later_gzip_block_with_an_incomplete_code_is_refused(void **state) {
+    (void)state;
+    /* Final blocks with the byte 0, which has a code of 1 bit. The code for the end of the block
+     * has 1 bit in the first and 2 bits in the second. */
+    static const uint8_t blocks[2][13] = {
+        {0x05, 0xc0, 0x01, 0x09, 0x00, 0x00, 0x00, 0x80, 0x20, 0xff, 0xaf, 0x16, 0x01},
+        {0x05, 0xc0, 0x01, 0x09, 0x00, 0x00, 0x00, 0x80, 0x20, 0xff, 0xaf, 0x0e, 0x01},
+    };
+    static const uint8_t zeros[4001];
+    for (size_t i = 0; i < 2; i++) {
+        struct esk_buffer packed = {0}, plain = {0};
+        /* The header, and a stored block of 4,000 bytes. */
+        esk_buffer_append(&packed, "\x1f\x8b\x08\0\0\0\0\0\0\0\0\xa0\x0f\x5f\xf0", 15);
+        esk_buffer_append(&packed, zeros, 4000);
+        esk_buffer_append(&packed, blocks[i], sizeof blocks[i]);
+        esk_buffer_u32(&packed, __builtin_bswap32((uint32_t)crc32(0, zeros, sizeof zeros)));
+        esk_buffer_u32(&packed, __builtin_bswap32(sizeof zeros));
+        assert_int_equal(check_gzip_against_library(esk_buffer_slice(&packed), LIMIT_BYTES),
+                         i == 0);
+        assert_int_equal(
+            esk_inflate(ESK_CODEC_GZIP, esk_buffer_slice(&packed), LIMIT_BYTES, &plain, NULL),
+            i == 0 ? ESK_OK : ESK_ERR_CORRUPT);
+        esk_buffer_fini(&packed);
+        esk_buffer_fini(&plain);
+    }
 }
 
 static void lz4_frames_of_independent_blocks_are_decoded_in_place(void **state) {
@@ -170,6 +256,9 @@ static void a_thread_keeps_a_buffer_up_to_the_limit(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(gzip_members_are_decoded_block_by_block),
+        cmocka_unit_test(a_damaged_gzip_member_is_never_accepted_against_zlib),
+        cmocka_unit_test(a_later_gzip_block_with_an_incomplete_code_is_refused),
         cmocka_unit_test(lz4_frames_of_independent_blocks_are_decoded_in_place),
         cmocka_unit_test(a_damaged_lz4_frame_is_never_accepted_against_the_library),
         cmocka_unit_test(a_zstd_window_is_widened_just_to_cover_the_content),

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Compares Esker's own readers of LZ4 and zstd frames with the libraries. Each check aborts on a
+/* Compares Esker's own readers of gzip, LZ4 and zstd with the libraries. Each check aborts on a
  * difference. */
 #ifndef ESK_TEST_SUPPORT_MODEL_INFLATE_ORACLE_H
 #define ESK_TEST_SUPPORT_MODEL_INFLATE_ORACLE_H
@@ -9,7 +9,31 @@
 #include "model/inflater.h"
 
 #include <lz4frame.h>
+#include <zlib.h>
 #include <zstd.h>
+
+/* Returns whether the block decoder accepts the input. If so, zlib must get the same bytes. */
+static inline bool check_gzip_against_library(struct esk_slice input, size_t limit_bytes) {
+    struct esk_buffer ours = {0};
+    bool is_accepted = eski_gzip_inflate_blocks(input, limit_bytes, &ours);
+    ESK_ASSERT(ours.size <= (is_accepted ? limit_bytes : 0));
+    if (is_accepted) {
+        struct esk_buffer theirs = {0};
+        z_stream stream = {.next_in = (Bytef *)(uintptr_t)input.data,
+                           .avail_in = (uInt)input.size,
+                           .next_out = esk_buffer_grow(&theirs, ours.size + 1),
+                           .avail_out = (uInt)ours.size + 1};
+        ESK_ASSERT(inflateInit2(&stream, MAX_WBITS + 16) == Z_OK);
+        ESK_ASSERT(inflate(&stream, Z_FINISH) == Z_STREAM_END);
+        ESK_ASSERT(stream.avail_in == 0);
+        ESK_ASSERT(stream.total_out == ours.size);
+        ESK_ASSERT(memcmp(theirs.data, ours.data, ours.size) == 0);
+        inflateEnd(&stream);
+        esk_buffer_fini(&theirs);
+    }
+    esk_buffer_fini(&ours);
+    return is_accepted;
+}
 
 /* Returns whether the block decoder accepts the input. If so, liblz4 must get the same bytes. */
 static inline bool check_lz4_against_library(struct esk_slice input, size_t limit_bytes) {
