@@ -3,36 +3,32 @@
  * before it is called. */
 #include "model/names.h"
 
+#include "base/byte_vector.h"
 #include "base/min_max.h"
 #include "model/limits.h"
 
 #include <ctype.h>
 #include <unistr.h>
 
-#ifdef __SSE2__
-#include <emmintrin.h>
-#endif
-
 #define PIECE_BYTES 32 /* libunistring checks so many bytes after each run of ASCII. */
 
-/* Returns the length of the ASCII prefix at `at`, rounded down to whole scanning steps. */
+/* Returns the length of the ASCII prefix at `at`, or up to seven bytes less. */
 static inline size_t ascii_run(const uint8_t *at, size_t size) {
     size_t i = 0;
-#ifdef __SSE2__
-    for (; i + 32 <= size; i += 32) {
-        __m128i low = _mm_loadu_si128((const __m128i *)(const void *)(at + i));
-        __m128i high = _mm_loadu_si128((const __m128i *)(const void *)(at + i + 16));
-        if (_mm_movemask_epi8(_mm_or_si128(low, high))) {
+    for (; i + 2 * ESK_VECTOR_BYTES <= size; i += 2 * ESK_VECTOR_BYTES) {
+        if (esk_vector_bits(esk_vector_load(at + i) | esk_vector_load(at + i + ESK_VECTOR_BYTES))) {
             break;
         }
     }
-#endif
     for (; i + 8 <= size; i += 8) {
         uint64_t word;
         memcpy(&word, at + i, sizeof(word));
         if (word & 0x8080808080808080u) {
-            break;
+            return i;
         }
+    }
+    while (i < size && at[i] < 0x80) {
+        i++;
     }
     return i;
 }
@@ -45,6 +41,9 @@ size_t esk_utf8_valid_size(struct esk_slice bytes) {
     size_t i = 0;
     while (i < bytes.size) {
         i += ascii_run(bytes.data + i, bytes.size - i);
+        if (i == bytes.size) {
+            break;
+        }
         const size_t size = ESK_MIN(bytes.size - i, (size_t)PIECE_BYTES);
         /* A character that the piece's end cuts is checked again as the start of the next piece. */
         const uint8_t *stop = u8_check(bytes.data + i, size);

@@ -2,6 +2,7 @@
 /* Records the failure of a conversion, enforces its limits and writes its JSON output. */
 #include "model/names.h"
 #include "schema/codec_private.h"
+#include "wire/json/source.h"
 #include "wire/json/writer.h"
 
 #include <math.h>
@@ -94,14 +95,7 @@ bool eski_parse_json(struct eski_conversion *conversion, struct esk_slice text,
 }
 
 bool eski_check_depth(struct eski_conversion *conversion, struct esk_slice text) {
-    int depth = 0;
-    for (size_t at = 0; at < text.size; at = skip_token(text.data, at)) {
-        depth += depth_change(text.data[at]);
-        if (depth > ESK_SCHEMA_DEPTH_MAX) {
-            return refuse_depth(conversion);
-        }
-    }
-    return true;
+    return esk_json_source_depth(text) <= ESK_SCHEMA_DEPTH_MAX || refuse_depth(conversion);
 }
 
 /* --- JSON output --- */

@@ -2,16 +2,14 @@
 /* Case folding covers the letters that UTF-8 writes in one or two bytes, so it keeps the size. */
 #include "schema/search_text.h"
 
+#include "base/byte_vector.h"
 #include "base/hex.h"
 #include "base/utf8.h"
 
 #include <string.h>
 
-#define VECTOR_BYTES 16
 /* After this many positions that only begin and end like the text, memmem keeps the time linear. */
 #define MISSES_MAX 16
-
-typedef uint8_t byte_vector __attribute__((vector_size(VECTOR_BYTES)));
 
 /* Compares the text's first and last byte with many positions at once. memmem builds a table
  * for each call, which is slow for records of a few hundred bytes. */
@@ -20,24 +18,18 @@ bool esk_search_text_is_in(struct esk_slice text, struct esk_slice bytes) {
         return text.size == 0;
     }
     size_t positions = bytes.size - text.size + 1, next = 0;
-    const byte_vector first = (byte_vector){0} + text.data[0],
-                      last = (byte_vector){0} + text.data[text.size - 1];
+    const uint8_t first = text.data[0], last = text.data[text.size - 1];
     for (unsigned misses = 0;
-         positions >= VECTOR_BYTES && next < positions && misses < MISSES_MAX;) {
-        size_t at = next + VECTOR_BYTES <= positions ? next : positions - VECTOR_BYTES;
-        byte_vector heads, tails;
-        uint64_t halves[2];
-        memcpy(&heads, bytes.data + at, VECTOR_BYTES);
-        memcpy(&tails, bytes.data + at + text.size - 1, VECTOR_BYTES);
-        const byte_vector hits = (byte_vector)((heads == first) & (tails == last));
-        memcpy(halves, &hits, VECTOR_BYTES);
-        for (size_t i = 0; (halves[0] | halves[1]) != 0 && i < VECTOR_BYTES; i++) {
-            if (hits[i] != 0 && memcmp(bytes.data + at + i, text.data, text.size) == 0) {
+         positions >= ESK_VECTOR_BYTES && next < positions && misses < MISSES_MAX;) {
+        size_t at = next + ESK_VECTOR_BYTES <= positions ? next : positions - ESK_VECTOR_BYTES;
+        uint32_t hits = ESK_VECTOR_HITS((esk_vector_load(bytes.data + at) == first) &
+                                        (esk_vector_load(bytes.data + at + text.size - 1) == last));
+        for (; hits != 0; hits &= hits - 1, misses++) {
+            if (memcmp(bytes.data + at + __builtin_ctz(hits), text.data, text.size) == 0) {
                 return true;
             }
-            misses += hits[i] != 0;
         }
-        next += VECTOR_BYTES;
+        next += ESK_VECTOR_BYTES;
     }
     return next < positions &&
            memmem(bytes.data + next, bytes.size - next, text.data, text.size) != NULL;

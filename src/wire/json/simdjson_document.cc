@@ -458,11 +458,14 @@ size_t esk_json_count(const esk_json_value *value) {
 }
 
 bool esk_json_find(const esk_json_value *object, const char *key, esk_json_value *value) {
-    esk_json_iterator fields = esk_json_each(object);
-    const struct esk_slice wanted = esk_slice_text(key);
-    struct esk_slice name;
-    while (esk_json_next_field(&fields, &name, value)) {
-        if (esk_slice_equal(name, wanted)) {
+    if (object->type != ESK_JSON_OBJECT) {
+        return false;
+    }
+    const std::string_view wanted = key;
+    const dom::object fields = load<dom::object>(object->container);
+    for (dom::object::iterator field = fields.begin(), end = fields.end(); field != end; ++field) {
+        if (field.key() == wanted) {
+            decode(field.value(), value);
             return true;
         }
     }

@@ -12,12 +12,14 @@ struct esk_slice esk_json_source_open(struct esk_slice container);
 /* Removes and returns the next element or field value from *rest, which must contain one. */
 struct esk_slice esk_json_source_next(struct esk_slice *rest);
 struct esk_json_value;
-/* Returns the source text of a field's value. `object` is the parsed form of `source` and must have
- * the field. */
+/* Returns the source text of a field's value. `object` is the parsed form of all of `source`, and
+ * must have the field. */
 struct esk_slice esk_json_source_field(struct esk_slice source, const struct esk_json_value *object,
                                        const char *key);
 /* Copies a value without the white space between tokens. Returns the copy's size, at most
  * value.size. */
 size_t esk_json_source_compact(struct esk_slice value, uint8_t *out);
+/* Returns how many arrays and objects are nested at the deepest point of a value. */
+int esk_json_source_depth(struct esk_slice value);
 
 #endif

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "model/limits.h"
 #include "model/names.h"
+#include "wire/json/escapes_private.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -29,8 +30,8 @@ static bool is_digit(const struct scan *scan, const uint8_t *at) {
     return at < scan->end && *at >= '0' && *at <= '9';
 }
 
-static void skip_space(struct scan *scan) {
-    while (scan->at < scan->end &&
+static inline void skip_space(struct scan *scan) {
+    while (scan->at < scan->end && *scan->at <= ' ' &&
            (*scan->at == ' ' || *scan->at == '\t' || *scan->at == '\n' || *scan->at == '\r')) {
         scan->at++;
     }
@@ -134,6 +135,10 @@ static bool escape(struct scan *scan) {
 static bool string(struct scan *scan) {
     scan->at++;
     for (;;) {
+        for (uint32_t bits = 0; bits == 0 && scan->end - scan->at >= ESK_VECTOR_BYTES;) {
+            bits = eski_json_escape_bits(esk_vector_load(scan->at));
+            scan->at += __builtin_ctz(bits | 1u << ESK_VECTOR_BYTES);
+        }
         if (scan->at == scan->end) {
             return fault_at(scan, scan->at, "");
         }

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Locates the first error in a JSON text. The rules are those of document.h, except that duplicate
- * keys are not detected. It runs only on texts that the fast parser rejected, so it favours clarity
- * over speed. */
+ * keys are not detected. Unlike that parser, it needs neither memory nor padding. */
 #ifndef ESK_WIRE_JSON_VALIDATE_H
 #define ESK_WIRE_JSON_VALIDATE_H
 

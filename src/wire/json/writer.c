@@ -1,19 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements the JSON writer. Strings are copied in blocks of 16 bytes, and each block is checked
- * for characters to escape during the copy. Only an escape or a byte outside ASCII
- * interrupts the copy, so plain text is written at memory speed. */
+/* Implements the JSON writer. Strings are copied in blocks of 64 bytes, and each block is checked
+ * for characters to escape during the copy. Only a byte outside ASCII interrupts the
+ * copy, so plain text is written at memory speed. */
 #include "wire/json/writer.h"
 
 #include "base/min_max.h"
 #include "model/names.h"
 #include "wire/json/base64.h"
+#include "wire/json/escapes_private.h"
 
-#ifdef __SSE2__
-#include <emmintrin.h>
-#endif
-
-#define BLOCK_BYTES 16
 #define ESCAPE_BYTES_MAX 6 /* The longest escape has the form \u001f. */
+#define BLOCK_BYTES 64
+#define BLOCK_ROOM_BYTES ((ESCAPE_BYTES_MAX + 1) * BLOCK_BYTES) /* What escape_block may write. */
 #define UTF8_RUN_BYTES 512 /* The text that is validated at once, from a byte outside ASCII on. */
 #define REPLACEMENT "\xef\xbf\xbd" /* U+FFFD */
 #define NUMBER_BYTES_MAX 20
@@ -73,7 +71,7 @@ void esk_json_write_plain_key(struct esk_json_writer *writer, const char *key, s
     end(writer, at, false);
 }
 
-static uint8_t *store_escape(uint8_t *at, uint8_t c) {
+static inline uint8_t *store_escape(uint8_t *at, uint8_t c) {
     static const char hex[] = "0123456789abcdef";
     static const char short_forms[32] = {
         ['\b'] = 'b', ['\f'] = 'f', ['\n'] = 'n', ['\r'] = 'r', ['\t'] = 't'};
@@ -95,52 +93,60 @@ static inline bool needs_escape(uint8_t c) {
     return c < 32 || c == '"' || c == '\\';
 }
 
-/* Copies up to the first byte that needs an escape, or that is outside ASCII unless `is_utf8` is
- * known. Returns the number of bytes before it. May also copy some later bytes. */
-static inline size_t copy_plain(uint8_t *to, const uint8_t *from, size_t size, bool is_utf8) {
-    size_t i = 0;
-#ifdef __SSE2__
-    for (; i + BLOCK_BYTES <= size; i += BLOCK_BYTES) {
-        __m128i block = _mm_loadu_si128((const __m128i *)(const void *)(from + i));
-        _mm_storeu_si128((__m128i *)(void *)(to + i), block);
-        /* An unsigned byte is a control character if min(byte, 31) equals the byte. */
-        __m128i control = _mm_cmpeq_epi8(_mm_min_epu8(block, _mm_set1_epi8(31)), block);
-        __m128i quote = _mm_cmpeq_epi8(block, _mm_set1_epi8('"'));
-        __m128i slash = _mm_cmpeq_epi8(block, _mm_set1_epi8('\\'));
-        int mask = _mm_movemask_epi8(_mm_or_si128(control, _mm_or_si128(quote, slash)));
-        mask |= is_utf8 ? 0 : _mm_movemask_epi8(block);
-        if (mask) {
-            return i + (size_t)__builtin_ctz((unsigned)mask);
-        }
+/* Escapes a block whose `bits` mark the bytes to escape. Each copy has the size of a block, which
+ * needs no branch, so it reads and writes up to a block more than `size`. */
+static inline uint8_t *escape_block(uint8_t *to, const uint8_t *from, size_t size, uint64_t bits) {
+    size_t done = 0;
+    for (; bits != 0; bits &= bits - 1) {
+        const size_t next = (size_t)__builtin_ctzll(bits);
+        memcpy(to, from + done, BLOCK_BYTES);
+        to = store_escape(to + (next - done), from[next]);
+        done = next + 1;
     }
-#endif
-    while (i < size && !needs_escape(from[i]) && (is_utf8 || from[i] < 0x80)) {
-        to[i] = from[i];
-        i++;
-    }
-    return i;
+    memcpy(to, from + done, BLOCK_BYTES);
+    return to + (size - done);
 }
 
-static inline size_t escape_run(struct esk_slice text, bool is_utf8, uint8_t **at,
-                                const uint8_t *end_of_room) {
-    const uint8_t *from = text.data;
-    size_t left = text.size;
-    uint8_t *to = *at;
-    for (;;) {
-        size_t room = (size_t)(end_of_room - to);
-        size_t size = ESK_MIN(left, room);
-        size_t copied = copy_plain(to, from, size, is_utf8);
-        to += copied;
-        from += copied;
-        left -= copied;
-        if (copied == size || room - copied < ESCAPE_BYTES_MAX || (!is_utf8 && *from >= 0x80)) {
+/* Escapes as much as fits, up to the first byte outside ASCII unless `is_utf8` is known. Returns
+ * the number of bytes consumed. */
+__attribute__((always_inline)) static inline size_t
+escape_run(struct esk_slice text, bool is_utf8, uint8_t **at, const uint8_t *end_of_room) {
+    uint8_t *to = *at, last[2 * BLOCK_BYTES];
+    size_t done = 0;
+    while (text.size - done >= ESK_VECTOR_BYTES && end_of_room - to >= BLOCK_ROOM_BYTES) {
+        const uint8_t *from = text.data + done;
+        const size_t left = text.size - done;
+        uint64_t bits = 0, stops = left < BLOCK_BYTES ? UINT64_C(1) << left : 0;
+#pragma GCC unroll 4
+        for (size_t i = 0; i < BLOCK_BYTES; i += ESK_VECTOR_BYTES) {
+            const size_t first = ESK_MIN(i, left - ESK_VECTOR_BYTES); /* The last ones overlap. */
+            const esk_byte_vector bytes = esk_vector_load(from + first);
+            bits |= (uint64_t)eski_json_escape_bits(bytes) << first;
+            stops |= is_utf8 ? 0 : (uint64_t)esk_vector_bits(bytes) << first;
+            memcpy(to + first, &bytes, sizeof bytes);
+        }
+        const size_t size = stops != 0 ? (size_t)__builtin_ctzll(stops) : BLOCK_BYTES;
+        bits &= (stops & -stops) - 1;
+        if (bits != 0 && left < sizeof last) {
+            from = memcpy(last, from, left);
+        }
+        to = bits != 0 ? escape_block(to, from, size, bits) : to + size;
+        done += size;
+        if (stops != 0) {
             break;
         }
-        to = store_escape(to, *from++);
-        left--;
+    }
+    for (; done < text.size && to < end_of_room && (is_utf8 || text.data[done] < 0x80); done++) {
+        if (!needs_escape(text.data[done])) {
+            *to++ = text.data[done];
+        } else if (end_of_room - to >= ESCAPE_BYTES_MAX) {
+            to = store_escape(to, text.data[done]);
+        } else {
+            break;
+        }
     }
     *at = to;
-    return text.size - left;
+    return done;
 }
 
 size_t esk_json_escape_utf8(struct esk_slice text, uint8_t **at, const uint8_t *end_of_room) {
@@ -172,8 +178,10 @@ size_t esk_json_escape(struct esk_slice text, uint8_t **at, const uint8_t *end_o
 /* Appends the text with escapes and without quotes. */
 static void append_escaped(struct esk_buffer *buffer, struct esk_slice text) {
     while (text.size > 0) {
-        uint8_t *at = esk_buffer_grow(buffer, text.size + ESK_JSON_ESCAPE_ROOM_MIN);
-        size_t done = esk_json_escape(text, &at, at + text.size + ESK_JSON_ESCAPE_ROOM_MIN);
+        const size_t room = text.size + (text.size < ESK_VECTOR_BYTES ? ESK_JSON_ESCAPE_ROOM_MIN
+                                                                      : BLOCK_ROOM_BYTES);
+        uint8_t *at = esk_buffer_grow(buffer, room);
+        size_t done = esk_json_escape(text, &at, buffer->data + buffer->capacity);
         buffer->size = (size_t)(at - buffer->data);
         text = esk_slice(text.data + done, text.size - done);
     }

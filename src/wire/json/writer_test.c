@@ -114,6 +114,32 @@ static void every_byte_has_its_escape_at_every_place(void **state) {
     }
 }
 
+/* With little room the writer escapes byte by byte, which is the reference for its blocks. */
+static void blocks_are_escaped_like_single_bytes_in_exact_memory(void **state) {
+    (void)state;
+    uint32_t random = 1;
+    for (size_t round = 0; round < 3000; round++) {
+        const size_t size = 1 + round % 300, room = 400 + round % 700;
+        uint8_t *text = esk_alloc(size), *out = esk_alloc(room), expected[6 * 300], *end = expected;
+        for (size_t i = 0; i < size; i++) {
+            random = random * 1664525u + 1013904223u;
+            text[i] = (random >> 8) % (1 + round / 60) ? 'x' : (uint8_t) "\"\\\n\1"[random >> 30];
+            assert_int_equal(esk_json_escape_utf8(esk_slice(text + i, 1), &end, end + 6), 1);
+        }
+        size_t made = 0;
+        for (size_t done = 0; done < size;) {
+            uint8_t *at = out;
+            done += (round % 2 ? esk_json_escape : esk_json_escape_utf8)(
+                esk_slice(text + done, size - done), &at, out + room);
+            assert_memory_equal(out, expected + made, (size_t)(at - out));
+            made += (size_t)(at - out);
+        }
+        assert_int_equal(made, end - expected);
+        free(text);
+        free(out);
+    }
+}
+
 static void a_string_of_escapes_alone_grows_six_times(void **state) {
     (void)state;
     const size_t size = 100000;
@@ -294,6 +320,7 @@ int main(void) {
         cmocka_unit_test(members_are_null_only_where_promised),
         cmocka_unit_test(commas_are_inserted),
         cmocka_unit_test(every_byte_has_its_escape_at_every_place),
+        cmocka_unit_test(blocks_are_escaped_like_single_bytes_in_exact_memory),
         cmocka_unit_test(a_string_of_escapes_alone_grows_six_times),
         cmocka_unit_test(invalid_utf8_is_replaced),
         cmocka_unit_test(keys_and_chunks_are_valid_wherever_they_are_split),

@@ -261,6 +261,8 @@ static void on_rendered(struct esk_schema_set *schemas) {
 void eski_decoder_run(struct eski_decoder *decoder, struct esk_consume *consume) {
     decoder->consume = consume;
     consume->memory.wanted_bytes = 0;
-    eski_decoder_collect(decoder, consume);
+    if (!decoder->is_plain_json) {
+        eski_decoder_collect(decoder, consume);
+    }
     esk_schema_set_run(&decoder->schemas, render_records, on_rendered);
 }
