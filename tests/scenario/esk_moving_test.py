@@ -177,6 +177,22 @@ def test_an_import_goes_on_only_with_the_same_content(broker, client, data_root,
     assert "".join(client.values("copy")) == "bc" + "abc" + "aXc"
 
 
+@pytest.mark.parametrize("old, new", [
+    ("", ""), ('"key":null', '"note":null'), ('"value":"a"', '"payload":"a"'),
+    ('"value":"a"', '"value":"a","note":1'), ('"offset":0', '"offset": 0'), ("}\n", "} \n"),
+    ('"value":"a"', '"value":"YQ==","encoding":"base64"'), ('{"h":"1"}', '["h","1"]')])
+def test_an_import_copies_only_lines_that_a_produce_accepts(broker, client, old, new):
+    client.create_topic("t", partitions=2)
+    client.produce("t", {"value": "a", "partition": 0},
+                   {"key": "", "value": None, "headers": {"h": "1"}, "partition": 1},
+                   {"key": "\u00e9\0", "value": '"\\}', "headers": {"h": [None, ""]},
+                    "partition": 1})
+    text = broker.esk("topic", "export", "t", "-").stdout
+    assert old in text
+    broker.esk("topic", "import", "copy", "-", stdin=text.replace(old, new))
+    assert everything(client, "copy") == everything(client, "t")
+
+
 def test_binary_json_has_headers(make_broker):
     broker = make_broker("--bind-binary", "127.0.0.1:0")
     client = broker.client()
@@ -263,4 +279,29 @@ def test_produce_waits_for_a_quota(make_broker):
         "produce_bytes_per_sec": 1000}).json["secret"]
     lines = ["a" * 999, "b" * 999]
     broker.esk("--key", key, "produce", "t", "--batch=1", "--retries=1", stdin="\n".join(lines))
+    assert broker.admin().values("t") == lines
+
+
+def test_produce_merges_batches_after_the_first(broker, client, data_root):
+    client.create_topic("t")
+    lines = [str(number) for number in range(10_600)]
+    for count, options, requests in (501, [], 2), (10_600, [], 4), (1600, ["--batch=500"], 4):
+        source = data_root / "lines"
+        source.write_text("\n".join(lines[:count]))
+        summary = json.loads(broker.esk("produce", "t", "--json", *options, source).stdout)
+        assert (summary["records"], summary["requests"]) == (count, requests)
+    assert client.values("t") == lines[:501] + lines + lines[:1600]
+
+
+@pytest.mark.parametrize("quota, count", [(3500, 1100), (6000, 1500)], ids=["413", "429"])
+def test_merged_batches_pass_a_quota_that_single_ones_pass(make_broker, data_root, quota, count):
+    broker = make_broker("--auth", "required")
+    broker.admin().create_topic("t")
+    key = broker.admin().post("/admin/keys", {
+        "name": "w", "acls": [{"action": "write", "topic_prefix": "t"}],
+        "produce_bytes_per_sec": quota}).json["secret"]
+    lines = [f"{number:06}" for number in range(count)]
+    (data_root / "lines").write_text("\n".join(lines))
+    assert broker.esk("--key", key, "produce", "t", data_root / "lines").stdout == \
+        f"{count} records written\n"
     assert broker.admin().values("t") == lines

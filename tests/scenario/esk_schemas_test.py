@@ -2,6 +2,7 @@
 """esk encodes keys, names refused lines, and manages subjects and cluster-wide defaults."""
 import json
 
+import pytest
 from schema_records_test import framed, register, stored
 from schemas_test import make_key
 
@@ -39,6 +40,24 @@ def test_a_key_is_encoded_with_the_schema_that_the_topic_has_for_keys(broker, cl
     broker.esk("produce", "plain", "--key-schema-message", "Key", "-k", "|",
                stdin='{"id":1}|{"id":2}\n')
     assert stored(client, "plain", "key")[-1] == framed(schema_id, b"\2\2\x08\1")
+
+
+@pytest.mark.parametrize("key_schema, requests", [(None, 2), ('"string"', 3)])
+def test_encoded_values_have_a_producer_id_unless_their_keys_are_encoded(
+        broker, client, data_root, key_schema, requests):
+    client.create_topic("t", partitions=3)
+    register(client, "t-value", '"int"')
+    if key_schema:
+        register(client, "t-key", key_schema)
+    (data_root / "lines").write_text("".join(f"k{n % 10}|{n}\n" for n in range(1100)))
+    command = "produce", "t", "--encode", "-k", "|", "--json"
+    # Only the batches of an idempotent producer are merged.
+    assert json.loads(broker.esk(*command, data_root / "lines").stdout)["requests"] == requests
+    broker.esk(*command, stdin="".join(f"k{n}|-1\n" for n in range(10)))  # The broker routes these.
+    found = [record for partition in range(3) for record in
+             client.consume("t", partition, encoding="schema", max_records=2000)["records"]]
+    assert sorted(record["value"] for record in found) == [-1] * 10 + list(range(1100))
+    assert len({(record["key"], record["partition"]) for record in found}) == 10
 
 
 def test_each_part_of_a_record_can_have_its_own_encoding(client):

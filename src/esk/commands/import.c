@@ -2,14 +2,19 @@
 /* Implements `esk topic import`. The file is read twice: first to validate it and compute its
  * digest, then to send it. The producer id is derived from the digest, and a record's sequence is
  * its position in its partition. Both are the same in every run on the same content, so the broker
- * deduplicates the records of an earlier run. The schemas are settled between the two passes. */
+ * deduplicates the records of an earlier run. The schemas are settled between the two passes.
+ *
+ * If the first pass finds that a produce accepts each record as it stands, the second pass copies
+ * the lines without parsing them. */
 #include "base/hash.h"
 #include "base/list.h"
+#include "base/min_max.h"
 #include "esk/cli/text.h"
 #include "esk/commands/commands.h"
 #include "esk/commands/export_private.h"
 #include "esk/commands/produce/produce_private.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -18,6 +23,9 @@
 #include <unistd.h>
 
 #define NO_EXPORT "this is not the beginning of an export"
+#define CHANGED "the file changed while it was imported"
+/* A longer line may need base64, because its escapes could exceed the limit of a request. */
+#define VERBATIM_BYTES_MAX (512 * 1024)
 
 struct importer {
     struct eski_produce_state producer;
@@ -34,6 +42,7 @@ struct importer {
     uint64_t digest;       /* The digest of the lines read so far. */
     uint64_t whole_digest; /* The digest of the whole file, from the first pass. */
     bool is_checked;       /* The first pass, which validates the file, is complete. */
+    bool needs_parsing;    /* A produce would not accept some line as it stands. */
     FILE *copy;            /* A temporary copy of input that cannot be read twice. */
 };
 
@@ -85,6 +94,8 @@ static int open_topic(struct importer *importer, const struct esk_json_value *co
     importer->keeps_partitions = route->partition_count == importer->topic.partition_count &&
                                  route->partitioner >= 0 &&
                                  route->partitioner == eski_produce_partitioner(config);
+    producer->request.is_verbatim =
+        importer->keeps_partitions && !importer->needs_parsing && importer->schemas.digest == 0;
     /* The producer id includes the partition count, because with another count the same sequences
      * would denote different records. Rewritten schema ids make different records too. */
     snprintf(producer->producer_id, sizeof(producer->producer_id),
@@ -229,6 +240,46 @@ static void point_to_produce(const struct importer *importer) {
     }
 }
 
+/* Removes a label and the digits behind it from the line's beginning. */
+static bool cut_number(struct esk_slice *line, const char *label, int64_t *number) {
+    const size_t first = strlen(label);
+    size_t at = first;
+    if (line->size < first || memcmp(line->data, label, first) != 0) {
+        return false;
+    }
+    for (*number = 0; at < ESK_MIN(line->size, first + 18) && isdigit(line->data[at]); at++) {
+        *number = *number * 10 + (line->data[at] - '0');
+    }
+    *line = esk_slice(line->data + at, line->size - at);
+    return at > first && line->size > 1 && line->data[0] == ',';
+}
+
+/* Reads a line that begins as an export writes it. The record's value becomes the JSON text of the
+ * fields behind the partition and the offset. */
+static bool split_line(struct esk_slice line, struct esk_tool_record *record) {
+    int64_t offset;
+    *record = ESK_TOOL_RECORD_EMPTY;
+    if (!cut_number(&line, "{\"partition\":", &record->partition) ||
+        !cut_number(&line, ",\"offset\":", &offset) || line.data[line.size - 1] != '}') {
+        return false;
+    }
+    record->value = esk_slice(line.data + 1, line.size - 2);
+    return true;
+}
+
+/* Returns whether the line's other fields are a timestamp, and a key, a value and headers as text.
+ * `record` is what has been read from the line. */
+static bool can_stay_verbatim(struct esk_slice line, const struct esk_json_value *root,
+                              const struct esk_tool_record *record) {
+    struct esk_tool_record split;
+    struct esk_json_value field;
+    const size_t count =
+        5 + (esk_json_find(root, "headers", &field) && field.type == ESK_JSON_OBJECT);
+    return line.size <= VERBATIM_BYTES_MAX && split_line(line, &split) &&
+           esk_json_count(root) == count && record->timestamp_ms >= 0 &&
+           esk_json_find(root, "key", &field) && esk_json_find(root, "value", &field);
+}
+
 static int take_line(struct eski_produce_state *producer, struct esk_slice line) {
     struct importer *importer = ESK_CONTAINER(producer, struct importer, producer);
     struct esk_json_value root;
@@ -246,6 +297,11 @@ static int take_line(struct eski_produce_state *producer, struct esk_slice line)
     importer->digest = esk_hash128(line.data, line.size, importer->digest).low;
     if (importer->place == AT_END) {
         return refuse_line(producer, "it comes after the end of the export");
+    }
+    if (producer->request.is_verbatim && importer->records < importer->total) {
+        importer->records++;
+        return split_line(line, &record) ? eski_produce_add(producer, &record)
+                                         : refuse_line(producer, CHANGED);
     }
     bool is_json = esk_json_document_parse(producer->document, line, &root, &error) == ESK_OK;
     if (importer->place == AT_HEAD) {
@@ -266,8 +322,13 @@ static int take_line(struct eski_produce_state *producer, struct esk_slice line)
     }
     importer->records++;
     if (!importer->is_checked) {
+        importer->needs_parsing =
+            importer->needs_parsing || !can_stay_verbatim(line, &root, &record);
         eski_import_schemas_note(&importer->schemas, &record);
         return ESK_EXIT_DONE;
+    }
+    if (producer->request.is_verbatim) {
+        return refuse_line(producer, CHANGED);
     }
     eski_import_schemas_rewrite(&importer->schemas, &record, &producer->arena);
     record.offset = importer->keeps_partitions ? -1 : record.offset;

@@ -72,7 +72,9 @@ int esk_retry_exchange(struct esk_retry *retry, const char *method, const char *
         }
         struct esk_http_refusal refusal = esk_http_refusal_of(retry->session);
         retry->is_in_doubt |= refusal.is_maybe_written;
-        if (answer->status != 429 && answer->status != 507 &&
+        const bool awaits_quota =
+            answer->status == 429 && (!retry->can_split || retry->is_in_doubt);
+        if (!awaits_quota && answer->status != 507 &&
             (answer->status < 502 || answer->status > 504)) {
             return ESK_EXIT_DONE;
         }

@@ -570,6 +570,7 @@ int esk_produce(struct esk_session *session) {
     producer->topic = arguments->arguments[0];
     producer->take_line = take_line;
     producer->binary = binary;
+    producer->merges_batches = !esk_arguments_given(arguments, "batch");
     producer->take_end = take_object;
     producer->key_prefix = esk_arguments_text(arguments, "idempotency-key");
     producer->lines.offers_raw = true;

@@ -65,8 +65,10 @@ struct eski_produce_state {
     bool offers_from_line;  /* The command has --from-line. */
     bool has_sent_binary_key, has_warned_of_keys;
     uint64_t batch;
-    uint64_t records; /* The records acknowledged in this run. */
-    uint64_t known;   /* The records that an earlier run had already written. */
+    bool merges_batches; /* A request may carry several batches; see run.c. */
+    size_t merged_bytes; /* The size of the pending request's complete batches. */
+    uint64_t records;    /* The records acknowledged in this run. */
+    uint64_t known;      /* The records that an earlier run had already written. */
     uint64_t requests;
     uint64_t refused;                      /* The lines that could not be parsed as records. */
     struct eski_destination *destinations; /* ESK_TOPIC_PARTITIONS_MAX entries */
@@ -107,6 +109,10 @@ bool eski_produce_adjust_for_retry(struct eski_produce_state *producer);
 /* Deletes this run's one-off producer id on the broker, if the API key is allowed to. */
 void eski_produce_forget(struct eski_produce_state *producer);
 
+/* Returns whether the broker would deduplicate a retry of the pending request. */
+static inline bool eski_produce_is_idempotent(const struct eski_produce_state *producer) {
+    return producer->producer_id[0] != '\0' || esk_produce_request_has_keys(&producer->request);
+}
 /* Sends the pending records, if any. On failure, prints an error that names the affected input
  * lines. */
 int eski_produce_send(struct eski_produce_state *producer);

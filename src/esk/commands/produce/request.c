@@ -83,7 +83,7 @@ void esk_produce_request_add(struct esk_produce_request *request,
     }
     request->records[request->record_count++] = (struct esk_pending_record){.record = copy};
     request->size += esk_tool_record_size(&copy);
-    request->is_text = request->is_text && esk_tool_record_is_text(&copy);
+    request->is_text = request->is_text && (request->is_verbatim || esk_tool_record_is_text(&copy));
 }
 
 static void write_if_given(struct esk_json_writer *writer, const char *name, int64_t number) {
@@ -119,7 +119,7 @@ struct esk_slice esk_produce_request_body(struct esk_produce_request *request,
     if (request->encodes) {
         esk_json_write_key(&writer, "encoding");
         esk_json_write_text(&writer, "schema");
-        write_text_if_given(&writer, "key_encoding", "auto");
+        write_text_if_given(&writer, "key_encoding", request->has_plain_keys ? "utf8" : "auto");
         write_text_if_given(&writer, "unions", request->unions);
         write_text_if_given(&writer, "schema_message", request->message);
         write_text_if_given(&writer, "key_schema_message", request->key_message);
@@ -142,7 +142,9 @@ struct esk_slice esk_produce_request_body(struct esk_produce_request *request,
     for (size_t i = 0; i < request->record_count; i++) {
         const struct esk_pending_record *collected = &request->records[i];
         esk_json_open_object(&writer);
-        if (request->encodes) {
+        if (request->is_verbatim) {
+            esk_json_write_raw(&writer, collected->record.value);
+        } else if (request->encodes) {
             esk_tool_record_write_json(&collected->record, &writer);
         } else {
             esk_tool_record_write(&collected->record, !request->is_text, &writer);

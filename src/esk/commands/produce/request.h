@@ -27,7 +27,9 @@ struct esk_produce_request {
     size_t record_capacity;
     size_t size; /* The total bytes of the keys, values and headers. */
     bool is_text;
+    bool is_verbatim;    /* Each value is the JSON text of a record's fields, without braces. */
     bool encodes;        /* The values are JSON texts, which the broker encodes with a schema. */
+    bool has_plain_keys; /* With `encodes`: the keys are stored as they are. */
     uint32_t schema_id;  /* With `encodes`; 0 selects the newest schema. */
     bool is_conditional; /* All records have the same partition, and expected_offset applies. */
     uint64_t expected_offset;

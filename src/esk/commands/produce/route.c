@@ -91,7 +91,19 @@ static int64_t partition_of(struct eski_topic_route *route, const struct esk_too
 /* A sequence number needs the partition, but only the broker knows the bytes of an encoded key. */
 static bool lacks_partition(const struct eski_produce_state *producer,
                             const struct esk_tool_record *record) {
-    return producer->request.encodes && record->key.data != NULL && record->partition < 0;
+    return producer->request.encodes && !producer->request.has_plain_keys &&
+           record->key.data != NULL && record->partition < 0;
+}
+
+/* If the topic has no schema for keys, they stay as they are for the whole run. */
+static int look_for_key_schema(struct eski_produce_state *producer) {
+    struct esk_json_value root, key;
+    char *path = esk_path("/topics/", producer->topic, "/schemas");
+    int code = esk_retry_call(&producer->retry, "GET", path, esk_slice(NULL, 0), &root);
+    free(path);
+    producer->request.has_plain_keys =
+        code == ESK_EXIT_DONE && esk_json_find(&root, "key", &key) && key.type == ESK_JSON_NULL;
+    return code;
 }
 
 void eski_produce_give_key(struct eski_produce_state *producer, struct esk_tool_record *record) {
@@ -127,7 +139,13 @@ int eski_produce_route(struct eski_produce_state *producer) {
     const struct esk_produce_request *request = &producer->request;
     const bool has_keys = esk_produce_request_has_keys(request);
     const bool continues_keys = producer->key_prefix != NULL && !has_keys;
-    if (producer->requests == 0 && !producer->producer_id[0] && !producer->is_at_end &&
+    const bool begins_several = producer->requests == 0 && !producer->is_at_end;
+    if (begins_several && request->key_message == NULL &&
+        lacks_partition(producer, &request->records[0].record) &&
+        look_for_key_schema(producer) != ESK_EXIT_DONE) {
+        return ESK_EXIT_FAILED;
+    }
+    if (begins_several && !producer->producer_id[0] &&
         !lacks_partition(producer, &request->records[0].record) && !producer->binary &&
         producer->key_prefix == NULL && producer->retry.count_max) {
         snprintf(producer->producer_id, sizeof(producer->producer_id), "esk-produce-%016" PRIx64,

@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The main loop of a produce. Records are collected into a request, which is sent when it is full
- * or when reading more input would block. */
+ * or when reading more input would block.
+ *
+ * Each request waits for a flush, so without --batch a request carries several batches. The first
+ * request has only one, because an input that fits in it gets no producer id. If a quota or a size
+ * limit refuses a request of several batches, these and all later batches are sent singly. */
 #include "esk/cli/interrupt.h"
 #include "esk/commands/produce/produce_private.h"
 #include "model/limits.h"
@@ -9,8 +13,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* The limit on the key, value and header bytes of a request. A single record may exceed it. */
-#define REQUEST_BYTES_MAX (1024 * 1024)
+/* The limit on the key, value and header bytes of a batch. A single record may exceed it. */
+#define BATCH_BYTES_MAX (1024 * 1024)
+/* A request with this many bytes or records takes no further batch. */
+#define MERGED_BYTES (512 * 1024)
+#define MERGED_RECORDS 5000
 /* How long to wait for the input to be closed before the first request is sent. An input that is
  * known to fit in one request needs no producer id. */
 #define LINGER_MS 20
@@ -40,7 +47,7 @@ int eski_produce_add(struct eski_produce_state *producer, const struct esk_tool_
     struct esk_tool_record keyed = *given, *record = &keyed;
     eski_produce_give_key(producer, record);
     if (!request->is_conditional &&
-        (request->size + esk_tool_record_size(record) > REQUEST_BYTES_MAX ||
+        (request->size - producer->merged_bytes + esk_tool_record_size(record) > BATCH_BYTES_MAX ||
          esk_produce_request_has_keys(request) != (record->idempotency_key.size > 0))) {
         int code = eski_produce_send(producer);
         if (code != ESK_EXIT_DONE) {
@@ -53,8 +60,16 @@ int eski_produce_add(struct eski_produce_state *producer, const struct esk_tool_
     }
     esk_produce_request_add(request, record);
     request->records[request->record_count - 1].origin = producer->last;
-    bool is_full = !request->is_conditional && request->record_count >= producer->batch;
-    return is_full ? eski_produce_send(producer) : ESK_EXIT_DONE;
+    if (request->is_conditional || request->record_count % producer->batch != 0) {
+        return ESK_EXIT_DONE;
+    }
+    if (producer->merges_batches && producer->requests > 0 &&
+        eski_produce_is_idempotent(producer) && request->size < MERGED_BYTES &&
+        request->record_count < MERGED_RECORDS) {
+        producer->merged_bytes = request->size;
+        return ESK_EXIT_DONE;
+    }
+    return eski_produce_send(producer);
 }
 
 /* Waits up to LINGER_MS for the writer of the input to close it, and returns whether that

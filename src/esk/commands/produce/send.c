@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sends the requests of `esk produce` and tracks their outcome. A signal may end the process at any
  * time, so the message that reports the progress is always kept up to date. */
+#include "base/min_max.h"
 #include "client/socket/silence.h"
 #include "esk/cli/binary.h"
 #include "esk/cli/interrupt.h"
@@ -17,6 +18,7 @@
 #define NAME_BYTES 104 /* A file name plus a suffix; longer names are truncated. */
 #define LINES_TEXT_BYTES 320
 #define WARNING_TIMEOUT_MS 1000
+#define SPLIT (-1) /* In place of an enum esk_exit: the batches must be sent singly. */
 
 /* --- progress messages --- */
 
@@ -294,8 +296,12 @@ static int count_results(struct eski_produce_state *producer, const struct esk_j
     return ESK_EXIT_DONE;
 }
 
-static bool is_idempotent(const struct eski_produce_state *producer) {
-    return producer->producer_id[0] != '\0' || esk_produce_request_has_keys(&producer->request);
+/* Returns whether the last response may be due to the merging of batches. A request in doubt must
+ * be repeated whole, but nothing that is too large can have been written. */
+static bool needs_split(const struct eski_produce_state *producer) {
+    const int status = producer->session->client.answer.status;
+    return producer->retry.can_split &&
+           (status == 413 || (status == 429 && !producer->retry.is_in_doubt));
 }
 
 static int send_http(struct eski_produce_state *producer) {
@@ -316,12 +322,19 @@ static int send_http(struct eski_produce_state *producer) {
             return ESK_EXIT_DONE;
         }
         char *path = esk_path("/topics/", producer->topic, route);
-        producer->retry.is_idempotent = is_idempotent(producer);
+        producer->retry.can_split =
+            producer->merges_batches && producer->request.record_count > producer->batch;
+        producer->retry.is_idempotent = eski_produce_is_idempotent(producer);
         code =
             esk_retry_exchange(&producer->retry, "POST", path,
                                esk_produce_request_body(&producer->request, producer->producer_id));
         free(path);
     } while (code == ESK_EXIT_DONE && eski_produce_adjust_for_retry(producer));
+    const bool splits = code == ESK_EXIT_DONE && needs_split(producer);
+    producer->retry.can_split = false;
+    if (splits) {
+        return SPLIT;
+    }
     if (code == ESK_EXIT_DONE && session->client.answer.status / 100 == 4) {
         struct esk_http_refusal refusal = esk_http_refusal_of(session);
         if (name_line(producer, refusal.record.index, refusal.error.text,
@@ -343,23 +356,19 @@ static int send_http(struct eski_produce_state *producer) {
     return code;
 }
 
-int eski_produce_send(struct eski_produce_state *producer) {
+/* Sends the pending records, unless `code` says that they could not be routed. */
+static int send_routed(struct eski_produce_state *producer, int code) {
     size_t count = producer->request.record_count;
     char lines[LINES_TEXT_BYTES];
-    if (count == 0) {
-        return ESK_EXIT_DONE;
-    }
     describe_lines(&producer->first, &producer->last, lines);
-    int code = eski_produce_route(producer);
     bool is_in_doubt = false;
     if (code == ESK_EXIT_DONE) {
         set_interrupt_message_in_flight(producer);
-        if (producer->binary) {
-            code = send_binary(producer);
-        } else {
-            code = send_http(producer);
-        }
+        code = producer->binary ? send_binary(producer) : send_http(producer);
         is_in_doubt = producer->retry.is_in_doubt;
+    }
+    if (code == SPLIT) {
+        return code;
     }
     if (code != ESK_EXIT_DONE && producer->request.is_conditional) {
         if (is_in_doubt) {
@@ -376,13 +385,45 @@ int eski_produce_send(struct eski_produce_state *producer) {
         advise_resuming(producer, producer->first);
         return code;
     }
-    if (producer->retry.is_in_doubt && !is_idempotent(producer) &&
+    if (producer->retry.is_in_doubt && !eski_produce_is_idempotent(producer) &&
         !producer->request.is_conditional) {
         (void)esk_print_error(0, "%s had to be sent again, and may have been written twice", lines);
     }
     producer->done = producer->last;
     set_interrupt_message_idle(producer);
+    return ESK_EXIT_DONE;
+}
+
+/* The records keep their partitions and sequences. */
+static int send_singly(struct eski_produce_state *producer) {
+    struct esk_produce_request *request = &producer->request;
+    struct esk_pending_record *const all = request->records;
+    const size_t count = request->record_count;
+    int code = ESK_EXIT_DONE;
+    producer->merges_batches = false;
+    for (size_t at = 0; code == ESK_EXIT_DONE && at < count; at += producer->batch) {
+        request->records = all + at;
+        request->record_count = ESK_MIN(count - at, producer->batch);
+        producer->first = all[at].origin;
+        producer->last = all[at + request->record_count - 1].origin;
+        code = at > 0 && esk_interrupted() ? eski_produce_stop(producer, "interrupted")
+                                           : send_routed(producer, ESK_EXIT_DONE);
+    }
+    request->records = all;
+    return code;
+}
+
+int eski_produce_send(struct eski_produce_state *producer) {
+    if (producer->request.record_count == 0) {
+        return ESK_EXIT_DONE;
+    }
+    int code = send_routed(producer, eski_produce_route(producer));
+    code = code == SPLIT ? send_singly(producer) : code;
+    if (code != ESK_EXIT_DONE) {
+        return code;
+    }
     esk_produce_request_clear(&producer->request);
+    producer->merged_bytes = 0;
     uint64_t position = producer->lines.position;
     esk_progress_show(&producer->progress, position, producer->records + producer->known, position);
     return ESK_EXIT_DONE;
