@@ -144,6 +144,7 @@ void eski_coordinator_op_send(struct esk_broker_shard *home, struct eski_coordin
     struct esk_rpc *rpc = &op->rpc;
     rpc->kind = rpc->kind != NULL ? rpc->kind : &local_kind;
     rpc->done = rpc->done != NULL ? rpc->done : complete_request;
+    rpc->is_bundled = op->request->is_bundled;
     rpc->group_id = eski_coordinator_raft_group(home, op->request->group);
     if (op->request->no_forwarding || rpc->kind->request == NULL || home->transport == NULL) {
         eski_rpc_send_local(home, rpc, &op->dispatch);

@@ -130,6 +130,7 @@ struct forwarded_description {
     struct eski_coordinator_op op;
     struct esk_group_description *asked;
     struct esk_group_description description;
+    bool has_passed_barrier; /* Set only in the requesting node. */
 };
 
 static struct esk_group_description *description_of(struct esk_rpc *rpc) {
@@ -158,9 +159,9 @@ static void serve_description(struct esk_rpc *rpc, struct esk_partition *partiti
     description->scope.negative_offsets = true;
     op->request = &description->request;
     op->run = eski_description_run;
-    const bool *passed = description->passed_barriers;
-    op->needs_read_barrier = description->scope.offsets &&
-                             (passed == NULL || !passed[rpc->group_id - ESK_FIRST_OFFSET_GROUP]);
+    op->needs_read_barrier =
+        description->scope.offsets &&
+        !ESK_CONTAINER(op, struct forwarded_description, op)->has_passed_barrier;
     eski_coordinator_op_serve(rpc, partition);
 }
 
@@ -198,7 +199,9 @@ static void on_description_response(struct esk_rpc *rpc, enum esk_err err) {
         (err == ESK_OK || err == ESK_ERR_NOT_FOUND)) {
         asked->passed_barriers[rpc->group_id - ESK_FIRST_OFFSET_GROUP] = true;
     }
-    asked->request.error = rpc->error;
+    if (err != ESK_OK) {
+        asked->request.error = rpc->error;
+    }
     free(forwarded);
     asked->request.done(&asked->request, err);
 }
@@ -209,12 +212,14 @@ void esk_broker_group_describe(struct esk_broker_shard *home,
     description->view = (struct esk_group_view){0};
     forwarded->asked = description;
     forwarded->description = *description;
-    forwarded->op = (struct eski_coordinator_op){
-        .rpc = {.kind = &eski_group_rpc,
-                .arena = &description->arena,
-                .done = on_description_response},
-        .request = &forwarded->description.request,
-    };
+    forwarded->has_passed_barrier =
+        description->passed_barriers != NULL &&
+        description->passed_barriers[eski_coordinator_raft_group(home, description->request.group) -
+                                     ESK_FIRST_OFFSET_GROUP];
+    forwarded->op.rpc.kind = &eski_group_rpc;
+    forwarded->op.rpc.arena = &description->arena;
+    forwarded->op.rpc.done = on_description_response;
+    forwarded->op.request = &forwarded->description.request;
     eski_coordinator_op_send(home, &forwarded->op);
 }
 
@@ -313,8 +318,9 @@ static void collect_listing(struct esk_rpc_round *round, size_t index, struct es
     own->asked->error = rpc->error;
     for (size_t i = 0; err == ESK_OK && i < part->count; i++) {
         keep_readable(&part->groups[i], own->asked->scope.caller);
-        esk_buffer_append(&own->views, &part->groups[i], sizeof(part->groups[i]));
     }
+    esk_buffer_append(&own->views, part->groups,
+                      err == ESK_OK ? part->count * sizeof(*part->groups) : 0);
     free_views(rpc);
 }
 

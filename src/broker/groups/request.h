@@ -18,6 +18,7 @@ struct esk_group_request {
     void (*done)(struct esk_group_request *request, enum esk_err err);
     /* If another node is the coordinator, fail with ESK_ERR_NOT_LEADER instead of forwarding. */
     bool no_forwarding;
+    bool is_bundled;        /* For a read that is one of many; see struct esk_rpc. */
     struct esk_error error; /* Output. */
 };
 

@@ -438,6 +438,7 @@ static bool prepare_query(struct esk_rpc_round *rpcs, size_t index, struct esk_r
         prepare_trim(rpcs->home, rpc);
     }
     rpc->group_id = query_of(rpc)->group_id;
+    rpc->is_bundled = queries->count > 1;
     rpc->node = query_of(rpc)->is_local ? esk_broker_node(rpcs->home) : 0;
     if (is_slow(query_of(rpc)->kind)) {
         /* A full disk may have room only when many partitions are trimmed. */

@@ -285,6 +285,7 @@ void esk_broker_queue_call(struct esk_broker_shard *shard, struct esk_queue_call
         .group_id =
             ESK_FIRST_OFFSET_GROUP +
             esk_offsets_partition(call->request.group, shard->broker->options.offset_partitions),
+        .is_bundled = call->request.is_bundled,
         .arena = call->rpc.arena,
         .done = call->rpc.done,
     };

@@ -520,6 +520,7 @@ void esk_rpc_shard_fini(struct esk_broker_shard *shard) {
     esk_u64_map_fini(&rpcs->remote_calls);
     esk_u64_map_fini(&rpcs->ordered_queues);
     esk_map_fini(&rpcs->inbound_rpcs);
+    esk_u64_map_fini(&rpcs->bundles);
     esk_buffer_fini(&rpcs->scratch);
     free(rpcs);
 }

@@ -21,6 +21,15 @@ static void finish_dispatch(struct eski_rpc_dispatch *dispatch) {
     }
 }
 
+static void post_dispatch(struct eski_rpc_dispatch *dispatch, struct esk_broker_shard *from,
+                          struct esk_broker_shard *to, void (*run)(struct esk_mail *mail)) {
+    if (dispatch->rpc->is_bundled) {
+        eski_post_bundled(from, to, &dispatch->mail, run);
+    } else {
+        eski_post(to, &dispatch->mail, run);
+    }
+}
+
 static void on_dispatch_returned(struct esk_mail *mail) {
     finish_dispatch(ESK_CONTAINER(mail, struct eski_rpc_dispatch, mail));
 }
@@ -30,7 +39,7 @@ void esk_rpc_respond(struct esk_rpc *rpc, enum esk_err err) {
     ESK_ASSERT(dispatch->is_serving);
     dispatch->is_serving = false;
     dispatch->err = err;
-    eski_post(dispatch->entry, &dispatch->mail, on_dispatch_returned);
+    post_dispatch(dispatch, rpc->server, dispatch->entry, on_dispatch_returned);
 }
 
 void esk_rpc_respond_at_home(struct esk_rpc *rpc, enum esk_err err) {
@@ -94,7 +103,7 @@ void eski_rpc_dispatch_begin(struct eski_rpc_dispatch *dispatch) {
     rpc->dispatch = dispatch;
     rpc->server = rpc->kind->names_shard ? &broker->shards[rpc->group_id % broker->shard_count]
                                          : eski_owner(broker, rpc->group_id);
-    eski_post(rpc->server, &dispatch->mail, dispatch_run);
+    post_dispatch(dispatch, dispatch->entry, rpc->server, dispatch_run);
 }
 
 static void finish_local(struct eski_rpc_dispatch *dispatch) {

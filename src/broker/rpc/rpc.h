@@ -118,6 +118,9 @@ struct esk_rpc {
     uint32_t node;
     bool is_unordered;      /* Exempts this RPC from the ordering of its kind. */
     bool ignores_catalogue; /* Acts like the kind's flag, for this RPC only. */
+    /* The RPC is one of many, and may share its changes of thread with them (bundle.c). Other mails
+     * may overtake it, so it must not be ordered, and its kind must not have `expedite`. */
+    bool is_bundled;
     /* While no leader is known, a blocked one may serve (partition/replicas.h). Needs the kind's
      * allows_follower. */
     bool allows_blocked_leader;

@@ -30,8 +30,14 @@ struct eski_rpc_state {
     size_t queues_kept;
     struct esk_map inbound_rpcs; /* The inbound RPCs that can be expedited. */
     uint64_t inbound_bytes;      /* The memory of all inbound RPCs. */
+    struct esk_u64_map bundles;  /* The bundles that are being filled, by the receiver's index. */
     struct esk_buffer scratch;
 };
+
+/* Works like eski_post in the loop of `from`, but the mail travels together with the others that
+ * `from` posts to the same shard at about this time. It must be part of a counted operation. */
+void eski_post_bundled(struct esk_broker_shard *from, struct esk_broker_shard *to,
+                       struct esk_mail *mail, void (*run)(struct esk_mail *mail));
 
 /* Takes an RPC from the entry shard, where it began or arrived, to the Raft group's shard and
  * back. */

@@ -152,6 +152,7 @@ const struct esk_rpc_kind esk_stats_rpc = {
 
 static bool prepare_row(struct esk_rpc_round *round, size_t index, struct esk_rpc *rpc) {
     rpc->group_id = query_of(round)->rows[index].group_id;
+    rpc->is_bundled = round->count > 1;
     query_of(round)->rows[index].is_unconfirmed =
         esk_broker_is_unconfirmed(round->home, rpc->group_id);
     return true;

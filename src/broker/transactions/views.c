@@ -215,6 +215,7 @@ static void list_on(struct esk_rpc *rpc, enum esk_err err) {
         if (is_listed(listing, group_id)) {
             *rpc = (struct esk_rpc){.kind = &eski_transaction_listing_rpc,
                                     .group_id = group_id,
+                                    .is_bundled = listing->id.data != NULL,
                                     .arena = listing->arena,
                                     .done = list_on};
             esk_rpc_send(listing->home, rpc);
@@ -240,6 +241,11 @@ void esk_broker_transaction_list(struct esk_broker_shard *shard,
     eski_post(shard, &listing->mail, begin_listing);
 }
 
+static int compare_topics(const void *a, const void *b) {
+    return esk_slice_compare(((const struct esk_transaction_topic *)a)->name,
+                             ((const struct esk_transaction_topic *)b)->name);
+}
+
 struct esk_transaction_topics esk_broker_transaction_topics(const struct esk_broker_shard *shard,
                                                             const struct esk_transaction *state,
                                                             struct esk_arena *arena) {
@@ -247,26 +253,31 @@ struct esk_transaction_topics esk_broker_transaction_topics(const struct esk_bro
     if (state->group_count == 0) {
         return found;
     }
-    size_t count;
-    const struct esk_topic **topics = esk_catalogue_sorted(&shard->catalogue, &count);
+    struct esk_u64_map seen = {0};
     int32_t *partitions = esk_arena_alloc_array(arena, state->group_count, sizeof(*partitions));
     found.topics = esk_arena_alloc_array(arena, state->group_count, sizeof(*found.topics));
     found.has_offsets =
         state->groups[0] - ESK_FIRST_OFFSET_GROUP < shard->broker->options.offset_partitions;
-    for (size_t t = 0; t < count; t++) {
-        struct esk_transaction_topic topic = {.partitions = partitions};
-        for (uint32_t p = 0; p < topics[t]->partition_count; p++) {
-            if (esk_transaction_has_raft_group(state, esk_partition_group(&topics[t]->groups, p))) {
-                partitions[topic.partition_count++] = (int32_t)p;
+    for (size_t g = 0; g < state->group_count; g++) {
+        struct esk_topic *topic = esk_catalogue_topic_of(&shard->catalogue, state->groups[g]);
+        if (topic == NULL || !topic->serving ||
+            esk_u64_map_put(&seen, topic->topic_id, topic) != NULL) {
+            continue;
+        }
+        struct esk_transaction_topic written = {.partitions = partitions};
+        for (uint32_t p = 0; p < topic->partition_count; p++) {
+            if (esk_transaction_has_raft_group(state, esk_partition_group(&topic->groups, p))) {
+                partitions[written.partition_count++] = (int32_t)p;
             }
         }
-        if (topic.partition_count > 0) {
-            topic.name = esk_arena_copy(arena, esk_slice(topics[t]->name, topics[t]->name_size));
-            found.topics[found.count++] = topic;
-            partitions += topic.partition_count;
+        if (written.partition_count > 0) {
+            written.name = esk_arena_copy(arena, esk_slice(topic->name, topic->name_size));
+            found.topics[found.count++] = written;
+            partitions += written.partition_count;
         }
     }
-    free(topics);
+    esk_u64_map_fini(&seen);
+    qsort(found.topics, found.count, sizeof(*found.topics), compare_topics);
     return found;
 }
 

@@ -32,43 +32,49 @@ static const char *const type_names[] = {
 
 /* --- DescribeGroups --- */
 
-struct describe_call {
-    struct esk_kafka_call *call;
-    struct esk_kafka_describe_groups_response_described_group *groups;
-    struct esk_kafka_entries entries;
-    size_t charged_bytes;
-    /* Its arena holds the views of all described groups. */
+typedef struct esk_kafka_describe_groups_response_described_group described_group;
+
+struct group_read {
+    struct esk_kafka_read read;
     struct esk_group_description description;
 };
 
+static struct esk_slice keep_text(struct esk_kafka_call *call, struct esk_slice text) {
+    return text.size > 0 ? esk_arena_copy(&call->arena, text) : esk_slice("", 0);
+}
+
 static void show_group(struct esk_kafka_call *call, const struct esk_group_view *view,
-                       struct esk_kafka_describe_groups_response_described_group *group) {
+                       described_group *group) {
     struct esk_kafka_describe_groups_response_described_group_member *members;
     group->group_state = esk_slice_text(
         eski_kafka_group_state_names[view->phase == ESK_GROUP_RECONCILING ? ESK_GROUP_SYNCING
                                                                           : view->phase]);
-    group->protocol_type = eski_never_null(view->protocol_type);
-    group->protocol_data = eski_never_null(view->protocol);
+    group->protocol_type = keep_text(call, view->protocol_type);
+    group->protocol_data = keep_text(call, view->protocol);
     group->members.items = ESK_KAFKA_NEW(call, members, view->member_count);
     group->members.count = (int32_t)view->member_count;
     for (uint32_t i = 0; i < view->member_count; i++) {
         const struct esk_member_view *member = &view->members[i];
-        members[i].member_id = member->id;
-        members[i].group_instance_id = member->instance_id;
-        members[i].client_id = eski_never_null(member->client_id);
-        members[i].client_host = eski_never_null(member->host);
-        members[i].member_metadata = eski_never_null(member->metadata);
-        members[i].member_assignment = eski_never_null(member->assignment);
+        members[i].member_id = keep_text(call, member->id);
+        if (member->instance_id.data != NULL) {
+            members[i].group_instance_id = keep_text(call, member->instance_id);
+        }
+        members[i].client_id = keep_text(call, member->client_id);
+        members[i].client_host = keep_text(call, member->host);
+        members[i].member_metadata = keep_text(call, member->metadata);
+        members[i].member_assignment = keep_text(call, member->assignment);
     }
 }
 
 static void described(struct esk_group_request *request, enum esk_err err) {
-    struct describe_call *own = ESK_CONTAINER(request, struct describe_call, description.request);
-    struct esk_kafka_call *call = own->call;
+    struct group_read *own = ESK_CONTAINER(request, struct group_read, description.request);
+    struct esk_kafka_call *call = own->read.call;
     const struct esk_kafka_describe_groups_request *asked = call->request;
-    struct esk_kafka_describe_groups_response_described_group *group =
-        &own->groups[own->entries.index];
-    struct esk_arena *arena = &own->description.arena;
+    described_group *group = own->read.result;
+    if (esk_kafka_read_lacks_room(&own->read)) {
+        esk_kafka_read_end(&own->read, err);
+        return;
+    }
     if (err == ESK_OK && own->description.view.type > ESK_GROUP_TYPE_CONSUMER) {
         err = esk_fail(&request->error, ESK_ERR_NOT_FOUND,
                        "the group is a %s group, which DescribeGroups cannot describe",
@@ -82,57 +88,46 @@ static void described(struct esk_group_request *request, enum esk_err err) {
     }
     group->error_code = eski_kafka_group_code(call, err, &request->error);
     if (err != ESK_OK) {
-        group->error_message = esk_arena_copy(arena, esk_slice_text(request->error.text));
+        group->error_message = keep_text(call, esk_slice_text(request->error.text));
     } else if (asked->include_authorized_operations) {
         group->authorized_operations = eski_kafka_group_operations(call, group->group_id);
     }
-    esk_kafka_charge(call, arena->bytes - own->charged_bytes);
-    own->charged_bytes = arena->bytes;
-    esk_kafka_entries_resume(&own->entries, err);
+    esk_kafka_read_end(&own->read, err);
 }
 
-static bool describe_group(struct esk_kafka_entries *entries) {
-    struct describe_call *own = ESK_CONTAINER(entries, struct describe_call, entries);
-    if (own->description.arena.bytes > ESKI_GROUPS_ANSWER_BYTES_MAX) {
-        return false;
-    }
-    own->description.request =
-        eski_kafka_group_request(own->call, own->groups[entries->index].group_id, described);
-    esk_broker_group_describe(own->call->broker, &own->description);
+static bool describe_group(struct esk_kafka_read *read) {
+    struct esk_group_description *description = &((struct group_read *)read)->description;
+    description->request = eski_kafka_group_read(read, described);
+    description->scope.members = true;
+    read->arena = &description->arena;
+    esk_broker_group_describe(read->call->broker, description);
     return true;
 }
 
-static void answer_described(struct esk_kafka_entries *entries) {
-    struct describe_call *own = ESK_CONTAINER(entries, struct describe_call, entries);
-    struct esk_arena arena = own->description.arena; /* Copied because responding frees `own`. */
-    const struct esk_kafka_describe_groups_response response = {
-        .groups = {own->groups, entries->count}};
-    esk_kafka_answer(own->call, &response);
-    esk_arena_fini(&arena);
+static struct esk_slice prepare_group(struct esk_kafka_call *call, int32_t index, void *result) {
+    const struct esk_kafka_describe_groups_request *request = call->request;
+    const struct esk_slice empty = esk_slice_text("");
+    *(described_group *)result = (described_group){
+        .error_code = ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE,
+        .group_id = request->groups.items[index],
+        .group_state = empty,
+        .protocol_type = empty,
+        .protocol_data = empty,
+        .authorized_operations = ESKI_OPERATIONS_NOT_ASKED,
+    };
+    return request->groups.items[index];
+}
+
+static void answer_described(struct esk_kafka_call *call, const void *groups, int32_t count) {
+    esk_kafka_answer(call, &(struct esk_kafka_describe_groups_response){.groups = {groups, count}});
 }
 
 void esk_kafka_describe_groups(struct esk_kafka_call *call) {
+    static const struct esk_kafka_reads_ops ops = {sizeof(struct group_read),
+                                                   sizeof(described_group), prepare_group,
+                                                   describe_group, answer_described};
     const struct esk_kafka_describe_groups_request *request = call->request;
-    const struct esk_slice empty = esk_slice_text("");
-    struct describe_call *own;
-    ESK_KAFKA_NEW(call, own, 1);
-    ESK_KAFKA_NEW(call, own->groups, request->groups.count);
-    for (int32_t i = 0; i < request->groups.count; i++) {
-        own->groups[i] = (struct esk_kafka_describe_groups_response_described_group){
-            /* Replaced when the group is described. */
-            .error_code = ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE,
-            .group_id = request->groups.items[i],
-            .group_state = empty,
-            .protocol_type = empty,
-            .protocol_data = empty,
-            .authorized_operations = ESKI_OPERATIONS_NOT_ASKED,
-        };
-    }
-    own->call = call;
-    own->description.scope.members = true;
-    static const struct esk_kafka_entries_ops steps = {describe_group, .finish = answer_described};
-    esk_kafka_entries_init(&own->entries, call, &steps, request->groups.count);
-    esk_kafka_entries_run(&own->entries);
+    esk_kafka_reads_run(call, &ops, request->groups.count);
 }
 
 /* --- ListGroups --- */
@@ -177,7 +172,7 @@ static const void *build_list(struct esk_kafka_call *call) {
         if (is_wanted[view->phase] && is_type_wanted[view->type]) {
             groups[response->groups.count++] = (struct esk_kafka_list_groups_response_listed_group){
                 .group_id = esk_arena_copy(&call->arena, esk_slice_text(view->name)),
-                .protocol_type = eski_never_null(esk_arena_copy(&call->arena, view->protocol_type)),
+                .protocol_type = keep_text(call, view->protocol_type),
                 .group_state = esk_slice_text(eski_kafka_group_state_names[view->phase]),
                 .group_type = esk_slice_text(type_names[view->type]),
             };

@@ -1,21 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* OffsetFetch, which reads the requested groups one at a time, with one read barrier for each
- * offset partition. Versions before 8 name one group and use different structs, so such a request
- * is converted to the batched form (KIP-709) and the response is converted back. */
+/* OffsetFetch, which waits for read barriers only until each offset partition has passed one.
+ * Versions before 8 name one group and use different structs, so such a request is converted to the
+ * batched form (KIP-709) and the response is converted back. */
 #include "broker/groups/views.h"
 #include "broker/offsets/offsets_view.h"
 #include "broker/offsets/queries.h"
 #include "broker/topics/topics.h"
 #include "server/kafka/groups/translation_private.h"
-#include "server/kafka/protocol/entries.h"
 #include "server/kafka/protocol/topic_lookup.h"
 
 /* Before this version, a group's error is repeated in each partition. */
 #define GROUP_CODE_VERSION 2
 #define MANY_GROUPS_VERSION 8
-/* The most bytes that one request may copy from coordinators; each mention of a group copies all of
- * its committed offsets. The remaining groups get COORDINATOR_NOT_AVAILABLE. */
-#define VIEWED_BYTES_MAX (256u << 20)
 
 typedef struct esk_kafka_offset_fetch_request_offset_fetch_request_group asked_group;
 typedef struct esk_kafka_offset_fetch_request_offset_fetch_request_topics asked_topic;
@@ -24,18 +20,19 @@ typedef struct esk_kafka_offset_fetch_response_offset_fetch_response_topics foun
 typedef struct esk_kafka_offset_fetch_response_offset_fetch_response_partitions found_partition;
 
 struct fetch_call {
-    struct esk_kafka_call *call;
     const asked_group *asked;
-    found_group *found;
-    struct esk_kafka_entries entries;
-    size_t bytes; /* The size of the response so far. */
-    size_t viewed_bytes;
+    struct esk_view_scope scope;
+    bool *passed_barriers;
+};
+
+struct group_read {
+    struct esk_kafka_read read;
     struct esk_group_description description;
     struct esk_offset_queries log_starts; /* Of the view's added partitions, in their order. */
 };
 
 /* Returns a partition's response entry. `offset` is NULL if nothing is committed. */
-static found_partition show_offset(struct fetch_call *own, int32_t partition,
+static found_partition show_offset(struct group_read *own, int32_t partition,
                                    const struct esk_offset_view *offset) {
     found_partition found = {
         .partition_index = partition,
@@ -43,35 +40,36 @@ static found_partition show_offset(struct fetch_call *own, int32_t partition,
         .committed_leader_epoch = -1,
         .metadata = esk_slice_text(""),
     };
-    own->bytes += sizeof(found);
     if (offset != NULL && offset->offset == ESK_UNSTABLE_COMMIT) {
         found.error_code = ESK_KAFKA_ERR_UNSTABLE_OFFSET_COMMIT;
     } else if (offset != NULL) {
         found.committed_offset =
             offset->offset == ESK_NO_COMMIT ? offset->negative_offset : (int64_t)offset->offset;
         found.committed_leader_epoch = offset->leader_epoch;
-        found.metadata = esk_arena_copy(&own->call->arena, offset->metadata);
-        own->bytes += offset->metadata.size;
+        if (offset->metadata.size > 0) {
+            found.metadata = esk_arena_copy(&own->read.call->arena, offset->metadata);
+        }
     }
     return found;
 }
 
-static void show_asked(struct fetch_call *own, const asked_group *asked, found_group *found) {
+static void show_asked(struct group_read *own, const asked_group *asked, found_group *found) {
     found_topic *topics;
-    found->topics.items = ESK_KAFKA_NEW(own->call, topics, asked->topics.count);
+    found->topics.items = ESK_KAFKA_NEW(own->read.call, topics, asked->topics.count);
     found->topics.count = asked->topics.count;
     for (int32_t t = 0; t < asked->topics.count; t++) {
         const asked_topic *topic = &asked->topics.items[t];
         found_partition *partitions;
-        ESK_KAFKA_NEW(own->call, partitions, topic->partition_indexes.count);
+        ESK_KAFKA_NEW(own->read.call, partitions, topic->partition_indexes.count);
         topics[t] = (found_topic){topic->name, topic->topic_id,
                                   .partitions = {partitions, topic->partition_indexes.count}};
         int16_t code = eski_kafka_commit_topic(
-            own->call, own->call->version >= ESKI_TOPIC_IDS_VERSION ? &topic->topic_id : NULL,
+            own->read.call,
+            own->read.call->version >= ESKI_TOPIC_IDS_VERSION ? &topic->topic_id : NULL,
             &topics[t].name);
         for (int32_t p = 0; p < topic->partition_indexes.count; p++) {
             int32_t index = topic->partition_indexes.items[p];
-            if (own->bytes > ESKI_GROUPS_ANSWER_BYTES_MAX) {
+            if (esk_kafka_read_lacks_room(&own->read)) {
                 found->error_code = ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE;
             }
             if (found->error_code != 0) {
@@ -89,15 +87,15 @@ static void show_asked(struct fetch_call *own, const asked_group *asked, found_g
     }
 }
 
-static void show_all(struct fetch_call *own, found_group *found) {
+static void show_all(struct group_read *own, found_group *found) {
     const struct esk_group_view *view = &own->description.view;
     found_topic *topics;
     found_partition *partitions;
-    found->topics.items = ESK_KAFKA_NEW(own->call, topics, view->topic_count);
-    ESK_KAFKA_NEW(own->call, partitions, view->offset_count);
+    found->topics.items = ESK_KAFKA_NEW(own->read.call, topics, view->topic_count);
+    ESK_KAFKA_NEW(own->read.call, partitions, view->offset_count);
     for (size_t i = 0; i < view->offset_count;) {
         const char *name = view->offsets[i].topic;
-        found_topic topic = {.name = esk_arena_copy(&own->call->arena, esk_slice_text(name)),
+        found_topic topic = {.name = esk_arena_copy(&own->read.call->arena, esk_slice_text(name)),
                              .partitions.items = &partitions[i]};
         for (; i < view->offset_count && view->offsets[i].topic == name; i++) {
             partitions[i] =
@@ -105,7 +103,7 @@ static void show_all(struct fetch_call *own, found_group *found) {
             topic.partitions.count++;
         }
         struct esk_topic_view known;
-        if (esk_kafka_find_topic(own->call, topic.name, &known)) {
+        if (esk_kafka_find_topic(own->read.call, topic.name, &known)) {
             memcpy(topic.topic_id.bytes, known.uuid.bytes, sizeof(topic.topic_id.bytes));
             topics[found->topics.count++] = topic;
         }
@@ -153,34 +151,34 @@ static void answer_one(struct esk_kafka_call *call, const found_group *found) {
     esk_kafka_answer(call, &response);
 }
 
-/* --- fetching one group at a time --- */
+/* --- fetching a group --- */
 
-static void show_group(struct fetch_call *own, enum esk_err err) {
-    struct esk_group_request *request = &own->description.request;
-    const asked_group *asked = &own->asked[own->entries.index];
-    found_group *found = &own->found[own->entries.index];
+static const asked_group *asked_of(const struct esk_kafka_read *read) {
+    return &((const struct fetch_call *)read->call->state)->asked[read->index];
+}
+
+static void show_group(struct group_read *own, enum esk_err err) {
+    const asked_group *asked = asked_of(&own->read);
+    found_group *found = own->read.result;
     bool has_no_commits = err == ESK_ERR_NOT_FOUND || err == ESK_ERR_GROUP_NAME;
-    size_t bytes_before = own->bytes;
-    found->group_id = asked->group_id;
-    found->error_code =
-        eski_kafka_group_code(own->call, has_no_commits ? ESK_OK : err, &request->error);
-    if (asked->topics.count < 0) {
-        show_all(own, found);
-    } else {
-        show_asked(own, asked, found);
+    if (!esk_kafka_read_lacks_room(&own->read)) {
+        found->error_code = eski_kafka_group_code(own->read.call, has_no_commits ? ESK_OK : err,
+                                                  &own->description.request.error);
+        if (asked->topics.count < 0) {
+            show_all(own, found);
+        } else {
+            show_asked(own, asked, found);
+        }
     }
-    if (found->error_code != 0 && own->call->version >= GROUP_CODE_VERSION) {
+    if (found->error_code != 0 && own->read.call->version >= GROUP_CODE_VERSION) {
         found->topics.count = 0;
     }
-    esk_kafka_charge(own->call, own->bytes - bytes_before);
-    own->viewed_bytes += own->description.arena.bytes;
-    esk_arena_fini(&own->description.arena);
-    esk_kafka_entries_resume(&own->entries, err);
+    esk_kafka_read_end(&own->read, err);
 }
 
 /* A partition without a leader keeps the offset 0, so that it does not hold up the others. */
 static void on_log_starts(struct esk_offset_queries *queries) {
-    struct fetch_call *own = ESK_CONTAINER(queries, struct fetch_call, log_starts);
+    struct group_read *own = ESK_CONTAINER(queries, struct group_read, log_starts);
     struct esk_offset_view *offset = own->description.view.offsets;
     for (size_t i = 0; i < queries->count; i++, offset++) {
         while (!offset->is_added) {
@@ -192,7 +190,7 @@ static void on_log_starts(struct esk_offset_queries *queries) {
 }
 
 static void fetched(struct esk_group_request *request, enum esk_err err) {
-    struct fetch_call *own = ESK_CONTAINER(request, struct fetch_call, description.request);
+    struct group_read *own = ESK_CONTAINER(request, struct group_read, description.request);
     const struct esk_group_view *view = &own->description.view;
     struct esk_offset_queries *queries = &own->log_starts;
     size_t count = 0;
@@ -214,55 +212,48 @@ static void fetched(struct esk_group_request *request, enum esk_err err) {
                                           .kind = ESK_OFFSET_START};
         }
     }
-    esk_broker_query_offsets(own->call->broker, queries);
+    esk_broker_query_offsets(own->read.call->broker, queries);
 }
 
-static void skip_group(struct esk_kafka_entries *entries) {
-    struct fetch_call *own = ESK_CONTAINER(entries, struct fetch_call, entries);
-    own->found[entries->index].group_id = own->asked[entries->index].group_id;
-    own->found[entries->index].error_code = ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE;
+static struct esk_slice prepare_group(struct esk_kafka_call *call, int32_t index, void *result) {
+    const struct fetch_call *fetch = call->state;
+    *(found_group *)result = (found_group){.group_id = fetch->asked[index].group_id,
+                                           .error_code = ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE};
+    return fetch->asked[index].group_id;
 }
 
-static bool fetch_group(struct esk_kafka_entries *entries) {
-    struct fetch_call *own = ESK_CONTAINER(entries, struct fetch_call, entries);
-    const asked_group *asked = &own->asked[entries->index];
-    if (own->bytes > ESKI_GROUPS_ANSWER_BYTES_MAX || own->viewed_bytes > VIEWED_BYTES_MAX) {
-        skip_group(entries);
-        return false;
-    }
-    own->description.request = eski_kafka_group_request(own->call, asked->group_id, fetched);
-    own->description.member =
+static bool fetch_group(struct esk_kafka_read *read) {
+    const struct fetch_call *fetch = read->call->state;
+    const asked_group *asked = asked_of(read);
+    struct esk_group_description *description = &((struct group_read *)read)->description;
+    description->request = eski_kafka_group_read(read, fetched);
+    description->scope = fetch->scope;
+    description->scope.added_partitions = asked->topics.count >= 0;
+    description->member =
         (struct esk_member_identity){.id = asked->member_id, .generation = asked->member_epoch};
-    own->description.scope.added_partitions = asked->topics.count >= 0;
-    esk_broker_group_describe(own->call->broker, &own->description);
+    description->passed_barriers = fetch->passed_barriers;
+    read->arena = &description->arena;
+    esk_broker_group_describe(read->call->broker, description);
     return true;
 }
 
-static void answer_groups(struct esk_kafka_entries *entries) {
-    struct fetch_call *own = ESK_CONTAINER(entries, struct fetch_call, entries);
-    struct esk_kafka_call *call = own->call;
+static void answer_groups(struct esk_kafka_call *call, const void *groups, int32_t count) {
     if (call->version < MANY_GROUPS_VERSION) {
-        answer_one(call, own->found);
+        answer_one(call, groups);
     } else {
-        const struct esk_kafka_offset_fetch_response response = {
-            .groups = {own->found, entries->count}};
-        esk_kafka_answer(call, &response);
+        esk_kafka_answer(call,
+                         &(struct esk_kafka_offset_fetch_response){.groups = {groups, count}});
     }
 }
 
 void esk_kafka_offset_fetch(struct esk_kafka_call *call) {
+    static const struct esk_kafka_reads_ops ops = {sizeof(struct group_read), sizeof(found_group),
+                                                   prepare_group, fetch_group, answer_groups};
     const struct esk_kafka_offset_fetch_request *request = call->request;
     bool is_one = call->version < MANY_GROUPS_VERSION;
-    struct fetch_call *own;
-    ESK_KAFKA_NEW(call, own, 1);
-    own->call = call;
-    if (is_one) {
-        own->asked = ask_one(call);
-    } else {
-        own->asked = request->groups.items;
-    }
-    int32_t count = is_one ? 1 : request->groups.count;
-    own->description.scope = (struct esk_view_scope){
+    struct fetch_call *fetch = call->state = esk_kafka_alloc(call, 1, sizeof(*fetch));
+    fetch->asked = is_one ? ask_one(call) : request->groups.items;
+    fetch->scope = (struct esk_view_scope){
         .offsets = true,
         .marks_unstable = request->require_stable,
         .negative_offsets = true,
@@ -271,11 +262,7 @@ void esk_kafka_offset_fetch(struct esk_kafka_call *call) {
                                          esk_slice_text(ESK_OFFSETS_VIEW_NAME), NULL) == ESK_OK,
         .caller = call->caller,
     };
-    ESK_KAFKA_NEW(call, own->found, count);
-    ESK_KAFKA_NEW(call, own->description.passed_barriers,
+    ESK_KAFKA_NEW(call, fetch->passed_barriers,
                   esk_broker_shard_options(call->broker)->offset_partitions);
-    static const struct esk_kafka_entries_ops steps = {fetch_group, skip_group,
-                                                       .finish = answer_groups};
-    esk_kafka_entries_init(&own->entries, call, &steps, count);
-    esk_kafka_entries_run(&own->entries);
+    esk_kafka_reads_run(call, &ops, is_one ? 1 : request->groups.count);
 }

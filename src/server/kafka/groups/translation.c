@@ -29,6 +29,14 @@ eski_kafka_group_request(struct esk_kafka_call *call, struct esk_slice group,
     return request;
 }
 
+struct esk_group_request eski_kafka_group_read(const struct esk_kafka_read *read,
+                                               void (*done)(struct esk_group_request *request,
+                                                            enum esk_err err)) {
+    struct esk_group_request request = eski_kafka_group_request(read->call, read->name, done);
+    request.is_bundled = read->is_one_of_many;
+    return request;
+}
+
 int32_t eski_kafka_group_operations(const struct esk_kafka_call *call, struct esk_slice group) {
     uint64_t owner = esk_broker_group_owner(call->broker, group);
     bool is_owner = owner != 0 ? owner == call->caller->owner

@@ -6,11 +6,8 @@
 #include "base/list.h"
 #include "broker/groups/request.h"
 #include "server/kafka/groups/handlers.h"
+#include "server/kafka/protocol/reads.h"
 
-/* Limits the size of a response, because a request may name a large group, or an offset with long
- * metadata, any number of times. Once the limit is reached, the remaining groups get
- * COORDINATOR_NOT_AVAILABLE and the client retries them. */
-#define ESKI_GROUPS_ANSWER_BYTES_MAX (32u << 20)
 #define ESKI_TOPIC_IDS_VERSION 10 /* First OffsetCommit and OffsetFetch version with topic ids. */
 
 static inline struct esk_slice eski_never_null(struct esk_slice text) {
@@ -23,6 +20,10 @@ static inline struct esk_slice eski_never_null(struct esk_slice text) {
 struct esk_group_request
 eski_kafka_group_request(struct esk_kafka_call *call, struct esk_slice group,
                          void (*done)(struct esk_group_request *request, enum esk_err err));
+/* The same for the group that the read names. */
+struct esk_group_request eski_kafka_group_read(const struct esk_kafka_read *read,
+                                               void (*done)(struct esk_group_request *request,
+                                                            enum esk_err err));
 #define ESKI_GROUP_REFUSED "the group belongs to another key, or the ACLs do not allow its use"
 /* Returns the Kafka error for the result of a group operation, and counts a failure in the metrics.
  * `error` may be NULL. */

@@ -58,11 +58,14 @@ bool esk_kafka_entries_postpone(struct esk_kafka_entries *entries) {
 }
 
 bool esk_kafka_entries_postpone_repeat(struct esk_kafka_entries *entries, uint64_t subject) {
-    struct eski_entry_slot *slot = entries->slots;
-    for (; slot != *entries->free_slot; slot = slot->next) {
+    uint64_t *word = &entries->subject_bits[subject / 64 % (sizeof(entries->subject_bits) / 8)];
+    const uint64_t bit = UINT64_C(1) << subject % 64;
+    for (const struct eski_entry_slot *slot = entries->slots;
+         (*word & bit) != 0 && slot != *entries->free_slot; slot = slot->next) {
         entries->is_postponed |= slot->subject == subject;
     }
-    slot->subject = subject;
+    *word |= bit;
+    (*entries->free_slot)->subject = subject;
     return entries->is_postponed;
 }
 
@@ -81,6 +84,7 @@ void esk_kafka_entries_run(struct esk_kafka_entries *entries) {
     entries->began_ns = esk_loop_now_ns(loop_of(entries));
     entries->free_slot = &entries->slots;
     entries->is_postponed = false;
+    memset(entries->subject_bits, 0, sizeof(entries->subject_bits));
     for (; entries->index < entries->count && entries->index < end; entries->index++) {
         check_interruption(entries);
         if (entries->refusal.code != ESK_OK) {

@@ -31,7 +31,7 @@ struct esk_kafka_entries {
     struct esk_kafka_call *call;
     const struct esk_kafka_entries_ops *ops;
     int32_t index, count;
-    uint32_t width;           /* Initially 1. The caller may raise it before the loop starts. */
+    uint32_t width;           /* Initially 1. The caller may raise it, and then keeps it above 1. */
     uint32_t running;         /* The operations of the current round that have not ended. */
     bool is_postponed;        /* See esk_kafka_entries_postpone. */
     struct esk_error refusal; /* Why entries are skipped; its code is ESK_OK until then. */
@@ -39,6 +39,7 @@ struct esk_kafka_entries {
     /* Internal state: */
     bool has_waited;
     struct eski_entry_slot *slots, **free_slot;
+    uint64_t subject_bits[32]; /* A subject whose bit is clear has not occurred in this round. */
     uint64_t began_ns;
     struct esk_mail mail;
 };

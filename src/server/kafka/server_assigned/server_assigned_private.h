@@ -77,7 +77,7 @@ void eski_topology_create_topics(struct esk_kafka_call *call, struct esk_slice l
                                  void (*done)(void *context, struct eski_outcome refusal),
                                  void *context);
 
-/* --- descriptions.c: describing a request's groups one at a time --- */
+/* --- descriptions.c: describing a request's groups --- */
 
 struct eski_description_ops {
     bool is_streams;

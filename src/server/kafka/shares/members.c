@@ -6,7 +6,6 @@
 #include "broker/queues/membership.h"
 #include "broker/topics/topics.h"
 #include "model/limits.h"
-#include "server/kafka/protocol/entries.h"
 
 #include <stdlib.h>
 
@@ -172,16 +171,18 @@ void esk_kafka_share_group_heartbeat(struct esk_kafka_call *call) {
 typedef struct esk_kafka_share_group_describe_response_described_group response_group;
 typedef struct esk_kafka_share_group_describe_response_member response_member;
 
-struct describing {
-    struct esk_kafka_call *call;
+struct group_read {
+    struct esk_kafka_read read;
     struct esk_queue_member_list member_list;
-    response_group *groups;
-    struct esk_kafka_entries entries;
+    struct esk_arena arena;
 };
 
 /* Fills in one member. Returns NONE, or the Kafka error for the whole group. */
-static int16_t fill_member(struct esk_kafka_call *call, const struct esk_queue_member *member,
+static int16_t fill_member(const struct esk_kafka_read *read, const struct esk_queue_member *listed,
                            response_member *reported) {
+    struct esk_kafka_call *call = read->call;
+    const struct esk_queue_member *member =
+        esk_queue_member_copy(listed, esk_kafka_alloc(call, 1, esk_queue_member_bytes(listed)));
     struct esk_kafka_share_group_describe_response_topic_partitions *held;
     *reported = (response_member){.member_id = member->id,
                                   .rack_id = member->rack,
@@ -204,22 +205,25 @@ static int16_t fill_member(struct esk_kafka_call *call, const struct esk_queue_m
             held++;
         }
     }
-    return call->arena.bytes > ESKI_GROUPS_ANSWER_BYTES_MAX
-               ? ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE
-               : ESK_KAFKA_ERR_NONE;
+    return esk_kafka_read_lacks_room(read) ? ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE
+                                           : ESK_KAFKA_ERR_NONE;
 }
 
 static void on_member_list(struct esk_group_request *asked, enum esk_err err) {
-    struct describing *describing = ESK_CONTAINER(asked, struct describing, member_list.request);
-    struct esk_kafka_call *call = describing->call;
+    struct group_read *own = ESK_CONTAINER(asked, struct group_read, member_list.request);
+    struct esk_kafka_call *call = own->read.call;
     const struct esk_kafka_share_group_describe_request *request = call->request;
-    const struct esk_queue_member_list *member_list = &describing->member_list;
-    response_group *group = &describing->groups[describing->entries.index];
+    const struct esk_queue_member_list *member_list = &own->member_list;
+    response_group *group = own->read.result;
+    if (esk_kafka_read_lacks_room(&own->read)) {
+        esk_kafka_read_end(&own->read, err);
+        return;
+    }
     response_member *members = esk_kafka_alloc(call, member_list->count, sizeof *members);
     group->error_code = eski_kafka_group_code(call, err, &asked->error);
     group->error_message = eski_share_message(call, err, &asked->error);
     for (size_t m = 0; m < member_list->count && group->error_code == ESK_KAFKA_ERR_NONE; m++) {
-        group->error_code = fill_member(call, &member_list->members[m], &members[m]);
+        group->error_code = fill_member(&own->read, &member_list->members[m], &members[m]);
     }
     if (group->error_code == ESK_KAFKA_ERR_NONE) {
         group->group_state = esk_slice_text(member_list->count > 0 ? "Stable" : "Empty");
@@ -231,47 +235,38 @@ static void on_member_list(struct esk_group_request *asked, enum esk_err err) {
                                            ? eski_kafka_group_operations(call, group->group_id)
                                            : INT32_MIN;
     }
-    esk_kafka_entries_resume(&describing->entries, err);
+    esk_kafka_read_end(&own->read, err);
 }
 
-static void mark_unavailable(struct esk_kafka_entries *entries) {
-    struct describing *describing = ESK_CONTAINER(entries, struct describing, entries);
-    const struct esk_kafka_share_group_describe_request *request = entries->call->request;
-    describing->groups[entries->index] =
+static struct esk_slice prepare_group(struct esk_kafka_call *call, int32_t index, void *result) {
+    const struct esk_kafka_share_group_describe_request *request = call->request;
+    *(response_group *)result =
         (response_group){.error_code = ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE,
-                         .group_id = request->group_ids.items[entries->index],
+                         .group_id = request->group_ids.items[index],
                          .group_state = esk_slice("", 0),
                          .assignor_name = esk_slice("", 0),
                          .authorized_operations = INT32_MIN};
+    return request->group_ids.items[index];
 }
 
-static bool describe_group(struct esk_kafka_entries *entries) {
-    struct describing *describing = ESK_CONTAINER(entries, struct describing, entries);
-    struct esk_kafka_call *call = describing->call;
-    mark_unavailable(entries);
-    if (call->arena.bytes > ESKI_GROUPS_ANSWER_BYTES_MAX) {
-        return false;
-    }
-    describing->member_list = (struct esk_queue_member_list){
-        eski_kafka_group_request(call, describing->groups[entries->index].group_id, on_member_list),
-        .arena = &call->arena};
-    esk_broker_queue_members(call->broker, &describing->member_list);
+static bool describe_group(struct esk_kafka_read *read) {
+    struct group_read *own = (struct group_read *)read;
+    read->arena = &own->arena;
+    own->member_list = (struct esk_queue_member_list){eski_kafka_group_read(read, on_member_list),
+                                                      .arena = read->arena};
+    esk_broker_queue_members(read->call->broker, &own->member_list);
     return true;
 }
 
-static void answer_described(struct esk_kafka_entries *entries) {
-    struct describing *describing = ESK_CONTAINER(entries, struct describing, entries);
-    esk_kafka_answer(entries->call, &(struct esk_kafka_share_group_describe_response){
-                                        .groups = {describing->groups, entries->count}});
+static void answer_described(struct esk_kafka_call *call, const void *groups, int32_t count) {
+    esk_kafka_answer(call,
+                     &(struct esk_kafka_share_group_describe_response){.groups = {groups, count}});
 }
 
 void esk_kafka_share_group_describe(struct esk_kafka_call *call) {
+    static const struct esk_kafka_reads_ops ops = {sizeof(struct group_read),
+                                                   sizeof(response_group), prepare_group,
+                                                   describe_group, answer_described};
     const struct esk_kafka_share_group_describe_request *request = call->request;
-    struct describing *describing = esk_kafka_alloc(call, 1, sizeof *describing);
-    describing->call = call;
-    ESK_KAFKA_NEW(call, describing->groups, request->group_ids.count);
-    static const struct esk_kafka_entries_ops steps = {describe_group, mark_unavailable,
-                                                       .finish = answer_described};
-    esk_kafka_entries_init(&describing->entries, call, &steps, request->group_ids.count);
-    esk_kafka_entries_run(&describing->entries);
+    esk_kafka_reads_run(call, &ops, request->group_ids.count);
 }

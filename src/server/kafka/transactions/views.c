@@ -4,14 +4,12 @@
  * coordinators, because tools query every node. */
 #include "server/kafka/transactions/handlers.h"
 
+#include "base/list.h"
 #include "base/regex.h"
-#include "server/kafka/protocol/entries.h"
+#include "server/kafka/protocol/reads.h"
 #include "server/kafka/transactions/coordinator_call.h"
 
 #include <stdlib.h>
-
-/* Beyond this response size, the remaining ids get COORDINATOR_NOT_AVAILABLE and are retried. */
-#define DESCRIBED_BYTES_MAX (32u << 20)
 
 typedef struct esk_kafka_describe_transactions_response_transaction_state described_id;
 
@@ -22,26 +20,13 @@ static const char *const state_names[] = {
 };
 #define STATE_NAMES (sizeof(state_names) / sizeof(state_names[0]))
 
-struct viewing {
-    struct esk_transaction_listing listing;
-    struct esk_kafka_call *call;
-    described_id *described;
-    struct esk_kafka_entries entries;
-    struct esk_kafka_list_transactions_response list;
-    unsigned phases; /* The phases that ListTransactions requests, as a bit mask. */
-};
-
-static struct viewing *begin_viewing(struct esk_kafka_call *call,
-                                     void (*done)(struct esk_transaction_listing *listing,
-                                                  enum esk_err err)) {
-    struct viewing *viewing = call->state = esk_kafka_alloc(call, 1, sizeof(*viewing));
-    viewing->call = call;
-    viewing->listing.arena = &call->arena;
-    viewing->listing.done = done;
-    return viewing;
-}
-
 /* --- DescribeTransactions --- */
+
+struct id_read {
+    struct esk_kafka_read read;
+    struct esk_transaction_listing listing;
+    struct esk_arena arena;
+};
 
 static void describe_state(struct esk_kafka_call *call, const struct esk_transaction *state,
                            described_id *described) {
@@ -70,67 +55,74 @@ static void describe_state(struct esk_kafka_call *call, const struct esk_transac
     }
 }
 
-static void mark_unavailable(struct esk_kafka_entries *entries) {
-    struct viewing *viewing = ESK_CONTAINER(entries, struct viewing, entries);
-    const struct esk_kafka_describe_transactions_request *request = entries->call->request;
-    viewing->described[entries->index] = (described_id){
-        .error_code = ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE,
-        .transactional_id = request->transactional_ids.items[entries->index],
-        .transaction_state = esk_slice_text(""),
-    };
-}
-
-static bool describe_id(struct esk_kafka_entries *entries) {
-    struct viewing *viewing = ESK_CONTAINER(entries, struct viewing, entries);
-    struct esk_kafka_call *call = viewing->call;
-    described_id *described = &viewing->described[entries->index];
-    mark_unavailable(entries);
-    viewing->listing.id = described->transactional_id;
-    if (esk_rule_refuses(esk_kafka_authorize_transactional_id(call, viewing->listing.id, NULL))) {
-        described->error_code = esk_kafka_transaction_code(call, ESK_ERR_FORBIDDEN, NULL);
-    } else if (viewing->listing.id.size == 0) {
-        described->error_code = ESK_KAFKA_ERR_INVALID_REQUEST;
-    } else if (call->arena.bytes < DESCRIBED_BYTES_MAX) {
-        esk_broker_transaction_list(call->broker, &viewing->listing);
-        return true;
-    }
-    return false;
-}
-
-static void answer_described(struct esk_kafka_entries *entries) {
-    struct viewing *viewing = ESK_CONTAINER(entries, struct viewing, entries);
-    const struct esk_kafka_describe_transactions_response response = {
-        .transaction_states = {viewing->described, entries->count}};
-    esk_kafka_answer(viewing->call, &response);
-}
-
 static void on_described(struct esk_transaction_listing *listing, enum esk_err err) {
-    struct viewing *viewing = (struct viewing *)listing;
-    described_id *described = &viewing->described[viewing->entries.index];
+    struct esk_kafka_read *read = &ESK_CONTAINER(listing, struct id_read, listing)->read;
+    described_id *described = read->result;
+    if (esk_kafka_read_lacks_room(read)) {
+        esk_kafka_read_end(read, err);
+        return;
+    }
     if (err == ESK_OK && listing->count == 0) {
         err = ESK_ERR_NOT_FOUND;
     } else if (err == ESK_OK &&
-               !esk_caller_sees_owned(viewing->call->caller, ESK_RESOURCE_TRANSACTIONAL_ID,
+               !esk_caller_sees_owned(read->call->caller, ESK_RESOURCE_TRANSACTIONAL_ID,
                                       listing->id, listing->views->state.owner)) {
         err = ESK_ERR_FORBIDDEN;
     } else if (err == ESK_OK) {
-        describe_state(viewing->call, &listing->views->state, described);
+        describe_state(read->call, &listing->views->state, described);
     }
-    described->error_code = esk_kafka_transaction_code(viewing->call, err, NULL);
-    esk_kafka_entries_resume(&viewing->entries, err);
+    described->error_code = esk_kafka_transaction_code(read->call, err, NULL);
+    esk_kafka_read_end(read, err);
+}
+
+static bool describe_id(struct esk_kafka_read *read) {
+    struct id_read *own = (struct id_read *)read;
+    described_id *described = read->result;
+    if (esk_rule_refuses(esk_kafka_authorize_transactional_id(read->call, read->name, NULL))) {
+        described->error_code = esk_kafka_transaction_code(read->call, ESK_ERR_FORBIDDEN, NULL);
+        return false;
+    }
+    if (read->name.size == 0) {
+        described->error_code = ESK_KAFKA_ERR_INVALID_REQUEST;
+        return false;
+    }
+    read->arena = &own->arena;
+    own->listing = (struct esk_transaction_listing){
+        .id = read->name, .arena = read->arena, .done = on_described};
+    esk_broker_transaction_list(read->call->broker, &own->listing);
+    return true;
+}
+
+static struct esk_slice prepare_id(struct esk_kafka_call *call, int32_t index, void *result) {
+    const struct esk_kafka_describe_transactions_request *request = call->request;
+    *(described_id *)result = (described_id){
+        .error_code = ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE,
+        .transactional_id = request->transactional_ids.items[index],
+        .transaction_state = esk_slice_text(""),
+    };
+    return request->transactional_ids.items[index];
+}
+
+static void answer_described(struct esk_kafka_call *call, const void *states, int32_t count) {
+    esk_kafka_answer(call, &(struct esk_kafka_describe_transactions_response){
+                               .transaction_states = {states, count}});
 }
 
 void esk_kafka_describe_transactions(struct esk_kafka_call *call) {
+    static const struct esk_kafka_reads_ops ops = {sizeof(struct id_read), sizeof(described_id),
+                                                   prepare_id, describe_id, answer_described};
     const struct esk_kafka_describe_transactions_request *request = call->request;
-    struct viewing *viewing = begin_viewing(call, on_described);
-    ESK_KAFKA_NEW(call, viewing->described, request->transactional_ids.count);
-    static const struct esk_kafka_entries_ops steps = {describe_id, mark_unavailable,
-                                                       .finish = answer_described};
-    esk_kafka_entries_init(&viewing->entries, call, &steps, request->transactional_ids.count);
-    esk_kafka_entries_run(&viewing->entries);
+    esk_kafka_reads_run(call, &ops, request->transactional_ids.count);
 }
 
 /* --- ListTransactions --- */
+
+struct viewing {
+    struct esk_transaction_listing listing;
+    struct esk_kafka_call *call;
+    struct esk_kafka_list_transactions_response list;
+    unsigned phases; /* The phases that the request asks for, as a bit mask. */
+};
 
 /* Returns the requested phases as a bit mask, and adds unknown state filters to the response. */
 static unsigned read_states(struct esk_kafka_call *call,
@@ -221,7 +213,10 @@ static void on_listed(struct esk_transaction_listing *listing, enum esk_err err)
 }
 
 static void list_transactions(struct esk_kafka_call *call) {
-    struct viewing *viewing = begin_viewing(call, on_listed);
+    struct viewing *viewing = call->state = esk_kafka_alloc(call, 1, sizeof(*viewing));
+    viewing->call = call;
+    viewing->listing.arena = &call->arena;
+    viewing->listing.done = on_listed;
     const unsigned idle_phases = 1u << ESK_TRANSACTION_EMPTY | 1u << ESK_TRANSACTION_COMMITTED |
                                  1u << ESK_TRANSACTION_ABORTED;
     viewing->phases = read_states(call, &viewing->list);
