@@ -118,7 +118,7 @@ static void search_segment_index(struct time_job *timed, const struct eski_segme
     eski_search_in_helper(&timed->job, load_index, index_loaded);
 }
 
-/* --- Scanning records on a helper thread --- */
+/* --- Scanning records --- */
 
 static bool is_answered(const struct time_job *timed) {
     const struct esk_search *search = timed->job.search;
@@ -167,8 +167,24 @@ static void scan_batches(struct eski_search_job *job) {
 
 static void seek_time(struct eski_search_job *job);
 
-static void scan_in_helper(struct eski_search_job *job) {
-    eski_search_in_helper(job, scan_batches, seek_time);
+/* Scans a short read in the loop, where that costs less than the change of threads, unless it has
+ * to be decompressed. */
+static void scan_read(struct eski_search_job *job) {
+    struct eski_read_walk walk = {0};
+    bool is_cheap = job->read.bytes <= READ_BYTES;
+    while (is_cheap && eski_read_walk_next(&walk, &job->read)) {
+        is_cheap = esk_batch_codec(&walk.header) == ESK_CODEC_NONE;
+    }
+    if (!is_cheap) {
+        eski_search_in_helper(job, scan_batches, seek_time);
+        return;
+    }
+    scan_batches(job);
+    if (job->err == ESK_OK) {
+        seek_time(job);
+    } else {
+        eski_search_finish(job);
+    }
 }
 
 /* Moves the cursor to the next segment that may hold a match, and returns that segment or NULL. */
@@ -231,7 +247,7 @@ static void seek_time(struct eski_search_job *job) {
         }
         narrow_to(timed, segment, esk_index_find_time(&segment->index, timed->wanted_ms));
     }
-    eski_search_read(job, timed->cursor, READ_BYTES, scan_in_helper);
+    eski_search_read(job, timed->cursor, READ_BYTES, scan_read);
 }
 
 static void learn_largest(struct eski_search_job *job) {
