@@ -239,6 +239,7 @@ void esk_catalogue_init(struct esk_catalogue *catalogue, uint64_t first_topic_gr
         .machine = {.ops = &machine_ops, .entry_kind = ESK_ENTRY_CATALOGUE},
         .next_group = first_topic_group,
         .first_topic_group = first_topic_group,
+        .serving = esk_alloc(sizeof(struct esk_sorted_names)),
     };
     esk_nodes_init(&catalogue->nodes);
     esk_u64_map_init(&catalogue->placements);

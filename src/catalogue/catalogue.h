@@ -8,6 +8,7 @@
 #define ESK_CATALOGUE_CATALOGUE_H
 
 #include "base/map.h"
+#include "base/sorted_names.h"
 #include "catalogue/access/acls.h"
 #include "catalogue/access/client_quotas.h"
 #include "catalogue/access/keys.h"
@@ -114,7 +115,9 @@ struct esk_catalogue {
     /* Maps a node id to its struct esk_node_load from the stored placements. */
     struct esk_u64_map loads;
     size_t partition_count; /* The partitions of all live topics. */
-    size_t serving_count;   /* The live topics that are visible to clients. */
+    /* The names of the live topics that are visible to clients. Readers may reorder them. */
+    struct esk_sorted_names *serving;
+    uint64_t serving_fingerprint; /* The sum of esk_topic_fingerprint over those topics. */
     /* A ring of the hashes of recently deleted topics' names. Snapshots omit it. */
     uint64_t deleted_names[ESK_DELETED_NAMES_MAX];
     size_t deletion_count;
@@ -189,6 +192,10 @@ struct esk_placement esk_catalogue_placement(const struct esk_catalogue *catalog
  * number of groups. */
 struct esk_node_load esk_catalogue_node_load(const struct esk_catalogue *catalogue, uint32_t node);
 
+/* Returns an even hash of a topic's id and partition count. */
+uint64_t esk_topic_fingerprint(uint64_t id, uint32_t partition_count);
+/* Returns the topic at this index of catalogue->serving. */
+const struct esk_topic *esk_catalogue_serving(const struct esk_catalogue *catalogue, size_t index);
 /* Returns the live, serving topics, sorted by name. The caller frees the array. */
 const struct esk_topic **esk_catalogue_sorted(const struct esk_catalogue *catalogue, size_t *count);
 

@@ -223,7 +223,9 @@ static void lists_come_sorted_by_name_without_what_does_not_serve(void **state) 
     const char *const names[] = {"zebra", "apple", "Zoo", "hidden", "deleted"};
     for (uint64_t i = 0; i < 5; i++) {
         assert_int_equal(create(catalogue, FIRST + i, 1, names[i]), ESK_OK);
-        esk_catalogue_topic(catalogue, FIRST + i)->serving = i != 3;
+        if (i != 3) {
+            esk_topic_serve(catalogue, esk_catalogue_topic(catalogue, FIRST + i), 1);
+        }
     }
     change_by_id(catalogue, ESK_CATALOGUE_TOPIC_DELETED, FIRST + 4);
     size_t count;

@@ -57,6 +57,7 @@ static void stored(struct esk_submit *submit, enum esk_err err) {
         uint64_t generation = eski_consumer_group_get_state(group)->generation;
         group->rebalances += generation != group->generation;
         group->generation = generation;
+        esk_map_remove(&group->coordinator->new_groups, eski_consumer_group_name(group));
     }
     esk_classic_store_end(&driver->machine, err, eski_now_ms(driver->shard));
     eski_operation_end(driver->shard);
@@ -116,6 +117,9 @@ static void create_machine(struct eski_consumer_group *group) {
     driver->timer.run = timer_run;
     group->classic = &driver->machine;
     group->generation = state == NULL ? 0 : state->generation;
+    if (group->generation == 0) {
+        esk_map_put(&group->coordinator->new_groups, eski_consumer_group_name(group), group);
+    }
     esk_classic_init(&driver->machine, &group->coordinator->classic_host,
                      (int32_t)(group->generation & INT32_MAX),
                      esk_consumer_group_classic_metadata(state), eski_now_ms(driver->shard));
@@ -141,6 +145,7 @@ void eski_classic_resume(struct eski_consumer_group *group, bool reassigns) {
 }
 
 void eski_classic_destroy(struct eski_consumer_group *group) {
+    esk_map_remove(&group->coordinator->new_groups, eski_consumer_group_name(group));
     esk_classic_fini(group->classic);
     free(driver_of(group));
     group->classic = NULL;

@@ -267,6 +267,7 @@ void eski_group_coordinator_fini(struct esk_broker_shard *shard) {
         group_destroy(group);
     }
     esk_map_fini(&coordinator->groups);
+    esk_map_fini(&coordinator->new_groups);
     esk_map_fini(&coordinator->blocking_ops);
     esk_deadlines_fini(&coordinator->deadlines);
     esk_topic_directory_release(coordinator->directory);

@@ -117,6 +117,7 @@ struct eski_consumer_group {
 struct eski_group_coordinator {
     struct esk_broker_shard *shard;
     struct esk_map groups;
+    struct esk_map new_groups;   /* The classic groups whose first generation is not stored yet. */
     struct esk_map blocking_ops; /* By group name; see coordinator_op_private.h. */
     /* The most group memory that the commits in flight may add, and the commits that wait to see
      * whether they still fit afterwards. */
@@ -131,7 +132,6 @@ struct eski_group_coordinator {
     uint32_t expiry_turns;
     size_t task_offset_bytes;              /* Of all sessions. */
     struct esk_topic_directory *directory; /* NULL until it is first needed. */
-    uint64_t directory_ms;
     /* The dead-letter writers of share groups, by group name. broker/queues frees the map. */
     struct esk_map dead_letter_writers;
     struct esk_map schedulers;    /* Likewise; see broker/queues/scheduler.c. */

@@ -28,7 +28,7 @@ enum esk_err eski_server_assigned_check_epoch(const struct esk_consumer_group_st
 static bool holds_all_items(struct eski_consumer_group *group,
                             const struct esk_member_state *member_state,
                             const struct esk_commit_batch *batch) {
-    const struct esk_topic_directory *directory = eski_topic_directory_cached(group->coordinator);
+    const struct esk_topic_directory *directory = eski_topic_directory_current(group->coordinator);
     const struct esk_group_metadata group_metadata =
         esk_group_metadata_of(&eski_consumer_group_get_state(group)->membership);
     struct esk_arena arena = {0};

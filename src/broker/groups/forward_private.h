@@ -47,15 +47,16 @@ struct eski_consumer_group_scan {
     struct esk_group_listing *listing;
     struct esk_arena *arena; /* Holds the views' data. */
     struct esk_buffer views; /* Receives the views. A group may appear twice. */
-    /* Internal state, which is zero before the first step and after the last. */
+    /* Internal state, which is zero before the first step. */
     bool is_at_stored;
-    uint64_t cursor;
+    uint64_t cursor;                        /* Among the coordinator's new_groups. */
+    char last_stored[ESK_ID_BYTES_MAX + 1]; /* The next step continues after this group. */
     size_t step_count;
 };
 /* Runs one step, and returns true if more steps are needed. Call it in the shard's loop, during the
  * partition's coordinator term. */
 bool eski_consumer_group_scan_step(struct eski_consumer_group_scan *scan);
-/* Takes ownership of the views, sorts them and completes the listing. Call it in the loop of
+/* Takes ownership of the views, merges them and completes the listing. Call it in the loop of
  * `home`. */
 void eski_listing_end(struct esk_broker_shard *home, struct esk_group_listing *listing,
                       struct esk_buffer views, enum esk_err err);

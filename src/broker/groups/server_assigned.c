@@ -9,10 +9,6 @@
 
 #include <stdlib.h>
 
-/* How long the cached topic directory is used without checking the catalogue for changes. A check
- * costs about 10 ns per topic. */
-#define DIRECTORY_AGE_MS_MAX 50
-
 struct esk_topic_directory *
 eski_topic_directory_current(struct eski_group_coordinator *coordinator) {
     const struct esk_broker_shard *shard = coordinator->shard;
@@ -23,23 +19,7 @@ eski_topic_directory_current(struct eski_group_coordinator *coordinator) {
     memcpy(view.uuid.bytes, ESK_OFFSETS_VIEW_UUID, ESK_UUID_BYTES);
     esk_topic_directory_refresh(&coordinator->directory, &shard->catalogue,
                                 groups.count > 0 ? &view : NULL);
-    coordinator->directory_ms = eski_now_ms(coordinator->shard);
     return coordinator->directory;
-}
-
-static size_t catalogue_topic_count(const struct esk_topic_directory *directory) {
-    return directory->by_name.count -
-           (esk_u64_map_get(&directory->by_id, ESK_FIRST_OFFSET_GROUP) != NULL);
-}
-
-struct esk_topic_directory *
-eski_topic_directory_cached(struct eski_group_coordinator *coordinator) {
-    bool is_recent =
-        coordinator->directory != NULL &&
-        eski_now_ms(coordinator->shard) - coordinator->directory_ms < DIRECTORY_AGE_MS_MAX &&
-        catalogue_topic_count(coordinator->directory) ==
-            coordinator->shard->catalogue.by_name.count;
-    return is_recent ? coordinator->directory : eski_topic_directory_current(coordinator);
 }
 
 bool eski_member_needs_round(struct eski_consumer_group *group,
@@ -48,7 +28,8 @@ bool eski_member_needs_round(struct eski_consumer_group *group,
     const struct esk_group_metadata group_metadata = esk_group_metadata_of(&state->membership);
     const struct esk_member_state member_state = esk_member_state_of(member);
     const struct eski_member_session *session = esk_u64_map_get(&group->sessions, member->id);
-    if (group->topics_fingerprint != eski_topic_directory_cached(group->coordinator)->fingerprint ||
+    if (group->topics_fingerprint !=
+            eski_topic_directory_current(group->coordinator)->fingerprint ||
         group_metadata.streams_status == ESK_STREAMS_STATUS_DELAY ||
         (group_metadata.is_streams &&
          group_metadata.standby_count !=
@@ -67,7 +48,7 @@ static void copy_outcome(const struct eski_coordinator_op *op,
     const struct esk_consumer_group_state *state = eski_coordinator_op_group_state(op);
     operation->generation = state->generation;
     operation->directory = esk_topic_directory_retain(
-        eski_topic_directory_cached(op->coordinator->owned->coordinator));
+        eski_topic_directory_current(op->coordinator->owned->coordinator));
     if (is_whole) {
         operation->membership = esk_membership_copy(&state->membership);
     } else {

@@ -52,11 +52,9 @@ enum esk_err eski_member_report(struct eski_consumer_group *group, struct eski_m
 
 /* --- Kafka members, and the topic directory (server_assigned.c) --- */
 
-/* Both return the topic directory, borrowed for this event loop iteration. The cached directory may
- * lack changes from the last 50 ms. */
+/* Returns the topic directory, borrowed until the catalogue changes. */
 struct esk_topic_directory *
 eski_topic_directory_current(struct eski_group_coordinator *coordinator);
-struct esk_topic_directory *eski_topic_directory_cached(struct eski_group_coordinator *coordinator);
 /* Returns whether a rebalance round could have an update for this member even if its heartbeat
  * reports nothing new. The member must have a member state. */
 bool eski_member_needs_round(struct eski_consumer_group *group,

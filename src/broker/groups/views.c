@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Builds views in the coordinator's loop, from the durable state and, for a classic group, from its
- * state machine. A listing is built in steps of bounded size and sorted on a helper thread. */
+ * state machine. A listing is built in steps of bounded size. Each offset partition keeps its
+ * groups in order, and a helper thread merges the partitions' lists. */
 #include "broker/groups/views.h"
 
 #include "base/map_scan.h"
@@ -15,6 +16,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+#define PREFETCH_GROUPS 6 /* How far a listing looks ahead. */
 
 struct viewing {
     const struct esk_broker_shard *shard;
@@ -93,7 +96,7 @@ static void view_server_assigned_members(const struct viewing *viewing,
                                          const struct esk_group_metadata *group_metadata) {
     const struct esk_membership *membership = &viewing->state->membership;
     const struct esk_topic_directory *directory =
-        eski_topic_directory_cached(viewing->shard->owned->coordinator);
+        eski_topic_directory_current(viewing->shard->owned->coordinator);
     struct esk_group_view *view = viewing->view;
     struct esk_arena scratch = {0};
     const struct esk_slice *shares =
@@ -124,6 +127,9 @@ static void view_server_assigned_members(const struct viewing *viewing,
 static void view_stored(const struct viewing *viewing) {
     const struct esk_consumer_group_state *state = viewing->state;
     struct esk_group_view *view = viewing->view;
+    if (state->generation == 0 && state->membership.member_count == 0) {
+        return; /* The group has only commits. */
+    }
     const struct esk_group_metadata group_metadata = esk_group_metadata_of(&state->membership);
     view->generation = state->generation;
     view->member_count = state->membership.member_count;
@@ -220,11 +226,14 @@ static bool is_in_scope(const struct esk_view_scope *scope, struct esk_slice top
            (scope->caller == NULL || esk_caller_sees_topic(scope->caller, topic));
 }
 
-static int compare_texts(const void *a, const void *b) {
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
+static int compare_topics(const void *a, const void *b) {
+    return strcmp((*(const struct esk_topic *const *)a)->name,
+                  (*(const struct esk_topic *const *)b)->name);
 }
 
-static void view_topics(const struct viewing *viewing, const struct esk_commits *commits) {
+/* Returns the view's topics, indexed like their names. The caller frees the array. */
+static const struct esk_topic **view_topics(const struct viewing *viewing,
+                                            const struct esk_commits *commits) {
     struct esk_group_view *view = viewing->view;
     struct esk_u64_map topics;
     esk_u64_map_init(&topics);
@@ -244,7 +253,7 @@ static void view_topics(const struct viewing *viewing, const struct esk_commits 
             add_topic(&topics, existing_topic(viewing->shard, group->former_topics[i]));
         }
     }
-    view->topics = esk_arena_alloc_array(viewing->arena, topics.count, sizeof(*view->topics));
+    const struct esk_topic **shown = esk_alloc(topics.count * sizeof(struct esk_topic *));
     size_t position = 0;
     void *topic;
     while (esk_u64_map_next(&topics, &position, NULL, &topic)) {
@@ -252,11 +261,16 @@ static void view_topics(const struct viewing *viewing, const struct esk_commits 
                         (viewing->scope->offsets_view &&
                          esk_topic_or_view_named(viewing->shard, name_of(topic)) == topic);
         if (is_shown && is_in_scope(viewing->scope, name_of(topic))) {
-            view->topics[view->topic_count++] = esk_arena_text(viewing->arena, name_of(topic));
+            shown[view->topic_count++] = topic;
         }
     }
     esk_u64_map_fini(&topics);
-    qsort(view->topics, view->topic_count, sizeof(*view->topics), compare_texts);
+    qsort(shown, view->topic_count, sizeof(struct esk_topic *), compare_topics);
+    view->topics = esk_arena_alloc_array(viewing->arena, view->topic_count, sizeof(*view->topics));
+    for (uint32_t t = 0; t < view->topic_count; t++) {
+        view->topics[t] = esk_arena_text(viewing->arena, name_of(shown[t]));
+    }
+    return shown;
 }
 
 /* Returns the offsets of the added partitions in the view's topics that have none yet. */
@@ -301,15 +315,15 @@ static void view_added_partitions(const struct viewing *viewing) {
     esk_buffer_fini(&all);
 }
 
-static void view_offsets(const struct viewing *viewing, const struct esk_commits *commits) {
+static void view_offsets(const struct viewing *viewing, const struct esk_commits *commits,
+                         const struct esk_topic *const *topics) {
     struct esk_group_view *view = viewing->view;
     int64_t now_ms = esk_coordinator_term_time_ms(
         viewing->shard, esk_offsets_partition(esk_slice_text(view->name),
                                               viewing->shard->broker->options.offset_partitions));
     view->offsets = esk_arena_alloc_array(viewing->arena, commits->count, sizeof(*view->offsets));
     for (uint32_t t = 0; t < view->topic_count; t++) {
-        uint64_t id =
-            esk_topic_or_view_named(viewing->shard, esk_slice_text(view->topics[t]))->topic_id;
+        const uint64_t id = topics[t]->topic_id;
         for (size_t i = esk_commits_position(commits, id, 0);
              i < commits->count && commits->items[i].topic == id; i++) {
             const struct esk_committed *commit = &commits->items[i];
@@ -370,10 +384,11 @@ static void view_group(struct viewing *viewing, struct esk_slice name) {
         commits = &overlay;
     }
     if (viewing->scope->topics || viewing->scope->offsets) {
-        view_topics(viewing, commits);
-    }
-    if (viewing->scope->offsets) {
-        view_offsets(viewing, commits);
+        const struct esk_topic **topics = view_topics(viewing, commits);
+        if (viewing->scope->offsets) {
+            view_offsets(viewing, commits, topics);
+        }
+        free(topics);
     }
     if (viewing->scope->added_partitions) {
         view_added_partitions(viewing);
@@ -425,11 +440,11 @@ static void list_group(struct eski_consumer_group_scan *scan, struct esk_slice n
                        const struct esk_consumer_group_state *state) {
     struct esk_group_listing *listing = scan->listing;
     if (listing->admin || esk_owners_find(&scan->shard->catalogue.owners, name) == listing->owner) {
-        struct esk_group_view view;
-        struct viewing viewing = {scan->shard, &listing->scope, scan->arena, state, NULL, &view};
+        struct esk_group_view *view = (void *)esk_buffer_grow(&scan->views, sizeof(*view));
+        struct viewing viewing = {scan->shard, &listing->scope, scan->arena, state, NULL, view};
         view_group(&viewing, name);
-        esk_buffer_append(&scan->views, &view, sizeof(view));
-        scan->step_count += view.offset_count;
+        scan->views.size += sizeof(*view);
+        scan->step_count += view->offset_count;
     }
 }
 
@@ -438,6 +453,9 @@ static void list_group(struct eski_consumer_group_scan *scan, struct esk_slice n
 static bool goes_with_its_topics(const struct esk_broker_shard *shard,
                                  const struct esk_consumer_group_state *state) {
     const struct esk_commits *commits = &state->commits;
+    if (shard->catalogue.by_id.count == shard->catalogue.by_name.count) {
+        return false; /* No topic awaits its cleanup. */
+    }
     for (size_t i = 0; i < commits->count;
          i = esk_commits_position(commits, commits->items[i].topic + 1, 0)) {
         const struct esk_topic *topic =
@@ -451,46 +469,57 @@ static bool goes_with_its_topics(const struct esk_broker_shard *shard,
                eski_consumer_group_find(shard, esk_consumer_group_name(state)));
 }
 
-static void list_stored(void *context, void *state) {
-    struct eski_consumer_group_scan *scan = context;
-    scan->step_count++;
-    if (!goes_with_its_topics(scan->shard, state)) {
-        list_group(scan, esk_consumer_group_name(state), state);
+/* Many groups do not fit into the processor's cache, and a listing would wait for each in turn. */
+static void prefetch_group(const struct esk_consumer_group_state *state) {
+    __builtin_prefetch(&state->generation);
+    __builtin_prefetch(&state->commits);
+    __builtin_prefetch(&state->is_queue);
+    __builtin_prefetch(&state->name_size);
+    __builtin_prefetch(state->name);
+}
+
+/* Returns whether groups are left for the next step. */
+static bool list_stored(struct eski_consumer_group_scan *scan) {
+    struct esk_offsets *offsets = scan->shard->owned->offsets[scan->partition];
+    const size_t count = offsets->group_names.count;
+    for (size_t i = esk_sorted_names_after(&offsets->group_names, scan->last_stored); i < count;
+         i++) {
+        const struct esk_consumer_group_state *state = esk_offsets_group_at(offsets, i);
+        if (i + PREFETCH_GROUPS < count) {
+            prefetch_group(esk_offsets_group_at(offsets, i + PREFETCH_GROUPS));
+        }
+        if (!goes_with_its_topics(scan->shard, state)) {
+            list_group(scan, esk_consumer_group_name(state), state);
+        }
+        if (++scan->step_count >= ESK_STEP_ENTRIES) {
+            memcpy(scan->last_stored, state->name, state->name_size + 1);
+            return i + 1 < count;
+        }
     }
+    return false;
 }
 
 static void list_if_in_first_rebalance(void *context, void *value) {
     struct eski_consumer_group_scan *scan = context;
     const struct eski_consumer_group *group = value;
     scan->step_count++;
-    if (group->partition == scan->partition && group->classic != NULL &&
-        eski_consumer_group_get_state(group) == NULL) {
+    if (group->partition == scan->partition && eski_consumer_group_get_state(group) == NULL) {
         list_group(scan, eski_consumer_group_name(group), NULL);
     }
 }
 
 /* Stored groups come last, so that a group that is stored between two steps is not missed. */
 bool eski_consumer_group_scan_step(struct eski_consumer_group_scan *scan) {
-    const struct esk_map *stored = &scan->shard->owned->offsets[scan->partition]->groups;
-    bool has_more = true;
     for (size_t buckets = 0;
-         has_more && scan->step_count < ESK_STEP_ENTRIES && buckets < ESK_STEP_BUCKETS; buckets++) {
-        if (scan->is_at_stored) {
-            has_more = scan->is_at_stored = esk_map_scan(stored, &scan->cursor, list_stored, scan);
-        } else {
-            scan->is_at_stored = !esk_map_scan(&scan->shard->owned->coordinator->groups,
-                                               &scan->cursor, list_if_in_first_rebalance, scan);
-        }
+         !scan->is_at_stored && scan->step_count < ESK_STEP_ENTRIES && buckets < ESK_STEP_BUCKETS;
+         buckets++) {
+        scan->is_at_stored = !esk_map_scan(&scan->shard->owned->coordinator->new_groups,
+                                           &scan->cursor, list_if_in_first_rebalance, scan);
     }
+    const bool has_more = !scan->is_at_stored || list_stored(scan);
     esk_step_record(scan->shard, scan->step_count);
     scan->step_count = 0;
     return has_more;
-}
-
-static int compare_views(const void *a, const void *b) {
-    const struct esk_group_view *left = a;
-    const struct esk_group_view *right = b;
-    return strcmp(left->name, right->name);
 }
 
 struct sorting {
@@ -499,19 +528,56 @@ struct sorting {
     enum esk_err err;
 };
 
+/* A stretch of views whose names ascend. */
+struct run {
+    const struct esk_group_view *next, *end;
+};
+
+/* Restores a heap that has the run with the lowest next name on top, after run `at` has changed. */
+static void sift_down(struct run *heap, size_t count, size_t at) {
+    const struct run run = heap[at];
+    for (size_t child; (child = 2 * at + 1) < count; at = child) {
+        child +=
+            child + 1 < count && strcmp(heap[child + 1].next->name, heap[child].next->name) < 0;
+        if (strcmp(run.next->name, heap[child].next->name) <= 0) {
+            break;
+        }
+        heap[at] = heap[child];
+    }
+    heap[at] = run;
+}
+
+/* Merges the runs, and drops repeated names. An offset partition usually is one run, but the groups
+ * in their first rebalance and those from a node of release 0.10 come in any order. */
 static void sort_views(struct esk_offload *offload) {
     struct esk_group_listing *listing = ESK_CONTAINER(offload, struct sorting, offload)->listing;
-    if (listing->count < 2) {
-        return;
-    }
-    qsort(listing->groups, listing->count, sizeof(*listing->groups), compare_views);
-    size_t kept = 1;
-    for (size_t i = 1; i < listing->count; i++) {
-        if (compare_views(&listing->groups[kept - 1], &listing->groups[i]) != 0) {
-            listing->groups[kept++] = listing->groups[i];
+    struct esk_group_view *views = listing->groups;
+    struct esk_buffer runs = {0};
+    for (size_t first = 0, end = 1; end <= listing->count; end++) {
+        if (end == listing->count || strcmp(views[end - 1].name, views[end].name) > 0) {
+            esk_buffer_append(&runs, &(struct run){&views[first], &views[end]}, sizeof(struct run));
+            first = end;
         }
     }
-    listing->count = kept;
+    struct run *heap = (void *)runs.data;
+    size_t count = runs.size / sizeof(*heap);
+    for (size_t at = count / 2; at-- > 0;) {
+        sift_down(heap, count, at);
+    }
+    listing->groups = esk_alloc_uninitialized(listing->count * sizeof(*views));
+    listing->count = 0;
+    for (const char *last = ""; count > 0; sift_down(heap, count, 0)) {
+        const struct esk_group_view *view = heap->next++;
+        if (strcmp(last, view->name) != 0) {
+            listing->groups[listing->count++] = *view;
+            last = view->name;
+        }
+        if (heap->next == heap->end) {
+            *heap = heap[--count];
+        }
+    }
+    esk_buffer_fini(&runs);
+    free(views);
 }
 
 static void on_sorted(struct esk_offload *offload) {

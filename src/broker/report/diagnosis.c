@@ -91,7 +91,7 @@ static void append_effect(const struct eski_health_job *job, enum esk_reason rea
         const struct esk_problem_values values = {
             .subject = list.count > 0
                            ? name_nodes(job, &list, &subject)
-                           : name_topics(affected, job->home->catalogue.serving_count, &subject),
+                           : name_topics(affected, job->home->catalogue.serving->count, &subject),
             .detail = esk_problem_text(&share),
             .is_plural = list.count + affected->topics.count > 1,
         };

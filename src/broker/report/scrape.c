@@ -10,7 +10,6 @@
 #include "broker/report/scrape_private.h"
 #include "broker/transactions/transaction_coordinator_private.h"
 
-#include "base/map_scan.h"
 #include "base/min_max.h"
 #include "base/time_units.h"
 #include "base/version.h"
@@ -43,6 +42,12 @@ struct row {
     size_t query; /* 1 + the index of the query for its backlog; 0 if no group reads it. */
 };
 
+/* The metric families that have one sample for each commit row. */
+enum { COMMITTED_OFFSET, LAG_RECORDS, LAG_SECONDS, RETENTION_PERCENT, COMMIT_FAMILIES };
+static const enum esk_metric commit_families[COMMIT_FAMILIES] = {
+    ESK_METRIC_GROUP_COMMITTED_OFFSET, ESK_METRIC_GROUP_LAG_RECORDS, ESK_METRIC_GROUP_LAG_SECONDS,
+    ESK_METRIC_GROUP_RETENTION_PERCENT};
+
 struct commit_row {
     const uint8_t *group; /* In the job's arena. */
     size_t group_size;
@@ -52,7 +57,10 @@ struct commit_row {
     uint32_t partition;
     uint64_t offset; /* ESK_NO_COMMIT if the group has committed none in this partition. */
     bool is_of_queue;
+    bool has_sample[COMMIT_FAMILIES];
     struct eski_queue_backlog backlog;
+    const struct row *row; /* The partition's row, or NULL. */
+    uint64_t samples[COMMIT_FAMILIES];
 };
 
 struct job {
@@ -79,10 +87,10 @@ struct job {
     struct esk_limit_usage limits[ESK_LIMIT_COUNT];
     struct esk_broker_shard *shard; /* The shard being visited. */
     uint32_t offset_partition;      /* The offset partition whose groups are being scanned. */
-    uint64_t group_cursor;          /* The position of that scan. */
-    size_t step_count;              /* The groups and commits handled in the current step. */
-    struct esk_slice group_name;    /* The current group's name, in the arena. */
-    size_t next;                    /* The index of the next row, commit or key. */
+    char last_group[ESK_ID_BYTES_MAX + 1]; /* That scan continues after this group. */
+    size_t step_count;                     /* The groups and commits handled in the current step. */
+    struct esk_slice group_name;           /* The current group's name, in the arena. */
+    size_t next;                           /* The index of the next row, commit or key. */
     size_t family;
     struct eski_visits visits;
 };
@@ -271,20 +279,6 @@ static struct esk_slice labels_of(struct job *job, struct row *row) {
     return esk_slice(job->labels.data + row->labels, row->labels_size);
 }
 
-static struct esk_slice commit_labels(struct job *job, struct commit_row *commit,
-                                      const struct row *row) {
-    if (commit->labels_size == 0) {
-        char number[16];
-        snprintf(number, sizeof(number), "%u", row->partition);
-        const struct esk_slice values[] = {esk_slice(commit->group, commit->group_size),
-                                           esk_slice_text(row->topic), esk_slice_text(number)};
-        commit->labels = job->labels.size;
-        esk_metrics_labels(&job->labels, ESK_METRIC_GROUP_LAG_RECORDS, values);
-        commit->labels_size = (uint32_t)(job->labels.size - commit->labels);
-    }
-    return esk_slice(job->labels.data + commit->labels, commit->labels_size);
-}
-
 /* Returns NULL if the commit's partition was deleted, or added after the rows were collected. */
 static struct row *row_of(const struct job *job, const struct commit_row *commit) {
     struct row *first = esk_u64_map_get(&job->first_rows, commit->topic);
@@ -294,29 +288,44 @@ static struct row *row_of(const struct job *job, const struct commit_row *commit
     return is_there ? &first[commit->partition] : NULL;
 }
 
-/* Writes the current commit's sample of the metric, if it has one. */
-static void write_commit(struct job *job, enum esk_metric metric) {
-    struct commit_row *commit = &job->commits[job->next];
-    const struct row *row = row_of(job, commit);
-    if (row == NULL || job->backlogs.items[row->query - 1].err != ESK_OK) {
+/* Computes the commit's labels and samples. The later families then read the commits in order,
+ * instead of visiting their partitions, which lie all over the memory. */
+static void measure_commit(struct job *job, struct commit_row *commit) {
+    const struct row *row = commit->row;
+    const struct esk_offset_query *ends = row != NULL ? &job->backlogs.items[row->query - 1] : NULL;
+    if (ends == NULL || ends->err != ESK_OK) {
         return;
     }
-    bool has_commit = commit->offset != ESK_NO_COMMIT, has_sample = has_commit;
-    uint64_t value = commit->offset;
-    const struct esk_lag lag = esk_group_partition_lag(&job->backlogs.items[row->query - 1],
-                                                       commit->is_of_queue, value, 0);
-    if (metric == ESK_METRIC_GROUP_LAG_RECORDS) {
-        value = (uint64_t)ESK_MAX(lag.records, 0);
-        has_sample = true;
-    } else if (metric == ESK_METRIC_GROUP_LAG_SECONDS) {
-        value = eski_backlog_age_ns(&commit->backlog, &job->backlogs.items[row->query - 1], &lag);
-        has_sample = !lag.lacks_times;
-    } else if (metric == ESK_METRIC_GROUP_RETENTION_PERCENT) {
-        value = lag.retention_percent;
-        has_sample = has_commit && !lag.lacks_times;
+    const bool has_commit = commit->offset != ESK_NO_COMMIT;
+    const struct esk_lag lag =
+        esk_group_partition_lag(ends, commit->is_of_queue, commit->offset, 0);
+    commit->samples[COMMITTED_OFFSET] = commit->offset;
+    commit->has_sample[COMMITTED_OFFSET] = has_commit;
+    commit->samples[LAG_RECORDS] = (uint64_t)ESK_MAX(lag.records, 0);
+    commit->has_sample[LAG_RECORDS] = true;
+    commit->samples[LAG_SECONDS] = eski_backlog_age_ns(&commit->backlog, ends, &lag);
+    commit->has_sample[LAG_SECONDS] = !lag.lacks_times;
+    commit->samples[RETENTION_PERCENT] = lag.retention_percent;
+    commit->has_sample[RETENTION_PERCENT] = has_commit && !lag.lacks_times;
+    char number[16];
+    snprintf(number, sizeof(number), "%u", row->partition);
+    const struct esk_slice values[] = {esk_slice(commit->group, commit->group_size),
+                                       esk_slice_text(row->topic), esk_slice_text(number)};
+    commit->labels = job->labels.size;
+    esk_metrics_labels(&job->labels, ESK_METRIC_GROUP_LAG_RECORDS, values);
+    commit->labels_size = (uint32_t)(job->labels.size - commit->labels);
+}
+
+/* Writes the current commit's sample of the family, if it has one. */
+static void write_commit(struct job *job, size_t family) {
+    struct commit_row *commit = &job->commits[job->next];
+    if (family == 0) {
+        measure_commit(job, commit);
     }
-    if (has_sample) {
-        esk_metrics_sample(&job->scrape->text, metric, commit_labels(job, commit, row), value);
+    if (commit->has_sample[family]) {
+        esk_metrics_sample(&job->scrape->text, commit_families[family],
+                           esk_slice(job->labels.data + commit->labels, commit->labels_size),
+                           commit->samples[family]);
     }
 }
 
@@ -332,12 +341,8 @@ static void write_row(struct job *job) {
     }
 }
 
-/* The metric families that have one sample for each commit row. */
-static const enum esk_metric commit_families[] = {
-    ESK_METRIC_GROUP_COMMITTED_OFFSET, ESK_METRIC_GROUP_LAG_RECORDS, ESK_METRIC_GROUP_LAG_SECONDS,
-    ESK_METRIC_GROUP_RETENTION_PERCENT};
 #define COMMITS_FIRST (FAMILY_COUNT + ESKI_KEY_FAMILIES)
-#define ALL_FAMILIES (COMMITS_FIRST + sizeof(commit_families) / sizeof(commit_families[0]))
+#define ALL_FAMILIES (COMMITS_FIRST + COMMIT_FAMILIES)
 
 static enum esk_metric metric_of(size_t family) {
     return family < FAMILY_COUNT    ? families[family].metric
@@ -369,7 +374,7 @@ static void write_run(struct esk_mail *mail) {
             } else if (job->family < COMMITS_FIRST) {
                 eski_key_metric_write(job->keys.keys[job->next], job->family - FAMILY_COUNT, out);
             } else {
-                write_commit(job, metric_of(job->family));
+                write_commit(job, job->family - COMMITS_FIRST);
             }
         }
         if (job->next >= count) {
@@ -510,9 +515,7 @@ static void add_counters(struct job *job, const struct esk_consumer_group_state 
 
 /* Adds rows for the topics in which the group has commits, and for its members' assigned partitions
  * in other topics. */
-static void add_group(void *context, void *value) {
-    struct job *job = context;
-    const struct esk_consumer_group_state *state = value;
+static void add_group(struct job *job, const struct esk_consumer_group_state *state) {
     struct esk_slice group = esk_consumer_group_name(state);
     job->step_count++;
     if (!sees_group(job, group)) {
@@ -540,15 +543,17 @@ static void add_group(void *context, void *value) {
 
 /* Scans one step of the current offset partition's groups. Returns false after the last step. */
 static bool scan_groups(struct job *job) {
-    const struct esk_map *groups = &job->shard->owned->offsets[job->offset_partition]->groups;
-    bool has_more = true;
-    job->step_count = 0;
-    for (size_t buckets = 0;
-         has_more && job->step_count < ESK_STEP_ENTRIES && buckets < ESK_STEP_BUCKETS; buckets++) {
-        has_more = esk_map_scan(groups, &job->group_cursor, add_group, job);
+    struct esk_offsets *offsets = job->shard->owned->offsets[job->offset_partition];
+    struct esk_sorted_names *names = &offsets->group_names;
+    size_t next = esk_sorted_names_after(names, job->last_group);
+    for (job->step_count = 0; next < names->count && job->step_count < ESK_STEP_ENTRIES; next++) {
+        add_group(job, esk_offsets_group_at(offsets, next));
     }
     esk_step_record(job->shard, job->step_count);
-    return has_more;
+    if (next < names->count) {
+        snprintf(job->last_group, sizeof(job->last_group), "%s", names->items[next - 1]);
+    }
+    return next < names->count;
 }
 
 static enum eski_visited collect_groups(struct eski_visits *visits,
@@ -567,7 +572,7 @@ static enum eski_visited collect_groups(struct eski_visits *visits,
     }
     if (!esk_coordinator_term_is_active(shard, job->offset_partition) || !scan_groups(job)) {
         job->offset_partition++;
-        job->group_cursor = 0;
+        job->last_group[0] = '\0';
     }
     return ESKI_VISIT_AGAIN;
 }
@@ -593,6 +598,7 @@ static void make_queries(struct esk_offload *offload) {
         esk_alloc((ESK_MIN(job->row_count, job->commit_count) + 1) * sizeof(*queries->items));
     for (size_t i = 0; i < job->commit_count; i++) {
         struct row *row = row_of(job, &job->commits[i]);
+        job->commits[i].row = row;
         if (row == NULL) {
             continue;
         }

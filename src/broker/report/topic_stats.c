@@ -1,17 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The topics are copied from the home shard's catalogue, and then each shard fills in its own
- * partitions, both in steps. Sorting, listing the partitions and adding up work on the copy, so
- * they run on a helper thread when they are large. */
+ * partitions, both in steps. Listing the partitions and adding up work on the copy, so they run on
+ * a helper thread when they are large. */
 #include "broker/report/topic_stats.h"
 
-#include "base/map_scan.h"
+#include "base/min_max.h"
 #include "broker/access/authorizer.h"
 #include "broker/core/steps.h"
 #include "broker/core/visits_private.h"
 #include "broker/metadata/replica_set.h"
 #include "broker/topics/partition_stats.h"
+#include "model/limits.h"
 #include "partition/replicas.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 struct job {
@@ -20,9 +22,8 @@ struct job {
     size_t next;
     struct eski_visits visits;
     struct esk_stats_query leaders;
-    struct esk_buffer topics; /* An array of struct esk_topic_stats_entry, until it is sorted. */
-    uint64_t topic_cursor;
-    size_t step_count; /* The number of topics in the current step. */
+    struct esk_buffer topics;                      /* An array of struct esk_topic_stats_entry. */
+    char last_topic[ESK_TOPIC_NAME_BYTES_MAX + 1]; /* The next step continues after it. */
     struct esk_mail mail;
     struct esk_offload offload;
 };
@@ -121,20 +122,11 @@ static void collect_leader_stats(struct job *job) {
     esk_broker_collect_leader_stats(job->visits.home, &job->leaders);
 }
 
-static int compare_topic_stats_topics(const void *a, const void *b) {
-    return strcmp(((const struct esk_topic_stats_entry *)a)->name,
-                  ((const struct esk_topic_stats_entry *)b)->name);
-}
-
 static void list_partitions(struct esk_offload *offload) {
     const struct job *job = ESK_CONTAINER(offload, struct job, offload);
     struct esk_topic_stats *topic_stats = job->topic_stats;
     topic_stats->topics = (void *)job->topics.data;
     topic_stats->topic_count = job->topics.size / sizeof *topic_stats->topics;
-    if (topic_stats->topic_count > 1) {
-        qsort(topic_stats->topics, topic_stats->topic_count, sizeof *topic_stats->topics,
-              compare_topic_stats_topics);
-    }
     topic_stats->partitions = esk_alloc_zeroed(job->count, sizeof *topic_stats->partitions);
     struct esk_topic_stats_partition *row = topic_stats->partitions;
     for (size_t i = 0; i < topic_stats->topic_count; i++) {
@@ -159,12 +151,9 @@ static void begin_counting(struct esk_offload *offload) {
 }
 
 /* Copies a topic into the job, unless the caller may not see it. */
-static void copy_topic(void *context, void *value) {
-    struct job *job = context;
-    const struct esk_topic *topic = value;
+static void copy_topic(struct job *job, const struct esk_topic *topic) {
     const struct esk_caller *caller = job->topic_stats->caller;
-    job->step_count++;
-    if (topic == NULL || !topic->serving ||
+    if (topic == NULL ||
         (caller != NULL &&
          !esk_caller_sees_topic(caller, esk_slice(topic->name, topic->name_size)))) {
         return;
@@ -181,19 +170,21 @@ static void copy_topic(void *context, void *value) {
 static void copy_topics(struct esk_mail *mail) {
     struct job *job = ESK_CONTAINER(mail, struct job, mail);
     struct esk_broker_shard *home = job->visits.home;
-    bool has_more = job->topic_stats->topic.size == 0;
-    job->step_count = 0;
-    if (!has_more) {
+    struct esk_sorted_names *names = home->catalogue.serving;
+    if (job->topic_stats->topic.size > 0) {
         copy_topic(job, eski_serving_topic(home, job->topic_stats->topic));
-    }
-    for (size_t buckets = 0;
-         has_more && job->step_count < ESK_STEP_ENTRIES && buckets < ESK_STEP_BUCKETS; buckets++) {
-        has_more = esk_map_scan(&home->catalogue.by_name, &job->topic_cursor, copy_topic, job);
-    }
-    esk_step_record(home, job->step_count);
-    if (has_more) {
-        eski_post(home, mail, copy_topics);
-        return;
+    } else {
+        const size_t first = esk_sorted_names_after(names, job->last_topic);
+        const size_t end = ESK_MIN(first + ESK_STEP_ENTRIES, names->count);
+        for (size_t i = first; i < end; i++) {
+            copy_topic(job, esk_catalogue_serving(&home->catalogue, i));
+        }
+        esk_step_record(home, end - first);
+        if (end < names->count) {
+            snprintf(job->last_topic, sizeof(job->last_topic), "%s", names->items[end - 1]);
+            eski_post(home, mail, copy_topics);
+            return;
+        }
     }
     job->offload = (struct esk_offload){.work = list_partitions, .done = begin_counting};
     esk_offload_run(home, &job->offload, job->count);
@@ -211,7 +202,7 @@ void esk_broker_collect_topic_stats(struct esk_broker_shard *shard,
 
 uint64_t esk_broker_topic_stats_bytes(struct esk_broker_shard *shard,
                                       const struct esk_topic_stats *topic_stats) {
-    uint64_t topics = shard->catalogue.serving_count;
+    uint64_t topics = shard->catalogue.serving->count;
     uint64_t partitions = shard->catalogue.partition_count;
     if (topic_stats->topic.size > 0) {
         const struct esk_topic *topic = eski_serving_topic(shard, topic_stats->topic);

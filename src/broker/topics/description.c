@@ -14,7 +14,7 @@ struct description {
 };
 
 size_t esk_broker_topic_count(const struct esk_broker_shard *shard) {
-    return shard->catalogue.serving_count;
+    return shard->catalogue.serving->count;
 }
 
 static void view_topic(const struct esk_topic *topic, struct esk_topic_view *view) {

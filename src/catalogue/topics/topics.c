@@ -38,6 +38,10 @@ void eski_topics_fini(struct esk_catalogue *catalogue) {
         topic_destroy(topic);
     }
     free(catalogue->blocks);
+    if (catalogue->serving != NULL) { /* A failed start frees catalogues that are still zeroed. */
+        esk_sorted_names_fini(catalogue->serving);
+        free(catalogue->serving);
+    }
     esk_map_fini(&catalogue->by_name);
     esk_map_fini(&catalogue->by_uuid);
     esk_u64_map_fini(&catalogue->by_id);
@@ -215,7 +219,10 @@ static enum esk_err apply_deleted(struct esk_catalogue *catalogue, uint64_t id,
     catalogue->deleted_names[catalogue->deletion_count++ % ESK_DELETED_NAMES_MAX] =
         esk_hash64(topic->name, topic->name_size);
     catalogue->partition_count -= topic->groups.count;
-    catalogue->serving_count -= topic->serving;
+    if (topic->serving) {
+        esk_sorted_names_remove(catalogue->serving, topic->name);
+        catalogue->serving_fingerprint -= esk_topic_fingerprint(id, topic->partition_count);
+    }
     eski_raft_group_blocks_remove(catalogue, topic);
     esk_map_remove(&catalogue->by_uuid, esk_slice(topic->uuid.bytes, ESK_UUID_BYTES));
     esk_map_remove(&catalogue->by_name, topic_name(topic));
@@ -287,9 +294,22 @@ enum esk_err eski_topics_apply(struct esk_catalogue *catalogue,
     return err;
 }
 
+uint64_t esk_topic_fingerprint(uint64_t id, uint32_t partition_count) {
+    const uint64_t facts[] = {id, partition_count};
+    return esk_hash64(facts, sizeof(facts)) << 1;
+}
+
 void esk_topic_serve(struct esk_catalogue *catalogue, struct esk_topic *topic,
                      uint32_t partition_count) {
-    catalogue->serving_count += !topic->serving && !topic->deleted;
+    if (!topic->deleted) {
+        catalogue->serving_fingerprint += esk_topic_fingerprint(topic->topic_id, partition_count);
+        if (topic->serving) {
+            catalogue->serving_fingerprint -=
+                esk_topic_fingerprint(topic->topic_id, topic->partition_count);
+        } else {
+            esk_sorted_names_add(catalogue->serving, topic->name);
+        }
+    }
     topic->serving = true;
     topic->partition_count = partition_count;
 }
@@ -320,24 +340,16 @@ struct esk_topic *esk_catalogue_topic(const struct esk_catalogue *catalogue, uin
     return esk_u64_map_get(&catalogue->by_id, id);
 }
 
-static int compare_names(const void *a, const void *b) {
-    const struct esk_topic *const *left = a;
-    const struct esk_topic *const *right = b;
-    return strcmp((*left)->name, (*right)->name);
+const struct esk_topic *esk_catalogue_serving(const struct esk_catalogue *catalogue, size_t index) {
+    return (const void *)(catalogue->serving->items[index] - offsetof(struct esk_topic, name));
 }
 
 const struct esk_topic **esk_catalogue_sorted(const struct esk_catalogue *catalogue,
                                               size_t *count) {
-    const struct esk_topic **topics =
-        esk_alloc_zeroed(catalogue->by_name.count, sizeof(struct esk_topic *));
-    size_t kept = 0, position = 0;
-    void *topic;
-    while (esk_map_next(&catalogue->by_name, &position, NULL, &topic)) {
-        if (((const struct esk_topic *)topic)->serving) {
-            topics[kept++] = topic;
-        }
+    *count = catalogue->serving->count;
+    const struct esk_topic **topics = esk_alloc_zeroed(*count, sizeof(struct esk_topic *));
+    for (size_t i = esk_sorted_names_after(catalogue->serving, ""); i < *count; i++) {
+        topics[i] = esk_catalogue_serving(catalogue, i);
     }
-    qsort(topics, kept, sizeof(topics[0]), compare_names);
-    *count = kept;
     return topics;
 }

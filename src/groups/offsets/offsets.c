@@ -93,6 +93,7 @@ static enum esk_err apply_tombstone(struct esk_offsets *offsets,
 static void apply_deleted(struct esk_offsets *offsets, struct esk_slice name) {
     struct esk_consumer_group_state *group = esk_map_remove(&offsets->groups, name);
     if (group != NULL) {
+        esk_sorted_names_remove(&offsets->group_names, group->name);
         if (offsets->observer != NULL) {
             offsets->observer->group_deleted(offsets->observer, group);
         }
@@ -114,10 +115,11 @@ static struct esk_consumer_group_state *find_or_add(struct esk_offsets *offsets,
                                                     struct esk_slice name) {
     struct esk_consumer_group_state *group = esk_map_get(&offsets->groups, name);
     if (group == NULL) {
-        group = esk_alloc_zeroed(1, sizeof(*group) + name.size);
+        group = esk_alloc_zeroed(1, sizeof(*group) + name.size + 1);
         group->name_size = name.size;
         memcpy(group->name, name.data, name.size);
         esk_map_put(&offsets->groups, name, group);
+        esk_sorted_names_add(&offsets->group_names, group->name);
         offsets->bytes += bytes_of(group);
     }
     return group;
@@ -583,12 +585,6 @@ static enum esk_err machine_apply(struct esk_state_machine *machine, const struc
                : apply_change(ESK_CONTAINER(machine, struct esk_offsets, machine), &change, error);
 }
 
-static int compare_groups(const void *a, const void *b) {
-    const struct esk_consumer_group_state *const *left = a;
-    const struct esk_consumer_group_state *const *right = b;
-    return esk_slice_compare(esk_consumer_group_name(*left), esk_consumer_group_name(*right));
-}
-
 /* Emits the block as a payload and releases it. */
 static void emit_block(struct esk_block *block,
                        void (*emit)(void *context, struct esk_slice payload), void *context) {
@@ -653,21 +649,13 @@ static void emit_group(const struct esk_consumer_group_state *group,
 static void machine_snapshot(struct esk_state_machine *machine,
                              void (*emit)(void *context, struct esk_slice payload), void *context) {
     struct esk_offsets *offsets = ESK_CONTAINER(machine, struct esk_offsets, machine);
-    const struct esk_consumer_group_state **groups =
-        esk_alloc((offsets->groups.count + 1) * sizeof(*groups));
-    size_t count = 0;
-    size_t position = 0;
-    void *value;
-    while (esk_map_next(&offsets->groups, &position, NULL, &value)) {
-        groups[count++] = value;
+    struct esk_sorted_names *names = &offsets->group_names;
+    for (size_t i = esk_sorted_names_after(names, ""); i < names->count; i++) {
+        const struct esk_consumer_group_state *group = esk_offsets_group_at(offsets, i);
+        emit_group(group, emit, context);
+        emit_queue(group, emit, context);
+        esk_stored_schedules_snapshot(group, emit, context);
     }
-    qsort(groups, count, sizeof(groups[0]), compare_groups);
-    for (size_t i = 0; i < count; i++) {
-        emit_group(groups[i], emit, context);
-        emit_queue(groups[i], emit, context);
-        esk_stored_schedules_snapshot(groups[i], emit, context);
-    }
-    free(groups);
     esk_transaction_table_snapshot(&offsets->transactions, emit, context);
     esk_staged_snapshot(&offsets->staged, emit, context);
     if (offsets->expiry_started_ms != 0) {
@@ -704,6 +692,7 @@ void esk_offsets_fini(struct esk_offsets *offsets) {
         offsets->observer = NULL;
     }
     esk_map_fini(&offsets->groups);
+    esk_sorted_names_fini(&offsets->group_names);
     esk_transaction_table_fini(&offsets->transactions);
     esk_staged_fini(&offsets->staged);
     esk_tombstones_fini(&offsets->tombstones);
@@ -712,6 +701,12 @@ void esk_offsets_fini(struct esk_offsets *offsets) {
 const struct esk_consumer_group_state *esk_offsets_group(const struct esk_offsets *offsets,
                                                          struct esk_slice name) {
     return esk_map_get(&offsets->groups, name);
+}
+
+const struct esk_consumer_group_state *esk_offsets_group_at(const struct esk_offsets *offsets,
+                                                            size_t index) {
+    return (const void *)(offsets->group_names.items[index] -
+                          offsetof(struct esk_consumer_group_state, name));
 }
 
 size_t esk_offsets_find(const struct esk_offsets *offsets, struct esk_slice group,

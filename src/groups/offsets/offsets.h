@@ -10,6 +10,7 @@
 #define ESK_GROUPS_OFFSETS_OFFSETS_H
 
 #include "base/map.h"
+#include "base/sorted_names.h"
 #include "groups/membership.h"
 #include "groups/offsets/commits.h"
 #include "groups/offsets/queue_schedules.h"
@@ -56,7 +57,7 @@ struct esk_consumer_group_state {
     struct esk_commits notes;                /* See notes.h. */
     uint64_t committers[ESK_COMMITTERS_MAX]; /* See esk_consumer_group_note_committer. */
     size_t name_size;
-    uint8_t name[];
+    char name[]; /* NUL-terminated. */
 };
 
 /* Is told of each change to the committed offsets while an entry is applied. A callback may remove
@@ -76,6 +77,7 @@ struct esk_offsets_observer {
 struct esk_offsets {
     struct esk_state_machine machine;
     struct esk_map groups;
+    struct esk_sorted_names group_names;
     struct esk_transaction_table transactions;
     struct esk_staged staged;
     struct esk_tombstones tombstones;
@@ -95,6 +97,9 @@ void esk_offsets_fini(struct esk_offsets *offsets);
  * applied. */
 const struct esk_consumer_group_state *esk_offsets_group(const struct esk_offsets *offsets,
                                                          struct esk_slice name);
+/* Returns the group at this index of offsets->group_names. */
+const struct esk_consumer_group_state *esk_offsets_group_at(const struct esk_offsets *offsets,
+                                                            size_t index);
 /* Sets *commits to the group's commits, sorted by topic id and partition, and returns their number
  * (0 for an unknown group). The array is valid until the next entry is applied. */
 size_t esk_offsets_find(const struct esk_offsets *offsets, struct esk_slice group,

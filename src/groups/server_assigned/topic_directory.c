@@ -2,15 +2,9 @@
 /* A directory's fingerprint is the sum of its topics' hashes, so their order does not matter. */
 #include "groups/server_assigned/topic_directory.h"
 
-#include "base/hash.h"
 #include "groups/consumer_protocol.h"
 
 #include <stdlib.h>
-
-static uint64_t topic_fingerprint(uint64_t id, uint32_t partition_count) {
-    const uint64_t facts[] = {id, partition_count};
-    return esk_hash64(facts, sizeof(facts)) << 1;
-}
 
 struct esk_topic_directory *esk_topic_directory_create(void) {
     struct esk_topic_directory *directory = esk_alloc(sizeof(*directory));
@@ -24,7 +18,7 @@ void esk_topic_directory_add(struct esk_topic_directory *directory, struct esk_l
     listed->name = esk_arena_copy(&directory->arena, topic.name);
     esk_map_put(&directory->by_name, topic.name, listed);
     esk_u64_map_put(&directory->by_id, topic.id, listed);
-    directory->fingerprint += topic_fingerprint(topic.id, topic.partition_count);
+    directory->fingerprint += esk_topic_fingerprint(topic.id, topic.partition_count);
 }
 
 void esk_topic_directory_release(struct esk_topic_directory *directory) {
@@ -39,15 +33,11 @@ void esk_topic_directory_release(struct esk_topic_directory *directory) {
 void esk_topic_directory_refresh(struct esk_topic_directory **directory,
                                  const struct esk_catalogue *catalogue,
                                  const struct esk_listed_topic *internal) {
-    uint64_t fingerprint =
-        1 + (internal != NULL ? topic_fingerprint(internal->id, internal->partition_count) : 0);
+    const uint64_t fingerprint =
+        1 + catalogue->serving_fingerprint +
+        (internal != NULL ? esk_topic_fingerprint(internal->id, internal->partition_count) : 0);
     struct esk_slice name;
     void *value;
-    for (size_t at = 0; esk_map_next(&catalogue->by_name, &at, NULL, &value);) {
-        const struct esk_topic *topic = value;
-        fingerprint +=
-            topic->serving ? topic_fingerprint(topic->topic_id, topic->partition_count) : 0;
-    }
     if (*directory != NULL && (*directory)->fingerprint == fingerprint) {
         return;
     }

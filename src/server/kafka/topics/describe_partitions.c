@@ -73,14 +73,16 @@ static struct eski_topic_listing *list_named(struct esk_kafka_call *call) {
     return listing;
 }
 
-static int compare_topics(const void *a, const void *b) {
-    return esk_slice_compare(((const struct eski_listed_topic *)a)->name,
-                             ((const struct eski_listed_topic *)b)->name);
-}
-
+/* Returns all topics, sorted. Only the last, which may be the internal one, is out of order. */
 static struct eski_topic_listing *list_all(struct esk_kafka_call *call) {
     struct eski_topic_listing *listing = eski_listing_with_internal(call);
-    qsort(listing->topics, (size_t)listing->count, sizeof(*listing->topics), compare_topics);
+    struct eski_listed_topic *topics = listing->topics;
+    for (int32_t t = listing->count - 1;
+         t > 0 && esk_slice_compare(topics[t - 1].name, topics[t].name) > 0; t--) {
+        const struct eski_listed_topic later = topics[t - 1];
+        topics[t - 1] = topics[t];
+        topics[t] = later;
+    }
     return listing;
 }
 
