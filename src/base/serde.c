@@ -12,9 +12,18 @@ bool esk_serde_require(struct esk_serde *serde, bool holds) {
     return !serde->in.failed;
 }
 
+/* Most numbers have one byte, and need no further call. */
+static inline uint64_t read_number(struct esk_reader *in) {
+    if (in->failed || in->at == in->end || *in->at >= 0x80) {
+        return (uint64_t)esk_read_varint(in);
+    }
+    const uint64_t raw = *in->at++;
+    return raw >> 1 ^ (0 - (raw & 1));
+}
+
 uint64_t esk_serde_number(struct esk_serde *serde, uint64_t value) {
     if (esk_serde_is_decoding(serde)) {
-        return (uint64_t)esk_read_varint(&serde->in);
+        return read_number(&serde->in);
     }
     esk_buffer_varint(serde->out, (int64_t)value);
     return value;
@@ -22,7 +31,7 @@ uint64_t esk_serde_number(struct esk_serde *serde, uint64_t value) {
 
 void esk_serde_view(struct esk_serde *serde, struct esk_slice *bytes) {
     if (esk_serde_is_decoding(serde)) {
-        uint64_t size = esk_serde_number(serde, 0);
+        uint64_t size = read_number(&serde->in);
         *bytes = size == NULL_SIZE ? esk_slice(NULL, 0) : esk_read_bytes(&serde->in, size);
     } else {
         esk_serde_number(serde, bytes->data == NULL ? NULL_SIZE : bytes->size);

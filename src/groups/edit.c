@@ -92,6 +92,23 @@ static int compare_drafts(const void *a, const void *b) {
     return left->id < right->id ? -1 : left->id > right->id;
 }
 
+/* Merges the new members with the old ones, which are in order, and drops those that are gone. */
+static void sort_drafts(struct drafts *drafts) {
+    struct draft *items = drafts->items;
+    const uint32_t old_count = drafts->old->member_count, count = drafts->count;
+    qsort(items + old_count, count - old_count, sizeof(*items), compare_drafts);
+    drafts->items = esk_alloc_uninitialized(count * sizeof(*items));
+    drafts->count = 0;
+    for (uint32_t old = 0, added = old_count; old < old_count || added < count;) {
+        bool is_old = added == count || (old < old_count && items[old].id < items[added].id);
+        const struct draft *draft = &items[is_old ? old++ : added++];
+        if (!draft->gone) {
+            drafts->items[drafts->count++] = *draft;
+        }
+    }
+    free(items);
+}
+
 /* Applies the edits, and leaves the drafts of the remaining members sorted by id. */
 static void draft_members(struct drafts *drafts, const struct esk_membership *old,
                           struct esk_group_edit *edits, size_t count) {
@@ -108,14 +125,7 @@ static void draft_members(struct drafts *drafts, const struct esk_membership *ol
             leave(drafts, &edits[i]);
         }
     }
-    uint32_t kept = 0;
-    for (uint32_t i = 0; i < drafts->count; i++) {
-        if (!drafts->items[i].gone) {
-            drafts->items[kept++] = drafts->items[i];
-        }
-    }
-    drafts->count = kept;
-    qsort(drafts->items, kept, sizeof(struct draft), compare_drafts);
+    sort_drafts(drafts);
 }
 
 static int compare_topics(const void *a, const void *b) {
@@ -184,13 +194,19 @@ static void list_members(const struct drafts *drafts, struct esk_membership *mad
     }
     made->members = esk_alloc_zeroed(drafts->count + 1, sizeof(made->members[0]));
     made->member_count = drafts->count;
+    size_t total = 0;
+    for (uint32_t m = 0; m < drafts->count; m++) {
+        total += topic_count_of(drafts, &drafts->items[m]);
+    }
+    uint16_t *topics = made->subscriptions = esk_alloc_zeroed(total, sizeof(*topics));
     for (uint32_t m = 0; m < drafts->count; m++) {
         const struct draft *draft = &drafts->items[m];
         struct esk_group_member *member = &made->members[m];
         member->id = draft->id;
         member->owner = draft->owner;
         member->topic_count = topic_count_of(drafts, draft);
-        member->topics = esk_alloc((member->topic_count + 1) * sizeof(member->topics[0]));
+        member->topics = topics;
+        topics += member->topic_count;
         for (uint32_t i = 0; i < member->topic_count; i++) {
             member->topics[i] =
                 draft->edit == NULL
@@ -300,14 +316,19 @@ struct esk_membership esk_membership_copy(const struct esk_membership *membershi
     }
     copy.members = esk_alloc((copy.member_count + 1) * sizeof(copy.members[0]));
     copy.topics = esk_alloc((copy.topic_count + 1) * sizeof(copy.topics[0]));
+    size_t total = 0;
+    for (uint32_t i = 0; i < copy.member_count; i++) {
+        total += membership->members[i].topic_count;
+    }
+    uint16_t *topics = copy.subscriptions = esk_alloc_zeroed(total, sizeof(*topics));
     for (uint32_t i = 0; i < copy.member_count; i++) {
         copy.members[i] = membership->members[i];
         if (copy.group_metadata != NULL) {
             esk_block_retain(copy.members[i].member_state);
         }
-        size_t size = copy.members[i].topic_count * sizeof(copy.members[i].topics[0]);
-        copy.members[i].topics = esk_alloc(size + 1);
-        memcpy(copy.members[i].topics, membership->members[i].topics, size);
+        copy.members[i].topics =
+            memcpy(topics, copy.members[i].topics, copy.members[i].topic_count * sizeof(*topics));
+        topics += copy.members[i].topic_count;
     }
     for (uint32_t i = 0; i < copy.topic_count; i++) {
         copy.topics[i] = membership->topics[i];

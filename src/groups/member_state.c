@@ -10,7 +10,8 @@
 /* The memory charged per member state for the member's struct, its session and their map slots. */
 #define MEMBER_STATE_OVERHEAD_BYTES 256
 
-static void serde_member_state(struct esk_serde *serde, struct esk_member_state *member_state) {
+/* The fields up to the partitions that the member holds. */
+static void serde_holdings(struct esk_serde *serde, struct esk_member_state *member_state) {
     esk_serde_view(serde, &member_state->name);
     ESK_SERDE(serde, member_state->group_protocol);
     ESK_SERDE(serde, member_state->epoch);
@@ -23,6 +24,10 @@ static void serde_member_state(struct esk_serde *serde, struct esk_member_state 
     ESK_SERDE(serde, member_state->rebalance_timeout_ms);
     esk_serde_view(serde, &member_state->assigned);
     esk_serde_view(serde, &member_state->revoking);
+}
+
+static void serde_member_state(struct esk_serde *serde, struct esk_member_state *member_state) {
+    serde_holdings(serde, member_state);
     esk_serde_view(serde, &member_state->standby_target);
     for (size_t i = 0; i < ESK_ATTRIBUTE_COUNT; i++) {
         esk_serde_view(serde, &member_state->attributes[i]);
@@ -82,6 +87,12 @@ struct esk_member_state esk_member_state_of(const struct esk_group_member *membe
                            &member_state);
     }
     return member_state;
+}
+
+void esk_member_state_holdings(const struct esk_group_member *member,
+                               struct esk_member_state *member_state) {
+    serde_holdings(&(struct esk_serde){.in = esk_reader(block_bytes(member->member_state))},
+                   member_state);
 }
 
 struct esk_group_metadata esk_group_metadata_of(const struct esk_membership *membership) {
@@ -173,59 +184,82 @@ size_t esk_member_states_bytes(const struct esk_membership *membership) {
 
 /* --- encoding for log entries --- */
 
-static struct esk_block *member_state_with_id(const struct esk_membership *membership,
-                                              uint64_t id) {
-    uint32_t at = esk_membership_find(membership, id);
-    return at < membership->member_count ? membership->members[at].member_state : NULL;
+static struct esk_block *seek_member_state(const struct esk_membership *membership, uint32_t *at,
+                                           uint64_t id) {
+    const struct esk_group_member *member = esk_membership_seek(membership, at, id);
+    return member != NULL ? member->member_state : NULL;
 }
 
 void esk_member_states_encode(const struct esk_membership *membership,
                               const struct esk_membership *before, struct esk_buffer *out) {
-    for (uint32_t m = 0; m < membership->member_count; m++) {
+    for (uint32_t m = 0, at = 0; m < membership->member_count; m++) {
         const struct esk_group_member *member = &membership->members[m];
-        if (member->member_state != member_state_with_id(before, member->id)) {
+        if (member->member_state != seek_member_state(before, &at, member->id)) {
             esk_buffer_u64(out, member->id);
             esk_texts_add(out, block_bytes(member->member_state));
         }
     }
 }
 
-/* Sets *block to a copy of `given`, or to `before` if `given` is empty. Returns false if both are
- * missing. */
-static bool replace_block(struct esk_block **block, struct esk_slice given,
-                          struct esk_block *before) {
-    esk_block_release(*block);
-    *block = given.size > 0   ? esk_block_copy(given)
-             : before != NULL ? esk_block_retain(before)
-                              : NULL;
-    return *block != NULL;
+/* Reads the next of the encoded states if it belongs to the member, and otherwise returns NULL
+ * data. A malformed state makes the reader fail. */
+static struct esk_slice read_state_of(struct esk_reader *reader, uint64_t id) {
+    if (esk_reader_left(reader) < sizeof(id) || esk_load_u64(reader->at) != id) {
+        return esk_slice(NULL, 0);
+    }
+    (void)esk_read_u64(reader);
+    const struct esk_slice given = esk_read_bytes(reader, esk_read_uvarint(reader));
+    struct esk_serde serde = {.in = esk_reader(given)};
+    serde_member_state(&serde, &(struct esk_member_state){0});
+    reader->failed |= serde.in.failed;
+    return given;
+}
+
+static bool are_states_sound(struct esk_slice member_states, struct esk_slice group_metadata,
+                             const struct esk_membership *before,
+                             const struct esk_membership *membership) {
+    struct esk_serde serde = {.in = esk_reader(group_metadata.size > 0
+                                                   ? group_metadata
+                                                   : block_bytes(before->group_metadata))};
+    serde_group_metadata(&serde, &(struct esk_group_metadata){0});
+    struct esk_reader reader = esk_reader(member_states);
+    for (uint32_t m = 0, at = 0; m < membership->member_count && !reader.failed; m++) {
+        const uint64_t id = membership->members[m].id;
+        if (read_state_of(&reader, id).size == 0 && seek_member_state(before, &at, id) == NULL) {
+            return false;
+        }
+    }
+    return !serde.in.failed && !reader.failed && esk_reader_left(&reader) == 0;
+}
+
+/* Sets *block to a copy of `given`, or if that is empty moves *before to it. `before` may be
+ * `block` itself, and may be NULL if `given` is not empty. */
+static void replace_block(struct esk_block **block, struct esk_slice given,
+                          struct esk_block **before) {
+    if (given.size > 0) {
+        esk_block_release(*block);
+        *block = esk_block_copy(given);
+    } else if (block != before) {
+        *block = *before;
+        *before = NULL;
+    }
 }
 
 enum esk_err esk_member_states_decode(struct esk_slice member_states,
                                       struct esk_slice group_metadata,
-                                      const struct esk_membership *before,
+                                      struct esk_membership *before,
                                       struct esk_membership *membership, struct esk_error *error) {
-    struct esk_reader reader = esk_reader(member_states);
-    bool is_sound =
-        replace_block(&membership->group_metadata, group_metadata, before->group_metadata);
-    struct esk_serde serde = {.in = esk_reader(block_bytes(membership->group_metadata))};
-    serde_group_metadata(&serde, &(struct esk_group_metadata){0});
-    for (uint32_t m = 0; m < membership->member_count && is_sound && !serde.in.failed; m++) {
-        struct esk_group_member *member = &membership->members[m];
-        struct esk_reader ahead = reader;
-        struct esk_slice given = {0};
-        if (esk_read_u64(&ahead) == member->id) {
-            given = esk_read_bytes(&ahead, esk_read_uvarint(&ahead));
-            reader = ahead;
-            serde.in = esk_reader(given);
-            serde_member_state(&serde, &(struct esk_member_state){0});
-        }
-        is_sound =
-            replace_block(&member->member_state, given, member_state_with_id(before, member->id));
-    }
-    if (!is_sound || serde.in.failed || esk_reader_left(&reader) > 0) {
+    if (!are_states_sound(member_states, group_metadata, before, membership)) {
         return esk_fail(error, ESK_ERR_CORRUPT,
                         "a group's member states are truncated or do not match its members");
+    }
+    struct esk_reader reader = esk_reader(member_states);
+    replace_block(&membership->group_metadata, group_metadata, &before->group_metadata);
+    for (uint32_t m = 0, at = 0; m < membership->member_count; m++) {
+        struct esk_group_member *member = &membership->members[m];
+        struct esk_group_member *former = esk_membership_seek(before, &at, member->id);
+        replace_block(&member->member_state, read_state_of(&reader, member->id),
+                      former != NULL ? &former->member_state : NULL);
     }
     return ESK_OK;
 }

@@ -104,6 +104,10 @@ struct esk_block *esk_group_metadata_pack(const struct esk_group_metadata *group
  * no block. */
 struct esk_member_state esk_member_state_of(const struct esk_group_member *member);
 struct esk_group_metadata esk_group_metadata_of(const struct esk_membership *membership);
+/* Decodes only the fields that lead up to `assigned` and `revoking`, for a pass over all members.
+ * The member must have a state. */
+void esk_member_state_holdings(const struct esk_group_member *member,
+                               struct esk_member_state *member_state);
 
 /* Returns the numeric id that a member with this name gets, unless that id is already taken. */
 uint64_t esk_member_state_preferred_id(struct esk_slice name);
@@ -129,12 +133,13 @@ static inline int32_t esk_epoch_of(uint64_t generation) {
 /* Appends the id and the encoded state of each member whose state is not shared with `before`. */
 void esk_member_states_encode(const struct esk_membership *membership,
                               const struct esk_membership *before, struct esk_buffer *out);
-/* Attaches the encoded member states and group metadata to `membership`, and takes whatever they
- * omit from `before`. Returns ESK_ERR_CORRUPT for malformed bytes, a state without a member, or a
- * member without a state. The caller must free the membership even after an error. */
+/* Attaches the encoded member states and group metadata to `membership`, and moves whatever they
+ * omit out of `before`. `membership` is either newly decoded or `before` itself. Returns
+ * ESK_ERR_CORRUPT, and changes nothing, for malformed bytes, a state without a member, or a member
+ * without a state. */
 enum esk_err esk_member_states_decode(struct esk_slice member_states,
                                       struct esk_slice group_metadata,
-                                      const struct esk_membership *before,
+                                      struct esk_membership *before,
                                       struct esk_membership *membership, struct esk_error *error);
 
 /* Appends a string to a list, in which each string is preceded by its length as a uvarint. */

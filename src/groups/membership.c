@@ -16,7 +16,6 @@
 
 void esk_membership_fini(struct esk_membership *membership) {
     for (uint32_t i = 0; i < membership->member_count; i++) {
-        free(membership->members[i].topics);
         esk_block_release(membership->members[i].member_state);
     }
     for (uint32_t i = 0; i < membership->topic_count; i++) {
@@ -24,6 +23,7 @@ void esk_membership_fini(struct esk_membership *membership) {
     }
     esk_block_release(membership->group_metadata);
     free(membership->members);
+    free(membership->subscriptions);
     free(membership->topics);
     *membership = (struct esk_membership){0};
 }
@@ -138,22 +138,26 @@ static enum esk_err read_topics(struct esk_reader *reader, struct esk_membership
     return ESK_OK;
 }
 
+/* Appends the member's topics to `subscriptions`. */
 static enum esk_err read_member(struct esk_reader *reader, uint32_t topic_count,
-                                struct esk_group_member *member, struct esk_error *error) {
+                                struct esk_group_member *member, struct esk_buffer *subscriptions,
+                                struct esk_error *error) {
     member->id = esk_read_u64(reader);
     member->owner = esk_read_u64(reader);
     uint32_t count = esk_read_uvarint32(reader);
     if (reader->failed || count > esk_reader_left(reader) || count > topic_count) {
         return refused(error, "a member has more topics than the group");
     }
-    member->topics = esk_alloc((count + 1) * sizeof(member->topics[0]));
+    uint16_t *topics = (void *)esk_buffer_grow(subscriptions, count * sizeof(*topics));
     for (uint32_t i = 0; i < count; i++) {
         uint32_t topic = esk_read_uvarint32(reader);
-        if (reader->failed || topic >= topic_count || (i > 0 && topic <= member->topics[i - 1])) {
+        if (reader->failed || topic >= topic_count || (i > 0 && topic <= topics[i - 1])) {
             return refused(error, "a member has invalid topics");
         }
-        member->topics[member->topic_count++] = (uint16_t)topic;
+        topics[i] = (uint16_t)topic;
     }
+    member->topic_count = count;
+    subscriptions->size += count * sizeof(*topics);
     return ESK_OK;
 }
 
@@ -164,18 +168,22 @@ static enum esk_err read_members(struct esk_reader *reader, struct esk_membershi
         return refused(error, "the member count exceeds its size");
     }
     membership->members = esk_alloc_zeroed(count + 1, sizeof(membership->members[0]));
-    for (uint32_t i = 0; i < count; i++) {
+    membership->member_count = count;
+    struct esk_buffer subscriptions = {0};
+    enum esk_err err = ESK_OK;
+    for (uint32_t i = 0; i < count && err == ESK_OK; i++) {
         struct esk_group_member *member = &membership->members[i];
-        membership->member_count++;
-        enum esk_err err = read_member(reader, membership->topic_count, member, error);
-        if (err != ESK_OK) {
-            return err;
-        }
-        if (member->id == 0 || (i > 0 && member->id <= membership->members[i - 1].id)) {
-            return refused(error, "the members are out of order");
+        err = read_member(reader, membership->topic_count, member, &subscriptions, error);
+        if (err == ESK_OK && (member->id == 0 || (i > 0 && member->id <= member[-1].id))) {
+            err = refused(error, "the members are out of order");
         }
     }
-    return ESK_OK;
+    uint16_t *topics = membership->subscriptions =
+        esk_realloc(subscriptions.data, subscriptions.size);
+    for (uint32_t i = 0; i < count; topics += membership->members[i++].topic_count) {
+        membership->members[i].topics = topics;
+    }
+    return err;
 }
 
 /* Decodes the owners of topic `at`. reads[m] is true if member m subscribes to that topic. */

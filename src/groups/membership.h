@@ -17,7 +17,8 @@
 struct esk_group_member {
     uint64_t id;    /* Random and never 0. Shown as "m_" and 16 hexadecimal digits. */
     uint64_t owner; /* The owner id of the API key that created the member; 0 is anonymous. */
-    /* The subscription, as ascending indexes into the membership's topics. Owned. */
+    /* The subscription, as ascending indexes into the membership's topics. It points into the
+     * membership's `subscriptions`. */
     uint16_t *topics;
     uint32_t topic_count; /* 0 if all subscribed topics have been deleted. */
     /* A counted reference to the member's encoded state (member_state.h). Set only if the
@@ -34,6 +35,7 @@ struct esk_group_topic {
 struct esk_membership {
     struct esk_group_member *members; /* Sorted by id. */
     uint32_t member_count;
+    uint16_t *subscriptions;        /* One allocation for the `topics` of all members. */
     struct esk_group_topic *topics; /* Sorted by id. */
     uint32_t topic_count;
     /* The encoded group metadata (member_state.h), or NULL if all members use HTTP. The group
@@ -47,6 +49,17 @@ void esk_membership_fini(struct esk_membership *membership);
 
 /* Returns the member's index, or member_count if there is no such member. */
 uint32_t esk_membership_find(const struct esk_membership *membership, uint64_t member_id);
+/* Finds ascending ids in one pass. Advances *at, which starts at 0, to the first member whose id is
+ * not below `id`. Returns that member if it has the id, and otherwise NULL. */
+static inline struct esk_group_member *esk_membership_seek(const struct esk_membership *membership,
+                                                           uint32_t *at, uint64_t id) {
+    while (*at < membership->member_count && membership->members[*at].id < id) {
+        ++*at;
+    }
+    return *at < membership->member_count && membership->members[*at].id == id
+               ? &membership->members[*at]
+               : NULL;
+}
 /* Returns the topic's index, or topic_count if there is no such topic. */
 uint32_t esk_membership_topic(const struct esk_membership *membership, uint64_t topic);
 

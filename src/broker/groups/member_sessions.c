@@ -173,7 +173,6 @@ void eski_member_sessions_drop(struct eski_consumer_group *group,
 
 void eski_member_sessions_sync(struct eski_consumer_group *group) {
     const struct esk_consumer_group_state *state = eski_consumer_group_get_state(group);
-    eski_member_sessions_drop(group, state == NULL ? NULL : &state->membership);
     group->revision++;
     group->is_handed_over = false;
     group->generation = state == NULL ? 0 : state->generation;
@@ -186,5 +185,8 @@ void eski_member_sessions_sync(struct eski_consumer_group *group) {
             esk_u64_map_put(&group->sessions, id, session);
             eski_member_session_renew(group, &state->membership.members[i]);
         }
+    }
+    if (state == NULL || group->sessions.count > state->membership.member_count) {
+        eski_member_sessions_drop(group, state == NULL ? NULL : &state->membership);
     }
 }

@@ -2,7 +2,8 @@
 /* Runs a rebalance, which turns the changes in a group's queue into one log entry. The coordinator
  * copies the membership, a helper thread runs a round on the copy
  * (groups/server_assigned/rebalance_round.h), and the coordinator submits the entry. If a topic was
- * deleted meanwhile, the round is repeated instead.
+ * deleted meanwhile, the round is repeated instead. A short round needs neither the copy nor the
+ * helper.
  *
  * A topic's deletion reaches this shard's catalogue before it reaches the offset partition. An
  * entry that is submitted while all its topics exist therefore precedes any entry that drops
@@ -26,7 +27,8 @@ struct rebalance {
     struct eski_consumer_group *group;
     struct esk_link jobs;
     struct esk_rebalance_round round; /* Its edits and calls correspond to the jobs, in order. */
-    struct esk_membership old;
+    struct esk_membership old;        /* The copy for a full round. */
+    bool is_short;
     struct esk_buffer classic_metadata;
     struct esk_topic_directory *directory;
     struct esk_submit submit;
@@ -218,11 +220,10 @@ static void widen_topic(const struct esk_broker_shard *shard, struct esk_group_t
 static void copy_state(struct rebalance *rebalance) {
     const struct esk_consumer_group_state *state = eski_consumer_group_get_state(rebalance->group);
     const struct esk_broker_shard *shard = rebalance->group->coordinator->shard;
-    rebalance->old = (struct esk_membership){0};
+    rebalance->round.old = &rebalance->old;
     if (state == NULL) {
         return;
     }
-    rebalance->round.generation = state->generation;
     rebalance->old = esk_membership_copy(&state->membership);
     for (uint32_t i = rebalance->old.topic_count; i-- > 0;) {
         if (!is_alive(shard, rebalance->old.topics[i].id)) {
@@ -240,7 +241,7 @@ static size_t within_entry(uint64_t bytes) {
 static void limit_member_states(struct rebalance *rebalance) {
     const struct esk_limit_usage usage =
         eski_member_state_memory(rebalance->group->coordinator->shard);
-    size_t own = esk_member_states_bytes(&rebalance->old);
+    size_t own = esk_member_states_bytes(rebalance->round.old);
     rebalance->round.bytes_max =
         within_entry(usage.max + own > usage.used ? usage.max + own - usage.used : 0);
     rebalance->round.grown_bytes_max = within_entry(esk_limit_holder_max(usage, own));
@@ -248,6 +249,9 @@ static void limit_member_states(struct rebalance *rebalance) {
 
 static void retain_task_offsets(struct rebalance *rebalance) {
     const struct esk_membership *old = &rebalance->old;
+    if (rebalance->group->coordinator->task_offset_bytes == 0) {
+        return;
+    }
     rebalance->round.task_offsets = esk_alloc_zeroed(old->member_count, sizeof(struct esk_block *));
     for (uint32_t m = 0; m < old->member_count; m++) {
         const struct eski_member_session *session =
@@ -258,9 +262,12 @@ static void retain_task_offsets(struct rebalance *rebalance) {
     }
 }
 
+/* The round's `old` is the stored membership, until copy_state replaces it. */
 static void prepare_round(struct rebalance *rebalance) {
     struct eski_consumer_group *group = rebalance->group;
+    const struct esk_consumer_group_state *state = eski_consumer_group_get_state(group);
     struct esk_rebalance_round *round = &rebalance->round;
+    round->generation = state != NULL ? state->generation : 0;
     /* Stop the classic machine. Further calls are deferred until the conversion ends. */
     if (group->is_converting) {
         eski_classic_stop(group);
@@ -269,13 +276,12 @@ static void prepare_round(struct rebalance *rebalance) {
         round->generation = (uint64_t)group->classic->generation;
     }
     round->group = eski_consumer_group_name(group);
-    round->old = &rebalance->old;
+    round->old = state != NULL ? &state->membership : &rebalance->old;
     round->directory = rebalance->directory =
         esk_topic_directory_retain(eski_topic_directory_current(group->coordinator));
     round->have_topics_changed = round->directory->fingerprint != group->topics_fingerprint;
     round->now_ms = esk_coordinator_term_time_ms(group->coordinator->shard, group->partition);
     limit_member_states(rebalance);
-    retain_task_offsets(rebalance);
     round->standby_count =
         (uint32_t)eski_consumer_group_setting(group, ESK_GROUP_STREAMS_NUM_STANDBY_REPLICAS);
     round->initial_delay_ms =
@@ -283,7 +289,8 @@ static void prepare_round(struct rebalance *rebalance) {
 }
 
 static void clear(struct rebalance *rebalance) {
-    for (uint32_t m = 0; m < rebalance->old.member_count; m++) {
+    for (uint32_t m = 0; rebalance->round.task_offsets != NULL && m < rebalance->old.member_count;
+         m++) {
         esk_block_release(rebalance->round.task_offsets[m]);
     }
     free(rebalance->round.task_offsets);
@@ -412,7 +419,10 @@ static void applied(struct esk_submit *submit, enum esk_err err) {
     struct rebalance *rebalance = ESK_CONTAINER(submit, struct rebalance, submit);
     struct eski_consumer_group *group = rebalance->group;
     group->submitted = NULL;
-    if (err == ESK_OK && eski_consumer_group_is_coordinated(group)) {
+    if (rebalance->is_short) {
+        group->revision++;
+        group->is_handed_over = false;
+    } else if (err == ESK_OK && eski_consumer_group_is_coordinated(group)) {
         const struct esk_consumer_group_state *state = eski_consumer_group_get_state(group);
         if (state->generation != rebalance->round.generation) {
             group->rebalances++;
@@ -469,7 +479,7 @@ static void computed(struct esk_mail *mail) {
         /* Pending classic members will join the server-assigned group instead. */
         eski_classic_retire(rebalance->group);
     }
-    rebalance->group->submitted = &rebalance->round.made;
+    rebalance->group->submitted = rebalance->is_short ? NULL : &rebalance->round.made;
     rebalance->submit = (struct esk_submit){
         .kind = ESK_ENTRY_OFFSETS,
         .strict = !ESK_MUTATED(ASSIGNMENT_BEFORE_DURABLE),
@@ -496,8 +506,16 @@ static void start_computing(struct rebalance *rebalance) {
         return;
     }
     list_edits(rebalance);
-    copy_state(rebalance);
     prepare_round(rebalance);
+    rebalance->is_short =
+        group->classic == NULL && esk_rebalance_round_try_short(&rebalance->round);
+    if (rebalance->is_short) {
+        rebalance->round.old = &rebalance->old; /* The stored membership may change from now on. */
+        eski_post(group->coordinator->shard, &rebalance->mail, computed);
+        return;
+    }
+    copy_state(rebalance);
+    retain_task_offsets(rebalance);
     rebalance->mail.run = compute;
     esk_post(group->coordinator->shard->broker->helpers, &rebalance->mail);
 }

@@ -74,18 +74,18 @@ static const struct esk_group_member *subscriber_of(const struct esk_rebalance_r
 void eski_round_events_add(struct eski_consumer_group *group,
                            const struct esk_rebalance_round *round) {
     struct round_events events = {.group = group, .round = round};
-    for (uint32_t m = 0; m < round->old->member_count; m++) {
+    for (uint32_t m = 0, at = 0; m < round->old->member_count; m++) {
         const struct esk_group_member *member = &round->old->members[m];
-        if (member_with(&round->made, member->id) == NULL) {
+        if (esk_membership_seek(&round->made, &at, member->id) == NULL) {
             add_event(&events, departure_of(group, member->id), member);
         }
     }
-    for (uint32_t m = 0; m < round->made.member_count; m++) {
+    for (uint32_t m = 0, at = 0; m < round->made.member_count; m++) {
         const struct esk_group_member *member = &round->made.members[m];
         bool is_converted =
             round->classic_metadata.size > 0 &&
             esk_member_state_of(member).group_protocol == ESK_GROUP_PROTOCOL_CLASSIC;
-        if (!is_converted && member_with(round->old, member->id) == NULL) {
+        if (!is_converted && esk_membership_seek(round->old, &at, member->id) == NULL) {
             add_event(&events, ESK_REBALANCE_JOINED, member);
         }
     }

@@ -48,12 +48,20 @@ static size_t assignment_bytes_of(const struct esk_membership *membership) {
     return bytes;
 }
 
-static void forget_members(struct esk_offsets *offsets, struct esk_consumer_group_state *group) {
-    offsets->assignment_bytes -= assignment_bytes_of(&group->membership);
-    offsets->member_state_bytes -= esk_member_states_bytes(&group->membership);
+/* Takes the membership. The caller accounts for the member states. */
+static void replace_members(struct esk_offsets *offsets, struct esk_consumer_group_state *group,
+                            struct esk_membership membership) {
+    offsets->assignment_bytes +=
+        assignment_bytes_of(&membership) - assignment_bytes_of(&group->membership);
     esk_membership_fini(&group->membership);
+    group->membership = membership;
     esk_block_release(group->classic_metadata);
     group->classic_metadata = NULL;
+}
+
+static void forget_members(struct esk_offsets *offsets, struct esk_consumer_group_state *group) {
+    offsets->member_state_bytes -= esk_member_states_bytes(&group->membership);
+    replace_members(offsets, group, (struct esk_membership){0});
 }
 
 static void group_destroy(struct esk_offsets *offsets, struct esk_consumer_group_state *group) {
@@ -404,8 +412,7 @@ static enum esk_err apply_assigned(struct esk_offsets *offsets,
     }
     struct esk_consumer_group_state *group = find_or_add(offsets, change->group);
     forget_members(offsets, group);
-    offsets->assignment_bytes += assignment_bytes_of(&membership);
-    group->membership = membership;
+    replace_members(offsets, group, membership);
     group->generation =
         change->generation > group->generation ? change->generation : group->generation + 1;
     return ESK_OK;
@@ -417,9 +424,9 @@ static enum esk_err apply_assigned(struct esk_offsets *offsets,
 static enum esk_err apply_server_assigned(struct esk_offsets *offsets,
                                           const struct esk_offsets_served_changed *change,
                                           struct esk_error *error) {
-    static const struct esk_membership nobody;
-    const struct esk_consumer_group_state *known = esk_offsets_group(offsets, change->group);
-    const struct esk_membership *before = known != NULL ? &known->membership : &nobody;
+    struct esk_membership nobody = {0}, decoded = {0};
+    struct esk_consumer_group_state *group = esk_map_get(&offsets->groups, change->group);
+    struct esk_membership *before = group != NULL ? &group->membership : &nobody;
     bool is_rebalance = change->membership.size > 0;
     if (esk_id_check(change->group, "group", NULL) != ESK_OK ||
         change->generation > GENERATION_MAX || change->time_ms < 0 ||
@@ -427,27 +434,25 @@ static enum esk_err apply_server_assigned(struct esk_offsets *offsets,
         return esk_fail(error, ESK_ERR_CORRUPT,
                         "member states have no valid group, generation or time");
     }
-    struct esk_membership membership = is_rebalance ? nobody : esk_membership_copy(before);
+    const size_t bytes_before = esk_member_states_bytes(before);
     enum esk_err err =
-        is_rebalance ? esk_membership_decode(change->membership, &membership, error) : ESK_OK;
+        is_rebalance ? esk_membership_decode(change->membership, &decoded, error) : ESK_OK;
     if (err == ESK_OK) {
         err = esk_member_states_decode(change->member_states, change->group_metadata, before,
-                                       &membership, error);
+                                       is_rebalance ? &decoded : before, error);
     }
     if (err != ESK_OK) {
-        esk_membership_fini(&membership);
+        esk_membership_fini(&decoded);
         return err;
     }
-    struct esk_consumer_group_state *group = find_or_add(offsets, change->group);
-    forget_members(offsets, group);
-    offsets->member_state_bytes += esk_member_states_bytes(&membership);
-    offsets->assignment_bytes += assignment_bytes_of(&membership);
-    group->membership = membership;
-    group->metadata_ms = change->time_ms;
+    group = find_or_add(offsets, change->group);
     if (is_rebalance) {
+        replace_members(offsets, group, decoded);
         group->generation =
             change->generation > group->generation ? change->generation : group->generation + 1;
     }
+    offsets->member_state_bytes += esk_member_states_bytes(&group->membership) - bytes_before;
+    group->metadata_ms = change->time_ms;
     return ESK_OK;
 }
 

@@ -29,6 +29,27 @@ struct eski_member_draft *eski_draft_add(struct eski_round_context *work, uint64
     return draft;
 }
 
+struct eski_member_draft *eski_draft_add_stored(struct eski_round_context *work,
+                                                uint32_t position) {
+    const struct esk_rebalance_round *round = work->round;
+    const struct esk_group_member *member = &round->old->members[position];
+    struct eski_member_draft *draft = eski_draft_add(work, member->id);
+    draft->stored = member->member_state;
+    if (draft->stored != NULL) {
+        draft->member_state = esk_member_state_of(member);
+    } else {
+        draft->member_state.epoch = esk_epoch_of(round->generation);
+        draft->member_state.assigned = esk_membership_target_of(round->old, position, &work->arena);
+    }
+    draft->assigned_before = draft->member_state.assigned;
+    const struct esk_block *report =
+        round->task_offsets != NULL ? round->task_offsets[position] : NULL;
+    if (report != NULL) {
+        draft->task_offsets = esk_slice(report->data, report->size);
+    }
+    return draft;
+}
+
 static bool is_id_taken(const struct eski_round_context *work, uint64_t id) {
     ESKI_DRAFTS_EACH(draft, work) {
         if (draft->id == id) {
@@ -64,6 +85,7 @@ enum esk_err eski_draft_identify(const struct eski_round_context *work, struct e
         if (!other->is_gone && own.data != NULL &&
             esk_slice_equal(own, instance.data != NULL ? instance : name)) {
             *draft = other;
+            other->has_called = true;
             return esk_slice_equal(other->member_state.name, name) ? ESK_OK : ESK_ERR_FENCED_MEMBER;
         }
     }
@@ -80,8 +102,8 @@ static bool changes_attribute(const struct esk_member_state *member_state,
             !esk_slice_equal(call->attributes[attribute], member_state->attributes[attribute]));
 }
 
-static bool changes_attributes(const struct esk_member_state *member_state,
-                               const struct esk_server_assigned_call *call) {
+bool eski_call_changes_attributes(const struct esk_member_state *member_state,
+                                  const struct esk_server_assigned_call *call) {
     for (size_t attribute = 0; attribute < ESK_ATTRIBUTE_COUNT; attribute++) {
         if (changes_attribute(member_state, call, attribute)) {
             return true;
@@ -116,7 +138,7 @@ static void take_attributes(struct eski_round_context *work, struct eski_member_
 bool esk_server_assigned_is_routine(const struct esk_member_state *member_state,
                                     const struct esk_server_assigned_call *call) {
     if (call->group_protocol != member_state->group_protocol ||
-        member_state->has_left_temporarily || changes_attributes(member_state, call)) {
+        member_state->has_left_temporarily || eski_call_changes_attributes(member_state, call)) {
         return false;
     }
     if (call->group_protocol == ESK_GROUP_PROTOCOL_CLASSIC) {
@@ -270,7 +292,7 @@ static enum esk_err find_member(struct eski_round_context *work,
     if (!fits_epoch(work, &(*draft)->member_state, call)) {
         return ESK_ERR_MEMBER_EPOCH;
     }
-    return work->must_not_grow && changes_attributes(&(*draft)->member_state, call)
+    return work->must_not_grow && eski_call_changes_attributes(&(*draft)->member_state, call)
                ? ESK_ERR_GROUP_FULL
                : ESK_OK;
 }

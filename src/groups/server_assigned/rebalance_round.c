@@ -16,25 +16,12 @@ static void draft_members(struct eski_round_context *work) {
     size_t most = old->member_count +
                   esk_classic_metadata_read_head(&classic_metadata).member_count +
                   round->edit_count + round->call_count;
-    work->drafts = esk_arena_alloc_array(&work->arena, most, sizeof(*work->drafts));
-    work->edits =
-        esk_arena_alloc_array(&work->arena, round->edit_count + most, sizeof(*work->edits));
+    work->drafts = esk_arena_alloc_uninitialized(&work->arena, most * sizeof(*work->drafts));
+    work->edits = esk_arena_alloc_uninitialized(&work->arena,
+                                                (round->edit_count + most) * sizeof(*work->edits));
     work->group_metadata = esk_group_metadata_of(old);
     for (uint32_t m = 0; m < old->member_count; m++) {
-        struct eski_member_draft *draft = eski_draft_add(work, old->members[m].id);
-        draft->stored = old->members[m].member_state;
-        if (draft->stored != NULL) {
-            draft->member_state = esk_member_state_of(&old->members[m]);
-        } else {
-            draft->member_state.epoch = esk_epoch_of(round->generation);
-            draft->member_state.assigned = esk_membership_target_of(old, m, &work->arena);
-        }
-        draft->assigned_before = draft->member_state.assigned;
-        const struct esk_block *report =
-            round->task_offsets != NULL ? round->task_offsets[m] : NULL;
-        if (report != NULL) {
-            draft->task_offsets = esk_slice(report->data, report->size);
-        }
+        eski_draft_add_stored(work, m);
     }
     if (!work->refuses_new_members) {
         eski_convert_classic_members(work);
@@ -51,7 +38,7 @@ static enum esk_err admit_http(struct eski_round_context *work, uint64_t member_
     if (*draft == NULL || (*draft)->member_state.group_protocol != ESK_GROUP_PROTOCOL_HTTP) {
         return ESK_ERR_UNKNOWN_MEMBER;
     }
-    (*draft)->only_polls = true;
+    (*draft)->has_called = (*draft)->only_polls = true;
     (*draft)->moves |= fetches;
     (*draft)->owned = ESK_PARTITION_SET_EMPTY;
     return ESK_OK;
@@ -128,6 +115,10 @@ static bool needs_member_states(const struct eski_round_context *work) {
     return work->target.member_count == 0 && work->round->old->group_metadata != NULL;
 }
 
+static bool has_endpoint(const struct eski_member_draft *draft) {
+    return draft->member_state.attributes[ESK_ATTRIBUTE_ENDPOINT].size > 0;
+}
+
 /* Encodes the member states and the group metadata into the target. Returns whether any changed. */
 static bool pack_member_states(struct eski_round_context *work) {
     struct esk_membership *target = &work->target;
@@ -135,17 +126,19 @@ static bool pack_member_states(struct eski_round_context *work) {
     bool has_changed = false;
     bool moves_endpoints = false;
     ESKI_DRAFTS_EACH(draft, work) {
-        bool is_new = draft->is_gone;
-        if (!draft->is_gone) {
-            struct esk_group_member *member =
-                &target->members[esk_membership_find(target, draft->id)];
-            esk_block_release(member->member_state);
-            member->member_state = esk_member_state_pack(&draft->member_state, draft->stored);
-            is_new = member->member_state != draft->stored;
-        }
-        has_changed |= is_new;
-        moves_endpoints |=
-            is_new && draft->member_state.attributes[ESK_ATTRIBUTE_ENDPOINT].size > 0;
+        has_changed |= draft->is_gone;
+        moves_endpoints |= draft->is_gone && has_endpoint(draft);
+    }
+    for (uint32_t m = 0; m < target->member_count; m++) {
+        const struct eski_member_draft *draft = work->by_position[m];
+        struct esk_block **packed = &target->members[m].member_state;
+        /* The standby tasks of a streams member also change without its call. */
+        bool is_same = draft->stored != NULL && !draft->has_called && !group_metadata->is_streams;
+        esk_block_release(*packed);
+        *packed = is_same ? esk_block_retain(draft->stored)
+                          : esk_member_state_pack(&draft->member_state, draft->stored);
+        has_changed |= *packed != draft->stored;
+        moves_endpoints |= *packed != draft->stored && has_endpoint(draft);
     }
     group_metadata->endpoints_epoch =
         esk_epoch_of((uint64_t)group_metadata->endpoints_epoch + moves_endpoints);

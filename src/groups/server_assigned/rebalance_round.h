@@ -106,8 +106,12 @@ struct esk_rebalance_round {
  * reconciled, the group reverts to a classic group, and the payload stores its classic metadata. */
 void esk_rebalance_round_run(struct esk_rebalance_round *round);
 
-/* --- Checks that are cheap enough to run in an event loop --- */
+/* --- Functions that are cheap enough to run in an event loop --- */
 
+/* Runs the round if its few calls can only advance consumers towards the stored target. `old` may
+ * be the stored membership itself, and `made` stays empty, because no member comes or goes. After
+ * false, the round needs esk_rebalance_round_run. */
+bool esk_rebalance_round_try_short(struct esk_rebalance_round *round);
 /* Returns whether the call reports nothing new, so that the call itself requires no round. */
 bool esk_server_assigned_is_routine(const struct esk_member_state *member_state,
                                     const struct esk_server_assigned_call *call);

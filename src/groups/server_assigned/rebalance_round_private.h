@@ -3,7 +3,8 @@
  * 1. Calls are admitted (admission.c, classic_members.c).
  * 2. The target assignment is computed (target.c, assignors.c).
  * 3. The calling members are reconciled towards the target (reconciliation.c).
- * 4. The differences are encoded as an entry (rebalance_round.c). */
+ * 4. The differences are encoded as an entry (rebalance_round.c).
+ * A short round (short_round.c) has drafts only of its callers, and skips the second stage. */
 #ifndef ESK_GROUPS_SERVER_ASSIGNED_REBALANCE_ROUND_PRIVATE_H
 #define ESK_GROUPS_SERVER_ASSIGNED_REBALANCE_ROUND_PRIVATE_H
 
@@ -17,6 +18,7 @@ struct eski_member_draft {
     struct esk_slice assigned_before;
     struct esk_slice task_offsets;
     bool is_gone;
+    bool has_called; /* A call or an edit of this round may have changed the member's state. */
     bool subscribes; /* The member's subscription must be resolved to topics again. */
     /* The member's calls in this round set the following fields. */
     bool moves; /* The response delivers an assignment, so this round reconciles the member. */
@@ -46,7 +48,9 @@ struct eski_round_context {
     /* Copies of the round's edits, followed by the edits derived from the drafts. */
     struct esk_group_edit *edits;
     struct esk_membership target;
-    struct eski_member_draft **by_position; /* The drafts, indexed like the target's members. */
+    /* The drafts, indexed like the target's members. In a short round, only callers have one. */
+    struct eski_member_draft **by_position;
+    struct esk_slice withheld; /* See reconciliation.c; NULL data until it is needed. */
     bool is_new_generation;
 };
 
@@ -66,11 +70,15 @@ struct eski_member_draft *eski_draft_add(struct eski_round_context *work, uint64
 /* Adds a draft for the named member, with an unused numeric id. */
 struct eski_member_draft *eski_draft_add_named(struct eski_round_context *work,
                                                struct esk_slice name);
+/* Adds a draft with the stored state of this member of the old membership. */
+struct eski_member_draft *eski_draft_add_stored(struct eski_round_context *work, uint32_t position);
 void eski_draft_remove(struct eski_round_context *work, struct eski_member_draft *draft);
 /* Finds a member by its instance id if one is given, and otherwise by name. With
  * ESK_ERR_FENCED_MEMBER, *draft is the member that currently has the instance id. */
 enum esk_err eski_draft_identify(const struct eski_round_context *work, struct esk_slice name,
                                  struct esk_slice instance, struct eski_member_draft **draft);
+bool eski_call_changes_attributes(const struct esk_member_state *member_state,
+                                  const struct esk_server_assigned_call *call);
 /* Admits a join, heartbeat or leave in the form of a ConsumerGroupHeartbeat. On success, sets
  * *draft unless the member left. */
 enum esk_err eski_admit_heartbeat(struct eski_round_context *work,

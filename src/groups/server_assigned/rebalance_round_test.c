@@ -26,6 +26,7 @@
 #define GROUP esk_slice_text("g")
 
 static const char *const topic_names[TOPICS] = {"a", "b", "c"};
+static unsigned short_entries; /* Of all seeds. */
 
 struct client {
     enum esk_group_protocol group_protocol;
@@ -295,6 +296,38 @@ static void start_from_snapshot(struct model *model) {
     esk_offsets_fini(&restored);
 }
 
+static struct esk_slice bytes_of(const struct esk_block *block) {
+    return block == NULL ? esk_slice("", 0) : esk_slice(block->data, block->size);
+}
+
+/* Wherever a short round is possible, it must have the results of the full one. */
+static void run_short_and_full(struct model *model) {
+    struct esk_rebalance_round *round = &model->round;
+    struct esk_server_assigned_call calls[CLIENTS], *pointers[CLIENTS];
+    struct esk_rebalance_round other = *round;
+    for (size_t i = 0; i < round->call_count; i++) {
+        calls[i] = *round->calls[i];
+        pointers[i] = &calls[i];
+    }
+    other.calls = pointers;
+    const bool is_short = round->call_count > 0 && esk_rebalance_round_try_short(&other);
+    esk_rebalance_round_run(round);
+    if (!is_short) {
+        return;
+    }
+    short_entries += other.payload != NULL;
+    expect(model, esk_slice_equal(bytes_of(other.payload), bytes_of(round->payload)),
+           "a short round writes another entry");
+    for (size_t i = 0; i < round->call_count; i++) {
+        const struct esk_server_assigned_call *full = round->calls[i];
+        expect(model,
+               calls[i].err == full->err && calls[i].member_id == full->member_id &&
+                   calls[i].assignment_changed == full->assignment_changed,
+               "a short round gives another answer");
+    }
+    esk_block_release(other.payload);
+}
+
 static void run_round(struct model *model) {
     const struct esk_consumer_group_state *state = esk_offsets_group(&model->offsets, GROUP);
     struct esk_membership old =
@@ -308,7 +341,7 @@ static void run_round(struct model *model) {
     }
     model->round.old = &old;
     model->round.generation = state == NULL ? 0 : state->generation;
-    esk_rebalance_round_run(&model->round);
+    run_short_and_full(model);
     if (model->round.payload != NULL) {
         apply_payload(&model->offsets,
                       esk_slice(model->round.payload->data, model->round.payload->size));
@@ -403,9 +436,10 @@ static void run_seed(uint64_t seed, bool is_streams) {
                           .partitions = {1, 4, 7}};
     esk_offsets_init(&model.offsets);
     EACH_CLIENT(client, &model) {
-        client->group_protocol = is_streams                ? ESK_GROUP_PROTOCOL_STREAMS
-                                 : client == model.clients ? ESK_GROUP_PROTOCOL_CONSUMER
-                                                           : draw(&model, 3);
+        const bool is_consumer = client == model.clients || seed % 5 == 0;
+        client->group_protocol = is_streams    ? ESK_GROUP_PROTOCOL_STREAMS
+                                 : is_consumer ? ESK_GROUP_PROTOCOL_CONSUMER
+                                               : draw(&model, 3);
         client->is_static = draw(&model, 3) == 0;
         client->topics = (1 << TOPICS) - 1;
         start_process(&model, client);
@@ -429,6 +463,7 @@ static void consumers_of_all_protocols_never_share_a_partition_and_converge(void
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         run_seed(seed, false);
     }
+    assert_true(short_entries > SEEDS);
 }
 
 static void streams_members_with_standbys_never_share_a_task_and_converge(void **state) {

@@ -32,22 +32,40 @@ static void give_up(struct eski_round_context *work, struct eski_member_draft *d
     }
 }
 
-/* Returns the partitions that are still held by a member other than their target owner. The set is
- * usually small or empty. */
-static struct esk_slice withheld_partitions(struct eski_round_context *work) {
-    struct esk_buffer heap = {0};
-    for (uint32_t m = 0; m < work->target.member_count; m++) {
-        const struct esk_member_state *member_state = &work->by_position[m]->member_state;
-        ESK_PARTITION_SET_EACH(at, esk_partition_set_union(member_state->assigned,
-                                                           member_state->revoking, &work->arena)) {
-            const uint16_t *owner = esk_membership_owner(&work->target, at.topic_partition);
-            if (owner != NULL && *owner != m) {
-                esk_partition_set_add(&heap, esk_topic_partition_topic(at.topic_partition),
-                                      esk_topic_partition_index(at.topic_partition));
-            }
+static void add_if_withheld(const struct esk_membership *target, uint32_t holder,
+                            struct esk_slice held, struct esk_buffer *heap) {
+    ESK_PARTITION_SET_EACH(at, held) {
+        const uint16_t *owner = esk_membership_owner(target, at.topic_partition);
+        if (owner != NULL && *owner != holder) {
+            esk_partition_set_add(heap, esk_topic_partition_topic(at.topic_partition),
+                                  esk_topic_partition_index(at.topic_partition));
         }
     }
-    return esk_partition_set_seal(&heap, &work->arena);
+}
+
+/* Returns the partitions that are still held by a member other than their target owner. The set is
+ * usually small or empty, and is computed only if a caller lacks partitions. */
+static struct esk_slice withheld_partitions(struct eski_round_context *work) {
+    if (work->withheld.data != NULL) {
+        return work->withheld;
+    }
+    struct esk_buffer heap = {0};
+    struct esk_member_state stored;
+    for (uint32_t m = 0; m < work->target.member_count; m++) {
+        const struct esk_member_state *member_state = &stored;
+        if (work->by_position[m] != NULL) {
+            member_state = &work->by_position[m]->member_state;
+        } else {
+            esk_member_state_holdings(&work->target.members[m], &stored);
+        }
+        if (member_state->assigned.size > 0) {
+            add_if_withheld(&work->target, m, member_state->assigned, &heap);
+        }
+        if (member_state->revoking.size > 0) {
+            add_if_withheld(&work->target, m, member_state->revoking, &heap);
+        }
+    }
+    return work->withheld = esk_partition_set_seal(&heap, &work->arena);
 }
 
 /* Returns the tasks, in both roles, that other members of the same process hold. The threads of a
@@ -76,12 +94,14 @@ static struct esk_slice tasks_of_siblings(struct eski_round_context *work,
 }
 
 static struct esk_slice free_partitions(struct eski_round_context *work,
-                                        const struct eski_member_draft *draft,
-                                        struct esk_slice withheld) {
+                                        const struct eski_member_draft *draft) {
     struct esk_arena *arena = &work->arena;
-    struct esk_slice partition_set = esk_partition_set_difference(
-        esk_partition_set_difference(draft->target, draft->member_state.assigned, arena), withheld,
-        arena);
+    struct esk_slice partition_set =
+        esk_partition_set_difference(draft->target, draft->member_state.assigned, arena);
+    if (partition_set.size > 0) {
+        partition_set =
+            esk_partition_set_difference(partition_set, withheld_partitions(work), arena);
+    }
     if (work->group_metadata.is_streams && partition_set.size > 0) {
         struct esk_arena scratch = {0};
         partition_set = esk_partition_set_difference(
@@ -109,22 +129,22 @@ static void take_partitions(struct eski_round_context *work, struct eski_member_
 void eski_reconcile(struct eski_round_context *work) {
     for (uint32_t m = 0; m < work->target.member_count; m++) {
         struct eski_member_draft *draft = work->by_position[m];
-        if (draft->moves || draft->only_polls) {
-            draft->target =
-                esk_partition_set_union(esk_membership_target_of(&work->target, m, &work->arena),
-                                        draft->member_state.standby_target, &work->arena);
+        if (draft == NULL || !(draft->moves || draft->only_polls)) {
+            continue;
         }
+        draft->target =
+            esk_partition_set_union(esk_membership_target_of(&work->target, m, &work->arena),
+                                    draft->member_state.standby_target, &work->arena);
         if (draft->moves) {
             give_up(work, draft, m);
         }
     }
-    struct esk_slice withheld = withheld_partitions(work);
     ESKI_DRAFTS_EACH(draft, work) {
         if (draft->is_gone || !(draft->moves || draft->only_polls) ||
             draft->member_state.revoking.size > 0) {
             continue;
         }
-        struct esk_slice partition_set = free_partitions(work, draft, withheld);
+        struct esk_slice partition_set = free_partitions(work, draft);
         /* HTTP clients identify an assignment by its generation, so gaining partitions requires a
          * new generation. */
         work->is_new_generation |= partition_set.size > 0 &&

@@ -204,30 +204,43 @@ static void assign_target(void *context, struct esk_membership *target) {
     bool are_others = target->member_count != work->round->old->member_count;
     work->by_position =
         esk_arena_alloc_array(&work->arena, target->member_count, sizeof(*work->by_position));
-    for (uint32_t m = 0; m < target->member_count; m++) {
-        struct eski_member_draft *draft = eski_draft_with_id(work, target->members[m].id);
-        work->by_position[m] = draft != NULL ? draft : eski_draft_add(work, target->members[m].id);
-        are_others |= work->by_position[m]->stored == NULL;
-    }
+    uint32_t at = 0;
     ESKI_DRAFTS_EACH(draft, work) {
-        if (!draft->is_gone && esk_membership_find(target, draft->id) == target->member_count) {
+        if (draft >= work->drafts + work->round->old->member_count) {
+            at = esk_membership_find(target, draft->id); /* New members come in any order. */
+        }
+        if (!draft->is_gone && esk_membership_seek(target, &at, draft->id) != NULL) {
+            work->by_position[at] = draft;
+        } else if (!draft->is_gone) {
             eski_draft_remove(work, draft);
         }
+    }
+    for (uint32_t m = 0; m < target->member_count; m++) {
+        if (work->by_position[m] == NULL) {
+            work->by_position[m] = eski_draft_add(work, target->members[m].id);
+        }
+        are_others |= work->by_position[m]->stored == NULL;
     }
     eski_assign_owners(work, target, are_others);
 }
 
 bool eski_make_target(struct eski_round_context *work) {
-    work->target = esk_membership_copy(work->round->old);
-    size_t count = list_edits(work, &work->target);
-    struct esk_membership made;
+    /* Only a streams group changes the old membership before the edit (list_tasks). */
+    const bool is_streams = work->group_metadata.is_streams;
+    struct esk_membership old =
+        is_streams ? esk_membership_copy(work->round->old) : *work->round->old;
+    size_t count = list_edits(work, &old);
+    if (count != SIZE_MAX &&
+        esk_membership_edit_with(&old, work->edits, count, assign_target, work, &work->target)) {
+        work->is_new_generation = true;
+    } else {
+        work->target = esk_membership_copy(&old);
+    }
+    if (is_streams) {
+        esk_membership_fini(&old);
+    }
     if (count == SIZE_MAX) {
         return false;
-    }
-    if (esk_membership_edit_with(&work->target, work->edits, count, assign_target, work, &made)) {
-        esk_membership_fini(&work->target);
-        work->target = made;
-        work->is_new_generation = true;
     }
     for (size_t i = work->round->edit_count; i < count; i++) {
         if (work->edits[i].err == ESK_ERR_GROUP_FULL) {

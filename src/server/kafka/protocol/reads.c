@@ -15,8 +15,9 @@
 #define SMALL_ARENA_BYTES 4096
 #define WIDTH_FIRST 16
 #define WIDTH_MAX 128
-#define ROUND_BYTES (8u << 20) /* A round has as many reads as the largest so far fits into this.  \
-                                */
+#define ROUND_BYTES                                                                                \
+    (8u << 20) /* A round has as many reads as the largest so far fits into this.                  \
+                */
 
 struct eski_reads {
     struct esk_kafka_entries entries;
