@@ -38,7 +38,6 @@ struct job {
     size_t size_at_first; /* The size of browse->records before this call. */
     uint64_t held_bytes;  /* The total size of all cached matches. */
     uint64_t work_bytes;
-    uint64_t given_bytes;
     bool is_cancelled;
     bool is_short;      /* Of read memory. The call then ends with its first records. */
     bool made_progress; /* The last read reduced the number of unread offsets. */
@@ -75,7 +74,7 @@ static void finish_browse(struct job *job, enum esk_err err) {
         list_unavailable(job);
         browse->next.size = 0;
         eski_browse_cursor_write(job->query_hash, job->cursors, job->cursor_count, &browse->next);
-        esk_quota_charge_consume(browse->caller, job->given_bytes,
+        esk_quota_charge_consume(browse->caller, browse->charged_bytes,
                                  esk_loop_now_ns(job->home->loop));
     } else {
         browse->records.size = job->size_at_first;
@@ -130,7 +129,7 @@ static void emit_match(struct job *job, struct eski_partition_cursor *cursor,
                        struct eski_match *match) {
     esk_buffer_append(&job->browse->records, match->rendered, match->size);
     job->browse->record_count++;
-    job->given_bytes += ESK_MIN(match->record_bytes, match->size);
+    job->browse->charged_bytes += ESK_MIN(match->record_bytes, match->size);
     job->held_bytes -= match->size;
     eski_partition_cursor_drop(cursor, match);
 }
@@ -446,7 +445,7 @@ void esk_broker_browse(struct esk_broker_shard *shard, struct esk_browse *browse
     browse->memory = (struct esk_reservation){0};
     job->size_at_first = browse->records.size;
     browse->record_count = 0;
-    browse->scanned_bytes = 0;
+    browse->scanned_bytes = browse->charged_bytes = 0;
     browse->retry_after_s = 0;
     eski_operation_begin(shard);
     esk_broker_collect_topic_stats(shard, &job->topic_stats);

@@ -60,13 +60,15 @@ struct esk_browse {
     struct esk_buffer next;
     struct esk_buffer unavailable; /* Overwritten with the skipped partitions, as uint32_t. */
     uint32_t record_count;
-    uint64_t scanned; /* The number of offsets that this call covered. */
+    uint64_t charged_bytes; /* What the records have cost of the caller's quota. */
+    uint64_t scanned;       /* The number of offsets that this call covered. */
     uint64_t scanned_bytes;
     uint64_t position;  /* The offset at which the first scanned partition continues. */
     uint64_t remaining; /* The number of offsets left to scan; 0 if the scan is complete. */
     struct esk_error error;
     uint32_t retry_after_s; /* Set with ESK_ERR_THROTTLED. */
     void *internal;
+    struct esk_follower *follower; /* Internal state of follower.c. */
 };
 void esk_broker_browse(struct esk_broker_shard *shard, struct esk_browse *browse);
 /* Makes a running browse treat a partition as unavailable instead of waiting for memory to read it.

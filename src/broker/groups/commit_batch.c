@@ -16,6 +16,7 @@
 #include "broker/groups/forward_private.h"
 #include "broker/groups/server_assigned_private.h"
 #include "broker/offsets/offsets_view.h"
+#include "broker/watches/log_watch.h"
 #include "groups/consumer_protocol.h"
 #include "groups/offsets/notes.h"
 
@@ -319,6 +320,9 @@ static void on_committed(struct esk_submit *submit, enum esk_err err) {
     if (state != NULL) {
         esk_consumer_group_note_committer((struct esk_consumer_group_state *)state,
                                           job->batch->committer);
+    }
+    if (state != NULL && state->is_queue) {
+        esk_log_watches_on_queue_change(coordinator->shard, esk_consumer_group_name(state));
     }
     if (state != NULL && job->batch->rule == ESK_COMMIT_SEEK) {
         for (size_t i = 0; i < state->commits.count; i++) {

@@ -11,6 +11,7 @@
 #include "broker/produce/producers_private.h"
 #include "broker/tier/tier.h"
 #include "broker/topics/topics_private.h"
+#include "broker/watches/log_watch.h"
 
 static void begin_effect(struct eski_effect *effect) {
     struct esk_broker_shard *shard = effect->shard;
@@ -91,6 +92,10 @@ static void finish_effect(const struct eski_effect *effect) {
         break;
     default:
         break;
+    }
+    /* No client can be waiting for a topic that is new. */
+    if (effect->is_snapshot_install || effect->entry.kind != ESK_CATALOGUE_TOPIC_DEFINED) {
+        esk_log_watches_on_catalogue_change(shard);
     }
     if (shard->owned != NULL) {
         finish_in_owner(effect);

@@ -36,6 +36,7 @@
 #include "broker/topics/topics_private.h"
 #include "broker/transactions/orphans_private.h"
 #include "broker/transactions/transaction_coordinator_private.h"
+#include "broker/watches/log_watch.h"
 
 const struct esk_rpc_kind *const eski_rpc_kinds[ESK_RPC_NUMBER_LIMIT] = {
     [ESK_RPC_PRODUCE] = &esk_produce_rpc,
@@ -45,6 +46,7 @@ const struct esk_rpc_kind *const eski_rpc_kinds[ESK_RPC_NUMBER_LIMIT] = {
     [ESK_RPC_SEQUENCE_CHECK] = &esk_sequence_check_rpc,
     [ESK_RPC_KEY_EVIDENCE] = &esk_key_evidence_rpc,
     [ESK_RPC_CONSUME] = &esk_consume_rpc,
+    [ESK_RPC_PROBE] = &esk_probe_rpc,
     [ESK_RPC_OFFSETS] = &esk_offsets_rpc,
     [ESK_RPC_STATS] = &esk_stats_rpc,
     [ESK_RPC_FETCHES] = &esk_fetches_rpc,

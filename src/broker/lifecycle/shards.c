@@ -18,6 +18,7 @@
 #include "broker/mirror/control/leader.h"
 #include "broker/mirror/records/records.h"
 #include "broker/report/clients/referrals.h"
+#include "broker/watches/log_watch.h"
 #include "model/option_defaults.h"
 #include "observe/exposition.h"
 #include "partition/links.h"
@@ -88,6 +89,7 @@ void eski_shards_create(struct esk_broker *broker, uint32_t journal_count) {
         esk_read_queue_init(&shard->reads, shard->loop);
         eski_memory_start(shard);
         esk_rpc_shard_init(shard, eski_rpc_kinds);
+        esk_log_watches_init(shard);
         esk_catalogue_init(&shard->catalogue, ESK_FIRST_OFFSET_GROUP + options->offset_partitions);
         esk_keys_share(&shard->catalogue.keys, broker->usages);
         if (options->has_user_groups) {
@@ -118,6 +120,7 @@ void eski_shards_destroy(struct esk_broker *broker) {
         if (shard->owned != NULL) {
             destroy_owned(shard);
         }
+        esk_log_watches_fini(shard);
         esk_rpc_shard_fini(shard);
         esk_metrics_destroy(shard->metrics);
         eski_token_cache_destroy(shard->token_cache);

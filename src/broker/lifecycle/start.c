@@ -39,6 +39,7 @@
 #include "broker/mirror/control/leader.h"
 #include "broker/mirror/records/records.h"
 #include "broker/tier/tier.h"
+#include "broker/watches/log_watch.h"
 #include "observe/progress.h"
 #include "platform/descriptors.h"
 #include "platform/disk_timer.h"
@@ -332,6 +333,7 @@ static void drain_run(struct esk_mail *mail) {
     if (shard->owned != NULL) {
         drain_owned(shard);
     }
+    esk_log_watches_stop(shard);
     esk_rpc_shard_stop(shard);
     if (shard->owned != NULL) {
         esk_log_shard_end_waits(shard->owned->log);

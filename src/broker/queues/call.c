@@ -8,6 +8,7 @@
 #include "broker/queues/scheduler_private.h"
 
 #include "broker/core/coordinator_term.h"
+#include "broker/watches/log_watch.h"
 #include "model/limits.h"
 
 #include <stdlib.h>
@@ -325,6 +326,7 @@ static bool end_term(struct esk_broker_shard *shard, uint32_t partition) {
         eski_queue_maintain(queues[i]);
     }
     free(queues);
+    esk_log_watches_on_term_end(shard);
     const bool has_no_schedulers = eski_schedulers_end(shard, partition);
     return eski_dead_letters_end(shard, partition) && has_no_schedulers && count == 0;
 }

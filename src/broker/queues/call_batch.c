@@ -8,6 +8,7 @@
 #include "base/min_max.h"
 #include "broker/core/coordinator_term.h"
 #include "broker/core/steps.h"
+#include "broker/watches/log_watch.h"
 #include "groups/offsets/notes.h"
 #include "groups/offsets/queue_rows.h"
 #include "queues/index.h"
@@ -40,6 +41,7 @@ struct call_batch {
     size_t work;
     bool writes_patches;         /* The entry has patches instead of whole windows. */
     bool has_archiving;          /* A changed window has records that need a dead letter. */
+    bool wakes_workers;          /* A changed window has available jobs, or was restarted. */
     struct esk_buffer totals;    /* The entry's rows of dead and removed records. */
     struct esk_buffer schedules; /* The entry's rows of delayed jobs. */
     bool is_scanning;            /* The current call is ESK_QUEUE_SCAN. */
@@ -325,6 +327,7 @@ static enum esk_err move_windows(struct call_batch *call_batch, struct esk_queue
         return esk_fail(error, ESK_ERR_CONFLICT, "the group has %zu members; stop them first",
                         call_batch->queue->members.count);
     }
+    call_batch->wakes_workers = true;
     enum esk_err err =
         call->action == ESK_QUEUE_MOVE ? eski_queue_check_room(call_batch->shard, error) : ESK_OK;
     for (size_t i = 0; i < call->item_count && err == ESK_OK; i++) {
@@ -631,6 +634,7 @@ static void write_row(struct call_batch *call_batch, struct open_window *open,
     }
     const struct esk_queue_counts counts = esk_queue_window_counts(&open->window);
     call_batch->has_archiving |= counts.archiving > 0;
+    call_batch->wakes_workers |= counts.available + open->window.schedule.next.due_count > 0;
     note_changes(call_batch, open, counts);
     if (call_batch->writes_patches && open->window.dead + open->window.removed > 0) {
         const struct esk_committed totals = eski_queue_totals_row(
@@ -716,6 +720,9 @@ struct esk_block *eski_queue_run_batch(struct eski_queue *queue) {
     if (call_batch.rules.has_dead_letters) {
         eski_dead_letters_watch(call_batch.shard, eski_consumer_group_name(group),
                                 call_batch.has_archiving);
+    }
+    if (call_batch.wakes_workers) { /* Their calls will queue behind the entry. */
+        esk_log_watches_on_queue_change(call_batch.shard, eski_consumer_group_name(group));
     }
     eski_scheduler_watch(call_batch.shard, eski_consumer_group_name(group),
                          call_batch.schedules.size > 0);

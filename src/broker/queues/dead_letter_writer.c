@@ -50,8 +50,7 @@ static void destroy_writer(struct writer *writer) {
 }
 
 static void schedule_round(struct writer *writer, uint64_t pause_ms) {
-    struct esk_loop *loop = writer->shard->loop;
-    esk_timer_start(loop, &writer->timer, esk_loop_now_ns(loop) + pause_ms * ESK_NS_PER_MS);
+    eski_queue_pause(writer->shard->loop, &writer->timer, pause_ms);
 }
 
 /* --- One round --- */

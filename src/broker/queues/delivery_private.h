@@ -49,9 +49,4 @@ void eski_delivery_run(struct eski_delivery *delivery);
  * (delayed_jobs.c). Returns ESK_ERR_AGAIN, and changes nothing, if that needs a helper thread. */
 enum esk_err eski_delivery_hold_back(struct eski_delivery *delivery, bool is_in_loop);
 
-/* Releases the locks of a take that will report an error (failed_take.c). Does nothing for a share
- * session, whose holder id also has the locks of earlier takes. The take is borrowed for the call.
- */
-void eski_failed_take_release(struct esk_broker_shard *shard, const struct esk_queue_take *take);
-
 #endif

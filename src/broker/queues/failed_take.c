@@ -2,7 +2,7 @@
 /* Releases the records that a failed HTTP take may have locked. The worker never learns the take's
  * holder id, so nobody can acknowledge them, and a repeated release is harmless. The release runs
  * in the background. If it fails, the locks expire. */
-#include "broker/queues/delivery_private.h"
+#include "broker/queues/take.h"
 
 #include "broker/core/broker_private.h"
 
@@ -29,7 +29,7 @@ static void on_released(struct esk_rpc *rpc, enum esk_err err) {
     free(release);
 }
 
-void eski_failed_take_release(struct esk_broker_shard *shard, const struct esk_queue_take *take) {
+void esk_queue_take_release(struct esk_broker_shard *shard, const struct esk_queue_take *take) {
     if (take->holder & ESK_HOLDER_IS_SESSION) {
         return;
     }

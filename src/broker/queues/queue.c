@@ -8,6 +8,14 @@
 
 #include <stdlib.h>
 
+#define PAUSE_STEP_MS 100
+
+void eski_queue_pause(struct esk_loop *loop, struct esk_timer *timer, uint64_t pause_ms) {
+    const uint64_t due_ns = esk_loop_now_ns(loop) + pause_ms * ESK_NS_PER_MS;
+    const uint64_t step_ns = pause_ms > PAUSE_STEP_MS ? PAUSE_STEP_MS * ESK_NS_PER_MS : 1;
+    esk_timer_start(loop, timer, due_ns - due_ns % step_ns);
+}
+
 enum esk_err eski_queue_check(const struct eski_coordinator_op *op) {
     struct esk_group_request *request = op->request;
     const struct esk_consumer_group_state *state = eski_coordinator_op_group_state(op);

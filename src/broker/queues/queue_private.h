@@ -41,6 +41,11 @@ static inline int64_t eski_queue_setting(const struct eski_queue *queue,
                              eski_consumer_group_name(queue->group), id);
 }
 
+/* Starts the timer of a queue's background work (queue.c). A long pause is shortened to end
+ * together with those of other queues, so that many idle queues wake the shards only a few times a
+ * second. */
+void eski_queue_pause(struct esk_loop *loop, struct esk_timer *timer, uint64_t pause_ms);
+
 /* Checks that the op's group is a share group (queue.c). Returns ESK_ERR_GROUP_KIND for another
  * kind of group, and ESK_ERR_NOT_FOUND if the name is unused. */
 enum esk_err eski_queue_check(const struct eski_coordinator_op *op);

@@ -7,10 +7,10 @@
 #include "broker/queues/scheduler_private.h"
 
 #include "base/min_max.h"
-#include "base/time_units.h"
 #include "broker/core/coordinator_term.h"
 #include "broker/offsets/queries.h"
 #include "broker/queues/queue_private.h"
+#include "broker/watches/log_watch.h"
 
 #include <stdlib.h>
 
@@ -66,6 +66,8 @@ static bool end_scheduler(struct scheduler *scheduler) {
     if (scheduler->search.is_in_round || scheduler->review.is_in_round) {
         return false;
     }
+    /* If the group was deleted, a waiting worker creates it again. */
+    esk_log_watches_on_queue_change(scheduler->shard, esk_slice_text(scheduler->group));
     esk_map_remove(schedulers, esk_slice_text(scheduler->group));
     if (schedulers->count == 0) {
         esk_map_fini(schedulers);
@@ -75,9 +77,8 @@ static bool end_scheduler(struct scheduler *scheduler) {
 }
 
 static void pause_scans(struct scan_loop *scan_loop, uint64_t pause_ms) {
-    struct esk_loop *loop = scan_loop->scheduler->shard->loop;
     scan_loop->is_waiting = true;
-    esk_timer_start(loop, &scan_loop->timer, esk_loop_now_ns(loop) + pause_ms * ESK_NS_PER_MS);
+    eski_queue_pause(scan_loop->scheduler->shard->loop, &scan_loop->timer, pause_ms);
 }
 
 static bool has_parked_jobs(const struct esk_consumer_group_state *state) {

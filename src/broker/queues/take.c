@@ -3,45 +3,48 @@
  * corrections for what it did not deliver. Offsets are locked before they are read, so two takes
  * never read the same records. The first round also carries the acknowledgements of a poll.
  *
- * Between rounds, the take waits for appends to the logs that this node leads. It notices
- * everything else, such as a released record, by polling after a pause. */
+ * Between rounds, the take waits at a log watch, which it shares with the shard's other workers of
+ * the same queue and partitions. The watch wakes only as many of them as there are new jobs, so a
+ * take that may have left jobs behind wakes others. The watch reports appends, releases and due
+ * jobs. Its shared poll finds the end of a lock or a back-off, and room in a full window. */
 #include "broker/queues/delivery_private.h"
 #include "broker/queues/queue_private.h"
 
 #include "base/hash.h"
 #include "base/min_max.h"
 #include "base/time_units.h"
-#include "broker/consume/fetch.h"
 #include "broker/core/broker_private.h"
 #include "broker/metadata/replica_set.h"
 #include "broker/offsets/queries.h"
+#include "broker/watches/log_watch.h"
 #include "model/limits.h"
 #include "observe/limits.h"
 
 #include <stdlib.h>
 
+/* The pause between polls while any job is unfinished, or the coordinator cannot be watched. */
 #define PAUSE_MS 200
-/* The pause between a take's attempts to acquire records when it cannot wait for appends: the
- * group's window is full, or another node leads a partition. */
+/* The pause while the group's window is full, or a partition cannot be watched. */
 #define BLIND_PAUSE_MS 20
-/* The pause between attempts grows by 1 ms per this many partitions in the take. */
+/* The pause in an empty queue. These polls only show the group's status that it has workers. */
+#define IDLE_PAUSE_MS 5000
+/* The pause grows by 1 ms per this many partitions in the take. */
 #define ITEMS_PER_PAUSE_MS 10
+/* How many workers a take wakes. They wake others in turn, so a backlog soon reaches all. */
+#define SUCCESSORS 2
 /* The most bytes that one take returns. It is limited because records are copied or rendered in the
  * event loop. */
 #define TAKE_BYTES_MAX (4u << 20)
 /* For how long after its deadline a take may go on passing delayed jobs, to find one that is due.
  */
 #define PASSING_NS ESK_NS_PER_S
-#define ITEM_BYTES                                                                                 \
-    (sizeof(struct esk_offset_query) + sizeof(struct esk_queue_item) +                             \
-     sizeof(struct esk_fetch_item))
+#define ITEM_BYTES (sizeof(struct esk_offset_query) + sizeof(struct esk_queue_item))
 
 struct take_job {
     struct esk_broker_shard *shard;
     struct esk_queue_take *take;
     uint64_t deadline_ns;
     bool is_expedited;
-    bool is_watching;
     bool is_pausing;
     bool awaits_memory;
     bool has_acks;          /* The acknowledgements are not applied yet. */
@@ -50,7 +53,10 @@ struct take_job {
     struct esk_offset_queries ends;
     struct esk_queue_call call;
     struct eski_delivery delivery;
-    struct esk_fetch watch;
+    struct esk_log_watch *watch; /* NULL until the take first waits. */
+    struct esk_log_waiter waiter;
+    bool may_leave_jobs; /* The take was woken or got jobs, and has not seen that none is left. */
+    bool expects_jobs;   /* Jobs may become available without a signal. */
     struct esk_timer pause;
 };
 
@@ -60,11 +66,20 @@ static void *allocate_items(struct take_job *job, size_t size) {
     return esk_arena_alloc_array(&job->arena, job->take->count + 1, size);
 }
 
+static void wake_successors(struct take_job *job) {
+    if (job->watch != NULL && job->may_leave_jobs) {
+        esk_log_watch_signal(job->watch, SUCCESSORS);
+    }
+    job->may_leave_jobs = false;
+}
+
 static void end_take(struct take_job *job, enum esk_err err) {
     struct esk_queue_take *take = job->take;
     if (err != ESK_OK) {
         take->request.error = job->call.rpc.error;
     }
+    wake_successors(job);
+    esk_log_watch_close(job->watch);
     esk_request_memory_release(job->shard, ESK_BUDGET_FETCHES, take->count * ITEM_BYTES);
     esk_reservation_trim(&take->memory);
     eski_operation_end(job->shard);
@@ -78,60 +93,68 @@ static void end_take(struct take_job *job, enum esk_err err) {
 
 static void on_pause_over(struct esk_timer *timer) {
     struct take_job *job = ESK_CONTAINER(timer, struct take_job, pause);
+    const bool is_timed_out = !esk_list_empty(&job->waiter.link);
+    esk_list_remove(&job->waiter.link);
     job->is_pausing = false;
-    if (job->is_expedited) {
+    if (job->is_expedited || (is_timed_out && !job->expects_jobs)) {
         end_take(job, ESK_OK);
-    } else {
-        begin_round(job);
+        return;
     }
+    esk_counter_add(&esk_watch_clients_of(job->shard)->wakeups, job->watch != NULL);
+    begin_round(job);
 }
 
-static void pause_take(struct take_job *job, uint64_t pause_ms) {
+static void pause_take(struct take_job *job, uint64_t until_ns) {
     job->is_pausing = true;
     job->pause.run = on_pause_over;
-    esk_timer_start(job->shard->loop, &job->pause,
-                    esk_loop_now_ns(job->shard->loop) + pause_ms * ESK_NS_PER_MS);
+    esk_timer_start(job->shard->loop, &job->pause, until_ns);
 }
 
-static void on_watched(struct esk_fetch *watch) {
-    struct take_job *job = ESK_CONTAINER(watch, struct take_job, watch);
-    bool has_failed = false;
-    job->is_watching = false;
-    esk_reservation_release(&watch->memory);
-    for (size_t i = 0; i < watch->count; i++) {
-        has_failed |= watch->items[i].err != ESK_OK;
-        esk_fetch_item_release(&watch->items[i]);
-    }
-    if (has_failed) {
-        pause_take(job, BLIND_PAUSE_MS);
-    } else {
-        on_pause_over(&job->pause);
-    }
+static void on_woken(struct esk_log_waiter *waiter) {
+    struct take_job *job = ESK_CONTAINER(waiter, struct take_job, waiter);
+    job->may_leave_jobs = true;
+    pause_take(job, 0);
 }
 
-static void await_records(struct take_job *job, uint64_t left_ms) {
-    struct esk_fetch *watch = &job->watch;
-    uint64_t pause_ms = PAUSE_MS;
-    *watch = (struct esk_fetch){
-        .items = allocate_items(job, sizeof *watch->items), .bytes_min = 1, .done = on_watched};
-    for (size_t i = 0; i < job->take->count; i++) {
+/* Workers share a watch only if each of them may take what any other may. */
+static void open_watch(struct take_job *job) {
+    const struct esk_queue_take *take = job->take;
+    const uint64_t kind[] = {take->shows_uncommitted, take->request.admin,
+                             take->request.admin ? 0 : take->request.owner};
+    uint64_t *group_ids = allocate_items(job, sizeof *group_ids);
+    for (size_t i = 0; i < take->count; i++) {
+        group_ids[i] = job->ends.items[i].group_id;
+    }
+    job->watch = esk_log_watch_open(job->shard, group_ids, take->count, take->request.group,
+                                    esk_slice(kind, sizeof kind));
+}
+
+/* Plans the next poll from what the round has seen, also for the workers that stay behind. */
+static void plan_poll(struct take_job *job) {
+    uint64_t pause_ms = esk_log_watch_is_blind_to_logs(job->watch)    ? BLIND_PAUSE_MS
+                        : esk_log_watch_is_blind_to_queue(job->watch) ? PAUSE_MS
+                                                                      : IDLE_PAUSE_MS;
+    for (size_t i = 0; i < job->take->count && pause_ms > BLIND_PAUSE_MS; i++) {
         const struct esk_queue_item *item = &job->call.items[i];
-        const struct esk_offset_query *end = &job->ends.items[i];
-        if (item->next_offset < item->log_end ||
-            esk_broker_leader(job->shard, end->group_id) != esk_broker_node(job->shard)) {
-            pause_ms = BLIND_PAUSE_MS;
-        } else {
-            watch->items[watch->count++] = (struct esk_fetch_item){
-                .group_id = end->group_id, .offset = end->high_watermark, .leader_epoch = -1};
-        }
+        pause_ms = item->next_offset < item->log_end ? BLIND_PAUSE_MS
+                   : item->pending > 0               ? PAUSE_MS
+                                                     : pause_ms;
     }
-    pause_ms += job->take->count / ITEMS_PER_PAUSE_MS;
-    watch->wait_ms = (uint32_t)ESK_MIN(pause_ms, left_ms);
-    if (watch->count == 0) {
-        pause_take(job, watch->wait_ms);
+    job->expects_jobs = pause_ms < IDLE_PAUSE_MS;
+    esk_log_watch_poll(job->watch,
+                       (pause_ms + job->take->count / ITEMS_PER_PAUSE_MS) * ESK_NS_PER_MS);
+}
+
+static void await_records(struct take_job *job, uint64_t deadline_ns) {
+    job->may_leave_jobs = false;
+    if (job->watch == NULL) {
+        open_watch(job);
+        plan_poll(job);
+    }
+    if (esk_log_watch_wait(job->watch, &job->waiter, 0)) {
+        pause_take(job, deadline_ns);
     } else {
-        job->is_watching = true;
-        esk_broker_fetch(job->shard, watch);
+        on_woken(&job->waiter);
     }
 }
 
@@ -167,11 +190,16 @@ static void end_round(struct take_job *job) {
             take->items[i].err == ESK_OK && job->call.items[i].start_offset == ESK_QUEUE_NO_OFFSET;
     }
     job->searches_start = lacks_start;
+    job->may_leave_jobs |= has_failed || job->delivery.has_corrections;
+    if (job->watch != NULL) {
+        plan_poll(job);
+    }
     if (take->records.size == 0) {
         esk_reservation_release(&take->memory);
     }
     if (!is_over && !has_failed && take->memory.wanted_bytes > 0) {
         esk_limit_refuse(ESK_LIMIT_FETCH_MEMORY);
+        wake_successors(job);
         job->awaits_memory = true; /* The records were released to the group meanwhile. */
         esk_reservation_wait(&take->memory, &job->shard->loop->executor, on_memory);
     } else if (!is_over && (lacks_start || job->delivery.has_passed_gap || passes_delayed)) {
@@ -180,7 +208,7 @@ static void end_round(struct take_job *job) {
                esk_request_memory_is_short(job->shard, ESK_BUDGET_FETCHES)) {
         end_take(job, ESK_OK);
     } else {
-        await_records(job, (deadline_ns - now_ns) / ESK_NS_PER_MS);
+        await_records(job, deadline_ns);
     }
 }
 
@@ -192,7 +220,7 @@ static void end_round(struct take_job *job) {
 static void on_corrected(struct esk_rpc *rpc, enum esk_err err) {
     struct take_job *job = ESK_CONTAINER(rpc, struct take_job, call.rpc);
     if (err != ESK_OK) {
-        eski_failed_take_release(job->shard, job->take);
+        esk_queue_take_release(job->shard, job->take);
         end_take(job, err);
     } else {
         end_round(job);
@@ -223,6 +251,20 @@ static void end_acks(struct take_job *job, enum esk_err err) {
     }
 }
 
+/* Returns whether an acquire got jobs, and may have left others. Older jobs go first, so none of
+ * them is left if it got only the newest ones. */
+static bool has_left_jobs(const struct take_job *job) {
+    bool has_records = false, has_more = false;
+    for (size_t i = 0; i < job->take->count; i++) {
+        const struct esk_queue_item *item = &job->call.items[i];
+        has_records |= item->range_count > 0;
+        has_more |= item->next_offset < item->log_end ||
+                    (item->range_count > 0 &&
+                     (item->ranges[0].end < item->next_offset || item->ranges[0].deliveries > 1));
+    }
+    return has_records && has_more;
+}
+
 /* Continues a round when the coordinator has answered ESK_QUEUE_ACQUIRE. For each of the take's
  * partitions, job->call.items now has either an error or the ranges of offsets that are locked for
  * this worker. The next step, the delivery, reads the records at those offsets. */
@@ -234,7 +276,7 @@ static void on_acquired(struct esk_rpc *rpc, enum esk_err err) {
         end_acks(job, err);
     }
     if (err == ESK_ERR_OUTCOME_UNKNOWN) { /* The coordinator may have stored the locks. */
-        eski_failed_take_release(job->shard, take);
+        esk_queue_take_release(job->shard, take);
     }
     if (err != ESK_OK) {
         end_take(job, err);
@@ -249,6 +291,7 @@ static void on_acquired(struct esk_rpc *rpc, enum esk_err err) {
             take->items[i].err = eski_explain(acquired[i].err, &take->request.error);
         }
     }
+    job->may_leave_jobs = has_left_jobs(job);
     const bool has_held_back = job->delivery.has_held_back;
     job->delivery = (struct eski_delivery){
         .shard = job->shard,
@@ -309,6 +352,7 @@ static void on_ends_known(struct esk_offset_queries *ends) {
 static void begin_round(struct take_job *job) {
     const struct esk_queue_take *take = job->take;
     int64_t since_ms = esk_wall_ms(job->shard->broker->options.platform) - take->start;
+    job->may_leave_jobs = true;
     job->take->memory.is_contended = false;
     job->take->memory.wanted_bytes = 0;
     esk_arena_reset(&job->arena);
@@ -371,6 +415,8 @@ void esk_broker_queue_take(struct esk_broker_shard *shard, struct esk_queue_take
     take->bytes_max = ESK_MIN(take->bytes_max, most);
     job->shard = shard;
     job->take = take;
+    job->waiter = (struct esk_log_waiter){.records_max = take->records_max, .woken = on_woken};
+    esk_list_init(&job->waiter.link);
     job->deadline_ns = esk_loop_now_ns(shard->loop) + take->wait_ms * ESK_NS_PER_MS;
     esk_arena_init(&job->arena, 0);
     eski_operation_begin(shard);
@@ -387,9 +433,7 @@ void esk_broker_queue_take(struct esk_broker_shard *shard, struct esk_queue_take
 void esk_queue_take_expedite(struct esk_queue_take *take) {
     struct take_job *job = take->internal;
     job->is_expedited = true;
-    if (job->is_watching) {
-        esk_fetch_expedite(&job->watch);
-    } else if (job->awaits_memory) {
+    if (job->awaits_memory) {
         esk_reservation_expedite(&take->memory);
     } else if (job->is_pausing) {
         pause_take(job, 0);

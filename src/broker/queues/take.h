@@ -59,6 +59,10 @@ void esk_queue_take_apply_settings(const struct esk_broker_shard *shard,
 void esk_broker_queue_take(struct esk_broker_shard *shard, struct esk_queue_take *take);
 /* Makes the take stop waiting for records. Call it only before `done`. */
 void esk_queue_take_expedite(struct esk_queue_take *take);
+/* Releases the locks of a take whose records will not reach the worker (failed_take.c). A take that
+ * fails does so itself. Does nothing for a share session, whose holder id also has the locks of
+ * earlier takes. The take is borrowed for the call. */
+void esk_queue_take_release(struct esk_broker_shard *shard, const struct esk_queue_take *take);
 
 static inline void esk_queue_take_fini(struct esk_queue_take *take) {
     for (size_t i = 0; i < take->count; i++) {

@@ -19,6 +19,7 @@
 #include "broker/progress/partition_lag.h"
 #include "broker/report/node_stats.h"
 #include "broker/report/topic_stats.h"
+#include "broker/watches/log_watch.h"
 #include "groups/consumer_protocol.h"
 #include "observe/exposition.h"
 #include "platform/disk_scheduler.h"
@@ -770,6 +771,8 @@ void eski_metrics_start(struct esk_broker_shard *shard) {
     shard->metrics = esk_metrics_create(shard->index);
     esk_metrics_add(shard->metrics, ESK_METRIC_LISTING_STEP_MAX_ENTRIES, NULL,
                     &shard->step_entries_max);
+    esk_metrics_add(shard->metrics, ESK_METRIC_WAITER_WAKEUPS_TOTAL, NULL,
+                    &esk_watch_clients_of(shard)->wakeups);
     if (shard->owned != NULL) {
         register_owned(shard);
     }

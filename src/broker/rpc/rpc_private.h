@@ -32,6 +32,7 @@ struct eski_rpc_state {
     uint64_t inbound_bytes;      /* The memory of all inbound RPCs. */
     struct esk_u64_map bundles;  /* The bundles that are being filled, by the receiver's index. */
     struct esk_buffer scratch;
+    struct eski_log_watches *log_watches; /* Their probes are standing RPCs; see broker/watches. */
 };
 
 /* Works like eski_post in the loop of `from`, but the mail travels together with the others that

@@ -62,6 +62,9 @@ static void on_taken(struct esk_group_request *taken, enum esk_err err) {
     /* The key may have been revoked during the wait, or the ACLs may have changed. */
     enum esk_err refusal = eski_es01_authorise(request->client, ESK_ES01_TAKE,
                                                eski_es01_topic(request), &taken->error);
+    if (err == ESK_OK && query->job_count > 0 && refusal != ESK_OK) {
+        esk_queue_take_release(request->shard->broker, take); /* Another worker may be waiting. */
+    }
     err = refusal != ESK_OK ? refusal : err;
     if (err != ESK_OK) {
         request->record_bytes = 0;

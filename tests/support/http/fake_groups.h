@@ -141,6 +141,9 @@ int64_t esk_delays_now_ms(const struct esk_broker_shard *shard) {
     (void)shard;
     return 0;
 }
+void esk_queue_take_release(struct esk_broker_shard *shard, const struct esk_queue_take *take) {
+    (void)shard, (void)take;
+}
 void esk_queue_take_expedite(struct esk_queue_take *take) {
     (void)take;
 }

@@ -5,7 +5,7 @@
 #define ESK_SUPPORT_HTTP_FAKE_REPORTS_H
 
 #include "broker/backup/backup.h"
-#include "broker/browse/browse.h"
+#include "broker/browse/follower.h"
 #include "broker/cluster/health/overview.h"
 #include "broker/cluster/integrity/accept_loss.h"
 #include "broker/cluster/placement/admin.h"
@@ -242,6 +242,20 @@ void esk_broker_browse_cancel(struct esk_browse *browse) {
 
 void esk_broker_browse(struct esk_broker_shard *shard, struct esk_browse *browse) {
     answer_later(shard, browse, ESK_ERR_NOT_FOUND, browse_done);
+}
+
+void esk_follower_next(struct esk_broker_shard *shard, struct esk_follower *follower) {
+    esk_broker_browse(shard, follower->browse);
+}
+bool esk_follower_withdraw(struct esk_follower *follower) {
+    (void)follower;
+    return false;
+}
+bool esk_follower_cancel(struct esk_follower *follower) {
+    return esk_follower_withdraw(follower);
+}
+void esk_follower_fini(struct esk_follower *follower) {
+    (void)follower;
 }
 
 static inline void tier_done(void *context, enum esk_err err) {

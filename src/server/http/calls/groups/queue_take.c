@@ -104,6 +104,9 @@ static void on_taken(struct esk_group_request *taken, enum esk_err err) {
         err = take->items[i].err;
     }
     enum esk_err refusal = esk_request_authorize_again(request, &taken->error);
+    if (err == ESK_OK && take->records.size > 0 && refusal != ESK_OK) {
+        esk_queue_take_release(request->broker, take); /* Another worker may be waiting. */
+    }
     err = refusal != ESK_OK ? refusal : err;
     if (err != ESK_OK) {
         esk_respond_error(request, err, &taken->error);

@@ -2,20 +2,16 @@
 /* GET /topics/:topic/tail for all partitions, or with previews or a filter: an endless series of
  * browses.
  *
- * Each round runs a browse, sends its events at the client's pace, and pauses if it reached the
- * end. Polling takes no memory while idle, unlike a waiting read on each of 10,000 partitions. The
- * event `id` is the browse cursor. The request must not be destroyed during a browse or pause
+ * Each round waits for a browse (browse/follower.h), and sends its events at the client's pace. The
+ * event `id` is the browse cursor. The request must not be destroyed during a wait or pause
  * (is_waiting). */
 #include "server/http/calls/records/records_private.h"
 
 #include "base/min_max.h"
 #include "base/time_units.h"
+#include "broker/browse/follower.h"
 #include "model/limits.h"
 
-#define PAUSE_NS UINT64_C(50000000)
-/* Each byte of the browse cursor adds this much to the pause between polls, so that a topic with
- * many partitions is polled less often. */
-#define PAUSE_NS_PER_CURSOR_BYTE 20000
 /* After this long without an event, the stream sends an SSE comment, which prevents proxy
  * timeouts. */
 #define COMMENT_NS UINT64_C(15000000000)
@@ -30,8 +26,9 @@ struct tail_call {
      * bytes that were already sent. */
     struct eski_record_view view;
     struct esk_buffer reported; /* The unavailable partitions that the client was last told. */
-    struct esk_timer timer;
-    uint64_t pause_ns; /* The pause before the next browse. */
+    struct esk_follower follower;
+    struct esk_timer timer; /* Ends a pause, or a wait that has lasted COMMENT_NS. */
+    uint64_t pause_ns;      /* The pause before the next browse, while the quota is overdrawn. */
     uint64_t spoke_ns;
     enum esk_err err; /* If set, the stream ends with this error and request->error. */
 };
@@ -87,7 +84,7 @@ enum esk_err eski_tail_read(struct esk_request *request, const struct esk_json_v
     return err;
 }
 
-/* --- One round: browse, render the events and pause --- */
+/* --- One round: wait for a browse, and render the events --- */
 
 static void render_event(const struct esk_browse *browse, const struct esk_consume_walk *walk,
                          struct esk_buffer *out) {
@@ -119,8 +116,6 @@ static void keep_events(struct tail_call *call) {
     uint64_t now_ns = esk_loop_now_ns(loop_of(call));
     eski_record_view_clear(&call->view);
     browse->cursor = esk_buffer_slice(&browse->next);
-    call->pause_ns =
-        browse->remaining > 0 ? 0 : PAUSE_NS + browse->next.size * PAUSE_NS_PER_CURSOR_BYTE;
     if (!esk_slice_equal(esk_buffer_slice(&call->reported),
                          esk_buffer_slice(&browse->unavailable))) {
         report_unavailable(call);
@@ -153,6 +148,7 @@ static void schedule_next_browse(struct esk_request *request) {
 
 static void browsed(struct esk_browse *browse, enum esk_err err) {
     struct tail_call *call = ESK_CONTAINER(browse, struct tail_call, view.browse);
+    esk_timer_stop(loop_of(call), &call->timer);
     if (err == ESK_OK) {
         keep_events(call);
     } else if (err == ESK_ERR_THROTTLED) {
@@ -173,25 +169,42 @@ static void cancel_pause(struct esk_request *request) {
     esk_timer_start(loop_of(call), &call->timer, 0);
 }
 
+static void comment_due(struct esk_timer *timer) {
+    struct tail_call *call = ESK_CONTAINER(timer, struct tail_call, timer);
+    if (esk_follower_withdraw(&call->follower)) {
+        call->view.browse.record_count = 0;
+        browsed(&call->view.browse, ESK_OK);
+    }
+}
+
+static void cancel_wait(struct esk_request *request) {
+    struct tail_call *call = esk_request_call(request, sizeof *call);
+    if (esk_follower_cancel(&call->follower)) {
+        call->timer.run = pause_over;
+        cancel_pause(request);
+    }
+}
+
 static void cancel_browse(struct esk_request *request) {
     struct tail_call *call = esk_request_call(request, sizeof *call);
     esk_broker_browse_cancel(&call->view.browse);
 }
 
-static void start_browse(struct tail_call *call) {
-    call->request->cancel = cancel_browse;
-    esk_broker_browse(call->request->broker, &call->view.browse);
-}
-
 static void proceed(struct tail_call *call) {
-    call->request->is_waiting = true;
-    if (call->pause_ns == 0) {
-        start_browse(call);
-        return;
+    struct esk_request *request = call->request;
+    struct esk_loop *loop = loop_of(call);
+    request->is_waiting = true;
+    if (call->pause_ns > 0) {
+        request->cancel = cancel_pause;
+        call->timer.run = pause_over;
+        esk_timer_start(loop, &call->timer, esk_loop_now_ns(loop) + call->pause_ns);
+        call->pause_ns = 0;
+    } else {
+        request->cancel = cancel_wait;
+        call->timer.run = comment_due;
+        esk_timer_start(loop, &call->timer, call->spoke_ns + COMMENT_NS);
+        esk_follower_next(request->broker, &call->follower);
     }
-    call->request->cancel = cancel_pause;
-    esk_timer_start(loop_of(call), &call->timer, esk_loop_now_ns(loop_of(call)) + call->pause_ns);
-    call->pause_ns = 0;
 }
 
 /* --- Streaming the rendered events --- */
@@ -238,6 +251,7 @@ static void clean_topic_tail(struct esk_request *request) {
     struct tail_call *call = esk_request_call(request, sizeof *call);
     ESK_ASSERT(!request->is_waiting);
     drop_events(call);
+    esk_follower_fini(&call->follower);
     esk_buffer_fini(&call->reported);
     eski_record_view_fini(&call->view);
 }
@@ -264,9 +278,10 @@ void eski_tail_run(struct esk_request *request) {
     }
     struct tail_call *call = esk_request_call(request, sizeof *call);
     request->clean = clean_topic_tail;
-    call->timer.run = pause_over;
+    request->cancel = cancel_browse;
+    call->follower = (struct esk_follower){&call->view.browse, .query = request->query};
     request->read_memory = &call->view.browse.memory;
     call->view.browse.render = render_event;
     call->view.browse.done = first_browsed;
-    start_browse(call);
+    esk_broker_browse(request->broker, &call->view.browse);
 }
