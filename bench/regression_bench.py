@@ -31,7 +31,7 @@ from harness.releases import released_broker
 from overload.clients import fetcher
 from overload.crowd import Crowd, Manner
 from overload.site import Site
-from peers import brokers, loads, mixed, perf_tools
+from peers import brokers, loads, many_clients, mixed, perf_tools
 from peers.brokers import Build, Setup, Target
 from peers.loads import Figures
 from peers.mixed import Load, Rounds
@@ -48,6 +48,9 @@ FIGURES = mixed.FIGURES | {
     "read_mb_per_second": ("the readers' rate", " MB/s"),
     "p99_ms": ("p99", " ms"),
     "max_ms": ("longest wait", " ms"),
+    "cpu_us_per_second": ("broker CPU per second", " µs"),
+    "cpu_us_per_job": ("broker CPU per job", " µs"),
+    "cpu_us_per_request": ("broker CPU per request", " µs"),
 }
 COSTS = ("cpu_us", "memory_mb")
 
@@ -146,6 +149,10 @@ CASES = {
     "backlog": Case(backlog),
     "slow-readers": Case(slow_readers, ("read_mb_per_second", *COSTS, "p99_ms")),
     "failover": Case(failover, ("records_per_second", *COSTS, "p99_ms", "max_ms")),
+    "idle-tails": Case(many_clients.idle_tails, ("cpu_us_per_second",)),
+    "busy-tails": Case(many_clients.busy_tails, ("cpu_us", "p50_ms")),
+    "waiting-workers": Case(many_clients.waiting_workers, ("cpu_us_per_job", "p50_ms")),
+    "describe-groups": Case(many_clients.describe_groups, ("cpu_us_per_request", "p50_ms")),
 }
 
 
