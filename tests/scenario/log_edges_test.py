@@ -118,6 +118,28 @@ def test_a_search_by_time_finds_the_later_part_of_merged_segments(broker):
     assert [record["offset"] for record in found] == [2, 3]
 
 
+def test_compaction_writes_large_segments_once_and_merges_them_with_the_next_keys(broker):
+    client, kafka = broker.client(), broker.kafka()
+    client.create_topic("t", segment_bytes=4 << 20)
+
+    def fill_segment(name):
+        """Two of its six batches survive, which are more than 1 MiB."""
+        for key in f"{name}1", f"{name}2", *["obsolete"] * 4:
+            kafka.produce("t", batch(keyed(key, "v" * 650000)))
+
+    def compacted_revisions(records):
+        until(lambda: client.post("/admin/run-compaction")
+              and state_of(broker)["size_bytes"] < (records + 1) * 650000)
+        return [path.suffixes[0] for path in sorted(broker.data_dir.glob("groups/*/*.*.segment"))]
+
+    for name in "abcd":
+        fill_segment(name)
+    assert client.put("/topics/t/config", {"cleanup_policy": "compact"}).status == 200
+    assert compacted_revisions(2 + 2 + 3 + 6) == [".00000001"] * 3
+    fill_segment("e")
+    assert compacted_revisions(2 + 2 + 2 + 3 + 6)[0] == ".00000002"
+
+
 def test_retention_by_size_stops_when_the_rest_is_small_enough(broker):
     client = broker.client()
     client.create_topic("t", segment_bytes=4096, retention_bytes=10000)

@@ -26,6 +26,9 @@
 
 #include <stdlib.h>
 
+/* Copying a smaller segment costs about as much as the syncs that any rewrite needs. */
+#define SMALL_SEGMENT_BYTES (1u << 20)
+
 /* Ends the round with a last job, which frees the key map and stores the cleaned offset. */
 static void finish_round(struct eski_compaction *compaction, bool complete) {
     struct esk_partition *partition = compaction->partition;
@@ -83,12 +86,20 @@ static void round_finished(struct eski_compaction *compaction) {
 
 /* --- Planning and running one compaction round --- */
 
+/* A large segment is merged only in a round with new keys, which is likely to rewrite it anyway.
+ * Otherwise the records that survive one round would at once be written again. */
+static bool may_merge(const struct eski_compaction *compaction, size_t at) {
+    return !compaction->is_short_of_space && (compaction->from < compaction->map_end ||
+                                              compaction->inputs[at].bytes < SMALL_SEGMENT_BYTES);
+}
+
 /* Returns how many input segments from inputs[at] on fit into one rewritten segment. */
 static size_t group_size(const struct eski_compaction *compaction, size_t at) {
     const struct esk_compaction_input *first = &compaction->inputs[at];
     uint64_t bytes = first->bytes;
     size_t end = at + 1;
-    while (end < compaction->input_count && !compaction->is_short_of_space &&
+    while (end < compaction->input_count && may_merge(compaction, at) &&
+           may_merge(compaction, end) &&
            compaction->inputs[end].base_offset < compaction->map_end &&
            compaction->inputs[end].base_offset == compaction->inputs[end - 1].end_offset &&
            bytes + compaction->inputs[end].bytes <= compaction->partition->settings.segment_bytes &&
