@@ -83,8 +83,11 @@ def fetch(kafka, offset, most=600000, topic="t"):
     asked = {"FetchOffset": offset, "PartitionMaxBytes": most}
     kafka.send("Fetch", 12, Topics=[{"Topic": topic, "Partitions": [asked]}])
     [page] = kafka.receive()["Responses"][0]["Partitions"]
-    records = page["Records"]
-    assert records, page
+    assert page["Records"], page
+    return next_offset(page["Records"], offset)
+
+
+def next_offset(records, offset):
     while records:
         assert records[16:len(BATCHES[offset])] == BATCHES[offset][16:]
         records, offset = records[len(BATCHES[offset]):], offset + 1
@@ -112,11 +115,10 @@ def test_a_replay_bypasses_the_page_cache_until_a_second_one_follows(cold, most)
     assert metric(broker, CACHED) > cached
 
 
-def test_a_replay_of_more_partitions_than_there_are_buffers_bypasses_the_page_cache(cold):
-    broker, _ = cold
-    offsets, count = {f"t{number}": 0 for number in range(10)}, 36  # There are eight buffers.
+def fill_cold_topics(broker, topics, count):
+    """Returns the paths of the segments."""
     kafka = broker.kafka()
-    for topic in offsets:
+    for topic in topics:
         broker.client().create_topic(topic)
         for records in BATCHES[:count]:
             kafka.produce(topic, records)
@@ -124,10 +126,37 @@ def test_a_replay_of_more_partitions_than_there_are_buffers_bypasses_the_page_ca
     paths = list(broker.data_dir.glob("groups/*/*.segment"))
     for path in paths:
         evict(path)
+    return paths
+
+
+def test_a_replay_of_more_partitions_than_there_are_buffers_bypasses_the_page_cache(cold):
+    broker, _ = cold
+    offsets, count = {f"t{number}": 0 for number in range(10)}, 36  # There are eight buffers.
+    paths = fill_cold_topics(broker, offsets, count)
     kafka = broker.kafka()
     while offsets := {topic: offset for topic, offset in offsets.items() if offset < count}:
         offsets = {topic: fetch(kafka, offset, 1 << 20, topic) for topic, offset in offsets.items()}
     assert sum(map(cached_bytes, paths)) < 10 * sum(map(len, BATCHES[:count])) / 2
+
+
+def test_after_a_full_fetch_only_the_next_fetches_are_loaded(make_broker, tmp_path):
+    broker = make_broker("--scrub-rate", "0", "--shards", "1", data_dir=tmp_path / "data")
+    offsets, received = {f"t{number}": 0 for number in range(10)}, 0
+    paths = fill_cold_topics(broker, offsets, 30)
+    if not shutil.which("fincore") or sum(map(cached_bytes, paths)) > TOTAL:
+        pytest.skip("the segments are not known to have left the page cache")
+    kafka = broker.kafka()
+    for _ in range(15):  # Each has six batches of two topics, which then move to the end.
+        kafka.send("Fetch", 12, MaxBytes=2 << 20, Topics=[
+            {"Topic": topic, "Partitions": [{"FetchOffset": offset, "PartitionMaxBytes": 1 << 20}]}
+            for topic, offset in offsets.items()])
+        for response in kafka.receive()["Responses"][:2]:
+            offset, records = offsets.pop(response["Topic"]), response["Partitions"][0]["Records"]
+            offsets[response["Topic"]] = next_offset(records, offset)
+            received += len(records)
+    assert set(offsets.values()) == {18}
+    until(lambda: metric(broker, DIRECT) > received + (3 << 20))
+    assert metric(broker, DIRECT) < received + (8 << 20)
 
 
 def test_building_an_index_reads_only_the_headers_of_large_batches(cold):
@@ -174,10 +203,10 @@ def test_a_buffer_that_is_older_than_a_repair_is_not_served(cold):
     def flip():
         with path.open("r+b", buffering=0) as file:
             os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_RANDOM)
-            os.pwrite(file.fileno(), bytes([os.pread(file.fileno(), 1, 2 << 20)[0] ^ 1]), 2 << 20)
+            os.pwrite(file.fileno(), bytes([os.pread(file.fileno(), 1, 3 << 20)[0] ^ 1]), 3 << 20)
 
     flip()
-    offset = fetch(broker.kafka(), 0, 1 << 20)
-    until(lambda: metric(broker, DIRECT) >= 2 << 20)
+    offset = fetch(broker.kafka(), fetch(broker.kafka(), 0, 1 << 20), 1 << 20)
+    until(lambda: metric(broker, DIRECT) >= 3 << 20)
     flip()
     replay(broker, offset)

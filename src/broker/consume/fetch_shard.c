@@ -25,6 +25,7 @@
 #define UNFIT_BYTES_MAX (16u << 20)
 /* The most bytes of the offsets view in one read, because its batches are built in the loop. */
 #define VIEW_BYTES_MAX ESK_MIB
+#define EXPECTED_FETCHES 2 /* With only one, the disk would be idle at the end of each fetch. */
 
 static void resume(struct eski_shard_fetch *shard_fetch) {
     if (shard_fetch->is_waiting) {
@@ -359,6 +360,26 @@ static void read_dropped_batches(struct eski_shard_fetch *shard_fetch) {
     eski_post(shard_fetch->owner, &shard_fetch->mail, eski_shard_fetch_run);
 }
 
+/* After a full fetch, lets the disk load the next ones while the client receives this one. Sessions
+ * and most clients continue after the last partition that had records. */
+static void expect_next_fetches(const struct eski_shard_fetch *shard_fetch) {
+    const struct esk_fetch *fetch = shard_fetch->fetch;
+    const struct esk_fetch_item *item = shard_fetch->is_full ? shard_fetch->items : NULL;
+    while (item != NULL && item->bytes == 0) {
+        item = item->next;
+    }
+    int64_t left_bytes = item != NULL ? (int64_t)shard_fetch->bytes * EXPECTED_FETCHES : 0;
+    for (size_t i = 0; i < fetch->count && left_bytes > 0; i++) {
+        item = item + 1 < fetch->items + fetch->count ? item + 1 : fetch->items;
+        if (item->shard_fetch == shard_fetch && item->err == ESK_OK &&
+            item->offset < eski_fetch_end(item)) {
+            left_bytes -= esk_partition_expect_read(
+                esk_log_shard_find(shard_fetch->owner->owned->log, item->group_id), item->offset,
+                item->bytes_max);
+        }
+    }
+}
+
 void eski_shard_fetch_run(struct esk_mail *mail) {
     struct eski_shard_fetch *shard_fetch = ESK_CONTAINER(mail, struct eski_shard_fetch, mail);
     struct esk_fetch *fetch = shard_fetch->fetch;
@@ -386,6 +407,7 @@ void eski_shard_fetch_run(struct esk_mail *mail) {
     } else if (shard_fetch->has_dropped_batches) {
         read_dropped_batches(shard_fetch);
     } else if (!awaits_early_batches(shard_fetch)) {
+        expect_next_fetches(shard_fetch);
         for (struct esk_fetch_item *item = shard_fetch->items; item != NULL; item = item->next) {
             item->is_examined = false;
             if (!fetch->keeps_watches) {

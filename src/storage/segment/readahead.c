@@ -186,6 +186,7 @@ static bool copy_chunk(struct esk_readahead *readahead, const struct eski_segmen
         if (is_done && *size > 0) {
             ESK_REACHED(CHUNK_COPIED);
             copy_buffer(readahead, chunk, to, position, *size);
+            eski_readahead_plan_end_copy(&readahead->plan, chunk, position + *size);
         }
         eski_readahead_plan_release(&readahead->plan, chunk);
     } else if (position > 0 && position == reading->segment->copied_end) {
@@ -264,6 +265,15 @@ enum esk_err eski_readahead_read(const struct eski_segment_reading *reading, uin
         }
     }
     return ESK_OK;
+}
+
+void esk_readahead_expect(struct esk_segment *segment, uint64_t start, uint64_t end) {
+    struct esk_readahead *readahead = readahead_of(segment);
+    if (readahead != NULL) {
+        lock(readahead);
+        post_load(readahead, eski_readahead_plan_expect(&readahead->plan, segment, start, end));
+        pthread_mutex_unlock(&readahead->mutex);
+    }
 }
 
 void eski_readahead_adopt(const struct esk_segment *segment, const struct esk_file *file) {

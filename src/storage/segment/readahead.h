@@ -11,6 +11,10 @@
  * So a consumer of more partitions than there are buffers needs no page cache, and goes without
  * readahead in some of them. Small reads need the readahead, and get it in the page cache then.
  *
+ * Staying ahead takes three buffers for each segment, although a consumer of many partitions reads
+ * only some of them at a time. So a full fetch announces the reads that will come next, and each
+ * of these has one buffer, only until it is done.
+ *
  * The kernel's readahead fills the page cache with less CPU. So background work uses it while the
  * scheduler has no writes to protect.
  *
@@ -47,6 +51,9 @@ bool esk_readahead_holds(struct esk_segment *segment, uint64_t position);
 /* Returns whether a consumer of this Raft group would now get direct reads, from a disk that is
  * not saturated. */
 bool esk_readahead_is_direct(const struct esk_storage *storage, uint64_t group_id);
+/* Announces that a consumer will next read exactly these bytes. If it has so far read from buffers,
+ * they are loaded, and nothing beyond them. */
+void esk_readahead_expect(struct esk_segment *segment, uint64_t start, uint64_t end);
 /* Drops the segment's chunks. */
 void esk_readahead_forget(struct esk_segment *segment);
 

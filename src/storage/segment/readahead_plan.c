@@ -11,7 +11,7 @@
 
 /* A read is bulk work from this fraction of a chunk on, which is 16 KiB of 2 MiB. */
 #define BULK_DIVISOR 128
-/* A read of this fraction of a chunk starts a readahead even if it continues no other read. */
+/* A read of this fraction of a chunk is direct or starts a readahead, even if it continues none. */
 #define LARGE_DIVISOR 4
 /* From this fraction of a chunk on, a direct read is efficient without a readahead. */
 #define DIRECT_DIVISOR 8
@@ -232,15 +232,21 @@ static void note_second_consumer(struct eski_readahead_plan *plan, struct esk_se
     }
 }
 
+static bool suits_direct_read(const struct eski_readahead_plan *plan,
+                              const struct eski_segment_reading *reading, uint64_t position,
+                              size_t size) {
+    return wants_buffers(plan, reading) && size >= plan->chunk_bytes / DIRECT_DIVISOR &&
+           position % ESK_FILE_ALIGNMENT + size <= plan->chunk_bytes;
+}
+
 /* Returns a chunk with a buffer for the missed bytes themselves, or NULL. Only the first reader of
  * those bytes gets one, so that many consumers cannot multiply the disk's reads. */
 static struct eski_chunk *create_direct_read(struct eski_readahead_plan *plan,
                                              const struct eski_segment_reading *reading,
                                              uint64_t position, size_t size) {
     uint64_t start = position - position % ESK_FILE_ALIGNMENT;
-    bool is_suitable =
-        wants_buffers(plan, reading) && bytes_behind(plan, reading->segment, position) < size &&
-        size >= plan->chunk_bytes / DIRECT_DIVISOR && position + size <= start + plan->chunk_bytes;
+    bool is_suitable = suits_direct_read(plan, reading, position, size) &&
+                       bytes_behind(plan, reading->segment, position) < size;
     uint8_t *buffer = is_suitable ? take_buffer(plan, 0) : NULL;
     if (buffer == NULL) {
         return NULL;
@@ -271,6 +277,9 @@ struct eski_miss eski_readahead_plan_note_miss(struct eski_readahead_plan *plan,
     }
     struct eski_chunk *direct_read = create_direct_read(plan, reading, position, size);
     segment->buffered_misses = direct_read != NULL ? 0 : segment->buffered_misses + 1;
+    if (direct_read != NULL && !is_sequential) { /* The next read may be expected, or not come. */
+        return (struct eski_miss){.direct_read = direct_read};
+    }
     bool needs_readahead = segment->buffered_misses > BUFFERED_MISSES_MAX;
     return (struct eski_miss){.direct_read = direct_read,
                               .next = add(plan, reading, position + size, needs_readahead)};
@@ -295,6 +304,32 @@ struct eski_chunk *eski_readahead_plan_follow(struct eski_readahead_plan *plan,
         }
     }
     return chunk->is_last ? NULL : add(plan, reading, chunk->end, false);
+}
+
+struct eski_chunk *eski_readahead_plan_expect(struct eski_readahead_plan *plan,
+                                              struct esk_segment *segment, uint64_t start,
+                                              uint64_t end) {
+    const struct eski_segment_reading reading = {segment, NULL, end, ESK_READ_ONCE};
+    bool continues_copies = start > 0 && start <= segment->copied_end && segment->copied_end < end;
+    if (!continues_copies || !suits_direct_read(plan, &reading, start, end - start)) {
+        return NULL;
+    }
+    struct eski_chunk *chunk;
+    for (; start < end && (chunk = eski_readahead_plan_find(segment, start)); start = chunk->end) {
+        chunk->is_last = true;
+        chunk->is_expected &= chunk->end >= end; /* Its last batch may be read twice. */
+    }
+    if ((chunk = add(plan, &reading, start, false)) != NULL) {
+        chunk->is_last = chunk->is_expected = true;
+    }
+    return chunk;
+}
+
+void eski_readahead_plan_end_copy(struct eski_readahead_plan *plan, struct eski_chunk *chunk,
+                                  uint64_t position) {
+    if (chunk->is_expected && position == chunk->end && !esk_list_empty(&chunk->link)) {
+        drop(plan, chunk);
+    }
 }
 
 void eski_readahead_plan_end_load(struct eski_readahead_plan *plan, struct eski_chunk *chunk,

@@ -20,6 +20,7 @@ struct eski_chunk {
     unsigned references; /* The lists, the mail and the readers. */
     enum eski_chunk_state state;
     bool is_last;        /* The load failed or was not needed, so the readahead ends here. */
+    bool is_expected;    /* It holds one expected read, and is dropped after that read. */
     uint64_t start, end; /* Positions in the segment. The start is aligned for O_DIRECT. */
     uint64_t used_ns;
     uint8_t *buffer; /* NULL if the bytes are in the page cache. */
@@ -65,6 +66,13 @@ void eski_readahead_plan_note_copy(const struct eski_readahead_plan *plan,
 struct eski_chunk *eski_readahead_plan_follow(struct eski_readahead_plan *plan,
                                               const struct eski_segment_reading *reading,
                                               struct eski_chunk *chunk, uint64_t position);
+/* Decides for esk_readahead_expect, and returns like the previous function. */
+struct eski_chunk *eski_readahead_plan_expect(struct eski_readahead_plan *plan,
+                                              struct esk_segment *segment, uint64_t start,
+                                              uint64_t end);
+/* Notes that a consumer has copied the chunk up to `position`. The caller has a reference. */
+void eski_readahead_plan_end_copy(struct eski_readahead_plan *plan, struct eski_chunk *chunk,
+                                  uint64_t position);
 /* Notes the result of a load. ESK_ERR_AGAIN means that the page cache had the bytes already. */
 void eski_readahead_plan_end_load(struct eski_readahead_plan *plan, struct eski_chunk *chunk,
                                   enum esk_err err);

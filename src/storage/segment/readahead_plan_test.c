@@ -58,6 +58,8 @@ static struct eski_chunk *miss(uint64_t position, size_t size) {
 }
 
 static struct eski_chunk *start_at(uint64_t position) {
+    segment.missed_position = 0;
+    segment.missed_end = position - LARGE; /* An earlier miss makes this one sequential. */
     return loaded(miss(position - LARGE, LARGE), ESK_OK);
 }
 
@@ -101,9 +103,9 @@ static void large_reads_stay_direct_without_a_readahead(void **state) {
 
 static void only_the_first_reader_of_a_position_reads_it_directly(void **state) {
     (void)state;
-    (void)start_at(LARGE);
-    assert_true(was_direct);
     assert_null(miss(0, LARGE));
+    assert_true(was_direct);
+    (void)loaded(miss(0, LARGE), ESK_OK);
     assert_false(was_direct);
 }
 
@@ -157,14 +159,44 @@ static void two_consumers_at_the_same_position_use_the_page_cache(void **state) 
 static void a_look_at_the_end_leaves_a_later_replay_direct(void **state) {
     (void)state;
     (void)start_at(99 * CHUNK);
-    assert_non_null(start_at(LARGE)->buffer);
+    assert_non_null(start_at(CHUNK)->buffer);
 }
 
 static void a_failed_load_ends_the_readahead(void **state) {
     (void)state;
-    struct eski_chunk *chunk = loaded(miss(0, CHUNK), ESK_ERR_IO);
+    assert_null(miss(0, LARGE));
+    struct eski_chunk *chunk = loaded(miss(LARGE, LARGE), ESK_ERR_IO);
     assert_null(chunk->buffer);
     assert_null(eski_readahead_plan_follow(&plan, &consumer, chunk, chunk->start));
+}
+
+static struct eski_chunk *expect_at(uint64_t position) {
+    return eski_readahead_plan_expect(&plan, &segment, position, position + LARGE);
+}
+
+static void expected_reads_share_one_buffer(void **state) {
+    (void)state;
+    assert_null(expect_at(LARGE)); /* The page cache may have the segment. */
+    assert_null(miss(0, LARGE));
+    for (uint64_t at = LARGE; at < 10 * LARGE; at += LARGE) {
+        struct eski_chunk *chunk = loaded(expect_at(at), ESK_OK);
+        assert_null(expect_at(at));
+        assert_null(eski_readahead_plan_follow(&plan, &consumer, chunk, at));
+        eski_readahead_plan_note_copy(&plan, &segment, at, LARGE);
+        eski_readahead_plan_end_copy(&plan, chunk, at + LARGE);
+    }
+    assert_null(expect_at(LARGE)); /* A second consumer must miss, or it would go unnoticed. */
+    assert_int_equal(plan.direct_bytes, 10 * LARGE);
+    assert_int_equal(plan.buffer_count, 1);
+}
+
+static void an_expected_read_ends_the_readahead(void **state) {
+    (void)state;
+    struct eski_chunk *chunk = start_at(CHUNK);
+    assert_null(expect_at(CHUNK));
+    assert_null(eski_readahead_plan_follow(&plan, &consumer, chunk, CHUNK));
+    eski_readahead_plan_note_copy(&plan, &segment, CHUNK, LARGE + SMALL);
+    assert_int_equal(loaded(expect_at(CHUNK + LARGE + SMALL), ESK_OK)->start, chunk->end);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
@@ -182,6 +214,8 @@ int main(void) {
         TEST(two_consumers_at_the_same_position_use_the_page_cache),
         TEST(a_look_at_the_end_leaves_a_later_replay_direct),
         TEST(a_failed_load_ends_the_readahead),
+        TEST(expected_reads_share_one_buffer),
+        TEST(an_expected_read_ends_the_readahead),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -102,6 +102,10 @@ static void give_way(struct eski_segment_read *io) {
 
 /* --- Taking the result of a file read --- */
 
+static bool is_fetch(const struct esk_read *read) {
+    return read->as_stored && read->is_for_consumer;
+}
+
 /* Adds the batches that were found to the read. */
 static void add_to_read(struct eski_segment_read *io) {
     struct esk_read *read = io->read;
@@ -110,6 +114,10 @@ static void add_to_read(struct eski_segment_read *io) {
                   io->next_offset);
     bool is_kept = read->part_count > part_count; /* All batches may be aborted. */
     unreserve_block(io, is_kept ? io->block->capacity : 0);
+    if (is_kept && is_fetch(read) &&
+        read->content + (io->block->size - io->to) >= read->bytes_max) {
+        read->content += io->block->size - io->to; /* A fetch has no room for the cut batch. */
+    }
     if (is_kept && read->lists_origins) {
         const struct esk_read_origin origin = {io->block, esk_segment_retain(io->file),
                                                io->position};
@@ -260,8 +268,10 @@ static struct eski_segment_read *io_create(struct esk_read *read, struct eski_se
     } else {
         io->file = esk_segment_retain(segment->file);
     }
-    /* The first batch needs no index, but the first read of a stored segment verifies its file. */
-    bool needs_index = segment->stored || read->next_offset > segment->base_offset;
+    /* The first batch needs no index, but the first read of a stored segment verifies its file.
+     * The fetch after this one can be expected only with the index. */
+    bool needs_index = segment->stored || read->next_offset > segment->base_offset ||
+                       (is_fetch(read) && segment->written > LOG_END_BYTES);
     io->load_index = !eski_segment_begin_read(segment, read->next_offset) && needs_index;
     io->record_bytes = segment->bytes / (segment->end_offset - segment->base_offset + 1) + 1;
     set_size(io, esk_readahead_read_bytes_min(io->storage));

@@ -162,6 +162,21 @@ uint32_t esk_partition_fitting_bytes(struct esk_partition *partition, uint64_t o
     return ends_in_file && end >= start + SPAN_BYTES_MIN ? (uint32_t)(end - start) : bytes_max;
 }
 
+uint32_t esk_partition_expect_read(struct esk_partition *partition, uint64_t offset,
+                                   uint32_t bytes_max) {
+    bool is_in_log = partition != NULL && eski_is_serving(partition) &&
+                     partition->machine == NULL && offset >= partition->log_start &&
+                     offset < partition->next_offset;
+    const struct eski_segment *segment = is_in_log ? find_indexed(partition, offset) : NULL;
+    if (segment == NULL) {
+        return bytes_max;
+    }
+    uint64_t start = esk_index_find(&segment->index, offset - segment->base_offset).position;
+    uint64_t end_offset, end = ESK_MAX(start, find_end(segment, start + bytes_max, &end_offset));
+    esk_readahead_expect(segment->file, start, end);
+    return (uint32_t)(end - start);
+}
+
 bool esk_partition_span(struct esk_partition *partition, uint64_t offset, uint32_t bytes_max,
                         struct esk_span *span) {
     struct eski_segment *segment = find_indexed(partition, offset);
