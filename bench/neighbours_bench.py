@@ -31,6 +31,7 @@ from peers.loads import Figures
 
 READAHEAD_KIB = 2560
 OLD_PARTITIONS = 4
+WIDE_PARTITIONS = 100  # of the topic `wide`
 ERASED_KEYS = 10_000
 P99_RATIO_GOAL = 4
 RATE_RATIO_GOAL = 0.75
@@ -87,6 +88,8 @@ CASES = {
     "keyed-producer": Case("keyed producers at full speed",
                            lambda site: [site.produce("keyed", parts=100, keyed=True)]),
     "replay": Case("a replay", lambda site: [site.replay("old")], ("old",)),
+    "wide-replay": Case("a replay of 100 partitions", lambda site: [
+        site.load("drain", "wide", parts=WIDE_PARTITIONS, size=1024)], ("wide",)),
     "two-replays": Case("two replays", lambda site: [site.replay("old"), site.replay("table")],
                         ("old", "table")),
     "crowd": Case("400 replaying consumers", lambda site: [
@@ -170,7 +173,8 @@ def turn(run: Any, build: brokers.Build, names: list[str]) -> dict[str, Any]:
         found = {"alone": beside(site, Case("", lambda _: []))}
         for topic in sorted({topic for name in names for topic in CASES[name].topics}):
             subprocess.check_output(site.produce(
-                topic, parts=OLD_PARTITIONS, keyed=True, secs=600, configs="segment.bytes=33554432",
+                topic, parts=WIDE_PARTITIONS if topic == "wide" else OLD_PARTITIONS, keyed=True,
+                secs=600, configs="segment.bytes=33554432",
                 records=BYTES_PER_SECOND * run.seconds // 1024))
         for name in names:
             found[name] = beside(site, CASES[name])
