@@ -58,7 +58,8 @@ static bool decode_block(struct inflate_state *state, const uint8_t *end_of_room
 static bool decode_blocks(struct inflate_state *state, z_stream *judge, struct esk_slice input,
                           const uint8_t *end_of_room) {
     size_t bit = HEADER_BYTES * 8;
-    for (size_t left = input.size / BLOCK_BYTES_MIN; left > 0; left--) {
+    /* Go's compressor appends an empty block. */
+    for (size_t left = input.size / BLOCK_BYTES_MIN + 1; left > 0; left--) {
         if (bit / 8 >= input.size - TRAILER_BYTES || !has_valid_header(judge, input, bit)) {
             return false;
         }
