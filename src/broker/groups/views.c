@@ -5,6 +5,8 @@
 #include "broker/groups/views.h"
 
 #include "base/map_scan.h"
+#include "base/min_max.h"
+#include "base/prefetch.h"
 #include "broker/access/authorizer.h"
 #include "broker/core/steps.h"
 #include "broker/groups/forward_private.h"
@@ -17,7 +19,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PREFETCH_GROUPS 6 /* How far a listing looks ahead. */
+#define PREFETCH_COMMITS 8 /* Longer arrays are read ahead by the processor itself. */
 
 struct viewing {
     const struct esk_broker_shard *shard;
@@ -469,13 +471,33 @@ static bool goes_with_its_topics(const struct esk_broker_shard *shard,
                eski_consumer_group_find(shard, esk_consumer_group_name(state)));
 }
 
-/* Many groups do not fit into the processor's cache, and a listing would wait for each in turn. */
-static void prefetch_group(const struct esk_consumer_group_state *state) {
-    __builtin_prefetch(&state->generation);
-    __builtin_prefetch(&state->commits);
-    __builtin_prefetch(&state->is_queue);
-    __builtin_prefetch(&state->name_size);
-    __builtin_prefetch(state->name);
+/* Asks for what later groups need: the state of one, the commits of a nearer one, and the topics of
+ * the next. */
+static void prefetch_groups(const struct eski_consumer_group_scan *scan,
+                            const struct esk_offsets *offsets, size_t index) {
+    const struct esk_view_scope *scope = &scan->listing->scope;
+    if (index + ESK_PREFETCH_ITEMS >= offsets->group_names.count) {
+        return;
+    }
+    const struct esk_consumer_group_state *far =
+        esk_offsets_group_at(offsets, index + ESK_PREFETCH_ITEMS);
+    esk_prefetch(far, offsetof(struct esk_consumer_group_state, windows));
+    esk_prefetch(&far->name_size, ESK_CACHE_LINE_BYTES);
+    if (!scope->topics && !scope->offsets) {
+        return;
+    }
+    const struct esk_commits *commits = &esk_offsets_group_at(offsets, index + 2)->commits;
+    esk_prefetch(commits->items,
+                 ESK_MIN(commits->count, (size_t)PREFETCH_COMMITS) * sizeof(*commits->items));
+    commits = &esk_offsets_group_at(offsets, index + 1)->commits;
+    for (size_t i = 0; i < commits->count && i < PREFETCH_COMMITS; i++) {
+        const struct esk_topic *topic =
+            esk_catalogue_topic(&scan->shard->catalogue, commits->items[i].topic);
+        if (topic != NULL) {
+            __builtin_prefetch(&topic->serving);
+            esk_prefetch(&topic->name_size, ESK_CACHE_LINE_BYTES);
+        }
+    }
 }
 
 /* Returns whether groups are left for the next step. */
@@ -485,9 +507,7 @@ static bool list_stored(struct eski_consumer_group_scan *scan) {
     for (size_t i = esk_sorted_names_after(&offsets->group_names, scan->last_stored); i < count;
          i++) {
         const struct esk_consumer_group_state *state = esk_offsets_group_at(offsets, i);
-        if (i + PREFETCH_GROUPS < count) {
-            prefetch_group(esk_offsets_group_at(offsets, i + PREFETCH_GROUPS));
-        }
+        prefetch_groups(scan, offsets, i);
         if (!goes_with_its_topics(scan->shard, state)) {
             list_group(scan, esk_consumer_group_name(state), state);
         }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Looks up topics in the catalogue, and describes a topic with the stats of its partitions. */
 #include "broker/core/broker_private.h"
+#include "base/prefetch.h"
 #include "broker/topics/partition_stats.h"
 #include "broker/topics/topics.h"
 #include "model/names.h"
@@ -79,6 +80,9 @@ void esk_broker_topic_each(const struct esk_broker_shard *shard,
     size_t count;
     const struct esk_topic **topics = esk_catalogue_sorted(&shard->catalogue, &count);
     for (size_t i = 0; i < count; i++) {
+        if (i + ESK_PREFETCH_ITEMS < count) {
+            esk_prefetch(topics[i + ESK_PREFETCH_ITEMS], sizeof(struct esk_topic) + 1);
+        }
         struct esk_topic_view view;
         view_topic(topics[i], &view);
         visit(context, &view);
