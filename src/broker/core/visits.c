@@ -3,6 +3,7 @@
 #include "broker/core/visits_private.h"
 
 #include "base/assert.h"
+#include "broker/rpc/rpc_private.h"
 #include "partition/write_caching.h"
 
 #include <stdlib.h>
@@ -21,6 +22,15 @@ struct eski_visit {
 static uint32_t visit_count(const struct eski_visits *visits) {
     const struct esk_broker *broker = visits->home->broker;
     return visits->reaches_all ? broker->shard_count : broker->journal_count;
+}
+
+static void post_visit(struct eski_visit *visit, struct esk_broker_shard *from,
+                       struct esk_broker_shard *to, void (*run)(struct esk_mail *mail)) {
+    if (visit->visits->is_bundled) {
+        eski_post_bundled(from, to, &visit->mail, run);
+    } else {
+        eski_post(to, &visit->mail, run);
+    }
 }
 
 static void home_run(struct esk_mail *mail) {
@@ -44,7 +54,7 @@ static void visit_run(struct esk_mail *mail) {
             visit++;
             eski_post(visit->shard, &visit->mail, visit_run);
         } else {
-            eski_post(visits->home, mail, home_run);
+            post_visit(visit, shard, visits->home, home_run);
         }
         break;
     case ESKI_VISIT_AGAIN:
@@ -103,6 +113,6 @@ void eski_visits_start(struct eski_visits *visits) {
         mails[i].shard = &broker->shards[i];
     }
     for (uint32_t i = 0; i < first_ones; i++) {
-        eski_post(mails[i].shard, &mails[i].mail, visit_run);
+        post_visit(&mails[i], visits->home, mails[i].shard, visit_run);
     }
 }

@@ -23,6 +23,7 @@ struct eski_visits {
     /* Visits the shards one after another from shard 0, so `visit` may write shared data. */
     bool one_by_one;
     bool reaches_all; /* Also visits the shards without a journal. */
+    bool is_bundled;  /* Shares its changes of thread with other work; see rpc/bundle.c. */
     /* Internal state: */
     struct eski_visit *mails; /* Indexed by shard. */
     uint32_t waiting;

@@ -517,7 +517,8 @@ void esk_broker_query_offsets(struct esk_broker_shard *shard, struct esk_offset_
         esk_rpc_round_start(shard, &round->rpcs);
         return;
     }
-    round->visits = (struct eski_visits){.home = shard, .visit = query_some, .done = all_queried};
+    round->visits = (struct eski_visits){
+        .home = shard, .visit = query_some, .done = all_queried, .is_bundled = true};
     eski_visits_start(&round->visits);
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Looks up topics in the catalogue, and describes a topic with the stats of its partitions. */
-#include "broker/core/broker_private.h"
 #include "base/prefetch.h"
+#include "broker/core/broker_private.h"
 #include "broker/topics/partition_stats.h"
 #include "broker/topics/topics.h"
 #include "model/names.h"
