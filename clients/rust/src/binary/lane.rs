@@ -6,75 +6,42 @@
 //! lane's sequence is in doubt, so the lane goes on under the next producer id (its *epoch*). A
 //! request that the broker refuses for its contents is halved, until the bad record fails alone.
 use super::ErrorKind::{Broker, Invalid, SequenceGap, SequenceTooLow, Timeout, TooLarge};
-use super::driver::Link;
+use super::delivery::{Outcome, Sheet};
+use super::driver::{Link, REQUESTS_MAX};
+use super::tray::Entry;
 use super::wire::{self, Put};
 use super::{Answer, Error, Record, Result, Written};
 use std::collections::VecDeque;
-use std::pin::Pin;
-use std::sync::atomic::{
-    AtomicBool,
-    Ordering::{Acquire, Release},
-};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
-use std::task::{Context, Poll, Waker};
-use std::time::Instant;
+use std::task::Waker;
+use std::{ops::Range, sync::Arc, time::Instant};
 
 const BATCH_BYTES_MAX: usize = 1 << 20;
 const BATCH_RECORDS_MAX: usize = 4096;
+const SPARE_BYTES_MAX: usize = 128 << 10;
 /// What a record takes besides its bytes: its positions, its waker and its result.
-const RECORD_OVERHEAD_BYTES: usize = 96;
+pub const RECORD_OVERHEAD_BYTES: usize = 96;
 
-/// The results of a batch, and the tasks that await them.
-#[derive(Default)]
-pub struct Outcome {
-    results: OnceLock<Vec<Result<Written>>>,
-    wakers: Mutex<Vec<Waker>>,
-    /// A task has taken the wakers, so the others need no lock.
-    is_relayed: AtomicBool,
+/// A record in a tray's bytes, written for the lowest opcode that can carry it.
+pub struct Encoded {
+    range: Range<usize>,
+    /// The position of its sequence, which follows its partition.
+    sequence_at: usize,
+    opcode: u8,
+    pub has_idempotency_key: bool,
 }
 
-impl Outcome {
-    pub fn wakers(&self) -> MutexGuard<'_, Vec<Waker>> {
-        self.wakers.lock().expect("nothing panics with the wakers")
+impl Encoded {
+    #[inline]
+    pub fn new(record: &Record, bytes: &mut Vec<u8>) -> Self {
+        let (start, opcode) = (bytes.len(), record.opcode());
+        let sequence_at = record.write(bytes, opcode);
+        let has_idempotency_key = record.idempotency_key.is_some();
+        Self { range: start..bytes.len(), sequence_at, opcode, has_idempotency_key }
     }
 }
 
-/// The result of a buffered record. The record is sent even if this is dropped.
-pub struct Delivery {
-    outcome: Arc<Outcome>,
-    index: usize,
-    /// Its place among the outcome's wakers.
-    slot: Option<usize>,
-}
-
-impl Future for Delivery {
-    type Output = Result<Written>;
-    fn poll(self: Pin<&mut Self>, context: &mut Context) -> Poll<Self::Output> {
-        let this = self.get_mut();
-        if this.outcome.is_relayed.load(Acquire)
-            && let Some(results) = this.outcome.results.get()
-        {
-            return Poll::Ready(results[this.index].clone());
-        }
-        let mut wakers = this.outcome.wakers();
-        let Some(results) = this.outcome.results.get() else {
-            match this.slot {
-                Some(slot) => wakers[slot].clone_from(context.waker()),
-                None => {
-                    this.slot = Some(wakers.len());
-                    wakers.push(context.waker().clone());
-                }
-            }
-            return Poll::Pending;
-        };
-        // Waking a task from another thread costs a system call, so the first task wakes the others.
-        let others = std::mem::take(&mut *wakers);
-        drop(wakers);
-        this.outcome.is_relayed.store(true, Release);
-        others.into_iter().for_each(Waker::wake);
-        Poll::Ready(results[this.index].clone())
-    }
-}
+/// The buffers of ended batches. The allocator would return them to the system each time.
+pub type Spares = Vec<Vec<u8>>;
 
 pub struct Batch {
     opcode: u8,
@@ -84,9 +51,13 @@ pub struct Batch {
     /// For each record: the positions of its start and of its sequence.
     records: Vec<(usize, usize)>,
     /// Of the records that have ended, which are the first ones.
-    results: Vec<Result<Written>>,
+    results: Vec<std::result::Result<Written, Arc<Error>>>,
+    /// The tasks that have awaited their record since they added it.
+    wakers: Vec<Waker>,
     is_sealed: bool,
     pub outcome: Arc<Outcome>,
+    /// The outcome's index on the last sheet that has it.
+    number: usize,
     pub created: Instant,
     pub is_urgent: bool,
 }
@@ -96,15 +67,41 @@ impl Batch {
         self.bytes.len() + self.records.len() * RECORD_OVERHEAD_BYTES
     }
 
-    pub fn last_delivery(&self) -> Delivery {
-        Delivery { outcome: self.outcome.clone(), index: self.records.len() - 1, slot: None }
+    pub fn first_error(&self) -> Option<Error> {
+        self.results.iter().find_map(|result| result.as_ref().err()).map(|error| (**error).clone())
     }
 
-    /// Publishes the results, and returns the first error among them.
-    pub fn publish(&mut self) -> Option<Error> {
-        let error = self.results.iter().find_map(|result| result.as_ref().err()).cloned();
-        let _ = self.outcome.results.set(std::mem::take(&mut self.results));
-        error
+    /// Publishes the results, and returns the tasks that await them.
+    pub fn publish(mut self, spares: &mut Spares) -> Vec<Waker> {
+        if self.bytes.capacity() <= SPARE_BYTES_MAX && spares.len() < REQUESTS_MAX {
+            self.bytes.clear();
+            spares.push(self.bytes);
+        }
+        self.outcome.set(self.results, &mut self.wakers);
+        self.wakers
+    }
+
+    /// Copies a record from a tray's bytes, and returns its place for the sheet.
+    pub fn add(
+        &mut self,
+        entry: &mut Entry,
+        tray: &[u8],
+        partition: u32,
+        sheet: &mut Sheet,
+    ) -> (u32, u32) {
+        let Encoded { range, sequence_at, opcode, .. } = &entry.record;
+        let start = self.bytes.len();
+        let at = start + sequence_at - range.start;
+        self.bytes.bytes(&tray[range.clone()])[at - 4..at]
+            .copy_from_slice(&partition.to_be_bytes());
+        Record::default().write_rest(&mut self.bytes, *opcode, self.opcode);
+        self.records.push((start, at));
+        self.wakers.extend(entry.waker.take());
+        if !sheet.outcomes.get(self.number).is_some_and(|own| Arc::ptr_eq(own, &self.outcome)) {
+            self.number = sheet.outcomes.len();
+            sheet.outcomes.push(self.outcome.clone());
+        }
+        (self.number as u32, self.records.len() as u32 - 1)
     }
 }
 
@@ -122,45 +119,46 @@ pub struct Lane {
     /// The most records for the next request, while a bad record is sought.
     count_max: Option<usize>,
     is_uncertain: bool,
-    /// The bytes and records that the next batch has room for at first.
-    last_size: (usize, usize),
+    /// The records that the next batch has room for at first.
+    last_count: usize,
 }
 
 impl Lane {
-    pub fn is_open_for(&self, record: &Record) -> bool {
+    pub fn is_open_for(&self, record: &Encoded) -> bool {
         self.batches.back().is_some_and(|batch| {
             !batch.is_sealed
-                && batch.opcode >= record.opcode()
-                && batch.has_keys == record.idempotency_key.is_some()
+                && batch.opcode >= record.opcode
+                && batch.has_keys == record.has_idempotency_key
                 && batch.records.len() < BATCH_RECORDS_MAX
-                && batch.bytes.len() + record.value.len() < BATCH_BYTES_MAX
+                && batch.bytes.len() + record.range.len() < BATCH_BYTES_MAX
         })
     }
 
-    /// Returns the record's delivery, and the memory that it has taken.
-    pub fn add(&mut self, record: &Record) -> (Delivery, usize) {
+    /// Returns the batch that takes the record. `created` is the time of a new one.
+    pub fn batch_for(
+        &mut self,
+        record: &Encoded,
+        created: Instant,
+        spares: &mut Spares,
+    ) -> &mut Batch {
         if !self.is_open_for(record) {
             // A mix of forms would otherwise start a batch for each richer record.
             let open = self.batches.back().filter(|batch| !batch.is_sealed);
             self.batches.push_back(Batch {
-                opcode: open.map_or(0, |batch| batch.opcode).max(record.opcode()),
-                has_keys: record.idempotency_key.is_some(),
-                bytes: Vec::with_capacity(self.last_size.0),
-                records: Vec::with_capacity(self.last_size.1),
+                opcode: open.map_or(0, |batch| batch.opcode).max(record.opcode),
+                has_keys: record.has_idempotency_key,
+                bytes: spares.pop().unwrap_or_default(),
+                records: Vec::with_capacity(self.last_count),
                 results: Vec::new(),
+                wakers: Vec::with_capacity(self.last_count),
                 is_sealed: false,
-                outcome: Arc::new(Outcome {
-                    wakers: Vec::with_capacity(self.last_size.1).into(),
-                    ..Outcome::default()
-                }),
-                created: Instant::now(),
+                outcome: Outcome::new(),
+                number: 0,
+                created,
                 is_urgent: false,
             });
         }
-        let batch = self.batches.back_mut().expect("there is an open batch");
-        let (start, before) = (batch.bytes.len(), batch.memory_bytes());
-        batch.records.push((start, record.write(&mut batch.bytes, batch.opcode)));
-        (batch.last_delivery(), batch.memory_bytes() - before)
+        self.batches.back_mut().expect("there is an open batch")
     }
 
     /// Submits the next records of the first batch.
@@ -168,7 +166,7 @@ impl Lane {
         let batch = &mut self.batches[0];
         let first = batch.results.len();
         batch.is_sealed = true;
-        self.last_size = (batch.bytes.len().min(64 << 10), batch.records.len().min(512));
+        self.last_count = batch.records.len().min(512);
         if self.count == 0 {
             self.count = (batch.records.len() - first).min(self.count_max.unwrap_or(usize::MAX));
         }
@@ -185,7 +183,7 @@ impl Lane {
     }
 
     /// Ends the current request, with a result for each of its records.
-    fn settle(&mut self, results: impl Iterator<Item = Result<Written>>) {
+    fn settle(&mut self, results: impl Iterator<Item = std::result::Result<Written, Arc<Error>>>) {
         self.batches[0].results.extend(results);
         (self.count, self.failures, self.is_uncertain, self.last_error) = (0, 0, false, None);
     }
@@ -202,7 +200,7 @@ impl Lane {
             error = error.in_doubt();
             (self.epoch, self.sequence) = (self.epoch + 1, 0);
         }
-        self.settle(std::iter::repeat_n(Err(error), self.count));
+        self.settle(std::iter::repeat_n(Err(error.into()), self.count));
     }
 
     /// Fails the first batch, which is not in flight, because its time is over.
@@ -217,7 +215,7 @@ impl Lane {
         self.fail(error.clone());
         (self.failures, self.last_error) = (failures, last_error);
         let batch = &mut self.batches[0];
-        batch.results.resize(batch.records.len(), Err(error));
+        batch.results.resize(batch.records.len(), Err(error.into()));
     }
 
     pub fn take<R>(&mut self, link: &Link<R>, partition: u32, answer: Result<Answer>) {

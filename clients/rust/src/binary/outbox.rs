@@ -1,27 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The state of a producer: its topics with their lanes, and the tasks that wait to add a record.
-use super::ErrorKind::{Closed, Invalid, Unavailable};
-use super::driver::{Link, Machine, REQUESTS_MAX, Shared};
-use super::lane::{Delivery, Lane, Outcome};
+mod waiter;
+
+use super::ErrorKind::{Invalid, Unavailable};
+use super::delivery::{Delivery, Outcome, Relay, Sheet};
+use super::driver::{Link, Machine, REQUESTS_MAX};
+use super::lane::{Encoded, Lane, Spares};
 use super::numbering::random_id;
 use super::options::FOREVER;
+use super::tray::{Route, Trays};
 use super::wire::{self, Put, Reader};
 use super::{Answer, Error, Partitioner, ProducerOptions, Record, Result};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker};
+use std::task::Waker;
 use std::time::{Duration, Instant};
+pub use waiter::Waiter;
 
 /// So long an added partition may go unnoticed.
 const LAYOUT_INTERVAL: Duration = Duration::from_secs(2);
-/// A topic may change its hash until its first key, so that key needs a layout as fresh as this.
-const FRESH: Duration = Duration::from_millis(100);
 /// After this time without a record, a topic's layout is no longer followed.
 const UNUSED: Duration = Duration::from_secs(300);
-/// If a batch's first task has not woken the others by then, the thread does.
+/// If the task that was woken has not woken the others by then, the thread does.
 const RELAY: Duration = Duration::from_millis(10);
 /// A broker that has stored nothing for so long, and is unavailable, is left for another.
 const PATIENCE: Duration = Duration::from_secs(2);
+/// The memory that a tray gets at a time.
+const CREDIT_BYTES: usize = 64 << 10;
 /// The lane of records that the broker routes by their idempotency key.
 const ANY_PARTITION: u32 = u32::MAX;
 
@@ -33,7 +38,7 @@ struct Layout {
 }
 
 struct Topic {
-    name: String,
+    name: Arc<str>,
     lanes: BTreeMap<u32, Lane>,
     layout: Option<Layout>,
     /// When to ask for the layout; `None` while a request is out, or the topic is unused.
@@ -55,27 +60,23 @@ struct Topic {
 }
 
 impl Topic {
-    fn route(&mut self, layout: Layout, record: &Record) -> Result<u32> {
-        self.has_keys |= record.key.is_some();
-        match (record.partition, record.key) {
-            (Some(partition), _) => Ok(partition),
-            (None, Some(key)) => layout.partitioner.checked_partition_of(key, layout.count),
-            (None, None) if record.idempotency_key.is_some() => Ok(ANY_PARTITION),
-            (None, None) => {
-                self.turn %= layout.count;
-                if !self.lanes.get(&self.turn).is_some_and(|lane| lane.is_open_for(record)) {
-                    let is_sound = |next: &u32| {
-                        self.lanes
-                            .get(next)
-                            .is_none_or(|lane| lane.failures == 0 || lane.batches.is_empty())
-                    };
-                    let mut others =
-                        (1..=layout.count).map(|step| (self.turn + step) % layout.count);
-                    self.turn = others.find(is_sound).unwrap_or(self.turn);
-                }
-                Ok(self.turn)
-            }
+    /// Returns the lane of a record that has neither a key nor a partition.
+    fn choose(&mut self, record: &Encoded) -> u32 {
+        if record.has_idempotency_key {
+            return ANY_PARTITION;
         }
+        let count = self.layout.map_or(1, |layout| layout.count);
+        self.turn %= count;
+        if !self.lanes.get(&self.turn).is_some_and(|lane| lane.is_open_for(record)) {
+            let is_sound = |next: &u32| {
+                self.lanes
+                    .get(next)
+                    .is_none_or(|lane| lane.failures == 0 || lane.batches.is_empty())
+            };
+            let mut others = (1..=count).map(|step| (self.turn + step) % count);
+            self.turn = others.find(is_sound).unwrap_or(self.turn);
+        }
+        self.turn
     }
 }
 
@@ -91,148 +92,27 @@ pub struct Outbox {
     topics: Vec<Topic>,
     /// The lanes that have batches, and no request in flight.
     ready: VecDeque<(usize, u32)>,
-    /// The thread will look at `ready` within the linger time.
-    is_lingering: bool,
+    pub trays: Arc<Trays>,
+    /// The trays that have records, and the time of the first.
+    open_trays: Vec<usize>,
+    opened: Instant,
+    /// The part of `used_bytes` that the trays have, for records and as credit.
+    tray_bytes: usize,
+    spares: Spares,
     retries_in_flight: usize,
     used_bytes: usize,
     /// The tasks that wait for room, in the order of their arrival.
     queue: BTreeMap<u64, Waker>,
     arrivals: u64,
-    relays: VecDeque<(Instant, Arc<Outcome>)>,
+    relay: Arc<Relay>,
+    /// The tasks that await collected slips. The thread's next turn wakes them.
+    wakers: Vec<Waker>,
+    /// When the thread takes over the relay.
+    relay_due: Option<Instant>,
     last_stored: Instant,
     is_stopping: bool,
     pub is_closed: bool,
     pub failure: Option<Error>,
-}
-
-/// A task that adds a record. It may have to wait for the topic's layout, and then for room.
-pub struct Waiter<'a> {
-    shared: &'a Shared<Outbox>,
-    lookups: Option<u64>,
-    /// Its topic, and its place among that topic's waiters.
-    topic_place: Option<(usize, u64)>,
-    /// Its place in the queue for room.
-    place: Option<u64>,
-}
-
-impl<'a> Waiter<'a> {
-    pub fn new(shared: &'a Shared<Outbox>) -> Self {
-        Self { shared, lookups: None, topic_place: None, place: None }
-    }
-
-    pub fn poll_add(
-        &mut self,
-        context: &Context,
-        name: &str,
-        record: &Record,
-    ) -> Poll<Result<Delivery>> {
-        let numbered = record.sequence.map(|_| "a Producer numbers its records itself");
-        if let Some(problem) = record.problem().or(numbered) {
-            return Poll::Ready(Err(Invalid.with(format_args!("record: {problem}"))));
-        }
-        let had_place = self.place.is_some();
-        let added = self.try_add(context, name, record);
-        if added.is_ready() {
-            self.leave_queue();
-        }
-        if added.is_ready() || (self.place.is_some() && !had_place) {
-            self.leave_topic();
-        }
-        added
-    }
-
-    fn leave_topic(&mut self) {
-        let Some((number, place)) = self.topic_place.take() else { return };
-        let mut outbox = self.shared.lock();
-        let topic = &mut outbox.topics[number];
-        topic.waiters.remove(&place);
-        topic.stalled_since = None;
-        let next = topic.waiters.values().next().cloned();
-        drop(outbox);
-        next.into_iter().for_each(Waker::wake);
-    }
-
-    fn leave_queue(&mut self) {
-        let Some(place) = self.place.take() else { return };
-        let mut outbox = self.shared.lock();
-        outbox.queue.remove(&place);
-        let next = outbox.queue.values().next().cloned();
-        drop(outbox);
-        next.into_iter().for_each(Waker::wake);
-    }
-
-    fn try_add(
-        &mut self,
-        context: &Context,
-        name: &str,
-        record: &Record,
-    ) -> Poll<Result<Delivery>> {
-        let mut guard = self.shared.lock();
-        let outbox = &mut *guard;
-        if outbox.is_closed {
-            return Poll::Ready(Err(Closed.with("the producer is closed")));
-        }
-        let number = outbox.enter_topic(name)?;
-        let topic = &mut outbox.topics[number];
-        let was_answered = self.lookups.is_some_and(|lookups| lookups != topic.lookups);
-        if let (true, Some(error)) = (was_answered, &topic.error) {
-            return Poll::Ready(Err(error.clone()));
-        }
-        let needs_fresh = record.key.is_some() && !topic.has_keys && !was_answered;
-        let layout = topic.layout.filter(|layout| !needs_fresh || layout.time.elapsed() < FRESH);
-        let is_behind = self.place.is_none()
-            && topic
-                .waiters
-                .keys()
-                .next()
-                .is_some_and(|&first| self.topic_place.is_none_or(|(_, place)| first < place));
-        let Some(layout) = layout.filter(|_| !is_behind) else {
-            outbox.arrivals += 1;
-            let (_, place) = *self.topic_place.get_or_insert((number, outbox.arrivals));
-            topic.waiters.insert(place, context.waker().clone());
-            if layout.is_none() {
-                self.lookups = Some(topic.lookups);
-                topic.used = Instant::now();
-                topic.layout_due = Some(topic.used).filter(|_| !topic.is_asking);
-                self.shared.wake();
-            }
-            return Poll::Pending;
-        };
-        let is_first = outbox.queue.keys().next().is_none_or(|&first| Some(first) == self.place);
-        let has_room = outbox.used_bytes + record.value.len() <= outbox.options.buffer_bytes;
-        if !is_first || !(has_room || outbox.used_bytes == 0) {
-            outbox.arrivals += 1;
-            outbox
-                .queue
-                .insert(*self.place.get_or_insert(outbox.arrivals), context.waker().clone());
-            if is_first || outbox.queue.len() == 1 {
-                self.shared.wake();
-            }
-            return Poll::Pending;
-        }
-        let partition = topic.route(layout, record)?;
-        let lane = topic.lanes.entry(partition).or_default();
-        let before = lane.batches.len();
-        let (delivery, bytes) = lane.add(&Record { partition: Some(partition), ..*record });
-        outbox.used_bytes += bytes;
-        if before == 0 {
-            topic.used = lane.batches[0].created;
-            outbox.ready.push_back((number, partition));
-        }
-        let is_news = lane.batches.len() > before && (before > 0 || !outbox.is_lingering);
-        drop(guard);
-        if is_news {
-            self.shared.wake();
-        }
-        Poll::Ready(Ok(delivery))
-    }
-}
-
-impl Drop for Waiter<'_> {
-    fn drop(&mut self) {
-        self.leave_queue();
-        self.leave_topic();
-    }
 }
 
 impl Outbox {
@@ -245,12 +125,18 @@ impl Outbox {
             numbers: BTreeMap::new(),
             topics: Vec::new(),
             ready: VecDeque::new(),
-            is_lingering: false,
+            trays: Arc::default(),
+            open_trays: Vec::new(),
+            opened: Instant::now(),
+            tray_bytes: 0,
+            spares: Vec::new(),
             retries_in_flight: 0,
             used_bytes: 0,
             queue: BTreeMap::new(),
             arrivals: 0,
-            relays: VecDeque::new(),
+            relay: Arc::default(),
+            wakers: Vec::new(),
+            relay_due: None,
             last_stored: Instant::now(),
             is_stopping: false,
             is_closed: false,
@@ -284,12 +170,93 @@ impl Outbox {
         Ok(self.topics.len() - 1)
     }
 
-    /// Ends the linger time of all batches, and returns a delivery of each lane's last record.
-    pub fn expedite(&mut self) -> Vec<Delivery> {
+    /// Puts a record into this thread's tray. If no task waits, the tray may then take more records
+    /// of the topic by itself. Also returns whether the producer's thread needs a turn.
+    fn add(
+        &mut self,
+        number: usize,
+        layout: Layout,
+        record: &Record,
+        waker: Option<&Waker>,
+        is_alone: bool,
+    ) -> Result<(Delivery, bool)> {
+        let topic = &mut self.topics[number];
+        topic.has_keys |= record.key.is_some();
+        topic.used = Instant::now();
+        let Layout { partitioner, count, .. } = layout;
+        let route = Route { topic: number, partitioner, count, takes_keys: topic.has_keys };
+        let own = Trays::own_number();
+        let mut tray = self.trays.lock(own);
+        let before = tray.memory_bytes() + tray.credit;
+        let delivery = self.trays.add(&mut tray, route, record, waker)?;
+        if is_alone {
+            let room =
+                self.options.buffer_bytes.saturating_sub(self.used_bytes + record.value.len());
+            tray.credit = tray.credit.max(CREDIT_BYTES.min(room / 2));
+            tray.routes.insert(topic.name.clone(), route);
+        }
+        let taken = tray.memory_bytes() + tray.credit - before;
+        (self.used_bytes, self.tray_bytes) = (self.used_bytes + taken, self.tray_bytes + taken);
+        let is_first = self.open_trays.is_empty();
+        if is_first {
+            self.opened = topic.used;
+        }
+        if tray.entries.len() == 1 {
+            self.open_trays.push(own);
+        }
+        let is_full = tray.is_full();
+        drop(tray);
+        Ok((delivery, (is_full && self.collect()) || is_first))
+    }
+
+    /// Moves the trays' records to their lanes, and closes the trays. Returns whether there were any.
+    fn collect(&mut self) -> bool {
+        if self.open_trays.is_empty() {
+            return false;
+        }
+        let mut trays = Vec::from_iter(self.open_trays.drain(..).map(|own| self.trays.lock(own)));
+        // For each record: its order, its tray, its index there, and its place on the sheet.
+        let mut records = Vec::with_capacity(trays.iter().map(|tray| tray.entries.len()).sum());
+        for (number, tray) in trays.iter().enumerate() {
+            let rows = (0..).zip(&tray.entries).zip(records.len()..);
+            records.extend(
+                rows.map(|((index, entry), at)| (entry.order, number as u32, index as u32, at)),
+            );
+        }
+        records.sort_by_key(|record| record.0);
+        let places = vec![(0, 0); records.len()];
+        let mut sheet = Sheet { outcomes: Vec::new(), places, relay: self.relay.clone() };
+        self.used_bytes -= std::mem::take(&mut self.tray_bytes);
+        for (_, number, index, at) in records {
+            let tray = &mut *trays[number as usize];
+            let entry = &mut tray.entries[index as usize];
+            let topic = &mut self.topics[entry.topic];
+            let partition = entry.partition.unwrap_or_else(|| topic.choose(&entry.record));
+            let lane = topic.lanes.entry(partition).or_default();
+            if lane.batches.is_empty() {
+                self.ready.push_back((entry.topic, partition));
+            }
+            let batch = lane.batch_for(&entry.record, self.opened, &mut self.spares);
+            self.used_bytes -= batch.memory_bytes();
+            sheet.places[at] = batch.add(entry, &tray.bytes, partition, &mut sheet);
+            self.used_bytes += batch.memory_bytes();
+        }
+        let (sheet, mut first) = (Arc::new(sheet), 0);
+        for tray in &mut trays {
+            tray.slips.iter().for_each(|slip| slip.set((sheet.clone(), first), &mut self.wakers));
+            first += tray.entries.len();
+            tray.clear();
+        }
+        true
+    }
+
+    /// Ends the linger time of all batches, and returns the outcome of each lane's last one.
+    pub fn expedite(&mut self) -> Vec<Arc<Outcome>> {
+        self.collect();
         let lanes = self.topics.iter_mut().flat_map(|topic| topic.lanes.values_mut());
         Vec::from_iter(lanes.filter_map(|lane| lane.batches.back_mut()).map(|batch| {
             batch.is_urgent = true;
-            batch.last_delivery()
+            batch.outcome.clone()
         }))
     }
 
@@ -297,15 +264,19 @@ impl Outbox {
         self.topics[topic].lanes.get_mut(&partition).expect("lanes are never removed")
     }
 
+    fn wake(&mut self, link: &mut Link<Request>, wakers: Vec<Waker>) {
+        self.relay_due.take_if(|_| !self.relay.is_due());
+        link.wakers.extend(self.relay.pass(wakers));
+    }
+
     /// Publishes the lane's first batch if it has ended, and queues the lane if it has more to send.
     fn advance(&mut self, link: &mut Link<Request>, place: (usize, u32)) {
-        if let Some(mut batch) = self.lane(place).pop_ended() {
+        if let Some(batch) = self.lane(place).pop_ended() {
             self.used_bytes -= batch.memory_bytes();
-            let failure = batch.publish();
-            self.failure = self.failure.take().or(failure);
-            link.wakers.extend(batch.outcome.wakers().first().cloned());
+            self.failure = self.failure.take().or_else(|| batch.first_error());
+            let wakers = batch.publish(&mut self.spares);
+            self.wake(link, wakers);
             link.wakers.extend(self.queue.values().next().cloned());
-            self.relays.push_back((link.now + RELAY, batch.outcome));
         }
         if !self.lane(place).batches.is_empty() {
             self.ready.push_back(place);
@@ -313,6 +284,7 @@ impl Outbox {
     }
 
     fn take_layout(&mut self, link: &mut Link<Request>, number: usize, answer: Result<Answer>) {
+        self.collect(); // That ends the old routes.
         let topic = &mut self.topics[number];
         let layout = answer.and_then(|answer| {
             Reader::whole(&answer.into_payload(), |reader| {
@@ -367,7 +339,6 @@ impl Outbox {
 
     /// When one lane is due, all leave, so that they share a write here and a flush in the broker.
     fn is_any_due(&mut self, link: &mut Link<Request>) -> bool {
-        self.is_lingering = false;
         let is_pressed = self.is_closed || !self.queue.is_empty();
         self.ready.iter().any(|&(topic, partition)| {
             let lane = &self.topics[topic].lanes[&partition];
@@ -376,7 +347,6 @@ impl Outbox {
                 let is_allowed = self.retries_in_flight < REQUESTS_MAX / 2;
                 return is_allowed && lane.hold.is_none_or(|hold| link.has_reached(hold));
             }
-            self.is_lingering = true;
             let is_urgent = is_pressed || first.is_urgent || lane.batches.len() > 1;
             is_urgent || link.has_reached(first.created + self.options.linger)
         })
@@ -443,16 +413,22 @@ impl Machine for Outbox {
 
     fn step(&mut self, link: &mut Link<Request>) -> bool {
         self.ask_for_layouts(link);
+        if !self.open_trays.is_empty()
+            && (self.is_closed || link.has_reached(self.opened + self.options.linger))
+        {
+            self.collect();
+        }
         while !link.is_full() && self.is_any_due(link) {
+            self.collect();
             self.send_ready(link);
         }
-        self.is_lingering |= link.is_full(); // The next answer brings a turn.
+        let wakers = std::mem::take(&mut self.wakers);
+        self.wake(link, wakers);
         let goes_on = !self.is_stopping || self.used_bytes > 0;
-        while let Some((due, outcome)) = self.relays.front()
-            && (!goes_on || outcome.wakers().len() <= 1 || link.has_reached(*due))
+        if self.relay.is_due()
+            && (!goes_on || link.has_reached(*self.relay_due.get_or_insert(link.now + RELAY)))
         {
-            link.wakers.append(&mut outcome.wakers());
-            self.relays.pop_front();
+            link.wakers.append(&mut self.relay.take());
         }
         if self.is_closed {
             link.wakers.extend(self.queue.values().next().cloned());

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The producer as programs see it. outbox.rs routes its records, and lane.rs sends them.
+//! The producer as programs see it. Its records pass through tray.rs, outbox.rs and lane.rs, and
+//! their results through delivery.rs.
 use super::ErrorKind::Invalid;
+use super::delivery::{Delivery, ended};
 use super::driver::{self, Driver};
-use super::lane::Delivery;
 use super::outbox::{Outbox, Waiter};
+use super::tray::Trays;
 use super::{ClientOptions, Record, Result, Written};
-use std::{future::poll_fn, pin::Pin, sync::Arc, task::ready, time::Duration};
+use std::task::{Context, Poll, Waker, ready};
+use std::{future::poll_fn, pin::Pin, sync::Arc, time::Duration};
 
 /// How a [`Producer`] batches. Name the fields that differ, and end with `..Default::default()`.
 #[derive(Clone, Copy, Debug)]
@@ -28,6 +31,28 @@ impl Default for ProducerOptions {
     }
 }
 
+/// A record on its way into a tray, with its topic and, once it has had to ask the outbox, its waiter.
+type Adding<'a> = (Option<Waiter<'a>>, &'a str, Record<'a>);
+
+/// The state of a send. Thousands of tasks wait in it, and each of their cache lines is cold when
+/// they wake. The record is therefore in a box, whose memory the thread's next send reuses.
+enum Stage<'a> {
+    Adding(Box<Adding<'a>>),
+    Buffered(Delivery, [&'a [u8]; 3]),
+}
+
+/// Loads the first cache lines of a record's topic, key and value. A task that wakes is about to
+/// free or reuse them, and would otherwise wait for memory once for each line.
+#[inline]
+fn prefetch([topic, key, value]: &[&[u8]; 3]) {
+    let lines = [0, 64, 128, 192].map(|at| value.get(at).or(value.last()));
+    std::hint::black_box((
+        topic.first().copied(),
+        key.first().copied(),
+        lines.map(Option::<&u8>::copied),
+    ));
+}
+
 /// Sends records from any number of tasks or threads. Clones share one connection and one thread.
 ///
 /// Each record is stored once, and a partition's records keep their order, through any retries. A
@@ -35,7 +60,10 @@ impl Default for ProducerOptions {
 /// leaves open whether a record was stored. Dropping the last clone blocks until all records have
 /// their result.
 #[derive(Clone)]
-pub struct Producer(Arc<Driver<Outbox>>);
+pub struct Producer {
+    driver: Arc<Driver<Outbox>>,
+    trays: Arc<Trays>,
+}
 
 impl Producer {
     /// Blocks until it is connected; see [`PipelinedClient::connect`](super::PipelinedClient::connect).
@@ -53,8 +81,33 @@ impl Producer {
                 Invalid.with("producer_id must be None, because a Producer generates its own")
             );
         }
-        let driver = Driver::start(driver::connect(address, options)?, Outbox::new(batching))?;
-        Ok(Self(driver.into()))
+        let outbox = Outbox::new(batching);
+        let trays = outbox.trays.clone();
+        Ok(Self {
+            driver: Driver::start(driver::connect(address, options)?, outbox)?.into(),
+            trays,
+        })
+    }
+
+    /// Adds a record to this thread's tray, or else asks the outbox. See [`Trays::add`] for `waker`.
+    fn poll_add<'a>(
+        &'a self,
+        context: &Context,
+        (waiter, topic, record): &mut Adding<'a>,
+        waker: Option<&Waker>,
+    ) -> Poll<Result<Delivery>> {
+        let numbered = record.sequence.map(|_| "a Producer numbers its records itself");
+        if let Some(problem) = record.problem().or(numbered) {
+            return Poll::Ready(Err(Invalid.with(format_args!("record: {problem}"))));
+        }
+        if waiter.is_none() {
+            let mut tray = self.trays.lock(Trays::own_number());
+            if let Some(route) = tray.admit(topic, record) {
+                return Poll::Ready(self.trays.add(&mut tray, route, record, waker));
+            }
+        }
+        let waiter = waiter.get_or_insert_with(|| Waiter::new(&self.driver.shared));
+        waiter.poll_add(context, topic, record, waker)
     }
 
     /// Returns where the record is, once it is durable. Records are ordered by the first polls of
@@ -64,38 +117,43 @@ impl Producer {
         topic: &'a str,
         record: Record<'a>,
     ) -> impl Future<Output = Result<Written>> + 'a {
-        // Nested async functions would hold the record three times, in each of thousands of tasks.
-        let (mut waiter, mut delivery) = (Waiter::new(&self.0.shared), None);
-        poll_fn(move |context| {
-            let delivery = match &mut delivery {
-                Some(delivery) => delivery,
-                None => delivery.insert(ready!(waiter.poll_add(context, topic, &record))?),
-            };
-            Pin::new(delivery).poll(context)
+        let mut stage = Stage::Adding(Box::new((None, topic, record)));
+        poll_fn(move |context| match &mut stage {
+            Stage::Adding(adding) => {
+                let delivery = ready!(self.poll_add(context, adding, Some(context.waker())))?;
+                let (_, topic, record) = &**adding;
+                let parts = [topic.as_bytes(), record.key.unwrap_or_default(), record.value];
+                stage = Stage::Buffered(delivery, parts);
+                Poll::Pending
+            }
+            Stage::Buffered(delivery, parts) => {
+                prefetch(parts);
+                Pin::new(delivery).poll(context)
+            }
         })
     }
 
     /// Returns as soon as the record is buffered, so that one task can keep many records in flight.
     pub async fn enqueue(&self, topic: &str, record: Record<'_>) -> Result<Delivery> {
-        let mut waiter = Waiter::new(&self.0.shared);
-        poll_fn(|context| waiter.poll_add(context, topic, &record)).await
+        let mut adding = (None, topic, record);
+        poll_fn(|context| self.poll_add(context, &mut adding, None)).await
     }
 
     /// Sends the buffered records at once, and waits for their results. Returns the first error
     /// that any record has had since the last flush.
     pub async fn flush(&self) -> Result<()> {
-        let shared = &self.0.shared;
-        let deliveries = shared.lock().expedite();
+        let shared = &self.driver.shared;
+        let outcomes = shared.lock().expedite();
         shared.wake();
-        for delivery in deliveries {
-            let _ = delivery.await;
+        for outcome in outcomes {
+            ended(&outcome).await;
         }
         shared.lock().failure.take().map_or(Ok(()), Err)
     }
 
     /// Refuses further records, also those of the clones, and flushes.
     pub async fn close(self) -> Result<()> {
-        self.0.shared.lock().is_closed = true;
+        self.driver.shared.lock().is_closed = true;
         self.flush().await
     }
 }

@@ -98,7 +98,14 @@ impl<'a> Record<'a> {
         frame.nullable(self.key).nullable(Some(self.value)).u32(self.partition.unwrap_or(u32::MAX));
         let position = frame.len();
         frame.u64(self.sequence.unwrap_or(i64::MIN as u64));
-        if opcode != wire::PRODUCE {
+        self.write_rest(frame, wire::PRODUCE, opcode);
+        position
+    }
+
+    /// Appends the fields that a record has under `opcode`, but not under the lower opcode `has`.
+    #[inline]
+    pub(super) fn write_rest(&self, frame: &mut Vec<u8>, has: u8, opcode: u8) {
+        if has == wire::PRODUCE && opcode != has {
             let start = frame.len();
             frame.u32(0);
             for header in self.headers {
@@ -106,12 +113,11 @@ impl<'a> Record<'a> {
             }
             set_length(&mut frame[start..]);
         }
-        if opcode == wire::WRITE {
+        if opcode == wire::WRITE && opcode != has {
             frame.bytes(&[self.is_null.into()]).u64(self.timestamp_ms.unwrap_or(-1) as u64);
             frame.u64(self.delay.as_millis().try_into().unwrap_or(u64::MAX));
             frame.text(self.idempotency_key.unwrap_or_default());
         }
-        position
     }
 }
 

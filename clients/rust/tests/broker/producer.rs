@@ -107,3 +107,39 @@ fn sends_that_wait_for_a_new_topic_are_not_overtaken() {
     }
     assert!(sends.into_iter().map(|send| block_on(send).unwrap().offset).eq(0..20));
 }
+
+#[test]
+fn records_that_threads_add_in_turn_keep_their_order_and_their_forms() {
+    create("threads", 1, "");
+    let options = ProducerOptions { linger: Duration::from_secs(3600), ..Default::default() };
+    let producer = Producer::connect_with(&address(), ClientOptions::default(), options).unwrap();
+    let (deliveries, headers) = (std::sync::Mutex::new(Vec::new()), [Header::new("h", "1")]);
+    let turn = std::sync::Condvar::new();
+    let add_in_turn = |thread: usize| {
+        for number in (thread..600).step_by(3) {
+            let is_early = |all: &mut Vec<_>| all.len() < number;
+            let mut deliveries = turn.wait_while(deliveries.lock().unwrap(), is_early).unwrap();
+            let value = number.to_string();
+            let plain = Record::new(&value);
+            let forms = [plain, plain.key("k"), plain.headers(&headers), plain.timestamp_ms(5)];
+            let record = forms[number % 4];
+            deliveries.push(block_on(producer.enqueue("threads", record)).unwrap());
+            turn.notify_all();
+        }
+    };
+    std::thread::scope(|scope| {
+        (0..3).for_each(|thread| drop(scope.spawn(move || add_in_turn(thread))))
+    });
+    block_on(producer.flush()).unwrap();
+    let offsets =
+        deliveries.into_inner().unwrap().into_iter().map(|each| block_on(each).unwrap().offset);
+    assert!(offsets.eq(0..600));
+    let batch = client().fetch(Fetch::new("threads", 0, 0)).unwrap();
+    assert_eq!(batch.len(), 600);
+    for (number, message) in batch.iter().enumerate() {
+        assert_eq!(message.value, number.to_string().as_bytes());
+        let form =
+            [message.key.is_some(), message.headers().count() == 1, message.timestamp_ms == 5];
+        assert_eq!(form, [1, 2, 3].map(|form| number % 4 == form));
+    }
+}
