@@ -239,9 +239,18 @@ def test_commits_of_librdkafka_renew_a_session_only_after_a_heartbeat(make_broke
     assert (live.heartbeat(), other.heartbeat()) == (Errors.NONE, Errors.NONE)
 
 
+def writer_to(brokers, topic, writer):
+    """Has the process write a record, and returns the process if it chose the first broker."""
+    before = len(brokers[1].client().values(topic))
+    writer.stdin.write(b"one\n")
+    until(lambda: brokers[0].client().values(topic)
+          or len(brokers[1].client().values(topic)) > before)
+    return writer if brokers[0].client().values(topic) else None
+
+
 def test_esk_leaves_a_silent_server_before_its_timeout(make_broker):
     first, second = brokers = [make_broker("--bind-binary", "127.0.0.1:0") for _ in range(2)]
-    for broker, values in (first, "a"), (second, "ab"):
+    for broker, values in (first, "a"), (second, "xb"):
         broker.client().create_topic("t")
         broker.client().create_topic("out")
         broker.client().produce("t", *values)
@@ -255,12 +264,14 @@ def test_esk_leaves_a_silent_server_before_its_timeout(make_broker):
             stack.callback(process.kill)
             return process
 
-        readers = [start("consume", "t", "--follow", "--max", "2", *more)
-                   for more in ([], ["--binary"])]
-        assert all(reader.stdout.readline() for reader in readers)
-        writer = start("produce", "out")
-        writer.stdin.write(b"one\n")
-        until(lambda: first.client().values("out"))
+        def read_from(value, *more):
+            reader = start("consume", "t", "--follow", "--max", "2", *more)
+            return reader if reader.stdout.readline() == value else None
+
+        for more in [], ["--binary"]:  # esk begins with a random server.
+            until(lambda more=more: read_from(b"x\n", *more))
+        readers = [until(lambda more=more: read_from(b"a\n", *more)) for more in ([], ["--binary"])]
+        writer = until(lambda: writer_to(brokers, "out", start("produce", "out")))
         with frozen(first):
             writer.stdin.write(b"two\n")
             writer.stdin.close()
@@ -279,14 +290,16 @@ def test_esk_does_not_repeat_a_write_without_sequences_because_of_silence(make_b
     command = [esk_binary(), "--timeout", "1h", "--server", second.url, "--binary-server",
                ",".join(broker.door("binary") for broker in brokers), "produce", "t", "--binary"]
     with contextlib.ExitStack() as stack:
-        writer = stack.enter_context(subprocess.Popen(
-            command, stdin=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0))
-        stack.callback(writer.kill)
-        writer.stdin.write(b"one\n")
-        until(lambda: first.client().values("t"))
+        def start():
+            process = stack.enter_context(subprocess.Popen(
+                command, stdin=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0))
+            stack.callback(process.kill)
+            return process
+
+        writer = until(lambda: writer_to(brokers, "t", start()))
         with frozen(first):
             _, message = writer.communicate(b"two\n", TIMEOUT_S)
             subprocess.run(command, input=b"later\n", check=True, timeout=TIMEOUT_S)
     assert writer.returncode == 1
     assert b"does not respond" in message and b"but may have been written" in message
-    assert second.client().values("t") == ["later"]
+    assert [value for value in second.client().values("t") if value != "one"] == ["later"]

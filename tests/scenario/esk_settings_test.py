@@ -88,9 +88,11 @@ def test_the_nearest_server_is_asked_with_its_own_key(make_server, data_root, op
 def test_a_key_goes_to_several_servers_only_if_it_is_meant_for_all(make_server):
     one, two, stranger = make_server(), make_server(), make_server()
     variables = {"ESK_SERVER": f"{one.url}, {two.url}", "ESK_KEY": "k"}
+    keys = []
     for chosen in two.url, f"{two.url},{one.url}", f"{two.url},{stranger.url}":
         assert run("topic", "list", "--server", chosen, **variables).returncode == 0
-    assert two.keys == ["Bearer k", "Bearer k", None]
+        keys += [server.keys.pop() for server in (one, two, stranger) if server.keys]
+    assert keys == ["Bearer k", "Bearer k", None]
     for wrong, cause in [(f"{one.url},", "is not a server address"),
                          (",".join(65 * [one.url]), "than 64"),
                          (f"{one.url},{two.url.replace('http', 'https')}", "all http or")]:

@@ -16,6 +16,17 @@ static char *default_addresses(const struct esk_http_servers *servers) {
     return (char *)list.data;
 }
 
+/* Returns the comma-separated list, which it takes, with its first `count` addresses moved to the
+ * end. The caller frees the result. */
+static char *rotate(char *list, size_t count) {
+    for (char *comma; count > 0 && (comma = strchr(list, ',')); count--) {
+        char *rotated = esk_text_format("%s,%.*s", comma + 1, (int)(comma - list), list);
+        free(list);
+        list = rotated;
+    }
+    return list;
+}
+
 /* Returns the token of the login's session, which is opened over HTTP, or NULL. */
 static const char *session_token(const struct esk_session *session) {
     const char *user = session->settings.binary_identity.login;
@@ -39,10 +50,14 @@ void esk_binary_init(struct esk_binary *binary, const struct esk_session *sessio
     struct esk_client_options *options = &binary->options;
     binary->address = settings->binary_server ? esk_text_copy(settings->binary_server)
                                               : default_addresses(&session->servers);
+    binary->address =
+        rotate(binary->address, (size_t)(session->client.server - session->servers.items));
     esk_client_options_init(options);
     options->address = binary->address;
-    options->prefers_first_address = true; /* As with --server. */
     options->key = identity->key ? identity->key : session_token(session);
+    /* The node that was chosen for HTTP has the same place in both lists, and some sessions work
+     * only on the node that opened them. */
+    options->prefers_first_address = session->servers.count > 1 || options->key != identity->key;
     options->tls = session->client.server->is_secure;
     options->tls_ca_file = identity->ca;
     options->tls_insecure = identity->insecure;

@@ -9,6 +9,7 @@
 #include "esk/cli/help.h"
 #include "esk/cli/interrupt.h"
 #include "esk/cli/password.h"
+#include "esk/cli/random.h"
 #include "esk/cli/spellings.h"
 #include "esk/cli/unused_options.h"
 #include "esk/commands/commands.h"
@@ -203,7 +204,8 @@ static int run_command(struct esk_session *session, esk_command_function *functi
     if (prepare(session, function != esk_names, &error) != ESK_OK) {
         code = esk_print_error(ESK_EXIT_USAGE, "%s", error.text);
     } else {
-        esk_http_client_init(&session->client, session->servers.items,
+        const size_t first = esk_random_id() % session->servers.count;
+        esk_http_client_init(&session->client, &session->servers.items[first],
                              (uint32_t)session->settings.timeout_ms);
         session->document = esk_json_document_create();
         code = function(session);
