@@ -16,6 +16,9 @@ static void print(const char *topic, const struct esk_client_message *message) {
     struct esk_client_header header;
     printf("%s/%" PRIu32 " %" PRIu64 " %.*s", topic, message->partition, message->offset,
            (int)message->value_size, (const char *)message->value);
+    if (esk_client_value_is_null(message)) {
+        printf("(null)");
+    }
     for (size_t position = 0; esk_client_header_next(message, &position, &header);) {
         printf(" %.*s", (int)header.name_size, header.name);
         if (header.value) {

@@ -134,7 +134,7 @@ struct esk_client_message {
     int64_t timestamp_ms; /* When the broker received the record, in milliseconds since 1970. */
     const void *key;      /* NULL if the record has no key. */
     size_t key_size;
-    const void *value; /* Never NULL. */
+    const void *value; /* Never NULL; see esk_client_value_is_null. */
     size_t value_size;
     uint32_t partition;
     uint32_t headers_size; /* 0 if absent or not fetched; see esk_client_header_next. */

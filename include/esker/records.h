@@ -112,6 +112,11 @@ enum esk_client_code esk_pipeline_fetch(struct esk_pipeline *pipeline,
                                         esk_pipeline_callback *callback, void *context,
                                         struct esk_client_error *error);
 
+/* Returns whether a message's value is null, as in a tombstone, and not merely empty. The batch
+ * must still be valid. A fetch and a consumer can tell, but for a consume the result is always
+ * false. */
+bool esk_client_value_is_null(const struct esk_client_message *message);
+
 /* Gets the next header of a message, or returns false if none is left. The header is valid as long
  * as the message's batch.
  *

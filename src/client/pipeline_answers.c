@@ -118,6 +118,11 @@ static bool take_consumed(struct esk_pipeline *pipeline, struct eski_slot *slot,
     return true;
 }
 
+bool esk_client_value_is_null(const struct esk_client_message *message) {
+    /* The struct cannot grow, but the value's length precedes the value, still in wire format. */
+    return esk_load_u32((const uint8_t *)message->value - sizeof(uint32_t)) == ESK_ES01_VALUE_NULL;
+}
+
 bool esk_client_header_next(const struct esk_client_message *message, size_t *position,
                             struct esk_client_header *header) {
     if (*position >= message->headers_size) {

@@ -93,7 +93,7 @@ static void restart_sequences(struct esk_pipeline *pipeline) {
  * records a second time. */
 static void shorten_wait(struct eski_slot *slot) {
     if (slot->opcode == ESK_ES01_FETCH) {
-        esk_store_u32(slot->frame.data + slot->frame.size - ESK_ES01_WAIT_BYTES, 0);
+        esk_store_u32(slot->frame.data + slot->frame.size - ESK_ES01_WAIT_BYTES, ESK_ES01_NULLS);
         slot->compressed.size = 0;
     }
 }

@@ -330,7 +330,7 @@ static enum esk_client_code submit_read(struct esk_pipeline *pipeline, enum esk_
         begin_frame(slot, opcode, ESK_ES01_CONSUME_BYTES(consume.topic.size) + wait_bytes);
     at = esk_es01_consume_write(at, &consume);
     if (wait_bytes) {
-        esk_store_u32(at, read->wait_ms);
+        esk_store_u32(at, read->wait_ms | ESK_ES01_NULLS);
     }
     slot->record_count = read->max_records;
     slot->wait_ms = read->wait_ms;

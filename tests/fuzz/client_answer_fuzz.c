@@ -34,6 +34,7 @@ static void see(void *context, const struct esk_pipeline_answer *answer) {
         esk_buffer_u64(&seen->text, message->offset);
         esk_buffer_u64(&seen->text, message->key ? esk_hash64(message->key, message->key_size) : 0);
         esk_buffer_u64(&seen->text, esk_hash64(message->value, message->value_size));
+        ESK_ASSERT(!esk_client_value_is_null(message) || message->value_size == 0);
         struct esk_client_header header;
         size_t position = 0;
         while (esk_client_header_next(message, &position, &header)) {

@@ -83,8 +83,8 @@ static void check_fetched(struct esk_slice payload, uint8_t *out) {
     for (uint32_t i = 0; i < fetched.record_count; i++) {
         struct esk_es01_fetched_record record;
         esk_es01_fetched_record_read(&r, &record);
-        if (r.failed) {
-            return;
+        if (r.failed || esk_load_u32(record.value.data - 4) == ESK_ES01_VALUE_NULL) {
+            return; /* The writer has no null values. */
         }
         at = esk_es01_fetched_record_write(at, &record);
     }

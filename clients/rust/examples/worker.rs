@@ -18,7 +18,7 @@ fn work(consumer: &mut Consumer) -> es_broker::binary::Result<()> {
             {
                 return Err(error);
             }
-            let value = message.value.escape_ascii();
+            let value = if message.is_null { b"(null)" } else { message.value }.escape_ascii();
             print!("{topic}/{} {} {value}", message.partition, message.offset);
             for header in message.headers() {
                 print!(" {}", header.name.escape_ascii());

@@ -79,7 +79,7 @@ static bool shows_headers(const struct eski_es01_request *request) {
 
 static uint32_t value_length(const struct eski_es01_request *request) {
     const struct esk_slice value = request->walk.record.value;
-    return value.data == NULL && request->shows_nulls ? UINT32_MAX : (uint32_t)value.size;
+    return value.data == NULL && request->shows_nulls ? ESK_ES01_VALUE_NULL : (uint32_t)value.size;
 }
 
 /* Returns the headers of the walk's current record, in their stored encoding. */

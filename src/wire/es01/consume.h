@@ -30,6 +30,7 @@ uint8_t *esk_es01_consume_write(uint8_t *at, const struct esk_es01_consume *cons
 #define ESK_ES01_UNCOMMITTED 0x80000000u
 /* A flag in wait_ms: a null value gets the length -1 instead of 0. */
 #define ESK_ES01_NULLS 0x40000000u
+#define ESK_ES01_VALUE_NULL UINT32_MAX
 enum esk_err esk_es01_fetch_parse(struct esk_slice payload, struct esk_es01_consume *consume,
                                   uint32_t *wait_ms, struct esk_error *error);
 
@@ -63,7 +64,8 @@ static inline void esk_es01_fetched_write(uint8_t *at, const struct esk_es01_fet
     esk_store_u32(at + 16, fetched->record_count);
 }
 
-/* Reads the next record. As with esk_es01_record_read, check r->failed after the last record. */
+/* Reads the next record, and a null value as an empty one. As with esk_es01_record_read, check
+ * r->failed after the last record. */
 static inline void esk_es01_fetched_record_read(struct esk_reader *r,
                                                 struct esk_es01_fetched_record *record) {
     const uint8_t *span = esk_read_span(r, ESK_ES01_FETCHED_RECORD_HEAD_BYTES);
@@ -82,6 +84,7 @@ static inline void esk_es01_fetched_record_read(struct esk_reader *r,
     }
     span = esk_read_span(r, 4);
     size_t value_bytes = span ? esk_load_u32(span) : 0;
+    value_bytes = value_bytes == ESK_ES01_VALUE_NULL ? 0 : value_bytes;
     record->value = esk_slice(esk_read_span(r, value_bytes), value_bytes);
 }
 

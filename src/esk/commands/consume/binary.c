@@ -61,7 +61,8 @@ static int print_batch(struct eski_consume_state *consumer, struct eski_cursor *
             .offset = (int64_t)message->offset,
             .timestamp_ms = message->timestamp_ms,
             .key = esk_slice(message->key, message->key_size),
-            .value = esk_slice(message->value, message->value_size),
+            .value = esk_slice(esk_client_value_is_null(message) ? NULL : message->value,
+                               message->value_size),
             .key_format = consumer->printer.key_format,
         };
         if (shows_headers(consumer)) {
@@ -89,11 +90,11 @@ static enum esk_client_code read_batch(const struct eski_consume_state *consumer
                                     read->max_records, read->max_bytes, batch, error);
 }
 
-/* ES01 does not tell whether an empty value is a tombstone, but a dump must. */
+/* ES01 does not tell whether an empty value acts as a tombstone, but a dump must. */
 static bool is_ambiguous(const struct eski_consume_state *consumer,
                          const struct esk_client_batch *batch) {
     for (size_t i = 0; consumer->session->is_json && i < batch->count; i++) {
-        if (batch->messages[i].value_size == 0) {
+        if (batch->messages[i].value_size == 0 && !esk_client_value_is_null(&batch->messages[i])) {
             return true;
         }
     }
