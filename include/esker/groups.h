@@ -60,7 +60,8 @@ void esk_consumer_close(struct esk_consumer *consumer);
  * partition is read from the group's committed offset, or from its first record if there is no
  * commit. If no records arrive within wait_ms, the batch is empty and *topic is NULL. The batch is
  * valid until the next poll, and *topic until the consumer is closed. An error skips no records,
- * and the consumer may be polled again. */
+ * and the consumer may be polled again. A topic that is deleted is left out until it is created
+ * again, and ESK_CLIENT_NOT_FOUND means that no topic is left. */
 enum esk_client_code esk_consumer_poll(struct esk_consumer *consumer, uint32_t wait_ms,
                                        const char **topic, struct esk_client_batch *batch,
                                        struct esk_client_error *error);

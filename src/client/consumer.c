@@ -51,7 +51,8 @@ static bool next_chunk(struct esk_consumer *consumer,
         if (matches(assignment)) {
             chunk->assignments[chunk->count] = assignment;
             chunk->rows[chunk->count++] = (struct esk_es01_row){
-                assignment->topic, assignment->partition, .offset = assignment->position};
+                assignment->topic, assignment->partition, .offset = assignment->position,
+                .topic_id = consumer->topic_ids[assignment->topic]};
         }
     }
     return chunk->count > 0;
@@ -150,14 +151,14 @@ enum esk_client_code esk_consumer_poll(struct esk_consumer *consumer, uint32_t w
         bool is_new_round = consumer->next_assignment >= consumer->assignment_count;
         if (code == ESK_CLIENT_OK && is_new_round && !eski_consumer_release(consumer, false)) {
             uint64_t next_ns = ESK_MIN(until_ns, consumer->heartbeat_ns);
-            code = begin_round(consumer, ms_until(next_ns), error);
+            code = eski_consumer_excuse(consumer, begin_round(consumer, ms_until(next_ns), error));
             /* The wait may have outlasted the membership. */
             code = code ? code : eski_consumer_renew(consumer, error);
         }
         consumer->has_lost = false;
         consumer->has_offered_commit = eski_consumer_release(consumer, false);
         if (code == ESK_CLIENT_OK && !consumer->has_offered_commit) {
-            code = read_next(consumer, topic, batch, error);
+            code = eski_consumer_excuse(consumer, read_next(consumer, topic, batch, error));
         }
         if (code != ESK_CLIENT_OK) {
             /* Heartbeat next, because the group may have changed too. */

@@ -37,7 +37,9 @@ struct esk_consumer {
     uint64_t generation;          /* The group generation of `assignments`. */
     uint64_t released_generation; /* The last generation without revoked assignments. */
     uint64_t topic_ids[ESK_MEMBER_TOPICS_MAX]; /* A recreated topic has another id. */
-    bool has_lost;           /* Uncommitted records were lost since the last poll. */
+    bool is_missing[ESK_MEMBER_TOPICS_MAX];    /* The last sync did not find the topic. */
+    bool is_refused; /* The last join named a deleted topic, and a sync must find out which. */
+    bool has_lost;   /* Uncommitted records were lost since the last poll. */
     bool has_offered_commit; /* The last poll returned empty because of revoked assignments. */
     uint64_t heartbeat_interval_ns;
     uint64_t heartbeat_ns;               /* when the next heartbeat is due */
@@ -51,6 +53,9 @@ struct esk_consumer {
 /* Returns a query with the member's group, id, generation and topics. The opcode determines which
  * fields are encoded. */
 struct esk_es01_query eski_consumer_query(const struct esk_consumer *consumer, uint8_t opcode);
+/* Returns ESK_CLIENT_OK in place of the error for a deleted topic, as long as the member has other
+ * topics. The next heartbeat, which is then due, takes that topic out of the subscription. */
+enum esk_client_code eski_consumer_excuse(struct esk_consumer *consumer, enum esk_client_code code);
 /* Sends a heartbeat if one is due, and follows the group's changes. */
 enum esk_client_code eski_consumer_renew(struct esk_consumer *consumer,
                                          struct esk_client_error *error);

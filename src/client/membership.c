@@ -5,6 +5,7 @@
 #include "base/time_units.h"
 #include "client/consumer_private.h"
 
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -17,6 +18,7 @@
 #define HANDOVER_HEARTBEAT_MS 100 /* The interval while a partition is awaited. */
 #define JOINS_PER_CALL_MAX 3
 #define LEAVE_MS 1000
+#define NOT_FOUND_PAUSE_MS 20 /* The nodes do not all learn of a deletion at once. */
 
 struct esk_es01_query eski_consumer_query(const struct esk_consumer *consumer, uint8_t opcode) {
     struct esk_es01_query query = {
@@ -33,11 +35,32 @@ struct esk_es01_query eski_consumer_query(const struct esk_consumer *consumer, u
     return query;
 }
 
-static enum esk_client_code send_query(struct esk_consumer *consumer, uint8_t opcode,
-                                       struct esk_es01_query *reply,
-                                       struct esk_client_error *error) {
-    struct esk_es01_query query = eski_consumer_query(consumer, opcode);
-    return eski_client_query(consumer->client, &query, NULL, reply, error);
+static bool has_topic(const struct esk_consumer *consumer) {
+    return memchr(consumer->is_missing, false, consumer->topic_count) != NULL;
+}
+
+enum esk_client_code eski_consumer_excuse(struct esk_consumer *consumer,
+                                          enum esk_client_code code) {
+    if (code != ESK_CLIENT_NOT_FOUND || !consumer->member_id[0] || !has_topic(consumer)) {
+        return code;
+    }
+    (void)poll(NULL, 0, NOT_FOUND_PAUSE_MS);
+    consumer->heartbeat_ns = 0;
+    return ESK_CLIENT_OK;
+}
+
+/* Returns a join for the topics that exist, with their indexes in the subscription. If none exists,
+ * the join names them all, so that its error tells the program. */
+static struct esk_es01_query join_query(const struct esk_consumer *consumer, uint16_t *indexes) {
+    struct esk_es01_query query = eski_consumer_query(consumer, ESK_ES01_JOIN);
+    query.topic_count = 0;
+    for (uint16_t i = 0; i < consumer->topic_count; i++) {
+        if (!consumer->is_missing[i] || !has_topic(consumer)) {
+            indexes[query.topic_count] = i;
+            query.topics[query.topic_count++] = query.topics[i];
+        }
+    }
+    return query;
 }
 
 static int compare_assignments(const void *left, const void *right) {
@@ -46,17 +69,18 @@ static int compare_assignments(const void *left, const void *right) {
     return a->topic != b->topic ? a->topic - b->topic : (int)a->partition - (int)b->partition;
 }
 
-static enum esk_client_code read_assignments(const struct esk_consumer *consumer,
+static enum esk_client_code read_assignments(const uint16_t *indexes, uint32_t topic_count,
                                              const struct esk_es01_query *reply,
                                              struct eski_assignment *assignments,
                                              struct esk_client_error *error) {
     for (uint32_t i = 0; i < reply->row_count; i++) {
         struct esk_es01_row row = esk_es01_query_row(reply, i);
-        if (row.topic >= consumer->topic_count || row.partition >= ESK_TOPIC_PARTITIONS_MAX) {
+        if (row.topic >= topic_count || row.partition >= ESK_TOPIC_PARTITIONS_MAX) {
             return eski_client_protocol_error(error,
                                               "it assigns a partition of an unsubscribed topic");
         }
-        assignments[i] = (struct eski_assignment){.topic = row.topic, .partition = row.partition};
+        assignments[i] =
+            (struct eski_assignment){.topic = indexes[row.topic], .partition = row.partition};
     }
     qsort(assignments, reply->row_count, sizeof(*assignments), compare_assignments);
     return ESK_CLIENT_OK;
@@ -97,19 +121,6 @@ static void lose(struct esk_consumer *consumer, int topic) {
             consumer->has_lost |= assignment->is_to_commit;
             assignment->is_to_commit = false;
             assignment->state = assignment->state == ESKI_REVOKED ? ESKI_REVOKED : ESKI_AWAITED;
-        }
-    }
-}
-
-/* Reads a recreated topic from its start. The group's commits cannot be trusted, because this
- * member may have committed the old topic's offsets to the new topic. */
-static void start_over(struct esk_consumer *consumer, int topic) {
-    for (size_t i = 0; i < consumer->assignment_count; i++) {
-        struct eski_assignment *assignment = &consumer->assignments[i];
-        if (assignment->topic == topic && assignment->state != ESKI_AWAITED) {
-            consumer->has_lost |= assignment->is_to_commit;
-            assignment->is_to_commit = assignment->state == ESKI_READ;
-            assignment->position = assignment->high_watermark = 0;
         }
     }
 }
@@ -155,7 +166,10 @@ static void adopt(struct esk_consumer *consumer, struct eski_assignment *assignm
 
 static enum esk_client_code join(struct esk_consumer *consumer, struct esk_client_error *error) {
     struct esk_es01_query reply;
-    enum esk_client_code code = send_query(consumer, ESK_ES01_JOIN, &reply, error);
+    uint16_t indexes[ESK_MEMBER_TOPICS_MAX];
+    struct esk_es01_query query = join_query(consumer, indexes);
+    enum esk_client_code code = eski_client_query(consumer->client, &query, NULL, &reply, error);
+    consumer->is_refused = code == ESK_CLIENT_NOT_FOUND;
     if (code != ESK_CLIENT_OK) {
         return code;
     }
@@ -166,7 +180,7 @@ static enum esk_client_code join(struct esk_consumer *consumer, struct esk_clien
              (const char *)reply.member_id.data);
     struct eski_assignment *assignments =
         esk_alloc_zeroed(reply.row_count + consumer->assignment_count, sizeof(*assignments));
-    code = read_assignments(consumer, &reply, assignments, error);
+    code = read_assignments(indexes, query.topic_count, &reply, assignments, error);
     if (code != ESK_CLIENT_OK) {
         free(assignments);
         return code;
@@ -183,24 +197,32 @@ static enum esk_client_code join(struct esk_consumer *consumer, struct esk_clien
 static enum esk_client_code synchronize(struct esk_consumer *consumer,
                                         struct esk_client_error *error) {
     struct esk_es01_query reply;
-    enum esk_client_code code = send_query(consumer, ESK_ES01_SYNC, &reply, error);
+    struct esk_es01_query query = eski_consumer_query(consumer, ESK_ES01_SYNC);
+    if (consumer->is_refused && !has_topic(consumer)) {
+        query.member_id.size = 0; /* A member that cannot join must expire, or others await it. */
+    }
+    enum esk_client_code code = eski_client_query(consumer->client, &query, NULL, &reply, error);
     if (code != ESK_CLIENT_OK) {
         return code;
     }
+    consumer->is_refused = false;
+    consumer->is_joined &=
+        reply.status == ESK_ES01_MEMBER_OK || reply.status == ESK_ES01_MEMBER_HANDOVER;
     for (uint32_t i = 0; i < ESK_MIN(reply.row_count, consumer->topic_count); i++) {
         uint64_t id = esk_es01_query_row(&reply, i).topic_id;
         if (id > consumer->topic_ids[i]) { /* A lower id comes from a node that lags. */
-            bool is_owner = consumer->topic_ids[i] != 0 && reply.status != ESK_ES01_MEMBER_UNKNOWN;
-            (is_owner ? start_over : lose)(consumer, (int)i);
+            lose(consumer, (int)i);
             consumer->topic_ids[i] = id;
         }
+        consumer->is_joined &= consumer->is_missing[i] == (id == 0);
+        consumer->is_missing[i] = id == 0;
     }
     if (reply.status == ESK_ES01_MEMBER_UNKNOWN) {
         lose(consumer, -1);
     }
-    consumer->is_joined =
-        reply.status == ESK_ES01_MEMBER_OK || reply.status == ESK_ES01_MEMBER_HANDOVER;
-    return reply.status == ESK_ES01_MEMBER_OK ? begin_at_commits(consumer, error) : ESK_CLIENT_OK;
+    return consumer->is_joined && reply.status == ESK_ES01_MEMBER_OK
+               ? begin_at_commits(consumer, error)
+               : ESK_CLIENT_OK;
 }
 
 enum esk_client_code eski_consumer_renew(struct esk_consumer *consumer,
@@ -208,7 +230,8 @@ enum esk_client_code eski_consumer_renew(struct esk_consumer *consumer,
     if (eski_clock_ns() < consumer->heartbeat_ns) {
         return ESK_CLIENT_OK;
     }
-    enum esk_client_code code = consumer->is_joined ? synchronize(consumer, error) : ESK_CLIENT_OK;
+    enum esk_client_code code =
+        consumer->is_joined || consumer->is_refused ? synchronize(consumer, error) : ESK_CLIENT_OK;
     for (int i = 0; i < JOINS_PER_CALL_MAX && !consumer->is_joined && !code; i++) {
         code = join(consumer, error);
         code = code ? code : synchronize(consumer, error);
@@ -220,7 +243,7 @@ enum esk_client_code eski_consumer_renew(struct esk_consumer *consumer,
         }
     }
     consumer->heartbeat_ns = eski_clock_ns() + interval_ns;
-    return code;
+    return eski_consumer_excuse(consumer, code);
 }
 
 enum esk_client_code eski_consumer_check_loss(const struct esk_consumer *consumer,
@@ -272,9 +295,10 @@ void esk_consumer_close(struct esk_consumer *consumer) {
         return;
     }
     if (consumer->member_id[0]) { /* If the leave fails, the member's session expires. */
+        struct esk_es01_query query = eski_consumer_query(consumer, ESK_ES01_LEAVE);
         struct esk_es01_query reply;
         consumer->client->pipeline->request_timeout_ns = LEAVE_MS * ESK_NS_PER_MS;
-        (void)send_query(consumer, ESK_ES01_LEAVE, &reply, NULL);
+        (void)eski_client_query(consumer->client, &query, NULL, &reply, NULL);
     }
     esk_client_close(consumer->client);
     for (uint32_t i = 0; i < consumer->topic_count; i++) {

@@ -29,7 +29,7 @@ sys.path.append(str(ROOT / "tests" / "scenario"))
 library = importlib.import_module("client_library_test")
 groups = importlib.import_module("client_groups_test")
 globals().update({name: test for name, test in vars(groups).items() if name.startswith("test_")})
-# The crate's example ends when its background watch sees the deletion. tests/broker has this case.
+# The crate's example ends when its thread sees that no topic is left. tests/broker has this case.
 del globals()["test_a_late_commit_skips_nothing_of_a_recreated_topic"]
 appends = importlib.import_module("conditional_append_test")
 test_conditional_appends = (

@@ -95,7 +95,7 @@ def es01_seeds() -> dict[str, bytes]:
         "partitions": [(0x23, topic), (0x24, topic + struct.pack(">HIIHIQ", 0, 9, 1, 0, 0, 0))],
         "members": [(0x2C, topic), (0x2F, group + member),
                     (0x2D, topic + bytes(2) + group + member + bytes(16)),
-                    (0x2E, topic + bytes(2) + group + member + struct.pack(">IHIQ", 1, 0, 0, 0))],
+                    (0x2E, topic + bytes(2) + group + member + struct.pack(">I", 1) + bytes(22))],
         "jobs": [(0x2B, es01.produce_payload("t", ["v"])
                   + struct.pack(">IBqQ", 0, 0, 5, 1) + member),
                  (0x30, topic + group + struct.pack(">4I", 0, 9, 1, 99)),

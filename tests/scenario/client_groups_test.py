@@ -144,13 +144,52 @@ def test_a_late_commit_skips_nothing_of_a_recreated_topic(start, make_broker):
     worker.lines(2)  # Its output is now stuck within the batch.
     client.delete("/topics/t")
     client.create_topic("t")
-    client.produce("t", "new")
-    # The member's own commit for the old topic can arrive this late.
-    late = client.post("/groups/crew/commit", {"topic": "t", "partition": 0, "offset": 1})
-    assert late.status == 200
-    while (line := worker.lines(1)[0]).endswith("o"):
+    client.produce("t", *["new"] * 490)
+    while (line := worker.lines(1)[0]).endswith("o") or line.startswith("partitions"):
         pass
-    assert line == "t/0 0 new"
+    assert [line, *worker.lines(489)] == [f"t/0 {offset} new" for offset in range(490)]
+    worker.end()
+
+
+def test_a_deleted_topic_stops_no_other_and_is_read_when_it_returns(start, broker, client):
+    for topic in "a", "b":
+        client.create_topic(topic)
+    client.produce("a", *["o" * 1000] * 300)
+    client.produce("b", "before")
+    worker = start("worker", broker.door("binary"), "crew", "a", "b")
+    assert worker.lines(1) == ["partitions: 2"]
+    records = (line for line in iter(lambda: worker.lines(1)[0], None)
+               if not line.startswith("partitions") and not line.endswith("o"))
+    for offset in 1, 2:  # The member is first within a batch, and then waits for records.
+        client.delete("/topics/a")
+        client.produce("b", "after")
+        assert next(line for line in records if line != "b/0 0 before") == f"b/0 {offset} after"
+        await_commits(client, {"b": {"0": offset + 1}})
+        client.create_topic("a")
+        client.produce("a", "new")
+        assert next(records) == "a/0 0 new"
+
+
+def test_a_member_that_is_too_slow_drops_its_batch(start, broker, client):
+    client.create_topic("t")
+    client.produce("t", *["o" * 1000] * 400)
+    slow = start("worker", broker.door("binary"), "crew", "t")
+    assert slow.lines(2)[0] == "partitions: 1"  # Its output is then stuck within the batch.
+    other = start("worker", broker.door("binary"), "crew", "t")
+    while not other.lines(1)[0].startswith("t/0 399 "):
+        pass
+    other.end()
+    client.produce("t", "later")
+    printed = list(iter(lambda: slow.lines(1)[0], "t/0 400 later"))
+    assert len(printed) < 300  # keep_alive has reported the loss.
+    slow.end()
+
+
+def test_a_null_value_differs_from_an_empty_one(start, broker, client):
+    client.create_topic("t")
+    client.produce("t", *[{"value": value, "headers": {"h": "1"}} for value in (None, "", "v")])
+    worker = start("worker", broker.door("binary"), "crew", "t")
+    assert worker.lines(4)[1:] == ["t/0 0 (null) h=1", "t/0 1  h=1", "t/0 2 v h=1"]
     worker.end()
 
 

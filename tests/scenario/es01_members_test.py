@@ -80,7 +80,7 @@ def test_a_former_owner_can_raise_a_commit_but_not_lower_it(broker, client):
     assert commit(10, member_id=gone.id, generation=1) == (409, 100)
     assert commit(10, member_id=idle.id) == (409, 100)
     with pytest.raises(AssertionError, match="not held: the member no longer has t/0"):
-        gone.call(MEMBER_COMMIT, struct.pack(">IHIQ", 1, 0, 0, 10))
+        gone.call(MEMBER_COMMIT, struct.pack(">IHIQQ", 1, 0, 0, 10, 0))
     assert commit(101, member_id=gone.id) == (200, 101)
     assert commit(50, member_id=owner.id) == (200, 50)
     assert commit(5, member_id=None) == (200, 5)
@@ -88,10 +88,38 @@ def test_a_former_owner_can_raise_a_commit_but_not_lower_it(broker, client):
     # The late commit arrives while that of the owner is not durable yet.
     with Es01Client(broker.door("binary")) as door:
         requests = [door.start(MEMBER_COMMIT, topics("t") + text("g") + text(member.id)
-                               + struct.pack(">IHIQ", 1, 0, 0, offset))
+                               + struct.pack(">IHIQQ", 1, 0, 0, offset, 0))
                     for member, offset in ((owner, 200), (gone, 10))]
         assert [door.finish(request)[0] for request in requests] == [MEMBER_COMMIT | 0x80, 0xFF]
     assert client.get("/groups/g/offsets").json["offsets"] == {"t": {"0": 200}}
+
+
+def test_a_commit_reaches_only_the_topic_of_its_id(cluster):
+    client = cluster[1].client()
+
+    def call_at(node, opcode, rest):
+        with Es01Client(node.door("binary")) as door:
+            return call(door, opcode, topics("t", "kept") + text("g") + text("") + rest)
+
+    def commit(node, offset, *ids):
+        rows = (struct.pack(">HIQQ", number, 0, offset, each) for number, each in enumerate(ids))
+        call_at(node, MEMBER_COMMIT, struct.pack(">I", len(ids)) + b"".join(rows))
+        return client.get("/groups/g/offsets").json["offsets"]
+
+    def topic_ids():
+        return struct.unpack(">QQ", call_at(cluster[1], SYNC, bytes(16))[5:])
+
+    client.create_topic("t")
+    client.create_topic("kept")
+    old = topic_ids()
+    client.delete("/topics/t")
+    assert commit(cluster[1], 1, *old) == {"kept": {"0": 1}}
+    client.create_topic("t")
+    for offset, node in enumerate(cluster, start=2):  # Two of them forward the commit.
+        assert commit(node, offset, *old) == {"kept": {"0": offset}}
+    assert commit(cluster[1], 7, *topic_ids()) == {"t": {"0": 7}, "kept": {"0": 7}}
+    with pytest.raises(AssertionError, match="knows no topic 't' with the id"):
+        commit(cluster[1], 8, 2**40)
 
 
 def written(value="", is_null=0, timestamp_ms=-1, delay_ms=0, key="", header=(b"h", b"1"),

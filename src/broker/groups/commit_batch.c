@@ -160,10 +160,29 @@ static enum esk_err check_former_owner(struct plan *plan, const struct esk_topic
     return ESK_OK;
 }
 
+/* A topic's commits end with it, so an item for a deleted topic has succeeded. It neither reaches a
+ * new topic of that name nor fails the items of other topics. */
+static enum esk_err check_deleted(const struct plan *plan, const struct esk_commit_item *item,
+                                  struct esk_error *error) {
+    const struct esk_catalogue *catalogue = &plan->shard->catalogue;
+    const struct esk_topic *topic = esk_catalogue_topic(catalogue, item->topic_id);
+    if (topic != NULL ? topic->deleted : item->topic_id < catalogue->next_group) {
+        return ESK_OK;
+    }
+    return esk_fail(error, ESK_ERR_UNAVAILABLE,
+                    "the coordinator knows no topic '%.*s' with the id %" PRIu64
+                    "; sync, and commit again",
+                    (int)item->topic.size, (const char *)item->topic.data, item->topic_id);
+}
+
 static enum esk_err plan_item(struct plan *plan, struct esk_commit_item *item,
                               struct esk_error *error) {
     const struct esk_topic *topic = esk_topic_or_view_named(plan->shard, item->topic);
     bool is_view = topic == &esk_offsets_view_topic;
+    if (plan->batch->rule == ESK_COMMIT_PLAIN && item->topic_id != 0 &&
+        (topic == NULL || topic->topic_id != item->topic_id)) {
+        return check_deleted(plan, item, error);
+    }
     if (topic == NULL || (is_view && !plan->batch->finds_offsets_view)) {
         return eski_unknown_topic(item->topic, error);
     }

@@ -36,7 +36,12 @@ struct esk_commit_item {
     int32_t leader_epoch; /* -1 if unknown. */
     /* ESK_NO_COMMIT removes the commit. Under ESK_COMMIT_FENCED it is Kafka's signed offset. */
     uint64_t offset;
-    uint64_t previous; /* For a seek: the expected current commit, or ESK_NO_COMMIT. */
+    union {
+        uint64_t previous; /* For a seek: the expected current commit, or ESK_NO_COMMIT. */
+        /* For ESK_COMMIT_PLAIN: the topic that `offset` belongs to, or 0 for the one that has the
+         * name now. The item is skipped if that topic was deleted. */
+        uint64_t topic_id;
+    };
     struct esk_slice metadata;
     /* Input and output. An item that already has an error is skipped. ESK_ERR_NOT_FOUND means an
      * unknown topic or partition, and ESK_ERR_TOO_LARGE means that the metadata is too long. */

@@ -37,8 +37,9 @@ void eski_es01_member_commit(struct eski_es01_query *query) {
     }
     for (uint32_t i = 0; i < parsed->row_count; i++) {
         const struct esk_es01_row row = esk_es01_query_row(parsed, i);
-        items[i] = (struct esk_commit_item){parsed->topics[row.topic], row.partition,
-                                            .leader_epoch = -1, .offset = row.offset};
+        items[i] =
+            (struct esk_commit_item){parsed->topics[row.topic], row.partition, .leader_epoch = -1,
+                                     .offset = row.offset, .topic_id = row.topic_id};
     }
     query->batch = (struct esk_commit_batch){
         .request = eski_es01_query_group(query),

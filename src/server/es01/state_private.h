@@ -29,7 +29,7 @@
 #define ESKI_ES01_MERGES_MAX 8 /* The most merges that collect frames at once in one shard. */
 /* The most bytes that the loop itself inflates or deflates for one frame (about 0.1 ms each).
  * Larger payloads go to the helper thread. */
-#define ESKI_ES01_INFLATE_BYTES_MAX (32 * 1024)
+#define ESKI_ES01_INFLATE_BYTES_MAX (36 * 1024)
 #define ESKI_ES01_DEFLATE_BYTES_MAX (4 * 1024)
 /* A produce with more records is parsed on the helper thread. */
 #define ESKI_ES01_LOOP_RECORDS_MAX 4096

@@ -47,7 +47,7 @@ static const struct {
     [ESK_ES01_SYNC] = {TOPIC | MORE_TOPICS | GROUP | MEMBER | GENERATION | RELEASED,
                        STATUS | ROW_TOPIC_ID},
     [ESK_ES01_MEMBER_COMMIT] = {TOPIC | MORE_TOPICS | GROUP | MEMBER | ROW_TOPIC | ROW_PARTITION |
-                                    ROW_OFFSET,
+                                    ROW_OFFSET | ROW_TOPIC_ID,
                                 0},
     [ESK_ES01_NAME] = {TEXT | SOFTWARE, 0},
     /* The jobs follow these fields of the reply. */

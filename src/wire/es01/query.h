@@ -14,7 +14,7 @@
  * number of topics, where all names have the maximum length. */
 #define ESK_ES01_QUERY_BYTES_MAX                                                                   \
     (ESK_MEMBER_TOPICS_MAX * (2 + ESK_TOPIC_NAME_BYTES_MAX) + 2 * (2 + ESK_ID_BYTES_MAX) + 6 +     \
-     ESK_ES01_WATCHED_MAX * 14)
+     ESK_ES01_WATCHED_MAX * 22)
 
 enum esk_es01_member_status {
     ESK_ES01_MEMBER_OK = 0,

@@ -12,6 +12,8 @@ use std::{collections::VecDeque, time::Instant};
 pub struct Commit {
     /// The topics, the group and the member, as they were when the commit was made.
     pub head: Vec<u8>,
+    /// The topics' ids at that time. The broker skips the rows of a topic that was deleted since.
+    pub topic_ids: Vec<u64>,
     /// Each share with its epoch and the offset.
     pub rows: Vec<(Place, u64, u64)>,
     /// `None` for the consumer's own commit of finished records.
@@ -37,6 +39,7 @@ impl Commits {
                 frame.bytes(&commit.head).u32(rows.len() as u32);
                 for &(place, _, offset) in rows {
                     frame.u16(place.0).u32(place.1).u64(offset);
+                    frame.u64(commit.topic_ids[usize::from(place.0)]);
                 }
             });
         }

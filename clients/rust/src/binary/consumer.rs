@@ -41,8 +41,11 @@ type Callback = Box<dyn FnMut(Revocation) + Send + Sync>;
 /// records that it has handed out. Records are read again only after a crash or a timeout.
 ///
 /// The consumer retries by itself, and reports an error only if it is permanent or has lasted for
-/// `request_timeout`. No record is passed over, and the consumer may be read again. Dropping it is
-/// like [`close`](Self::close), but blocks for up to a second.
+/// `request_timeout`. No record is passed over, and the consumer may be read again. A topic that is
+/// deleted is left out until it is created again, and [`NotFound`](super::ErrorKind::NotFound)
+/// means that no topic is left.
+///
+/// Dropping the consumer is like [`close`](Self::close), but blocks for up to a second.
 pub struct Consumer {
     /// Of a poll or a fetch; 500 at first.
     pub max_records: u32,
@@ -88,10 +91,8 @@ impl Consumer {
             return Err(Invalid.with("topics: expected 1 to 100"));
         }
         let topics: Arc<[String]> = topics.iter().map(|topic| topic.as_ref().into()).collect();
-        let mut encoded_topics = Vec::new();
-        encoded_topics.name("topic", &topics[0])?.u16(topics.len() as u16 - 1);
-        for topic in &topics[1..] {
-            encoded_topics.name("topic", topic)?;
+        for topic in topics.iter() {
+            Vec::new().name("topic", topic)?;
         }
         Vec::new().name("group", group)?;
         let request_timeout = options.request_timeout.min(FOREVER);
@@ -99,7 +100,7 @@ impl Consumer {
         for topic in topics.iter().filter(|_| is_at_end) {
             commit_ends(&mut client, group, topic)?;
         }
-        let member = Member::new(group, &topics, encoded_topics, request_timeout);
+        let member = Member::new(group, &topics, request_timeout);
         let mut consumer = Self {
             max_records: 500,
             max_bytes: 1 << 20,
@@ -342,7 +343,7 @@ fn commit_ends(client: &mut BinaryClient, group: &str, topic: &str) -> Result<()
         let mut query = Vec::new();
         query.text(topic).u16(0).text(group).text("").u32(chunk.len() as u32);
         for (partition, offsets) in chunk {
-            query.u16(0).u32(*partition).u64(offsets.end);
+            query.u16(0).u32(*partition).u64(offsets.end).u64(0);
         }
         client.ask(wire::MEMBER_COMMIT, &query, wire::NO_WAIT)?;
     }

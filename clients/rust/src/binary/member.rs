@@ -5,7 +5,7 @@
 //! The broker reports a handover until all members have released the current generation, and only
 //! then does a member start on new partitions. A member hands out no records once its session may
 //! have expired, because its partitions may then have moved without it.
-use super::ErrorKind::{Connect, Unavailable};
+use super::ErrorKind::{Connect, NotFound, Unavailable};
 use super::commits::{Commit, Commits};
 use super::driver::{FAREWELL, Link, Machine};
 use super::reply::Promise;
@@ -48,10 +48,14 @@ struct Closing {
 
 pub struct Member {
     topics: Vec<String>,
-    /// As a join and a watch begin.
+    /// As a sync and a watch begin.
     encoded_topics: Vec<u8>,
     /// A recreated topic has another id.
     topic_ids: Vec<u64>,
+    /// The numbers of the topics that the last sync has found.
+    found_topics: Vec<u16>,
+    /// A join would name a deleted topic, so a sync must come first.
+    is_refused: bool,
     group: String,
     id: String,
     request_timeout: Duration,
@@ -86,18 +90,24 @@ pub struct Member {
     has_news: bool,
 }
 
+fn encode_topics<'a>(mut topics: impl ExactSizeIterator<Item = &'a String>) -> Vec<u8> {
+    let mut encoded = Vec::new();
+    encoded.text(topics.next().expect("there is a topic")).u16(topics.len() as u16);
+    for topic in topics {
+        encoded.text(topic);
+    }
+    encoded
+}
+
 impl Member {
-    pub fn new(
-        group: &str,
-        topics: &[String],
-        encoded_topics: Vec<u8>,
-        request_timeout: Duration,
-    ) -> Self {
+    pub fn new(group: &str, topics: &[String], request_timeout: Duration) -> Self {
         let now = Instant::now();
         Self {
             topics: topics.to_vec(),
-            encoded_topics,
+            encoded_topics: encode_topics(topics.iter()),
             topic_ids: vec![0; topics.len()],
+            found_topics: (0..topics.len() as u16).collect(),
+            is_refused: false,
             group: group.into(),
             id: String::new(),
             request_timeout,
@@ -126,10 +136,10 @@ impl Member {
         }
     }
 
-    /// The topics, the group and the member, as requests have them.
-    fn head(&self) -> Vec<u8> {
+    /// The topics, the group and a member, as requests have them.
+    fn head(&self, id: &str) -> Vec<u8> {
         let mut head = self.encoded_topics.clone();
-        head.text(&self.group).text(&self.id);
+        head.text(&self.group).text(id);
         head
     }
 
@@ -149,7 +159,8 @@ impl Member {
             return promise;
         }
         let deadline = Instant::now() + self.request_timeout;
-        self.commits.queue.push_back(Commit { head: self.head(), rows, promise, deadline });
+        let (head, topic_ids) = (self.head(&self.id), self.topic_ids.clone());
+        self.commits.queue.push_back(Commit { head, topic_ids, rows, promise, deadline });
         None
     }
 
@@ -187,7 +198,7 @@ impl Member {
 
     fn take_assignment(&mut self, reply: &[u8]) -> Result<()> {
         let read_place = |row: &mut Reader| {
-            row.u16().filter(|&topic| usize::from(topic) < self.topics.len()).zip(row.u32())
+            self.found_topics.get(usize::from(row.u16()?)).copied().zip(row.u32())
         };
         let (id, generation, timeout_ms, places) = Reader::whole(reply, |reader| {
             Some((reader.name()?, reader.u64()?, reader.u32()?, reader.rows(read_place)?))
@@ -243,34 +254,33 @@ impl Member {
         let (status, ids) = Reader::whole(reply, |reader| {
             reader.u8().zip(reader.rows(Reader::u64).filter(|ids| ids.len() == self.topics.len()))
         })?;
-        for (number, id) in ids.into_iter().enumerate() {
+        for (number, &id) in ids.iter().enumerate() {
             // A lower id comes from a node that lags.
             if id > self.topic_ids[number] {
-                let was_known = std::mem::replace(&mut self.topic_ids[number], id) != 0;
-                let is_read = |(place, share): &(&Place, &Share)| {
-                    usize::from(place.0) == number && share.phase == Phase::Read
-                };
-                let read = Vec::from_iter(self.shares.all.iter().filter(is_read).map(|row| *row.0));
+                self.topic_ids[number] = id;
                 self.lose(|topic| usize::from(topic) == number);
-                // This member may have committed the old topic's offsets to the new topic.
-                for place in read.into_iter().filter(|_| was_known && status != UNKNOWN_MEMBER) {
-                    self.shares.reset(place).committed = None;
-                }
             }
         }
+        let found = Vec::from_iter((0..).zip(ids).filter(|row| row.1 != 0).map(|row| row.0));
+        self.is_joined &= matches!(status, OK | HANDOVER) && found == self.found_topics;
+        self.is_refused = found.is_empty();
+        self.found_topics = found;
         self.has_news |= self.session_until <= now;
         if status == UNKNOWN_MEMBER {
             self.lose(|_| true);
         } else {
             self.session_until = sent + self.session_timeout;
         }
-        self.is_joined = matches!(status, OK | HANDOVER);
         for share in self.shares.all.values_mut().filter(|share| share.phase == Phase::Awaited) {
-            if status == OK {
+            if status == OK && self.is_joined {
                 share.phase = Phase::Loading;
             } else {
                 self.beat_due = self.beat_due.min(now + HANDOVER_BEAT_INTERVAL);
             }
+        }
+        if self.found_topics.is_empty() {
+            let name = &self.topics[0];
+            return Err(NotFound.with(format_args!("{NotFound}: topic '{name}' does not exist")));
         }
         Ok(())
     }
@@ -293,13 +303,18 @@ impl Member {
             return;
         }
         let loading = self.shares.all.iter().find(|(_, share)| share.phase == Phase::Loading);
-        if !self.is_joined {
-            link.query(Request::Join, wire::JOIN, |frame| frame.extend(self.head()));
+        if !self.is_joined && !self.is_refused {
+            let topics = self.found_topics.iter().map(|&topic| &self.topics[usize::from(topic)]);
+            link.query(Request::Join, wire::JOIN, |frame| {
+                frame.bytes(&encode_topics(topics)).text(&self.group).text(&self.id);
+            });
         } else if link.has_reached(self.beat_due) {
             let interval = self.session_timeout / BEATS_PER_TIMEOUT + Duration::from_millis(1);
             self.beat_due = link.now + interval.min(BEAT_INTERVAL_MAX);
+            // A member that cannot join must expire, or others await it.
+            let id = if self.found_topics.is_empty() { "" } else { &self.id };
             link.query(Request::Sync(link.now), wire::SYNC, |frame| {
-                frame.bytes(&self.head()).u64(self.generation).u64(self.released_generation);
+                frame.bytes(&self.head(id)).u64(self.generation).u64(self.released_generation);
             });
         } else if let Some((&(topic, _), _)) = loading {
             link.query(Request::Offsets(topic), wire::OFFSETS, |frame| {
@@ -383,7 +398,12 @@ impl Machine for Member {
                 self.end_question(link, result)
             }
         };
-        if let (Err(error), None) = (result, &self.closing) {
+        let (Err(error), None) = (result, &self.closing) else { return };
+        if error.kind() == NotFound && !self.id.is_empty() && !self.found_topics.is_empty() {
+            // The next sync takes the deleted topic out of the subscription.
+            self.is_refused |= !self.is_joined;
+            self.beat_due = self.beat_due.min(link.now + HANDOVER_BEAT_INTERVAL);
+        } else {
             self.error = Some(error);
         }
     }

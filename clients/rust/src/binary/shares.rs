@@ -3,6 +3,7 @@
 //! of them has records. Each partition with records then gets one fetch, and all these leave
 //! together. A partition's next fetch waits until the program has taken its last batch, so a busy
 //! partition starves no other. A partition that fails pauses alone.
+use super::ErrorKind::NotFound;
 use super::driver::Link;
 use super::member::Request;
 use super::wire::{self, Put, Reader};
@@ -277,6 +278,8 @@ impl Shares {
 
 fn pause(link: &Link<Request>, share: &mut Share, error: &Error) -> Result<()> {
     let is_passing = error.kind().is_retriable();
-    share.hold = Some(if is_passing { link.back_off(&mut 1) } else { link.now + FAILURE_PAUSE });
+    // A watch fails for one deleted topic, and the others' partitions must not wait long.
+    let is_short = is_passing || error.kind() == NotFound;
+    share.hold = Some(if is_short { link.back_off(&mut 1) } else { link.now + FAILURE_PAUSE });
     if is_passing { Ok(()) } else { Err(error.clone()) }
 }

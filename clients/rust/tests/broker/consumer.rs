@@ -100,10 +100,19 @@ fn a_commit_for_a_deleted_topic_skips_nothing_of_its_successor() {
     http("DELETE /topics/reborn", "");
     create("reborn", 1, "");
     fill("reborn", 0, 3);
-    // The consumer refuses this if it has already noticed the new topic.
-    let _ = block_on(consumer.commit_offset("reborn", 0, 2));
-    until(|| {
-        now_or_never(consumer.recv())
-            .is_some_and(|record| record.is_ok_and(|record| record.message().offset == 0))
-    });
+    drop(consumer); // It commits, usually before it has noticed the new topic.
+    assert_eq!(next_offset(&mut join("reborn")), 0);
+}
+
+#[test]
+fn a_consumer_without_topics_says_so_and_reads_one_that_returns() {
+    let topics = ["gone-1", "gone-2"];
+    topics.iter().for_each(|topic| create(topic, 1, ""));
+    let mut consumer =
+        Consumer::join(&address(), ClientOptions::default(), "gone", &topics).unwrap();
+    topics.iter().for_each(|topic| drop(http(&format!("DELETE /topics/{topic}"), "")));
+    assert_eq!(consumer.poll(PATIENCE).unwrap_err().kind(), ErrorKind::NotFound);
+    create("gone-2", 1, "");
+    fill("gone-2", 0, 1);
+    until(|| consumer.poll(PATIENCE).is_ok_and(|found| found.unwrap().0 == "gone-2"));
 }
