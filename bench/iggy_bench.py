@@ -22,7 +22,6 @@ from peers.mixed import alternating
 
 TOPIC = "load"
 BACKLOG_BATCHES = 500
-RECYCLED_BYTES = 3 << 30  # more than a turn adds to the page cache
 MADV_POPULATE_WRITE = 23
 
 
@@ -33,6 +32,7 @@ class Load:
     records: int  # in a request
     size: int
     partitions: int
+    ballast_mib: int  # more than a turn adds to the page cache
 
 
 @dataclasses.dataclass(frozen=True)
@@ -47,12 +47,12 @@ class Row:
 
 
 LOADS = {
-    "one": Load("one record of 100 B at a time", 1, 1, 100, 1),
-    "many": Load("64 connections × 1 record of 100 B", 64, 1, 100, 2),
-    "small": Load("4 connections × 100 records of 100 B", 4, 100, 100, 4),
-    "large": Load("4 connections × 1,000 records of 1,000 B", 4, 1000, 1000, 4),
+    "one": Load("one record of 100 B at a time", 1, 1, 100, 1, 64),
+    "many": Load("64 connections × 1 record of 100 B", 64, 1, 100, 2, 128),
+    "small": Load("4 connections × 100 records of 100 B", 4, 100, 100, 4, 768),
+    "large": Load("4 connections × 1,000 records of 1,000 B", 4, 1000, 1000, 4, 3072),
 }
-BACKLOG = Load("2 consumers of a backlog in the page cache", 2, 1000, 1000, 2)
+BACKLOG = Load("2 consumers of a backlog in the page cache", 2, 1000, 1000, 2, 768)
 ROWS = {
     **{f"{protocol.lower()}-{name}-{guarantee}": Row(protocol, LOADS[name], guarantee)
        for guarantee in ("flushed", "cached")
@@ -66,8 +66,8 @@ class Ballast:
     """A virtual machine may return free pages to its host, and their next use is then slow. That
     would punish Iggy, which writes to the page cache. So pages stay in use until a load begins."""
 
-    def __init__(self) -> None:
-        self.pages = mmap.mmap(-1, RECYCLED_BYTES, mmap.MAP_PRIVATE)
+    def __init__(self, mib: int) -> None:
+        self.pages = mmap.mmap(-1, mib << 20, mmap.MAP_PRIVATE)
         self.pages.madvise(mmap.MADV_HUGEPAGE)
 
     def take(self) -> None:
@@ -122,8 +122,8 @@ def iggy_turn(run: Any, row: Row, ballast: Ballast, programs: pathlib.Path) -> f
             return (server.record_count() - first) / (time.monotonic() - began)
 
 
-def measure(run: Any, row: Row, ballast: Ballast, programs: pathlib.Path) -> None:
-    peer = f"Iggy {iggy.version(programs)}"
+def measure(run: Any, row: Row, programs: pathlib.Path) -> None:
+    peer, ballast = f"Iggy {iggy.version(programs)}", Ballast(row.load.ballast_mib)
     ours: list[float] = []
     theirs: list[float] = []
     for rates in alternating([ours, theirs], run.rounds):
@@ -154,9 +154,9 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 def main() -> int:
     with Run("ES01 and HTTP beside Apache Iggy", seconds=2, add_options=add_options) as run:
-        programs, ballast = find_programs(), Ballast()
+        programs = find_programs()
         for name in run.arguments.case or ROWS:
-            measure(run, ROWS[name], ballast, programs)
+            measure(run, ROWS[name], programs)
     return int(run.code)
 
 
