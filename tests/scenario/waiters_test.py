@@ -3,13 +3,14 @@
 import http.client
 import json
 import select
+import socket
 
 from tail_test import Events
 
 from harness.access import Admin
 from harness.kafka_admin import metric
 from harness.queues import ack, seen, take
-from harness.waiting import TIMEOUT_S, until
+from harness.waiting import TIMEOUT_S, attempts, until
 
 COUNT = 200
 
@@ -38,29 +39,40 @@ class Workers:
     """Each of them waits for one job."""
 
     def __init__(self, broker, count, **headers):
-        self.waiting = {}
+        self.address, self.headers, self.waiting = broker.address, headers, {}
         for _ in range(count):
-            worker = http.client.HTTPConnection(broker.address, timeout=TIMEOUT_S)
-            worker.request("POST", "/groups/workers/take",
-                           json.dumps({"topic": "jobs", "wait_ms": 30000}),
-                           {"Content-Type": "application/json"} | headers)
-            self.waiting[worker.sock] = worker
+            self.add()
+
+    def add(self):
+        worker = http.client.HTTPConnection(self.address, timeout=TIMEOUT_S)
+        worker.request("POST", "/groups/workers/take",
+                       json.dumps({"topic": "jobs", "wait_ms": 30000}),
+                       {"Content-Type": "application/json"} | self.headers)
+        self.waiting[worker.sock] = worker
 
     def next(self):
-        """Returns the response of the next worker that gets one."""
-        worker = self.waiting.pop(select.select(self.waiting, [], [], TIMEOUT_S)[0][0])
-        answer = json.load(worker.getresponse())
-        worker.close()
+        """Returns the response of the next worker that gets one. A worker that has met a seek or a
+        change of leader tries again."""
+        for _ in attempts("a worker's response"):
+            worker = self.waiting.pop(select.select(self.waiting, [], [], TIMEOUT_S)[0][0])
+            response = worker.getresponse()
+            answer = json.load(response)
+            worker.close()
+            if response.status != 503:
+                break
+            self.add()
         return answer
 
     def expect(self, value, delivery_count):
         taken = self.next()
+        assert "records" in taken, taken
         assert seen(taken) == [(value, delivery_count)]
         return taken
 
     def leave(self, count):
         for sock in list(self.waiting)[:count]:
-            self.waiting.pop(sock).close()
+            sock.shutdown(socket.SHUT_WR)
+        assert [seen(self.next()) for _ in range(count)] == [[]] * count
 
 
 def test_tails_share_one_read_of_a_record_that_concerns_them(broker, client):
