@@ -34,9 +34,9 @@ class Running:
     def lines(self, count):
         return [self.waiting.get(timeout=TIMEOUT_S) for _ in range(count)]
 
-    def end(self):
+    def end(self, *optional_lines):
         self.process.stdin.close()
-        assert self.lines(1) == [None]
+        assert set(iter(lambda: self.lines(1)[0], None)) <= set(optional_lines)
         assert self.process.wait(TIMEOUT_S) == 0
 
 
@@ -148,7 +148,7 @@ def test_a_late_commit_skips_nothing_of_a_recreated_topic(start, make_broker):
     while (line := worker.lines(1)[0]).endswith("o") or line.startswith("partitions"):
         pass
     assert [line, *worker.lines(489)] == [f"t/0 {offset} new" for offset in range(490)]
-    worker.end()
+    worker.end("partitions: 1")
 
 
 def test_a_deleted_topic_stops_no_other_and_is_read_when_it_returns(start, broker, client):
@@ -178,11 +178,11 @@ def test_a_member_that_is_too_slow_drops_its_batch(start, broker, client):
     other = start("worker", broker.door("binary"), "crew", "t")
     while not other.lines(1)[0].startswith("t/0 399 "):
         pass
-    other.end()
+    other.end("partitions: 1")  # It may print that after the partition's first batch.
     client.produce("t", "later")
     printed = list(iter(lambda: slow.lines(1)[0], "t/0 400 later"))
     assert len(printed) < 300  # keep_alive has reported the loss.
-    slow.end()
+    slow.end("partitions: 1")
 
 
 def test_a_null_value_differs_from_an_empty_one(start, broker, client):
