@@ -250,7 +250,8 @@ impl Consumer {
     }
 
     /// Commits that the group reads one of this consumer's partitions from `offset` on, which is
-    /// the offset of the last finished record plus 1.
+    /// the offset of the last finished record plus 1. If later records are [done](Received::done),
+    /// the consumer's next commit passes them again, so use [`seek`](Self::seek) to go back.
     pub fn commit_offset(&self, topic: &str, partition: u32, offset: u64) -> Reply {
         let (promise, reply) = Reply::new();
         let wanted = self.place_of(topic, partition);
@@ -269,8 +270,8 @@ impl Consumer {
         self.topics.iter().position(|name| name == topic).map(|number| (number as u16, partition))
     }
 
-    /// Reads one of its partitions from `offset` on. `u64::MAX` is the end. The next commit moves
-    /// the group there, even backwards.
+    /// Reads one of its partitions from `offset` on. The next commit moves the group there, even
+    /// backwards. `u64::MAX` is the end at the time of the next fetch, not of this call.
     pub fn seek(&mut self, topic: &str, partition: u32, offset: u64) -> Result<()> {
         let (mut member, _) = self.enter();
         let found = self

@@ -140,7 +140,7 @@ impl Producer {
     }
 
     /// Sends the buffered records at once, and waits for their results. Returns the first error
-    /// that any record has had since the last flush.
+    /// that any record has had since the last flush, even if its send has already returned it.
     pub async fn flush(&self) -> Result<()> {
         let shared = &self.driver.shared;
         let outcomes = shared.lock().expedite();
@@ -151,7 +151,7 @@ impl Producer {
         shared.lock().failure.take().map_or(Ok(()), Err)
     }
 
-    /// Refuses further records, also those of the clones, and flushes.
+    /// Refuses further records, also those of the clones, and [flushes](Self::flush).
     pub async fn close(self) -> Result<()> {
         self.driver.shared.lock().is_closed = true;
         self.flush().await

@@ -23,7 +23,8 @@ pub struct Record<'a> {
     pub timestamp_ms: Option<i64>,
     /// A queue delivers the record only after this time.
     pub delay: Duration,
-    /// 1 to 200 bytes. A repeat of the key is a duplicate, also from another process.
+    /// 1 to 200 bytes. A repeat within the topic's `idempotency_window_ms` (10 minutes) is a
+    /// duplicate, also from another process. With another key or value, the repeat fails.
     pub idempotency_key: Option<&'a str>,
 }
 
@@ -123,7 +124,7 @@ impl<'a> Record<'a> {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Header<'a> {
-    /// UTF-8, unless a client of another door wrote something else.
+    /// UTF-8, unless a Kafka client wrote something else.
     pub name: &'a [u8],
     /// `None` is not the same as empty.
     pub value: Option<&'a [u8]>,
