@@ -23,8 +23,8 @@ PAGE = """<!-- Made from definitions/kafka_settings.toml; do not edit. -->
 # Kafka's broker settings
 
 This page says what `--kafka-config` and `--kafka-env` do with each setting.
-[The guide](../guides/replacing-kafka-in-compose.md) explains both options, and `--print-config`
-shows the result for your settings. A refused setting ends the start.
+[The guide](../guides/moving-from-kafka.md#start-esker-with-kafkas-settings) explains both options,
+and `--print-config` shows the result for your settings. A refused setting ends the start.
 
 The variables `KAFKA_NUM_PARTITIONS` and `KAFKA_CFG_NUM_PARTITIONS` both stand for `num.partitions`.
 A setting that begins with `ssl.` or `sasl.` may have the prefix `listener.name.NAME.`. A pattern

@@ -232,7 +232,7 @@ def allowed(entry):
         return f"{entry['min']} to {entry['max']}"
     if "choices" in entry:
         return ", ".join(f"`{choice}`" for choice in entry["choices"])
-    return f"`{entry['value']}`" if "value" in entry else ""
+    return f"`{entry['value']}`".replace("|", "\\|") if "value" in entry else ""
 
 
 def page_row(entry):
