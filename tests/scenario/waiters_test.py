@@ -113,6 +113,19 @@ def test_a_shared_read_keeps_each_tails_rights_and_quota(make_broker):
     assert f'esker_key_consume_bytes_total{{key_id="{users[2].key_id}"}} 1504\n' in text
 
 
+def test_waiting_workers_ask_again_when_partitions_are_added(broker, client):
+    client.create_topic("jobs")
+    take(client)
+    workers = Workers(broker, 10)
+    for count in range(2, 22):  # A take may begin after a partition was added. It lasts 30 s.
+        broker.esk("topic", "add-partitions", "jobs", str(count))
+        while select.select(workers.waiting, [], [], 0.5 if workers.waiting else 0)[0]:
+            assert seen(workers.next()) == []
+        if not workers.waiting:
+            break
+    assert not workers.waiting
+
+
 def test_a_job_wakes_few_workers_and_a_burst_reaches_all(broker, client):
     client.create_topic("jobs", 2)
     take(client)

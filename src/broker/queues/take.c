@@ -44,6 +44,7 @@ struct take_job {
     struct esk_broker_shard *shard;
     struct esk_queue_take *take;
     uint64_t deadline_ns;
+    uint32_t partition_count; /* That of the first item's topic when the take began. */
     bool is_expedited;
     bool is_pausing;
     bool awaits_memory;
@@ -175,10 +176,19 @@ static uint64_t deadline_of(const struct take_job *job) {
     return job->deadline_ns;
 }
 
+static uint32_t count_partitions(const struct take_job *job) {
+    const struct esk_topic *topic =
+        esk_catalogue_topic(&job->shard->catalogue, job->take->items[0].topic_id);
+    return topic != NULL ? topic->partition_count : 0;
+}
+
 static void end_round(struct take_job *job) {
     struct esk_queue_take *take = job->take;
     uint64_t now_ns = esk_loop_now_ns(job->shard->loop);
-    bool is_over = take->records.size > 0 || job->is_expedited || job->shard->stopping;
+    /* The worker's next take includes the partitions that were added. */
+    const bool is_outdated = count_partitions(job) > job->partition_count;
+    bool is_over =
+        take->records.size > 0 || job->is_expedited || job->shard->stopping || is_outdated;
     bool has_failed = false;
     bool lacks_start = false;
     const bool passes_delayed =
@@ -190,7 +200,7 @@ static void end_round(struct take_job *job) {
             take->items[i].err == ESK_OK && job->call.items[i].start_offset == ESK_QUEUE_NO_OFFSET;
     }
     job->searches_start = lacks_start;
-    job->may_leave_jobs |= has_failed || job->delivery.has_corrections;
+    job->may_leave_jobs |= has_failed || is_outdated || job->delivery.has_corrections;
     if (job->watch != NULL) {
         plan_poll(job);
     }
@@ -415,6 +425,7 @@ void esk_broker_queue_take(struct esk_broker_shard *shard, struct esk_queue_take
     take->bytes_max = ESK_MIN(take->bytes_max, most);
     job->shard = shard;
     job->take = take;
+    job->partition_count = count_partitions(job);
     job->waiter = (struct esk_log_waiter){.records_max = take->records_max, .woken = on_woken};
     esk_list_init(&job->waiter.link);
     job->deadline_ns = esk_loop_now_ns(shard->loop) + take->wait_ms * ESK_NS_PER_MS;

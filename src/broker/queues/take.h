@@ -54,8 +54,8 @@ struct esk_queue_take {
  * take must have its group and its holder. */
 void esk_queue_take_apply_settings(const struct esk_broker_shard *shard,
                                    struct esk_queue_take *take);
-/* Starts a take, which completes when it has records, an item fails, or wait_ms has passed. The
- * errors are those of esk_broker_queue_call. */
+/* Starts a take, which completes when it has records, an item fails, its topic gets more
+ * partitions, or wait_ms has passed. The errors are those of esk_broker_queue_call. */
 void esk_broker_queue_take(struct esk_broker_shard *shard, struct esk_queue_take *take);
 /* Makes the take stop waiting for records. Call it only before `done`. */
 void esk_queue_take_expedite(struct esk_queue_take *take);
