@@ -21,9 +21,6 @@
 #include "base/map.h"
 #include "observe/metrics.h"
 
-#define ESK_LEVEL_LOG_WATCHES ESK_LEVEL_SAFE_QUEUES
-#define ESK_RPC_PROBE 37
-
 struct esk_broker_shard;
 struct esk_log_watch;
 
