@@ -192,9 +192,10 @@ class QueueRun:
     def run_retention(self):
         """Returns the topic's partitions afterwards."""
         for _ in range(2):
-            self.paths["deleted_segments"] += self.call(
-                "POST", "/admin/run-retention")["segments_deleted"]
+            self.call("POST", "/admin/run-retention")
         partitions = self.call("GET", "/topics/jobs")["partitions"]
+        # The broker's own pass may have come first, so the responses above need not count them.
+        self.paths["deleted_segments"] += any(each["start_offset"] for each in partitions)
 
         def deleted():
             self.read_letters()
