@@ -164,6 +164,24 @@ def test_workers_find_due_released_expired_and_rewound_jobs(broker, client):
     assert {workers.next()["code"] for _ in range(25)} == {"NOT_FOUND"}
 
 
+def test_a_waiting_worker_starts_a_deleted_queue_before_the_next_job(make_broker):
+    broker = make_broker("--shards", "1")
+    client = broker.client()
+    client.create_topic("jobs")
+    take(client, **{"from": "latest"})
+    worker = http.client.HTTPConnection(broker.address, timeout=TIMEOUT_S)
+    worker.request("POST", "/groups/workers/take",
+                   json.dumps({"topic": "jobs", "from": "latest", "wait_ms": 30000}),
+                   {"Content-Type": "application/json"})
+    until(lambda: wakeups(broker) >= 2)  # A new watch signals, and polls once.
+    until(lambda: client.delete("/groups/workers").status == 200)
+    for _ in range(50):  # The worker needs a few iterations of the one loop, but no timer.
+        client.get("/topics/jobs")
+    client.produce("jobs", "job")
+    assert seen(json.load(worker.getresponse())) == [("job", 1)]
+    worker.close()
+
+
 def test_a_worker_that_has_lost_its_right_passes_its_job_on(make_broker):
     admin = Admin(make_broker("--auth", "required"))
     admin.http.create_topic("jobs")

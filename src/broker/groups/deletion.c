@@ -5,6 +5,7 @@
 #include "broker/groups/server_assigned_private.h"
 
 #include "broker/metadata/change_batch.h"
+#include "broker/watches/log_watch.h"
 
 #include <stdlib.h>
 
@@ -64,6 +65,10 @@ static void on_state_deleted(struct esk_submit *submit, enum esk_err err) {
         deletion_end(deletion, err);
         return;
     }
+    /* A waiting worker must start the queue again now. If it waited for the next append, a start
+     * at the log's end would skip that job. */
+    esk_log_watches_on_queue_change(deletion->group->coordinator->shard,
+                                    eski_consumer_group_name(deletion->group));
     release_owner(deletion);
 }
 

@@ -10,7 +10,6 @@
 #include "broker/core/coordinator_term.h"
 #include "broker/offsets/queries.h"
 #include "broker/queues/queue_private.h"
-#include "broker/watches/log_watch.h"
 
 #include <stdlib.h>
 
@@ -66,8 +65,6 @@ static bool end_scheduler(struct scheduler *scheduler) {
     if (scheduler->search.is_in_round || scheduler->review.is_in_round) {
         return false;
     }
-    /* If the group was deleted, a waiting worker creates it again. */
-    esk_log_watches_on_queue_change(scheduler->shard, esk_slice_text(scheduler->group));
     esk_map_remove(schedulers, esk_slice_text(scheduler->group));
     if (schedulers->count == 0) {
         esk_map_fini(schedulers);
