@@ -261,6 +261,10 @@ impl Member {
                 self.lose(|topic| usize::from(topic) == number);
             }
         }
+        for (place, share) in &mut self.shares.all {
+            let is_found = ids[usize::from(place.0)] != 0;
+            share.missed = if is_found { share.missed.filter(|&at| at > sent) } else { Some(sent) };
+        }
         let found = Vec::from_iter((0..).zip(ids).filter(|row| row.1 != 0).map(|row| row.0));
         self.is_joined &= matches!(status, OK | HANDOVER) && found == self.found_topics;
         self.is_refused = found.is_empty();

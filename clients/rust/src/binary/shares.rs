@@ -54,6 +54,9 @@ pub struct Share {
     /// The program was told of the revocation, and has then polled again.
     pub is_told: bool,
     pub is_given_up: bool,
+    /// When its topic was not found. A fetch names no topic id, so until a later sync has found the
+    /// topic, it could read a new topic of that name from the old position.
+    pub missed: Option<Instant>,
     buffered: Option<Batch>,
     high_watermark: u64,
     is_asked: bool,
@@ -95,6 +98,7 @@ impl Share {
     fn is_free(&self, link: &mut Link<Request>) -> bool {
         self.phase == Phase::Read
             && !self.is_asked
+            && self.missed.is_none()
             && self.hold.is_none_or(|hold| link.has_reached(hold))
     }
 }
@@ -278,8 +282,11 @@ impl Shares {
 
 fn pause(link: &Link<Request>, share: &mut Share, error: &Error) -> Result<()> {
     let is_passing = error.kind().is_retriable();
-    // A watch fails for one deleted topic, and the others' partitions must not wait long.
-    let is_short = is_passing || error.kind() == NotFound;
-    share.hold = Some(if is_short { link.back_off(&mut 1) } else { link.now + FAILURE_PAUSE });
+    if error.kind() == NotFound {
+        share.missed = Some(link.now);
+    } else {
+        let hold = if is_passing { link.back_off(&mut 1) } else { link.now + FAILURE_PAUSE };
+        share.hold = Some(hold);
+    }
     if is_passing { Ok(()) } else { Err(error.clone()) }
 }

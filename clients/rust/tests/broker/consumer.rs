@@ -116,3 +116,23 @@ fn a_consumer_without_topics_says_so_and_reads_one_that_returns() {
     fill("gone-2", 0, 1);
     until(|| consumer.poll(PATIENCE).is_ok_and(|found| found.unwrap().0 == "gone-2"));
 }
+
+#[test]
+fn a_topic_that_is_replaced_at_once_is_read_from_its_start() {
+    create("replaced", 1, "");
+    let mut consumer = join("replaced");
+    for count in 1..=5 {
+        fill("replaced", 0, count);
+        let (_, batch) = loop {
+            match consumer.poll(PATIENCE) {
+                Ok(Some(found)) => break found,
+                Ok(None) => {}
+                Err(error) => assert_eq!(error.kind(), ErrorKind::NotFound),
+            }
+        };
+        assert!(batch.iter().map(|message| message.offset).eq(0..count.into()), "{batch:?}");
+        consumer.commit().unwrap(); // The consumer now waits for records, so it sees the deletion.
+        http("DELETE /topics/replaced", "");
+        create("replaced", 1, "");
+    }
+}
