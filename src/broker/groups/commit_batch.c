@@ -179,8 +179,10 @@ static enum esk_err plan_item(struct plan *plan, struct esk_commit_item *item,
                               struct esk_error *error) {
     const struct esk_topic *topic = esk_topic_or_view_named(plan->shard, item->topic);
     bool is_view = topic == &esk_offsets_view_topic;
-    if (plan->batch->rule == ESK_COMMIT_PLAIN && item->topic_id != 0 &&
-        (topic == NULL || topic->topic_id != item->topic_id)) {
+    /* A seek that creates its group commits plainly, with ESK_NO_COMMIT in `previous`. */
+    bool has_id = plan->batch->rule == ESK_COMMIT_PLAIN && item->topic_id != 0 &&
+                  item->previous != ESK_NO_COMMIT;
+    if (has_id && (topic == NULL || topic->topic_id != item->topic_id)) {
         return check_deleted(plan, item, error);
     }
     if (topic == NULL || (is_view && !plan->batch->finds_offsets_view)) {
