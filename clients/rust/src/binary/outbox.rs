@@ -62,10 +62,11 @@ struct Topic {
 impl Topic {
     /// Returns the lane of a record that has neither a key nor a partition.
     fn choose(&mut self, record: &Encoded) -> u32 {
-        if record.has_idempotency_key {
+        let count = self.layout.map_or(1, |layout| layout.count);
+        // A topic with one partition keeps the order of all records, so they share a lane.
+        if record.has_idempotency_key && count > 1 {
             return ANY_PARTITION;
         }
-        let count = self.layout.map_or(1, |layout| layout.count);
         self.turn %= count;
         if !self.lanes.get(&self.turn).is_some_and(|lane| lane.is_open_for(record)) {
             let is_sound = |next: &u32| {

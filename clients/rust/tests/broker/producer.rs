@@ -67,6 +67,20 @@ fn memory_is_bounded_and_closing_or_dropping_flushes() {
 }
 
 #[test]
+fn records_with_and_without_idempotency_keys_keep_their_order_in_one_partition() {
+    create("mixed", 1, "");
+    let options = ProducerOptions { linger: PATIENCE, ..Default::default() };
+    let (producer, keys) = (producer(options), ["a", "b", "c"]);
+    let records =
+        keys.iter().flat_map(|key| [Record::new("v").idempotency_key(key), Record::new("v")]);
+    let sent =
+        Vec::from_iter(records.map(|record| block_on(producer.enqueue("mixed", record)).unwrap()));
+    block_on(producer.flush()).unwrap();
+    let offsets = sent.into_iter().map(|delivery| block_on(delivery).unwrap().offset);
+    assert_eq!(Vec::from_iter(offsets), [0, 1, 2, 3, 4, 5]);
+}
+
+#[test]
 fn records_have_a_time_a_null_value_a_delay_and_an_idempotency_key() {
     create("rich", 1, "");
     let options = ClientOptions { name: Some("shop".into()), gzip: true, ..Default::default() };
