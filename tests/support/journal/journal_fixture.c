@@ -2,7 +2,12 @@
 /* Opens, crashes and recovers a journal, and inspects and damages its files. */
 #include "support/journal/journal_fixture.h"
 
+#include "base/poison.h"
 #include "platform/disk_scheduler.h"
+
+#if ESK_HAS_ADDRESS_SANITIZER
+#include <sanitizer/lsan_interface.h>
+#endif
 
 static void on_failed(void *context, const struct esk_error *error) {
     struct fixture *f = context;
@@ -188,7 +193,22 @@ static void fixture_drop(struct fixture *f) {
     f->journal = NULL;
 }
 
+/* Only its mail leads to a job such as a truncation, so a kill leaves it without an owner. */
+static void abandon_mails(const struct executor *executor) {
+#if ESK_HAS_ADDRESS_SANITIZER
+    for (const struct esk_mail *mail = executor->first; mail != NULL; mail = mail->next) {
+        __lsan_ignore_object(mail);
+    }
+#else
+    (void)executor;
+#endif
+}
+
 void fixture_kill(struct fixture *f) {
+    abandon_mails(&f->fake.loop);
+    for (unsigned i = 0; i < f->fake.worker_count; i++) {
+        abandon_mails(&f->fake.workers[i]);
+    }
     fake_kill(&f->fake);
     fixture_drop(f);
 }
