@@ -34,12 +34,13 @@ static struct esk_readahead *readahead_of(const struct esk_segment *segment) {
     return readahead != NULL && readahead->storage == segment->storage ? readahead : NULL;
 }
 
-/* Takes the mutex, and tells the plan the time. */
+/* Takes the mutex, and tells the plan the time and whether there are producers. */
 static void lock(struct esk_readahead *readahead) {
     struct eski_readahead_plan *plan = &readahead->plan;
     uint64_t now_ns = esk_monotonic_ns(readahead->storage->platform);
     pthread_mutex_lock(&readahead->mutex);
     plan->now_ns = ESK_MAX(plan->now_ns, now_ns);
+    plan->has_producers = esk_disk_has_producers(readahead->storage->scheduler, now_ns);
 }
 
 /* --- Loading a chunk --- */

@@ -12,8 +12,8 @@
  * readahead in some of them. Small reads need the readahead, and get it in the page cache then.
  *
  * Staying ahead takes three buffers for each segment, although a consumer of many partitions reads
- * only some of them at a time. So a full fetch announces the reads that will come next, and each
- * of these has one buffer, only until it is done.
+ * only some of them at a time. So a full fetch announces the reads that will come next. While the
+ * broker has no producers, each of these has one buffer, only until it is done.
  *
  * The kernel's readahead fills the page cache with less CPU. So background work uses it while the
  * scheduler has no writes to protect.

@@ -277,7 +277,8 @@ struct eski_miss eski_readahead_plan_note_miss(struct eski_readahead_plan *plan,
     }
     struct eski_chunk *direct_read = create_direct_read(plan, reading, position, size);
     segment->buffered_misses = direct_read != NULL ? 0 : segment->buffered_misses + 1;
-    if (direct_read != NULL && !is_sequential) { /* The next read may be expected, or not come. */
+    /* The next read may be expected, or not come. */
+    if (direct_read != NULL && !is_sequential && !plan->has_producers) {
         return (struct eski_miss){.direct_read = direct_read};
     }
     bool needs_readahead = segment->buffered_misses > BUFFERED_MISSES_MAX;
@@ -311,7 +312,8 @@ struct eski_chunk *eski_readahead_plan_expect(struct eski_readahead_plan *plan,
                                               uint64_t end) {
     const struct eski_segment_reading reading = {segment, NULL, end, ESK_READ_ONCE};
     bool continues_copies = start > 0 && start <= segment->copied_end && segment->copied_end < end;
-    if (!continues_copies || !suits_direct_read(plan, &reading, start, end - start)) {
+    if (plan->has_producers || !continues_copies ||
+        !suits_direct_read(plan, &reading, start, end - start)) {
         return NULL;
     }
     struct eski_chunk *chunk;

@@ -27,7 +27,8 @@ struct eski_chunk {
 };
 
 struct eski_readahead_plan {
-    uint64_t now_ns; /* The caller keeps it up to date. It never decreases. */
+    uint64_t now_ns;    /* The caller keeps it up to date. It never decreases. */
+    bool has_producers; /* Likewise. No read is expected then, as that would delay live records. */
     uint64_t chunk_bytes;
     struct esk_link recent; /* All chunks, the least recently used first. */
     size_t chunk_count, buffer_count, buffer_count_max, spare_count;

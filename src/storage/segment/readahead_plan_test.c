@@ -190,6 +190,15 @@ static void expected_reads_share_one_buffer(void **state) {
     assert_int_equal(plan.buffer_count, 1);
 }
 
+static void no_read_is_expected_beside_producers(void **state) {
+    (void)state;
+    assert_null(miss(0, LARGE));
+    plan.has_producers = true;
+    assert_null(expect_at(LARGE));
+    plan.has_producers = false;
+    (void)loaded(expect_at(LARGE), ESK_OK);
+}
+
 static void an_expected_read_ends_the_readahead(void **state) {
     (void)state;
     struct eski_chunk *chunk = start_at(CHUNK);
@@ -215,6 +224,7 @@ int main(void) {
         TEST(a_look_at_the_end_leaves_a_later_replay_direct),
         TEST(a_failed_load_ends_the_readahead),
         TEST(expected_reads_share_one_buffer),
+        TEST(no_read_is_expected_beside_producers),
         TEST(an_expected_read_ends_the_readahead),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
