@@ -21,7 +21,8 @@ struct esk_read_queue {
     struct esk_link later; /* The reads that continue in the next loop iteration. */
     struct esk_mail mail;
     bool posted;
-    uint64_t bytes; /* The bytes that the loop has copied from files since `mail` last ran. */
+    uint64_t bytes;      /* The bytes that the loop has copied from files since `mail` last ran. */
+    uint64_t span_bytes; /* Likewise for the spans that it has verified. */
 };
 void esk_read_queue_init(struct esk_read_queue *queue, struct esk_loop *loop);
 struct esk_read_queue *esk_log_shard_read_queue(struct esk_log_shard *shard);

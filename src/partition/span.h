@@ -30,10 +30,11 @@ struct esk_span {
     uint64_t next_offset;
 };
 /* Finds a span of at most bytes_max that begins with the batch containing `offset`, and verifies
- * each batch. Returns false if too little data is in the page cache of an open file, or if a batch
- * is damaged. The caller then uses esk_partition_read. */
-bool esk_partition_span(struct esk_partition *partition, uint64_t offset, uint32_t bytes_max,
-                        struct esk_span *span);
+ * each batch. Returns ESK_ERR_NOT_FOUND if too little data is in the page cache of an open file, or
+ * if a batch is damaged. The caller then uses esk_partition_read. Returns ESK_ERR_AGAIN if the loop
+ * has verified enough for one iteration, and the caller must try again from a new mail. */
+enum esk_err esk_partition_span(struct esk_partition *partition, uint64_t offset,
+                                uint32_t bytes_max, struct esk_span *span);
 /* Returns bytes_max, or less if the index shows where the last batch ends that fits in bytes_max
  * from `offset` on. A read with that limit does not copy and verify a further batch in vain. */
 uint32_t esk_partition_fitting_bytes(struct esk_partition *partition, uint64_t offset,

@@ -255,11 +255,16 @@ static enum esk_err check_position(struct esk_fetch_item *item, struct esk_parti
     return check_offset(item);
 }
 
-static bool take_span(struct esk_fetch_item *item, struct esk_partition *partition) {
+/* Returns like esk_partition_span. */
+static enum esk_err take_span(struct esk_fetch_item *item, struct esk_partition *partition) {
     struct esk_fetch_part part = {0};
-    return item->shard_fetch->fetch->takes_spans &&
-           esk_partition_span(partition, item->offset, eski_fetch_room(item), &part.span) &&
-           eski_fetch_take(item, part, esk_partition_aborted(partition));
+    enum esk_err err =
+        item->shard_fetch->fetch->takes_spans
+            ? esk_partition_span(partition, item->offset, eski_fetch_room(item), &part.span)
+            : ESK_ERR_NOT_FOUND;
+    return err == ESK_OK && !eski_fetch_take(item, part, esk_partition_aborted(partition))
+               ? ESK_ERR_NOT_FOUND
+               : err;
 }
 
 static bool is_readable(const struct esk_fetch_item *item) {
@@ -287,7 +292,8 @@ static enum esk_err read_offsets_view(struct esk_fetch_item *item,
     return item->offset < item->start_offset ? ESK_OK : check_offset(item);
 }
 
-static void read_item(struct esk_fetch_item *item) {
+/* Returns false if the item must be examined again in the next iteration of the loop. */
+static bool read_item(struct esk_fetch_item *item) {
     struct eski_shard_fetch *shard_fetch = item->shard_fetch;
     if (!item->is_examined) {
         item->is_examined = true;
@@ -303,21 +309,24 @@ static void read_item(struct esk_fetch_item *item) {
     item->err = is_view ? read_offsets_view(item, partition) : check_position(item, partition);
     if (item->err == ESK_ERR_AGAIN) {
         start_read_barrier(item, partition);
-        return;
+        return true;
     }
     /* Only the leader has the offsets view. */
     if (item->err == ESK_OK && !is_view && eski_fetch_send_to_follower(item, partition)) {
         shard_fetch->may_wait = false;
-        return;
+        return true;
     }
-    if (item->err == ESK_OK && !is_view && is_readable(item) && !take_span(item, partition)) {
+    enum esk_err span_err =
+        item->err == ESK_OK && !is_view && is_readable(item) ? take_span(item, partition) : ESK_OK;
+    if (span_err == ESK_OK) {
+        watch_or_end(item, partition);
+    } else if (span_err == ESK_ERR_NOT_FOUND) {
         item->watch.changed = on_changed;
         if (!esk_partition_watch_remote(partition, item->offset, &item->watch)) {
             start_read(item, partition);
         }
-        return;
     }
-    watch_or_end(item, partition);
+    return span_err != ESK_ERR_AGAIN;
 }
 
 static void prefetch_due(const struct eski_shard_fetch *shard_fetch) {
@@ -393,7 +402,11 @@ void eski_shard_fetch_run(struct esk_mail *mail) {
             prefetch_due(shard_fetch);
         }
         esk_list_remove(link);
-        read_item(ESK_CONTAINER(link, struct esk_fetch_item, watch.link));
+        if (!read_item(ESK_CONTAINER(link, struct esk_fetch_item, watch.link))) {
+            esk_list_prepend(&shard_fetch->due, link);
+            eski_post(shard_fetch->owner, mail, eski_shard_fetch_run);
+            return;
+        }
         if (shard_fetch->is_reading) {
             return;
         }

@@ -3,6 +3,8 @@
  * for records, and from damaged files. */
 #include "support/partition/shard_fixture.h"
 
+#include "partition/span.h"
+
 #define RECORDS 100
 
 static size_t value_bytes;
@@ -184,6 +186,27 @@ static void reads_over_an_iterations_budget_continue_in_the_next(void **state) {
     }
 }
 
+static void spans_over_an_iterations_budget_wait_for_the_next(void **state) {
+    struct world *world = world_create(false);
+    *state = world;
+    world->segment_bytes = 256u << 10;
+    setup_records(world, 7000);
+    world_stop(world); /* Spans lie below the checkpoint. */
+    assert_int_equal(world_start(world), ESK_OK);
+    expect_read(world, 1, 1, 1);      /* Opens the file. */
+    world->fake.disk.uncached = true; /* The fake disk has no descriptor to lend. */
+    for (int iteration = 0; iteration < 2; iteration++) {
+        unsigned count = 0;
+        struct esk_span span;
+        while (count < 100 &&
+               esk_partition_span(world->partitions[0], 0, 128u << 10, &span) != ESK_ERR_AGAIN) {
+            count++;
+        }
+        assert_in_range(count, 8, 16);
+        run_all(world);
+    }
+}
+
 static void a_read_at_the_end_waits_for_a_record_or_its_time(void **state) {
     struct world *world = *state;
     struct reading first, second, beyond;
@@ -289,6 +312,7 @@ int main(void) {
         TEST(every_offset_reads_warm_and_cold_alone_and_with_the_rest),
         TEST(after_a_restart_files_and_indexes_are_opened_by_need),
         TEST(reads_over_an_iterations_budget_continue_in_the_next),
+        cmocka_unit_test_teardown(spans_over_an_iterations_budget_wait_for_the_next, teardown),
         TEST(a_read_at_the_end_waits_for_a_record_or_its_time),
         TEST(waits_end_when_cancelled_and_before_a_stop),
         TEST(a_damaged_batch_is_never_served_and_what_lies_before_it_is),

@@ -110,7 +110,7 @@ static void reads_go_on(struct esk_mail *mail) {
     struct esk_read_queue *queue = ESK_CONTAINER(mail, struct esk_read_queue, mail);
     struct esk_link *link;
     queue->posted = false;
-    queue->bytes = 0;
+    queue->bytes = queue->span_bytes = 0;
     while (!queue->posted && (link = esk_list_first(&queue->later))) {
         struct esk_read *read = ESK_CONTAINER(link, struct esk_read, link);
         esk_list_remove(link);

@@ -181,14 +181,27 @@ bool eski_read_is_complete(const struct esk_read *read) {
     return eski_read_satisfied(read) || read->next_offset >= read->high_watermark;
 }
 
-/* Deferring lets one read's data be encoded and sent before the next read evicts it from the CPU
- * cache. */
-void eski_read_later(struct esk_read_queue *queue, struct esk_read *read) {
-    esk_list_append(&queue->later, &read->link);
+static void post_queue(struct esk_read_queue *queue) {
     if (!queue->posted) {
         queue->posted = true;
         esk_post(&queue->loop->executor, &queue->mail);
     }
+}
+
+bool eski_read_queue_admit_span(struct esk_read_queue *queue, uint64_t bytes) {
+    if (queue->span_bytes >= BYTES_PER_ITERATION) {
+        post_queue(queue);
+        return false;
+    }
+    queue->span_bytes += bytes;
+    return true;
+}
+
+/* Deferring lets one read's data be encoded and sent before the next read evicts it from the CPU
+ * cache. */
+void eski_read_later(struct esk_read_queue *queue, struct esk_read *read) {
+    esk_list_append(&queue->later, &read->link);
+    post_queue(queue);
 }
 
 /* The extra bytes let a read of 1 MiB finish without waiting for another iteration. */

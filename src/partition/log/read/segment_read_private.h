@@ -106,6 +106,9 @@ void eski_read_release_idle(struct esk_read *read);
 /* Returns how many bytes the loop may copy in one iteration before this read must yield. The limit
  * is higher for a read that already has data. */
 uint64_t eski_read_bytes_per_iteration(const struct esk_read *read);
+/* Counts a span that the loop is about to verify. Returns false if the loop has verified enough for
+ * this iteration. A mail that the caller then posts to the loop runs after the count is reset. */
+bool eski_read_queue_admit_span(struct esk_read_queue *queue, uint64_t bytes);
 /* Queues the read to continue in a mail to `shard`, after the other queued reads. */
 void eski_read_later(struct esk_read_queue *queue, struct esk_read *read);
 

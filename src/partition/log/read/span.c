@@ -9,7 +9,7 @@
 
 #include "base/min_max.h"
 #include "model/batch_cursor.h"
-#include "partition/log/log.h"
+#include "partition/log/read/segment_read_private.h"
 #include "storage/segment/loan.h"
 #include "storage/segment/readahead.h"
 
@@ -177,11 +177,11 @@ uint32_t esk_partition_expect_read(struct esk_partition *partition, uint64_t off
     return (uint32_t)(end - start);
 }
 
-bool esk_partition_span(struct esk_partition *partition, uint64_t offset, uint32_t bytes_max,
-                        struct esk_span *span) {
+enum esk_err esk_partition_span(struct esk_partition *partition, uint64_t offset,
+                                uint32_t bytes_max, struct esk_span *span) {
     struct eski_segment *segment = find_indexed(partition, offset);
     if (segment == NULL || bytes_max < SPAN_BYTES_MIN) {
-        return false;
+        return ESK_ERR_NOT_FOUND;
     }
     struct esk_index_entry first = esk_index_find(&segment->index, offset - segment->base_offset);
     uint64_t start = first.position;
@@ -190,7 +190,10 @@ bool esk_partition_span(struct esk_partition *partition, uint64_t offset, uint32
         find_end(segment, ESK_MIN(limit, lendable_bytes(partition, segment)), &span->next_offset);
     if (end < start + SPAN_BYTES_MIN || esk_readahead_holds(segment->file, start) ||
         esk_readahead_holds(segment->file, end - 1)) {
-        return false;
+        return ESK_ERR_NOT_FOUND;
+    }
+    if (!eski_read_queue_admit_span(&partition->shard->reads.queue, end - start)) {
+        return ESK_ERR_AGAIN;
     }
     struct esk_batch_cursor verified =
         verify_batches(segment, offset, first, end, span->next_offset);
@@ -198,11 +201,11 @@ bool esk_partition_span(struct esk_partition *partition, uint64_t offset, uint32
     end = find_end(segment, verified.position, &span->next_offset);
     if (end < start + least || end != verified.position ||
         span->next_offset != verified.next_offset) {
-        return false;
+        return ESK_ERR_NOT_FOUND;
     }
     span->descriptor = esk_segment_lend(segment->file);
     if (span->descriptor < 0) {
-        return false;
+        return ESK_ERR_NOT_FOUND;
     }
     span->segment = segment->file;
     span->position = ESK_SEGMENT_HEADER_BYTES + start;
@@ -214,5 +217,5 @@ bool esk_partition_span(struct esk_partition *partition, uint64_t offset, uint32
     partition->records_out += span->next_offset - offset;
     partition->bytes_out += span->size;
     esk_counter_add(&partition->shard->metrics.reads[ESK_READ_PATH_SENDFILE], 1);
-    return true;
+    return ESK_OK;
 }
