@@ -89,7 +89,8 @@ CASES = {
                        0.3, THREE_NODES),
     "cluster-full": Case(Load("three nodes, full speed, 16 partitions", 16), 0.4, THREE_NODES),
     **{f"volume-{rate // 1000}k": Case(
-        Load(f"{rate:,}/s on a cloud volume", 100, rate, keyed=True, seconds=5), setup=CLOUD_VOLUME)
+        Load(f"{rate:,}/s on a cloud volume", 100, rate, keyed=True, seconds=5),
+        setup=dataclasses.replace(CLOUD_VOLUME, ready_bytes=rate << 16))
        for rate in (20000, 40000, 60000, 80000)},
     "throttled-80k": Case(Load("80,000/s on a throttled disk", 100, 80000, keyed=True, seconds=5),
                           setup=THROTTLED_DISK),

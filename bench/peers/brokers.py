@@ -16,7 +16,13 @@ from harness.cluster import Cluster
 from harness.kafka import KafkaClient
 from harness.kafka_cluster import PASSWORD, keystore
 from harness.kafka_node import PATIENCE_S, KafkaNode
-from harness.volume import BYTES_PER_SECOND, OPERATIONS_PER_SECOND, Volume, simulated_volume
+from harness.volume import (
+    BYTES_PER_SECOND,
+    OPERATIONS_PER_SECOND,
+    READY_BYTES,
+    Volume,
+    simulated_volume,
+)
 from harness.waiting import attempts
 from interop.clients import jars
 from lib import report
@@ -50,6 +56,7 @@ class Setup:
     nodes: int = 1
     file_system: str | None = None  # of each node's cloud volume; None is the machine's disk
     bytes_per_second: int = BYTES_PER_SECOND  # of such a volume
+    ready_bytes: int = READY_BYTES  # of such a volume's memory
     is_throttled: bool = False  # The kernel gives the machine's disk such a volume's limits.
     memory_bytes: int = 0  # a limit for all nodes together, which includes their page cache
     has_tls: bool = False  # only for a single node
@@ -157,7 +164,8 @@ class Launcher(contextlib.ExitStack):
         if self.setup.file_system is None:
             return self.new_folder()
         self.volumes.append(self.enter_context(simulated_volume(
-            self.new_folder(), self.setup.bytes_per_second, self.setup.file_system)))
+            self.new_folder(), self.setup.bytes_per_second, self.setup.file_system,
+            self.setup.ready_bytes)))
         return self.volumes[-1].mount
 
     def new_esker(self, *options: str, **_: object) -> Any:

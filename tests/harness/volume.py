@@ -15,6 +15,7 @@ from harness.waiting import until
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2] / "bench" / "volume" / "slow_file.c"
 VOLUME_BYTES = 10 << 30  # The written part takes memory.
+READY_BYTES = 1 << 30  # See slow_file.c.
 OPERATIONS_PER_SECOND = 3000
 OPERATION_KIB_MAX = 256
 BYTES_PER_SECOND = 125 * 10**6
@@ -71,13 +72,13 @@ def output(*command: object) -> str:
 @contextlib.contextmanager
 def cloud_volume(folder: pathlib.Path) -> Iterator[pathlib.Path]:
     """Yields the mount point of a simulated volume with ext4 and the usual bandwidth."""
-    with simulated_volume(folder, BYTES_PER_SECOND, "ext4") as volume:
+    with simulated_volume(folder, BYTES_PER_SECOND, "ext4", ready_bytes=0) as volume:
         yield volume.mount
 
 
 @contextlib.contextmanager
-def simulated_volume(folder: pathlib.Path, bytes_per_second: int,
-                     file_system: str) -> Iterator[Volume]:
+def simulated_volume(folder: pathlib.Path, bytes_per_second: int, file_system: str,
+                     ready_bytes: int = READY_BYTES) -> Iterator[Volume]:
     """Mounts a new volume below the folder. Its users must have ended before the block ends."""
     program, image, mount = folder / "slow_file", folder / "volume.img", folder / "volume"
     output("cc", "-O2", "-D_GNU_SOURCE", SOURCE, "-o", program, "-lm",
@@ -87,8 +88,9 @@ def simulated_volume(folder: pathlib.Path, bytes_per_second: int,
     with contextlib.ExitStack() as stack:
         # In its own process group, the server outlasts a Ctrl-C until the volume is unmounted.
         server = stack.enter_context(subprocess.Popen(
-            [str(word) for word in (program, image, VOLUME_BYTES, OPERATIONS_PER_SECOND,
-                                    bytes_per_second, LATENCY_SECONDS)], process_group=0))
+            [str(word) for word in (program, image, VOLUME_BYTES, ready_bytes,
+                                    OPERATIONS_PER_SECOND, bytes_per_second, LATENCY_SECONDS)],
+            process_group=0))
         stack.callback(server.terminate)
         until(lambda: image.stat().st_size or server.poll() is not None, "the volume's file")
         if server.poll() is not None:
