@@ -24,6 +24,7 @@ from kube.release import guide_commands
 
 CHART = ROOT / "packaging/helm/esker"
 TOOLS = [*registries.CONDA, "kubernetes-helm=4.2.0", "docker-compose=5.5.1"]
+OWN_KEY = "--set=clusterKey.existingSecret=own"
 
 
 def tool(name, *arguments, check=True, **environment):
@@ -41,7 +42,7 @@ def render(monkeypatch):
     yaml = importlib.import_module("yaml")
 
     def rendered(*settings, chart=CHART, namespace="shop"):
-        options = ["--kube-version=1.35.0", *(f"--set={setting}" for setting in settings)]
+        options = ["--kube-version=1.35.0", OWN_KEY, *(f"--set={setting}" for setting in settings)]
         tool("helm", "lint", "--strict", chart, *options)
         text = tool("helm", "template", "esker", chart, "--namespace", namespace, *options)
         return {(item["kind"], item["metadata"]["name"]): item
@@ -336,11 +337,16 @@ def test_the_shards_follow_the_cpu_request(render, setting, shards):
     ("recovery.from=volume,recovery.pod=3,recovery.podsAreGone=true", "below"),
     ("recovery.from=volume", "running cluster"), ("recovery.from=backup", "running cluster"),
     ("recovery.podsAreGone=true", "next recovery"),
+    ("clusterKey.existingSecret=", "set clusterKey.existingSecret"),
     ("users.existingSecret=users,auth=off", "auth=required"),
     ("racks.fromZones=true,racks.kubectlImage=kubectl", "serviceAccount")])
 def test_the_chart_refuses_wrong_values(setting, named):
-    assert named in tool("helm", "template", CHART, "--kube-version=1.34.0", f"--set={setting}",
-                         check=False)
+    assert named in tool("helm", "template", CHART, "--kube-version=1.34.0", OWN_KEY,
+                         f"--set={setting}", check=False)
+
+
+def test_the_default_values_pass_the_linter():
+    assert "0 chart(s) failed" in tool("helm", "lint", "--strict", CHART)
 
 
 def test_the_chart_passes_the_values_of_tiered_storage(render):
@@ -440,4 +446,5 @@ def test_the_chart_uses_existing_secrets_and_refuses_too_few_nodes(render):
     assert container["readinessProbe"]["httpGet"]["scheme"] == "HTTPS"
     startup = container["startupProbe"]  # It must outlast any restore.
     assert 10 * 365 * 86400 < startup["periodSeconds"] * startup["failureThreshold"] < 2**31
-    assert "from 3 to 14" in tool("helm", "template", CHART, "--set=replicas=2", check=False)
+    assert "from 3 to 14" in tool("helm", "template", CHART, OWN_KEY, "--set=replicas=2",
+                                  check=False)

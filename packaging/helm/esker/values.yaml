@@ -20,7 +20,7 @@ ipv6: false
 
 clusterKey:
   # A Secret whose entry `key` holds the output of `esk cluster key`. Without it, the chart
-  # generates a key at the installation. Set it if you apply the output of `helm template`.
+  # generates a key at the installation. `helm template` needs it.
   existingSecret: ""
 
 # "required" or "off" (with the quotes).

@@ -24,6 +24,9 @@ would otherwise run them all at once. */ -}}
 {{- if and (.Values.recovery).podsAreGone (not (.Values.recovery).from) }}
 {{- fail "recovery.podsAreGone would leave the next recovery unguarded; remove it together with recovery.from" }}
 {{- end }}
+{{- if and (not $sets) (not .Values.clusterKey.existingSecret) }}
+{{- fail (printf "Helm cannot see here whether the Secret %s-cluster-key exists, and a new key would keep restarted pods from joining the others; put that key, or for a new cluster the output of `esk cluster key`, into the entry `key` of a Secret with another name, and set clusterKey.existingSecret; for a dry run, use --dry-run=server" $name) }}
+{{- end }}
 
 {{- if $sets }}
 {{- $check := dict "context" . "server" (include "esker.podUrls" .) "commands" (list "cluster check-removed --timeout=5s --remedy=$(REMEDY)") }}
