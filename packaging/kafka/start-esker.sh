@@ -10,10 +10,6 @@ case ${1:--} in
 esac
 [ ! -d /docker-entrypoint-initdb.d ] ||
     echo "esker: /docker-entrypoint-initdb.d is ignored; KAFKA_CREATE_TOPICS creates topics" >&2
-for file in /etc/kafka/server.properties /etc/kafka/kraft/server.properties; do
-    [ ! -f $file ] || [ $# -gt 0 ] || [ -n "${ESKER_KAFKA_CONFIG:-}" ] ||
-        echo "esker: $file is ignored; the command 'kafka-server-start $file' reads it" >&2
-done
 [ "$(id -u)" = 0 ] || exec esker "$@"
 
 folder=$(esker --print-config "$@" 2>/dev/null </dev/null | sed -n 's/^data-dir = //p')

@@ -144,18 +144,35 @@ def test_one_of_several_brokers_needs_a_cluster(sign, tmp_path):
     assert options_for(*node, **sign)
 
 
-@pytest.mark.parametrize("mode, remedy", [("700", "no certificate"), ("0", "Permission denied")])
-def test_a_mounted_file_is_never_skipped(mode, remedy):
+def print_in_image(mounts, *options):
     """The mount namespace looks like an image, whose user has named another --config."""
     if subprocess.run(["unshare", "-rm", "true"], check=False).returncode != 0:
         pytest.skip("needs user namespaces")
     script = f"""exec 3<"$0"; mount -t tmpfs none /mnt; mount -t tmpfs none /etc
         echo shards=1 | tee /etc/esker.conf /etc/own.conf; mkdir -p /mnt/shared/config
-        echo listeners=SSL://:1 >/mnt/shared/config/server.properties; chmod {mode} /mnt/shared
-        setpriv --bounding-set=-all /dev/fd/3 --kafka-env --print-config --config=/etc/own.conf"""
-    done = subprocess.run(["unshare", "-rm", "sh", "-ec", script, esker_binary()], text=True,
-                          capture_output=True, timeout=TIMEOUT_S, check=False)
-    assert remedy in done.stderr
+        mkdir -p /etc/kafka/kraft; put() {{ echo listeners=SSL://:1 >"$1"; }}; {mounts}
+        setpriv --bounding-set=-all /dev/fd/3 --kafka-env --print-config --config=/etc/own.conf "$@"
+        """
+    return subprocess.run(["unshare", "-rm", "sh", "-ec", script, esker_binary(), *options],
+                          text=True, capture_output=True, timeout=TIMEOUT_S, check=False)
+
+
+@pytest.mark.parametrize("mode, remedy", [("700", "no certificate"), ("0", "Permission denied")])
+def test_a_mounted_file_is_never_skipped(mode, remedy):
+    mounts = f"put /mnt/shared/config/server.properties; chmod {mode} /mnt/shared"
+    assert remedy in print_in_image(mounts).stderr
+
+
+@pytest.mark.parametrize("path, then", [
+    ("/etc/kafka/server.properties", ":"), ("/etc/kafka/kraft/server.properties", ":"),
+    ("/mnt/server.properties", "mount --bind /mnt/server.properties /mnt/server.properties")])
+def test_a_mounted_file_that_nothing_names_ends_the_start(path, then):
+    mounts = f"put {path}; {then}"
+    done = print_in_image(mounts)
+    assert done.returncode == 2 and f"'kafka-server-start {path}'" in done.stderr
+    assert "no certificate" in print_in_image(mounts, f"--kafka-config={path}").stderr
+    assert "no certificate" in print_in_image(f"{mounts}; cp {path} /mnt/shared/config").stderr
+    assert print_in_image("put /mnt/client.properties").returncode == 0
 
 
 def test_a_protection_without_effect_is_reported():

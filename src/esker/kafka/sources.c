@@ -5,6 +5,7 @@
 #include "security/java/properties.h"
 
 #include <fnmatch.h>
+#include <mntent.h>
 
 #define PREFIX "KAFKA_"
 #define BITNAMI_PREFIX "KAFKA_CFG_"
@@ -114,6 +115,28 @@ static const char *mounted_file(void) {
     return *path;
 }
 
+/* Returns a server.properties that is in Confluent's folder or is mounted anywhere, or NULL.
+ * Kafka's images read it only if the command names it. */
+static const char *unnamed_file(struct esk_kafka_config *config) {
+    static const char *const paths[] = {"/etc/kafka/server.properties",
+                                        "/etc/kafka/kraft/server.properties", NULL};
+    const char *const *path = paths;
+    while (*path != NULL && !eski_kafka_may_exist(*path)) {
+        path++;
+    }
+    const char *found = *path;
+    FILE *mounts = setmntent("/proc/self/mounts", "re");
+    if (mounts != NULL) {
+        for (const struct mntent *each; found == NULL && (each = getmntent(mounts)) != NULL;) {
+            if (fnmatch("*/server.properties", each->mnt_dir, 0) == 0) {
+                found = eski_kafka_text(config, "%s", each->mnt_dir);
+            }
+        }
+        endmntent(mounts);
+    }
+    return found;
+}
+
 enum esk_err eski_kafka_read(struct esk_kafka_config *config, char *const *environment,
                              struct esk_error *error) {
     const struct esk_option_value *values = config->options->values;
@@ -121,6 +144,15 @@ enum esk_err eski_kafka_read(struct esk_kafka_config *config, char *const *envir
     if (before == NULL && config->is_in_image) {
         before = mounted_file();
         after = eski_kafka_bitnami_file(config, "server.properties"); /* It beats the variables. */
+        /* Without the file, the broker may be open. With it, an unintended retention may apply. */
+        const char *unread = before == NULL && after == NULL ? unnamed_file(config) : NULL;
+        if (unread != NULL) {
+            return esk_fail(error, ESK_ERR_INVALID,
+                            "%.150s would be ignored, with its logins and ACLs; read it with the "
+                            "command 'kafka-server-start %.150s', or remove the file to use only "
+                            "the KAFKA_ variables",
+                            unread, unread);
+        }
     }
     enum esk_err err = before != NULL ? read_file(config, before, error) : ESK_OK;
     if (values[ESK_OPTION_KAFKA_ENV].number != 0) {
