@@ -85,6 +85,7 @@ struct startup {
     uint64_t memory_bytes;
     struct esk_loop **loops;
     const struct esk_listener_plans *listeners;
+    const struct esk_file_user *file_users[ESK_LISTENERS_MAX + 1]; /* See esk_broker_options. */
     struct esk_tls tls;
     struct esk_counter certificate_expiry_ns;
     struct esk_oidc *oidc;     /* NULL without --oidc-jwks. */
@@ -289,8 +290,15 @@ static enum esk_err make_dialer(struct startup *startup, struct esk_error *error
     return ESK_OK;
 }
 
-static void set_authorization(const struct esk_option_value *values,
-                              struct esk_broker_options *options) {
+static void set_authorization(struct startup *startup, struct esk_broker_options *options) {
+    const struct esk_option_value *values = startup->options->values;
+    const char *prefix = values[ESK_OPTION_OIDC_USER_PREFIX].text;
+    for (uint32_t i = 0, count = 0; i < startup->listeners->count; i++) {
+        startup->file_users[count] = startup->listeners->all[i].settings.users;
+        count += startup->file_users[count] != NULL;
+    }
+    options->file_users = startup->file_users;
+    options->has_user_prefix = prefix != NULL && *prefix != '\0';
     options->has_user_groups = values[ESK_OPTION_OIDC_GROUPS_CLAIM].text != NULL;
     options->admin_groups = values[ESK_OPTION_OIDC_ADMIN_GROUPS].text;
     options->super_users = values[ESK_OPTION_SUPER_USERS].text;
@@ -359,7 +367,7 @@ static enum esk_err start_broker(struct startup *startup, struct esk_error *erro
     options.offsets_retention_ms = number(startup, ESK_OPTION_OFFSETS_RETENTION);
     options.is_offsets_retention_chosen =
         !startup->options->values[ESK_OPTION_OFFSETS_RETENTION].is_default;
-    set_authorization(startup->options->values, &options);
+    set_authorization(startup, &options);
     options.dead_letter_prefix = startup->options->values[ESK_OPTION_DEAD_LETTER_PREFIX].text;
     options.auth_required = requires_auth(startup);
     options.bootstrap_key_file = startup->options->values[ESK_OPTION_BOOTSTRAP_KEY_FILE].text;

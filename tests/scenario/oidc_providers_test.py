@@ -9,7 +9,7 @@ from harness.access import DENY, Admin, acl
 from harness.es01 import Es01Client
 from harness.kafka import batch
 from harness.kafka_errors import Errors
-from harness.logins import is_admin, logged_in
+from harness.logins import is_admin, logged_in, set_password
 from harness.members import commit
 from harness.oidc import public_jwk, token
 
@@ -93,6 +93,40 @@ def test_an_authorization_id_must_be_the_user_of_the_token(start):
 
     assert log_in("cn=3Da=2Cb") == log_in("oidc:cn=3Da=2Cb") == Errors.NONE
     assert log_in("bob") == Errors.SASL_AUTHENTICATION_FAILED
+
+
+@pytest.mark.parametrize("prefix", ["", "oidc:"])
+def test_a_token_gets_no_rights_from_a_name_that_a_key_or_a_user_has(start, tmp_path, prefix):
+    users = tmp_path / "users"
+    users.write_text(f"{prefix}listed=secret\n{prefix}root=secret".replace(":", r"\:"))
+    chosen = ["--oidc-user-prefix", prefix] if prefix else []
+    broker = start(*GROUPS, *chosen, "--super-users", f"User:{prefix}root",
+                   "--listener", f"name=other,protocol=kafka,bind=127.0.0.1:0,users={users}")
+    admin = Admin(broker)
+    admin.http.create_topic("orders")
+    add_acl(admin, "staff", "All", "topic", "orders")
+    key = admin.http.post("/admin/keys", {"name": f"{prefix}shop"}).json
+    set_password(admin.kafka, f"{prefix}stored", "secret")
+    for name in "shop", "stored", "listed", "free":
+        admin.allow(prefix + name, "All", "topic", "orders")
+
+    def may(name, **claims):
+        secret = token(name, **claims)
+        status = broker.client(key=secret).get("/topics/orders").status
+        error = logged_in(broker.kafka(), secret).produce("orders", batch("a"))["ErrorCode"]
+        assert (status, error) in ((200, Errors.NONE), (403, Errors.TOPIC_AUTHORIZATION_FAILED))
+        return status == 200
+
+    for name in "shop", "stored", "listed", "root":
+        assert may(name) == bool(prefix) and may(name, groups=["staff"]), name
+    assert may("free") and broker.client(key=key["secret"]).get("/topics/orders").status == 200
+    if not prefix:
+        assert "same name" in broker.client(key=token("shop")).get("/topics/orders").error
+    assert admin.create(acl(f"{prefix}stored", "All", "topic", "orders", permission=DENY)) == {
+        Errors.NONE}
+    assert not may("stored", groups=["staff"])
+    assert admin.http.delete(f"/admin/keys/{key['key_id']}").status < 300
+    assert may("shop")
 
 
 def test_groups_are_off_by_default(start):

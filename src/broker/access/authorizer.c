@@ -12,7 +12,7 @@ static struct esk_acl_client client_of(const struct esk_caller *caller,
     struct esk_acl_client client = {.name = esk_caller_name(caller), .address = caller->address};
     uint64_t id;
     /* A name that looks like a key's id must not get what ACLs allow to that key. */
-    client.is_name_ambiguous = esk_key_id_parse(client.name, &id);
+    client.is_name_ambiguous = esk_key_id_parse(client.name, &id) || caller->has_taken_name;
     if (caller->key != NULL) {
         esk_key_id_format(caller->key_id, key_id);
         client.key_id = esk_slice_text(key_id);
@@ -211,7 +211,11 @@ enum esk_err esk_rule_refuse(enum esk_rule rule, const struct esk_caller *caller
         return esk_fail(error, err, "the %s belongs to another key", noun);
     }
     if (caller->key == NULL) {
-        return esk_fail(error, err, "no ACL allows the operation %s on this %s", verb, noun);
+        return esk_fail(error, err, "no ACL allows the operation %s on this %s%s", verb, noun,
+                        caller->has_taken_name
+                            ? "; ACLs for the token's name allow only the key or user that has the "
+                              "same name, so rename or remove that one, or set --oidc-user-prefix"
+                            : "");
     }
     if (resource == ESK_RESOURCE_TOPIC &&
         (operation == ESK_ACL_READ || operation == ESK_ACL_WRITE || operation == ESK_ACL_DESCRIBE ||

@@ -34,6 +34,9 @@ struct esk_caller {
     /* For a caller without a key: the keys in that catalogue, which hold the quotas of users. */
     const struct esk_keys *keys;
     bool has_strict_acls; /* Ownership gives the caller's key no right. */
+    /* The caller's token has the name of a key or of a listener's user, so no ALLOW for that name
+     * applies. This is decided when the caller is created. */
+    bool has_taken_name;
     enum esk_principal_source source;
     struct esk_block *keyless_name; /* The name from a certificate or a token, or else NULL. */
     struct esk_expiry *expiry;      /* The end of an OIDC or session token, or else NULL. */

@@ -7,14 +7,32 @@
 #include "base/hash.h"
 #include "broker/access/keys_private.h"
 #include "identity/user_groups.h"
+#include "security/file_users.h"
+
+/* The OIDC provider's users may choose their names, so a name that the broker has given to somebody
+ * else must not bring that user's rights. */
+static bool is_taken(const struct esk_broker_shard *shard, struct esk_slice name) {
+    const struct esk_file_user *const *lists = shard->broker->options.file_users;
+    bool is_found = esk_map_get(&shard->catalogue.keys.by_name, name) != NULL;
+    for (; !is_found && lists != NULL && *lists != NULL; lists++) {
+        is_found = esk_file_user_find(*lists, name) != NULL;
+    }
+    return is_found;
+}
 
 struct esk_caller eski_caller_without_key(const struct esk_broker_shard *shard,
                                           enum esk_principal_source source, struct esk_slice name) {
+    const struct esk_broker_options *options = &shard->broker->options;
+    const bool has_taken_name =
+        source == ESK_PRINCIPAL_TOKEN && !options->has_user_prefix && is_taken(shard, name);
     return (struct esk_caller){
         .owner = esk_principal_owner(source, name),
-        .admin = esk_super_users_have(shard->broker->options.super_users, name),
+        /* Only the list "*" has the empty name. */
+        .admin =
+            esk_super_users_have(options->super_users, has_taken_name ? esk_slice("", 0) : name),
+        .has_taken_name = has_taken_name,
         .acls = shard->catalogue.acls.table,
-        .keys = shard->broker->options.auth_required ? &shard->catalogue.keys : NULL,
+        .keys = options->auth_required ? &shard->catalogue.keys : NULL,
         .source = source,
         .keyless_name = source == ESK_PRINCIPAL_ANONYMOUS ? NULL : esk_block_copy(name),
     };

@@ -8,6 +8,8 @@
 #include "observe/log.h"
 #include "platform/platform.h"
 
+struct esk_file_user;
+
 /* The value of a numeric option that the operator has left to the broker. */
 #define ESK_OPTION_AUTOMATIC UINT64_MAX
 /* The number of journals that suits every disk. */
@@ -99,6 +101,9 @@ struct esk_broker_options {
     /* The groups of users whose members are admins, separated by commas. Borrowed; may be NULL. */
     const char *admin_groups;
     const char *super_users; /* See esk_super_users_have. Borrowed; may be NULL. */
+    /* The listeners' lists of users, ended by NULL. Borrowed; may be NULL. */
+    const struct esk_file_user *const *file_users;
+    bool has_user_prefix;    /* The operator has set names apart for the users of tokens. */
     bool allows_without_acl; /* Every user may use a resource to which no ACL applies. */
 
     uint64_t transaction_timeout_ms_max;
