@@ -3,8 +3,11 @@
 import json
 
 import pytest
+from esk_moving_test import troubled  # noqa: F401
 from schema_records_test import framed, register, stored
 from schemas_test import make_key
+
+from harness.access import DENY, Admin, acl
 
 
 def record(name, **fields):
@@ -42,22 +45,45 @@ def test_a_key_is_encoded_with_the_schema_that_the_topic_has_for_keys(broker, cl
     assert stored(client, "plain", "key")[-1] == framed(schema_id, b"\2\2\x08\1")
 
 
-@pytest.mark.parametrize("key_schema, requests", [(None, 2), ('"string"', 3)])
-def test_encoded_values_have_a_producer_id_unless_their_keys_are_encoded(
-        broker, client, data_root, key_schema, requests):
-    client.create_topic("t", partitions=3)
+MESSAGES = 'syntax = "proto3"; message Other { bool a = 1; } message Key { int32 id = 2; }'
+
+
+@pytest.mark.parametrize("schema, forms, options", [
+    ((), ["k%d"], []), (('"string"',), ["k%d", "%d", ' "q%d"'], []),
+    ((record("Key", id=["null", "int"]),), ['{"id": %d}'], []),
+    ((record("Key", id=["long", "int"]),), ['{"id":{"int":%d}}'], ["--unions", "named"]),
+    (('{"type":["object","string"]}', "JSON"), ['{ "id": %d.0 }', "%d"], []),
+    ((MESSAGES, "PROTOBUF"), ['{"id":%d}'], ["--key-schema-message", "Key"])])
+def test_a_retry_of_encoded_records_adds_none_and_keys_keep_the_brokers_partitions(
+        broker, client, troubled, data_root, schema, forms, options):  # noqa: F811
+    client.create_topic("t", partitions=7)
     register(client, "t-value", '"int"')
-    if key_schema:
-        register(client, "t-key", key_schema)
-    (data_root / "lines").write_text("".join(f"k{n % 10}|{n}\n" for n in range(1100)))
-    command = "produce", "t", "--encode", "-k", "|", "--json"
-    # Only the batches of an idempotent producer are merged.
-    assert json.loads(broker.esk(*command, data_root / "lines").stdout)["requests"] == requests
-    broker.esk(*command, stdin="".join(f"k{n}|-1\n" for n in range(10)))  # The broker routes these.
-    found = [record for partition in range(3) for record in
+    if schema:
+        register(client, "t-key", *schema)
+    keys = ["", *(form % n for form in forms for n in range(1, 11))]
+    (data_root / "lines").write_text("".join(f"{keys[n % len(keys)]}|{n}\n" for n in range(600)))
+    command = "produce", "t", "--encode", "-k", "|", *options
+    broker.esk("--server", troubled("lost", None, "lost"), *command, data_root / "lines")
+    broker.esk(*command, stdin="".join(f"{key}|-1\n" for key in keys))  # The broker routes these.
+    found = [record for partition in range(7) for record in
              client.consume("t", partition, encoding="schema", max_records=2000)["records"]]
-    assert sorted(record["value"] for record in found) == [-1] * 10 + list(range(1100))
-    assert len({(record["key"], record["partition"]) for record in found}) == 10
+    assert sorted(record["value"] for record in found) == [-1] * len(keys) + list(range(600))
+    assert len({(str(record["key"]), record["partition"]) for record in found
+                if record["key"]}) == len(keys) - 1
+
+
+def test_keys_are_encoded_for_a_producer_that_may_not_read_their_schema(make_broker):
+    broker = make_broker("--auth", "required")
+    admin = Admin(broker)
+    admin.http.create_topic("t", partitions=3)
+    register(admin.http, "t-value", '"int"')
+    register(admin.http, "t-key", '"string"')
+    secret = admin.add_user("writer", "write:t").secret
+    admin.create(acl("writer", "Read", "topic", "t", permission=DENY))
+    assert broker.client(key=secret).get("/subjects/t-key/versions/1").status in (403, 404)
+    done = broker.esk("--key", secret, "produce", "t", "--encode", "-k", "|", "--batch", "1",
+                      stdin="a|1\nb|2\n")
+    assert done.stdout == "2 records written\n"
 
 
 def test_each_part_of_a_record_can_have_its_own_encoding(client):

@@ -102,8 +102,6 @@ static enum esk_err fetch_history(struct eski_csv_table *table, struct esk_error
 }
 
 int eski_csv_table_create(struct eski_produce_state *producer, struct eski_csv_table **result) {
-    static const enum esk_schema_unions unions[] = {ESK_UNIONS_STRICT, ESK_UNIONS_PLAIN,
-                                                    ESK_UNIONS_NAMED};
     const struct esk_produce_request *request = &producer->request;
     struct eski_csv_table *table = *result = esk_alloc(sizeof *table);
     struct esk_tool_schema *schema = NULL;
@@ -114,7 +112,7 @@ int eski_csv_table_create(struct eski_produce_state *producer, struct eski_csv_t
         .wants_history = request->encodes && request->schema_id == 0 && !request->is_conditional,
         .schemas.retry = &producer->retry,
         .message = esk_slice_text(request->message != NULL ? request->message : ""),
-        .workspace.unions = unions[esk_arguments_number(producer->session->arguments, "unions")],
+        .workspace.unions = eski_produce_unions(producer),
     };
     int code = request->encodes ? fetch_schema(table, &schema) : ESK_EXIT_DONE;
     return add_version(table, schema, &error) == ESK_OK

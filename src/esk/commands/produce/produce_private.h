@@ -10,6 +10,7 @@
 #include "esk/http/retry.h"
 #include "esk/output/progress.h"
 #include "model/partitioner.h"
+#include "schema/codec.h"
 
 #include <esker/client.h>
 
@@ -55,8 +56,9 @@ struct eski_produce_state {
     struct eski_input_line done; /* The last input line whose record the broker has acknowledged. */
     bool is_at_end;              /* The input is exhausted. */
     struct eski_topic_route route;
-    char producer_id[64]; /* Empty if records have no sequences. */
-    bool is_resumable;    /* A rerun uses the same producer id and sequences. */
+    struct eski_key_encoder *key_encoder; /* NULL unless esk has the schema that encodes keys. */
+    char producer_id[64];                 /* Empty if records have no sequences. */
+    bool is_resumable;                    /* A rerun uses the same producer id and sequences. */
     bool is_import;
     /* With --idempotency-key, the first records get keys and the rest sequences; see route.c. */
     const char *key_prefix; /* NULL without that option. */
@@ -108,6 +110,21 @@ void eski_produce_drop_known(struct eski_produce_state *producer);
 bool eski_produce_adjust_for_retry(struct eski_produce_state *producer);
 /* Deletes this run's one-off producer id on the broker, if the API key is allowed to. */
 void eski_produce_forget(struct eski_produce_state *producer);
+
+/* With --encode, sets request.has_plain_keys or key_encoder for the whole run. Sets neither if the
+ * caller cannot get the schema for keys. */
+int eski_produce_find_key_schema(struct eski_produce_state *producer);
+/* Returns the bytes that the broker stores for a key, which are valid until the next call. */
+struct esk_slice eski_produce_stored_key(struct eski_produce_state *producer,
+                                         struct esk_slice text);
+void eski_key_encoder_destroy(struct eski_key_encoder *encoder); /* Accepts NULL. */
+/* Returns the choice of --unions. */
+static inline enum esk_schema_unions
+eski_produce_unions(const struct eski_produce_state *producer) {
+    static const enum esk_schema_unions unions[] = {ESK_UNIONS_STRICT, ESK_UNIONS_PLAIN,
+                                                    ESK_UNIONS_NAMED};
+    return unions[esk_arguments_number(producer->session->arguments, "unions")];
+}
 
 /* Returns whether the broker would deduplicate a retry of the pending request. */
 static inline bool eski_produce_is_idempotent(const struct eski_produce_state *producer) {

@@ -125,6 +125,8 @@ struct esk_slice esk_produce_request_body(struct esk_produce_request *request,
         write_text_if_given(&writer, "key_schema_message", request->key_message);
         write_if_given(&writer, "schema_id",
                        request->schema_id > 0 ? (int64_t)request->schema_id : -1);
+        write_if_given(&writer, "key_schema_id",
+                       request->key_schema_id > 0 ? (int64_t)request->key_schema_id : -1);
     } else if (!request->is_text) {
         esk_json_write_key(&writer, "encoding");
         esk_json_write_text(&writer, "base64");

@@ -31,6 +31,7 @@ struct esk_produce_request {
     bool encodes;        /* The values are JSON texts, which the broker encodes with a schema. */
     bool has_plain_keys; /* With `encodes`: the keys are stored as they are. */
     uint32_t schema_id;  /* With `encodes`; 0 selects the newest schema. */
+    uint32_t key_schema_id;
     bool is_conditional; /* All records have the same partition, and expected_offset applies. */
     uint64_t expected_offset;
     int64_t delay_ms, deliver_at_ms; /* For every record without its own; 0 for none. */

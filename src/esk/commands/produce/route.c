@@ -64,16 +64,19 @@ static int refresh_route(struct eski_produce_state *producer) {
 }
 
 /* Returns -1 for a key if the topic's partitioner is unknown. */
-static int64_t partition_of(struct eski_topic_route *route, const struct esk_tool_record *record) {
+static int64_t partition_of(struct eski_produce_state *producer,
+                            const struct esk_tool_record *record) {
+    struct eski_topic_route *route = &producer->route;
     if (record->partition >= 0 && record->offset < 0) {
         return record->partition;
     }
-    if (record->key.data && route->partitioner < 0) {
+    const struct esk_slice key = eski_produce_stored_key(producer, record->key);
+    if (key.data && route->partitioner < 0) {
         return -1;
     }
-    if (record->key.data) {
-        int64_t partition = esk_partition_for_key((enum esk_partitioner)route->partitioner,
-                                                  record->key, (int32_t)route->partition_count);
+    if (key.data) {
+        int64_t partition = esk_partition_for_key((enum esk_partitioner)route->partitioner, key,
+                                                  (int32_t)route->partition_count);
         if (record->partition >= 0 && record->partition != partition && !route->has_moved_key) {
             route->has_moved_key = true;
             (void)esk_print_error(0,
@@ -88,22 +91,11 @@ static int64_t partition_of(struct eski_topic_route *route, const struct esk_too
            route->partition_count;
 }
 
-/* A sequence number needs the partition, but only the broker knows the bytes of an encoded key. */
+/* A sequence number needs the partition, which for an encoded key needs its schema. */
 static bool lacks_partition(const struct eski_produce_state *producer,
                             const struct esk_tool_record *record) {
     return producer->request.encodes && !producer->request.has_plain_keys &&
-           record->key.data != NULL && record->partition < 0;
-}
-
-/* If the topic has no schema for keys, they stay as they are for the whole run. */
-static int look_for_key_schema(struct eski_produce_state *producer) {
-    struct esk_json_value root, key;
-    char *path = esk_path("/topics/", producer->topic, "/schemas");
-    int code = esk_retry_call(&producer->retry, "GET", path, esk_slice(NULL, 0), &root);
-    free(path);
-    producer->request.has_plain_keys =
-        code == ESK_EXIT_DONE && esk_json_find(&root, "key", &key) && key.type == ESK_JSON_NULL;
-    return code;
+           producer->key_encoder == NULL && record->key.data != NULL && record->partition < 0;
 }
 
 void eski_produce_give_key(struct eski_produce_state *producer, struct esk_tool_record *record) {
@@ -140,9 +132,8 @@ int eski_produce_route(struct eski_produce_state *producer) {
     const bool has_keys = esk_produce_request_has_keys(request);
     const bool continues_keys = producer->key_prefix != NULL && !has_keys;
     const bool begins_several = producer->requests == 0 && !producer->is_at_end;
-    if (begins_several && request->key_message == NULL &&
-        lacks_partition(producer, &request->records[0].record) &&
-        look_for_key_schema(producer) != ESK_EXIT_DONE) {
+    if (begins_several && lacks_partition(producer, &request->records[0].record) &&
+        eski_produce_find_key_schema(producer) != ESK_EXIT_DONE) {
         return ESK_EXIT_FAILED;
     }
     if (begins_several && !producer->producer_id[0] &&
@@ -170,7 +161,7 @@ int eski_produce_route(struct eski_produce_state *producer) {
             continue; /* The broker must give a repeated idempotency key the same partition. */
         }
         int64_t partition = collected->record.partition =
-            partition_of(&producer->route, &collected->record);
+            partition_of(producer, &collected->record);
         if (partition < 0) {
             return esk_print_error(ESK_EXIT_FAILED,
                                    "%s has a partitioner that this esk does not know; use the esk "

@@ -196,6 +196,7 @@ int eski_produce_finish(struct eski_produce_state *producer, int code) {
     }
     int written = esk_session_flush(session);
     eski_produce_forget(producer);
+    eski_key_encoder_destroy(producer->key_encoder);
     esk_produce_request_fini(&producer->request);
     esk_lines_fini(&producer->lines);
     esk_arena_fini(&producer->arena);
