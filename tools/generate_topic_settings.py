@@ -99,6 +99,7 @@ class Setting:
     max: int = LARGEST
     accepted: list[int] = dataclasses.field(default_factory=list)
     choices: list[str] = dataclasses.field(default_factory=list)
+    follows: str = ""
     c_type: str = ""
     unlimited: bool = False
     null: str = "no limit"
@@ -178,6 +179,7 @@ class Setting:
     def page_row(self) -> str:
         default = {-1: self.null if self.unlimited else "-1", LARGEST: "2^63-1", "": "none"}.get(
             self.default, json.dumps(self.default).strip('"'))
+        default = f"`{self.follows}`" if self.follows else default
         allowed = "0 or more, or no limit" if self.unlimited else self.allowed(self.min, self.max)
         allowed = self.words or allowed
         name = "only for Kafka clients" if self.kept else f"`{self.name}`"
