@@ -8,6 +8,11 @@
 
 #include "partition/partition.h"
 
+struct esk_log_shard;
+/* Keeps the time since the shard's data was stored from counting towards a retention that nobody
+ * chose. Unlike the other functions, it is called before the replay, which dates records. */
+void esk_log_shard_ignore_downtime(struct esk_log_shard *shard);
+
 /* Raises the partition's next leader epoch well above both its own epoch and seen_epoch, the
  * highest leader epoch in a committed consumer offset. */
 void esk_partition_raise_epoch(struct esk_partition *partition, int32_t seen_epoch);

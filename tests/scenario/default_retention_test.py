@@ -1,14 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """The retention of a topic for which nobody has set one."""
+import shutil
 import time
 
 import pytest
+from tier_folder_test import lose
 
-from harness.bucket import QUICK, figures, fill
-from harness.clock import set_clock
+from harness.bucket import COLD, QUICK, figures, fill, freeze
+from harness.clock import MovableClock, set_clock
+from harness.copies import snapshot
 from harness.kafka_admin import TOPIC, alter, create
 from harness.kafka_config import variables
 from harness.kafka_errors import Errors
+from harness.recovery import recover
 from harness.waiting import until
 
 WEEK_MS = 604800000
@@ -73,6 +77,93 @@ def test_a_tiered_topic_keeps_local_copies_for_a_week(make_broker, monkeypatch, 
     client = nine_days_later(broker, monkeypatch)
     until(lambda: client.post("/admin/run-retention") and figures(client)["local_start_offset"] > 0)
     assert len(client.values("t")) == 8
+
+
+def create_weekly_topics(client, **config):
+    """Both keep a week, but only one by somebody's choice."""
+    client.create_topic("t", default_retention_ms=WEEK_MS, **config)
+    client.create_topic("chosen", retention_ms=WEEK_MS, **config)
+
+
+def await_expiry(client, topic):
+    until(lambda: client.post("/admin/run-retention") and len(client.values(topic)) <= 4)
+
+
+def check_that_the_default_has_waited(broker, clock):
+    """The restored records of `t` outlast four further days, but not eight."""
+    await_expiry(broker.client(), "chosen")
+    for _ in range(2):
+        client = broker.client()
+        assert client.post("/admin/run-retention").status == 200 and len(client.values("t")) >= 8
+        broker.stop()
+        pass_days(clock, 4)
+        broker.start()
+    await_expiry(broker.client(), "t")
+
+
+def pass_days(clock, days):
+    clock.step(days * 86400)
+    clock.reboot()
+
+
+@pytest.fixture
+def clock(monkeypatch, tmp_path):
+    clock = MovableClock(tmp_path / "clock")
+    for name, value in clock.environment.items():
+        monkeypatch.setenv(name, value)
+    return clock
+
+
+@pytest.mark.parametrize("is_cluster, way", [
+    (False, "--restore"), (True, "--restore"), (True, "--new-cluster-from"),
+    (False, "--declare-copy")])
+def test_a_default_retention_ignores_the_time_since_a_backup(clock, make_broker, make_cluster,
+                                                             tmp_path, is_cluster, way):
+    broker = make_cluster(1)[1] if is_cluster else make_broker()
+    create_weekly_topics(broker.client(), segment_bytes=4096)
+    for topic in "t", "chosen":
+        fill(broker.client(), 0, 12, topic)
+    broker.restart().esk("backup", tmp_path / "backup")
+    broker.stop()
+    pass_days(clock, 9)
+    if way == "--declare-copy":
+        heir = make_broker(way, "restore:monday", data_dir=snapshot(broker))
+    else:
+        source = tmp_path / "backup" if way == "--restore" else broker.data_dir
+        folder = recover(make_broker, way, source)
+        pass_days(clock, 9)
+        heir = make_broker(data_dir=folder if way == "--restore" else source)
+    check_that_the_default_has_waited(heir, clock)
+
+
+def test_a_lost_journal_does_not_bring_the_ignored_time_back(clock, make_broker, tmp_path):
+    broker = make_broker()
+    create_weekly_topics(broker.client(), segment_bytes=4096)
+    broker.esk("backup", tmp_path / "backup")
+    broker.stop()
+    pass_days(clock, 90)
+    heir = make_broker(data_dir=recover(make_broker, "--restore", tmp_path / "backup"))
+    fill(heir.client(), 0, 12)
+    heir.stop()
+    shutil.rmtree(heir.data_dir / "journal")
+    client = heir.start("--accept-data-loss").client()
+    for _ in range(2):
+        assert client.post("/admin/run-retention").status == 200
+    assert len(client.values("t")) == 12
+
+
+def test_a_default_retention_ignores_the_time_since_the_last_upload(clock, make_broker, tmp_path):
+    options = ("--tier", f"file://{tmp_path}/tier", *QUICK)
+    broker = make_broker(*options)
+    create_weekly_topics(broker.client(), **COLD)
+    for topic in "chosen", "t":
+        freeze(broker.client(), 0, 12, topic)
+    lose(broker, tmp_path / "tier")
+    pass_days(clock, 9)
+    heir = make_broker(*options)
+    heir.esk("tier", "restore")
+    heir.esk("tier", "adopt")
+    check_that_the_default_has_waited(heir, clock)
 
 
 @pytest.mark.hooks

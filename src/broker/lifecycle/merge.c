@@ -217,6 +217,7 @@ static enum esk_err checkpoint_journal(struct merge *merge, const struct part *p
         }
     }
     if (err == ESK_OK) {
+        esk_log_shard_ignore_downtime(log);
         err = esk_log_shard_replay(log, UINT64_MAX, merge->error);
     }
     if (err == ESK_OK) {

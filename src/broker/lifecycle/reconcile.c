@@ -18,6 +18,15 @@
  * MiB. */
 #define COMMITS_PER_ENTRY 1000
 
+void eski_reconcile_clocks(struct esk_broker *broker) {
+    if (broker->is_refounding || broker->options.is_restored ||
+        eski_reconcile_is_requested(broker)) {
+        for (uint32_t i = 0; i < broker->journal_count; i++) {
+            esk_log_shard_ignore_downtime(broker->shards[i].owned->log);
+        }
+    }
+}
+
 /* --- Choosing the offset and epoch at which each partition's log resumes --- */
 
 /* An intact snapshot may list aborted transactions beyond the end of a truncated log. A following

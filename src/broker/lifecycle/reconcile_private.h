@@ -57,12 +57,16 @@ enum esk_err eski_reconcile_record_lost(struct esk_broker *broker, uint64_t grou
 /* Records likewise that the serial numbers of the group's open transactions may be unknown. */
 enum esk_err eski_reconcile_record_completed(struct esk_broker *broker, uint64_t group_id,
                                              struct esk_error *error);
+bool eski_reconcile_is_requested(const struct esk_broker *broker);
 /* Reads the request into has_gap and `lost`. Returns ESK_ERR_NOT_FOUND if there is no request. */
 enum esk_err eski_reconcile_request_read(struct eski_reconciliation *work, struct esk_error *error);
 enum esk_err eski_reconcile_request_remove(struct esk_broker *broker, struct esk_error *error);
 
 /* --- The phases of a reconciliation, if one was requested (reconcile.c) --- */
 
+/* Makes the partitions ignore the time since their data was stored (partition/gap.h), both in the
+ * run of --restore or --new-cluster-from and at the first start. Called before the replay. */
+void eski_reconcile_clocks(struct esk_broker *broker);
 /* Raises leader epochs and skips the offsets that lost records may have had, before the journals
  * are opened. In the run of --restore or --new-cluster-from itself, it only writes the
  * reconciliation request instead. */

@@ -54,6 +54,18 @@ enum esk_err eski_reconcile_request(struct esk_broker *broker, struct esk_error 
     return err ? err : esk_folder_sync(platform, broker->data_folder, error);
 }
 
+static enum esk_err ignore_name(void *context, const char *name, bool is_folder) {
+    (void)context, (void)name, (void)is_folder;
+    return ESK_OK;
+}
+
+bool eski_reconcile_is_requested(const struct esk_broker *broker) {
+    char *folder = esk_text_format(FOLDER, broker->data_folder);
+    enum esk_err err = esk_folder_list(broker->options.platform, folder, ignore_name, NULL, NULL);
+    free(folder);
+    return err != ESK_ERR_NOT_FOUND;
+}
+
 static enum esk_err read_name(void *context, const char *name, bool is_folder) {
     struct eski_reconciliation *work = context;
     (void)is_folder;

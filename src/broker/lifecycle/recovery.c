@@ -428,6 +428,7 @@ static enum esk_err recover_once(struct esk_broker *broker, bool founded,
                                              carried != NULL ? carried->count : 0, error);
     }
     if (err == ESK_OK) {
+        eski_reconcile_clocks(broker);
         err = replay_all(broker, UINT64_MAX, error);
         esk_memory_trim(); /* The replay has freed its copies of the journals' frames. */
     }

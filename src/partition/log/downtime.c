@@ -81,6 +81,17 @@ void eski_downtime_give_up(struct esk_partition *partition) {
     }
 }
 
+void eski_clock_rewind(struct esk_partition *partition, int64_t time_ms) {
+    const struct esk_topic_config *settings = &partition->settings;
+    if (time_ms <= 0 || partition->machine != NULL || esk_retention_is_chosen(settings) ||
+        settings->retention_ms < 0 || !(settings->cleanup_policy & ESK_CLEANUP_DELETE)) {
+        return;
+    }
+    partition->downtime.is_open = false;
+    /* The new time is later than every write up to time_ms. */
+    eski_clock_jump(partition, ESK_MIN(time_ms - esk_partition_time_ms(partition) + 1, 0));
+}
+
 /* Returns whether the bounds are close enough that another node could not confirm more downtime. */
 static bool is_final(struct esk_time_bounds now) {
     return now.latest_ms - now.earliest_ms <= ESK_CLOCK_TOLERANCE_MS;

@@ -38,6 +38,9 @@ bool eski_cluster_time(const struct esk_log_shard *shard, struct esk_time_bounds
 /* Sets the partition's clock forward or back. Records that this process wrote, received or replayed
  * keep their age. */
 void eski_clock_jump(struct esk_partition *partition, int64_t by_ms);
+/* In a recovery, sets the clock back to time_ms, the time of the recovered data, if the partition
+ * deletes by a retention that nobody chose. The time since then thus makes no record expire. */
+void eski_clock_rewind(struct esk_partition *partition, int64_t time_ms);
 /* Advances the partition's clock by the downtime that a majority has confirmed so far. Does nothing
  * once the downtime is closed. */
 void eski_downtime_confirm(struct esk_partition *partition);

@@ -46,6 +46,11 @@ static enum esk_err restore_log(struct esk_partition *partition, struct esk_slic
     }
     ESK_REACHED(TIER_RESTORED);
     eski_empty_log_move(partition, copy.start_offset, copy.manifest->end_offset);
+    const struct esk_manifest_items *items = &copy.manifest->items;
+    if (items->count > 0) {
+        eski_clock_rewind(partition, items->at[items->count - 1].newest.own_ms);
+        eski_active_segment(partition)->begun_ms = esk_partition_time_ms(partition);
+    }
     esk_manifest_destroy(takes_manifest ? partition->producers.manifest : copy.manifest);
     partition->producers.manifest = takes_manifest ? copy.manifest : partition->producers.manifest;
     return ESK_OK;

@@ -9,9 +9,24 @@
 #include "partition/gap.h"
 
 #include "partition/log/gaps.h"
+#include "partition/log/tier.h"
 #include "partition/recovery/recovery.h"
 
 #define GAP_REVISION 1 /* Only a rewritten segment may have offset gaps. */
+
+void esk_log_shard_ignore_downtime(struct esk_log_shard *shard) {
+    size_t position = 0;
+    for (struct esk_partition *partition;
+         (partition = esk_log_shard_next_partition(shard, &position)) != NULL;) {
+        /* The old cluster may have deleted the expired objects, and reads would then fail until
+         * these objects have expired here too. */
+        bool needs_objects = eski_manifest_of(partition) != NULL && partition->segment_count > 0 &&
+                             eski_is_remote(partition, partition->log_start);
+        if (!needs_objects) {
+            eski_clock_rewind(partition, partition->recovered.clock.time_ms);
+        }
+    }
+}
 
 void esk_partition_raise_epoch(struct esk_partition *partition, int32_t seen_epoch) {
     struct esk_raft_group_state *state = &partition->recovered;

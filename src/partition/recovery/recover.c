@@ -182,6 +182,22 @@ static struct esk_summaries load_summaries(struct esk_partition *partition, size
     return summaries;
 }
 
+/* The partition's clock may have been far behind the wall clock (eski_clock_rewind). If its mark is
+ * lost, it therefore resumes at the newest stored time, so that no record expires early. */
+static void resume_lost_clock(struct esk_partition *partition) {
+    if (!partition->recovery->is_salvaged || partition->recovered.clock.time_ms > 0 ||
+        partition->settings.retention_ms < 0) {
+        return;
+    }
+    for (size_t i = partition->segment_count; i-- > 0;) {
+        int64_t time_ms = partition->segments[i]->timestamp_ms;
+        if (time_ms > 0 && time_ms < partition->downtime.resumed_ms) {
+            eski_clock_jump(partition, time_ms + 1 - partition->downtime.resumed_ms);
+            return;
+        }
+    }
+}
+
 static enum esk_err recover_segments(struct esk_partition *partition, struct esk_error *error) {
     const struct esk_storage *storage = partition->shard->options.storage;
     const struct esk_checkpoint *checkpoint = &partition->checkpoint;
@@ -221,6 +237,7 @@ static enum esk_err recover_segments(struct esk_partition *partition, struct esk
     }
     if (err == ESK_OK) {
         eski_clock_bound_segments(partition);
+        resume_lost_clock(partition);
     }
     return err;
 }
