@@ -66,6 +66,7 @@ class Model:
         self.topics = {}
         self.commits = {}  # group -> {(topic, partition): offset}
         self.members = {}  # group -> {member id: set of topics}
+        self.removable = set()  # the members that have lost a topic since their last join
         self.generations = {}  # group -> the last one seen
 
     # Topics
@@ -79,8 +80,10 @@ class Model:
             for place in [place for place in commits if place[0] == name]:
                 del commits[place]
         for members in self.members.values():
-            for topics in members.values():
-                topics.discard(name)
+            for member, topics in members.items():
+                if name in topics:
+                    topics.remove(name)
+                    self.removable.add(member)
 
     # Produce
 

@@ -168,6 +168,44 @@ def test_a_deleted_topic_leaves_the_assignment(client):
     assert len(group.join("a", member_id=one["member_id"])["assignment"]) == 3
 
 
+def test_a_member_joins_again_for_a_recreated_topic(make_broker):
+    broker = make_broker("--coord-member-timeout", "10m")
+    client = broker.client()
+    for topic in "abc":
+        client.create_topic(topic)
+    group = Group(client)
+    both, other = group.join("a", "b"), group.join("b", "c")
+    one = group.join("a", member_id=group.join("c")["member_id"])
+
+    def status(member):
+        return group.heartbeat(member, group.assignment(member)["generation"])["status"]
+
+    def recreate_a(*members):
+        client.create_topic("a")
+        for member in members:
+            until(lambda member=member: status(member) == "unknown_member")
+            group.assignment(member, status=404)
+
+    client.delete("/topics/a")
+    client.delete("/topics/c")
+    client.create_topic("unrelated")
+    for member in both, one, other:  # A join would fail now, so they stay.
+        until(lambda member=member: status(member) == "ok")
+    recreate_a(both, one)
+    assert status(other) == "ok"
+
+    both = group.join("a", "b")
+    assert {"topic": "a", "partition": 0} in both["assignment"] and status(both) == "ok"
+    group = Group(client := broker.restart().client())
+    client.delete("/topics/a")
+    recreate_a(both)
+
+    one = group.join("a")
+    client.delete("/topics/a")
+    group = Group(client := broker.restart().client())
+    recreate_a(one)
+
+
 def test_groups_are_listed_and_deleted(client):
     client.create_topic("a", partitions=2)
     client.create_topic("b")

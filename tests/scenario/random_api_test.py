@@ -270,6 +270,7 @@ class Walk:
         assert answer.status == 200, answer
         assert member is None or answer.json["member_id"] == member, answer
         members[answer.json["member_id"]] = set(topics)
+        self.model.removable.discard(member)
 
     def do_leave(self):
         group = self.random.choice(GROUPS)
@@ -308,8 +309,12 @@ class Walk:
             try:
                 assert generation is not None
                 self.model.check_assignment(group, found)
+                member = next(iter(found))
                 beat = self.client.post(f"/groups/{quoted(group)}/heartbeat",
-                                        {"member_id": next(iter(found)), "generation": generation})
+                                        {"member_id": member, "generation": generation})
+                if beat.json == {"status": "unknown_member"} and member in self.model.removable:
+                    del self.model.members[group][member]
+                    break
                 assert beat.json == {"status": "ok", "generation": generation}, beat
                 break
             except AssertionError:

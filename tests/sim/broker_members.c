@@ -72,11 +72,25 @@ static void record_generation(struct broker_sim *broker_sim,
     *newest = ESK_MAX(generation, *newest);
 }
 
-/* Handles the removal of a member, which is allowed only if its session may have expired. */
+static void note_topics(const struct broker_sim *broker_sim,
+                        const struct member_call *member_call) {
+    for (uint32_t i = 0; i < member_call->operation.topic_count; i++) {
+        const struct model_topic **noted =
+            &member_call->member->topics[name_index(broker_sim, member_call->models[i]->name)];
+        *noted = *noted != NULL ? *noted : member_call->models[i];
+    }
+}
+
+/* Handles the removal of a member, which is allowed only if its session may have expired, or one of
+ * its topics was deleted. */
 static void gone(struct broker_sim *broker_sim, const struct member_call *member_call) {
     struct http_member *member = member_call->member;
     bool silent = broker_sim->run->world.now_ns - member->sign_ns >= timeout_ns(broker_sim);
-    if (!member->uncertain && !silent) {
+    bool has_lost_topic = false;
+    for (size_t i = 0; i < MODEL_NAMES; i++) {
+        has_lost_topic |= member->topics[i] != NULL && member->topics[i]->deleting;
+    }
+    if (!member->uncertain && !silent && !has_lost_topic) {
         sim_run_fail(broker_sim->run,
                      "member %s of %s is gone, %" PRIu64 " us after its last sign of life",
                      member->id, group_names[member->group],
@@ -117,6 +131,8 @@ static void joined(struct broker_sim *broker_sim, const struct member_call *memb
     }
     memcpy(member->id, member_call->operation.member, sizeof(member->id));
     member->leaving = member->uncertain = false;
+    memset(member->topics, 0, sizeof(member->topics));
+    note_topics(broker_sim, member_call);
 }
 
 static void done(struct esk_member_operation *operation, enum esk_err err) {
@@ -209,6 +225,7 @@ void members_step(struct sim_client *client) {
             free(member_call);
             return;
         }
+        note_topics(broker_sim, member_call);
         send(member_call, esk_broker_group_join);
     } else if (sim_one_in(random, 10)) {
         member_call->is_leave = member->leaving = true;

@@ -3,9 +3,11 @@
  * - A partition has at most one owner in a generation.
  * - Generations never decrease.
  * - A member whose join succeeded remains a member, through kills and power losses, until it leaves
- *   or its session expires. */
+ *   or its session expires, or one of its topics is deleted. */
 #ifndef ESK_SIM_BROKER_MEMBERS_H
 #define ESK_SIM_BROKER_MEMBERS_H
+
+#include "broker_model.h"
 
 #include "base/map.h"
 #include "broker/groups/membership.h"
@@ -23,6 +25,8 @@ struct http_member {
     bool uncertain;      /* Its session may have expired. */
     uint64_t sign_ns;    /* When its last successful join or heartbeat was sent. */
     uint64_t generation; /* The last generation that it received. */
+    /* For each name, the first topic that its last successful join or a later one has named. */
+    const struct model_topic *topics[MODEL_NAMES];
 };
 
 struct members_model {

@@ -66,6 +66,11 @@ struct eski_member_session {
     /* From the last heartbeat of an HTTP or ES01 member; see struct esk_member_operation. */
     enum { ESKI_UNHEARD, ESKI_TAKES_AT_ONCE, ESKI_HANDS_OVER } manner;
     uint64_t released_generation;
+    /* The hashes of the names of an HTTP or ES01 member's topics, including those that were deleted
+     * since its join or since the term began. Owned. */
+    uint32_t *name_hashes;
+    uint32_t name_count;
+    uint64_t topics_fingerprint; /* That of the last topic directory without a recreated topic. */
     /* The group's revision when a rebalance round last found no update for this member. */
     uint64_t idle_revision;
     struct esk_block *task_offsets; /* A streams member's last report, or NULL. */

@@ -7,12 +7,19 @@
  * each heartbeat names the last generation for which the member has released all that it lost, and
  * a member starts on new partitions only when all others have released the current generation. The
  * handover needs no stored state, because a member that a new coordinator has not heard yet counts
- * as having released nothing. The wait ends at the latest when that member's session expires. */
+ * as having released nothing. The wait ends at the latest when that member's session expires.
+ *
+ * A subscription lists topics by id, so it loses a deleted topic. When a topic of that name is
+ * created, the member's next heartbeat removes the member, which then joins again and drops its
+ * positions in the old topic. Esker's own clients see the new id in their heartbeats instead. The
+ * names are only in the session, so a new coordinator removes a member that has no topic left. */
 #include "broker/groups/server_assigned_private.h"
 
+#include "base/hash.h"
 #include "base/min_max.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 static const struct esk_group_member *http_member(const struct eski_consumer_group *group,
                                                   uint64_t id) {
@@ -36,6 +43,65 @@ void eski_member_session_renew_for_job(struct eski_consumer_group *group,
             ESK_MAX(session->released_generation, job->operation->released_generation);
     }
     eski_member_session_renew(group, member);
+}
+
+void eski_member_remember_topics(struct eski_consumer_group *group, uint64_t member_id) {
+    const struct esk_group_member *member = http_member(group, member_id);
+    struct eski_member_session *session = esk_u64_map_get(&group->sessions, member_id);
+    if (member == NULL || session == NULL) {
+        return;
+    }
+    const struct esk_group_topic *topics = eski_consumer_group_get_state(group)->membership.topics;
+    free(session->name_hashes);
+    session->name_hashes = esk_alloc_zeroed(member->topic_count + 1, sizeof(uint32_t));
+    session->name_count = member->topic_count;
+    session->topics_fingerprint = 0;
+    for (uint32_t i = 0; i < member->topic_count; i++) {
+        const struct esk_topic *topic = esk_catalogue_topic(&group->coordinator->shard->catalogue,
+                                                            topics[member->topics[i]].id);
+        if (topic != NULL) {
+            session->name_hashes[i] = esk_crc32c(0, topic->name, strlen(topic->name));
+        }
+    }
+}
+
+static bool lacks_topic(const struct eski_member_session *session,
+                        const struct esk_group_member *member,
+                        const struct esk_listed_topic *topic) {
+    const struct esk_group_topic *topics =
+        eski_consumer_group_get_state(session->group)->membership.topics;
+    const uint32_t hash = esk_crc32c(0, topic->name.data, topic->name.size);
+    bool is_lacking = false;
+    for (uint32_t i = 0; !is_lacking && i < session->name_count; i++) {
+        is_lacking = session->name_hashes[i] == hash;
+    }
+    for (uint32_t i = 0; is_lacking && i < member->topic_count; i++) {
+        is_lacking = topics[member->topics[i]].id != topic->id;
+    }
+    return is_lacking;
+}
+
+/* Returns whether the member of this heartbeat may miss a recreated topic until it joins again. */
+static bool must_rejoin(struct eski_consumer_group *group, const struct eski_member_job *job) {
+    const struct esk_group_member *member = http_member(group, job->member_id);
+    struct eski_member_session *session = esk_u64_map_get(&group->sessions, job->member_id);
+    if (member == NULL || session == NULL || job->operation->hands_over ||
+        !esk_group_member_fits(member->owner, job->owner)) {
+        return false;
+    }
+    if (member->topic_count >= session->name_count) {
+        return member->topic_count == 0;
+    }
+    const struct esk_topic_directory *directory = eski_topic_directory_current(group->coordinator);
+    size_t position = 0;
+    for (void *topic; directory->fingerprint != session->topics_fingerprint &&
+                      esk_u64_map_next(&directory->by_id, &position, NULL, &topic);) {
+        if (lacks_topic(session, member, topic)) {
+            return true;
+        }
+    }
+    session->topics_fingerprint = directory->fingerprint;
+    return false;
 }
 
 /* Kafka's members do not count, because a rebalance round withholds their partitions. */
@@ -156,6 +222,12 @@ void eski_member_job_start(struct eski_member_job *job) {
     }
     if (job->action == ESKI_HEARTBEAT && group != NULL) {
         eski_member_session_renew_for_job(group, job);
+        if (!group->busy && must_rejoin(group, job)) {
+            job->action = ESKI_LEAVE;
+            job->status = ESK_MEMBER_UNKNOWN;
+            eski_consumer_group_enqueue(group, job);
+            return;
+        }
         if (!group->busy) {
             /* An earlier rebalance for new partitions may have failed because the disk was full. */
             eski_consumer_group_check_topic_growth(group);

@@ -166,6 +166,7 @@ void eski_member_sessions_drop(struct eski_consumer_group *group,
         struct eski_member_session *session = esk_u64_map_remove(&group->sessions, gone[i]);
         esk_deadlines_remove(&group->coordinator->deadlines, &session->deadline);
         set_task_offsets(session, esk_slice(NULL, 0));
+        free(session->name_hashes);
         free(session);
     }
     free(gone);
@@ -184,6 +185,7 @@ void eski_member_sessions_sync(struct eski_consumer_group *group) {
             session->member_id = id;
             esk_u64_map_put(&group->sessions, id, session);
             eski_member_session_renew(group, &state->membership.members[i]);
+            eski_member_remember_topics(group, id);
         }
     }
     if (state == NULL || group->sessions.count > state->membership.member_count) {

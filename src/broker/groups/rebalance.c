@@ -365,11 +365,14 @@ static void answer_job(struct eski_consumer_group *group, struct eski_member_job
     } else if (job->action == ESKI_EXPIRE) {
         ESK_REACHED(MEMBER_EXPIRED);
     }
-    if (err == ESK_OK && job->action != ESKI_REBALANCE && job->action != ESKI_EXPIRE) {
+    /* A heartbeat that removes its member also succeeds if the member was gone already. */
+    if (err == ESK_OK && job->action != ESKI_REBALANCE && job->action != ESKI_EXPIRE &&
+        job->status != ESK_MEMBER_UNKNOWN) {
         err = explain_edit(edit, job);
     }
     if (err == ESK_OK && job->action == ESKI_JOIN) {
         job->member_id = edit->member_id;
+        eski_member_remember_topics(group, job->member_id);
         eski_member_session_renew_for_job(group, job);
         err = eski_member_report(group, job);
     }
