@@ -13,7 +13,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct eski_partition_cursor again[CURSORS];
     for (unsigned i = 0; i < CURSORS; i++) {
         cursors[i] = again[i] = (struct eski_partition_cursor){
-            .is_backward = i % 2, .low = 3, .high = INT64_MAX, .reached_ms = ESKI_TIME_UNKNOWN};
+            .is_backward = size % 2, .low = 3, .high = INT64_MAX, .reached_ms = ESKI_TIME_UNKNOWN};
     }
     if (!eski_browse_cursor_read(esk_slice(data, size), 0, cursors, CURSORS)) {
         return 0;

@@ -65,6 +65,18 @@ def test_partitions_are_merged_by_time_in_both_directions(client):
     assert page(client, next=first["next"])["records"][0]["value"] == "249"
 
 
+def test_a_search_back_from_a_time_finds_timestamps_that_are_out_of_order(client):
+    client.create_topic("t", 3)
+    for partition, times in enumerate([(10, 20, 90, 25, 91, 30, 92), (93, 28, 94), (15, 40)]):
+        client.produce("t", *({"value": str(time), "timestamp_ms": time, "partition": partition}
+                              for time in times))
+    for max_records in 1, 2, 50:
+        found = values(client, timestamp_ms=50, max_records=max_records)
+        assert found[:4] == ["40", "20", "15", "10"] and sorted(found[4:]) == ["25", "28", "30"]
+    assert page(client, timestamp_ms=50, max_records=1)["scanned"] == 1, "found by the index"
+    assert values(client, timestamp_ms=50, partition=0, until_offset=5) == ["20", "10", "25"]
+
+
 @pytest.mark.parametrize("seed", range(3))
 @pytest.mark.slow
 def test_each_match_comes_once_whatever_sizes_times_and_gaps(client, seed):
@@ -88,6 +100,9 @@ def test_each_match_comes_once_whatever_sizes_times_and_gaps(client, seed):
         for number, log in enumerate(logs):
             wanted = [r["offset"] for r in log if is_wanted(r)][::1 if "order" in query else -1]
             assert [r["offset"] for r in found if r["partition"] == number] == wanted, query
+    found = records(client, max_records=13, timestamp_ms=4000)
+    assert sorted((r["partition"], r["offset"]) for r in found) == [
+        (r["partition"], r["offset"]) for log in logs for r in log if r["timestamp_ms"] <= 4000]
 
 
 def test_a_long_search_takes_several_calls_and_a_key_is_found_in_the_first(client):

@@ -57,7 +57,10 @@ static void list_unavailable(const struct job *job) {
 /* Returns the unread offsets as the response counts them: without those that a recovery skipped,
  * but never 0 while the scan goes on. */
 static uint64_t count_unread(const struct eski_partition_cursor *cursor) {
-    const uint64_t count = esk_offset_distance(&cursor->gaps, cursor->low, cursor->high);
+    const uint64_t late_low = ESK_MAX(cursor->late_low, cursor->low);
+    const uint64_t count =
+        esk_offset_distance(&cursor->gaps, cursor->low, cursor->high) +
+        esk_offset_distance(&cursor->gaps, late_low, ESK_MAX(cursor->late_high, late_low));
     return eski_partition_cursor_unread(cursor) > 0 ? ESK_MAX(count, (uint64_t)1) : 0;
 }
 
@@ -113,6 +116,7 @@ static void sift_down(struct job *job, uint32_t at) {
  * exceeded. */
 static void reorder(struct job *job) {
     struct eski_partition_cursor *cursor = job->heap[0];
+    eski_partition_cursor_begin_late(cursor);
     if (cursor->match_count == 0 && eski_partition_cursor_unread(cursor) == 0) {
         job->heap[0] = job->heap[--job->heap_count];
     }
@@ -234,6 +238,8 @@ static void merge(struct job *job) {
         if (until < cursor->high) {
             cursor->high = ESK_MAX(until, cursor->low);
         }
+        cursor->late_high = ESK_MIN(cursor->late_high, until);
+        eski_partition_cursor_begin_late(cursor);
         uint64_t unread = eski_partition_cursor_unread(cursor);
         if (unread > 0) {
             job->unread_at_first += count_unread(cursor);
@@ -250,13 +256,14 @@ static void merge(struct job *job) {
 
 /* Returns how many offsets a partition's first read covers: enough average records to fill half a
  * read and, without a filter, no more than the partition's share of records_max. */
-static uint64_t first_span(const struct job *job, const struct esk_partition_stats *stats) {
+static uint64_t first_span(const struct job *job, const struct esk_partition_stats *stats,
+                           bool is_selective) {
     const struct esk_browse *browse = job->browse;
     uint64_t offsets =
         esk_offset_distance(&stats->gaps, stats->start_offset, stats->high_watermark);
     uint64_t fitting = ESK_BROWSE_PART_BYTES / 2 / (stats->size_bytes / (offsets + 1) + 1);
     uint64_t share = browse->records_max / job->cursor_count;
-    uint64_t span = browse->is_selective || fitting < share ? fitting : share;
+    uint64_t span = is_selective || fitting < share ? fitting : share;
     return span > 0 ? span : 1;
 }
 
@@ -290,7 +297,8 @@ static enum esk_err make_cursors(struct job *job, const struct esk_topic_stats_e
             .low = stats->start_offset,
             .high = browse->shows_uncommitted ? stats->high_watermark : stats->stable_offset,
             .log_end = stats->high_watermark,
-            .span = first_span(job, stats),
+            .span = first_span(job, stats, browse->is_selective),
+            .late_span = first_span(job, stats, true),
             .reached_ms = ESKI_TIME_UNKNOWN};
         esk_list_init(&job->cursors[i].matches);
         if (topic->partitions[first + i].is_unreached) {
@@ -332,13 +340,18 @@ static void times_found(struct esk_offset_queries *times) {
                 job, esk_offset_query_explain(job->home, &times->items[i], &job->browse->error));
             return;
         }
-        eski_partition_cursor_advance(&job->cursors[i], times->items[i].offset);
+        struct eski_partition_cursor *cursor = &job->cursors[i];
+        if (cursor->is_backward && times->items[i].offset < cursor->high) {
+            cursor->late_low = times->items[i].offset;
+            cursor->late_high = cursor->high;
+        }
+        eski_partition_cursor_advance(cursor, times->items[i].offset);
     }
     merge(job);
 }
 
 /* Looks up each partition's offset for the start timestamp. A backward scan starts just before the
- * first record with a later timestamp. */
+ * first record with a later timestamp, and postpones the rest. */
 static void find_times(struct job *job) {
     const struct esk_browse *browse = job->browse;
     job->times.items = esk_alloc(job->cursor_count * sizeof *job->times.items);

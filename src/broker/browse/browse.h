@@ -2,10 +2,11 @@
 /* Browses a topic: merges its partitions by timestamp, forwards or backwards, and filters the
  * records. This is an asynchronous operation as described in broker.h.
  *
- * Each partition's records stay in offset order; timestamps only decide which partition supplies
- * the next record. One call does a bounded amount of work and may find nothing. It returns a cursor
- * from which the next call continues. Across all calls, each matching record that remains in the
- * log is returned exactly once. The broker keeps no state between calls. */
+ * Each partition's records stay in offset order, except for postponed offsets (see the partition
+ * cursor); timestamps only decide which partition supplies the next record. One call does a bounded
+ * amount of work and may find nothing. It returns a cursor from which the next call continues.
+ * Across all calls, each matching record that remains in the log is returned exactly once. The
+ * broker keeps no state between calls. */
 #ifndef ESK_BROKER_BROWSE_BROWSE_H
 #define ESK_BROKER_BROWSE_BROWSE_H
 

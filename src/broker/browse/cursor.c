@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Encodes a browse cursor as text. A cursor is a sequence of numbers: the query hash, the partition
  * count, and each partition's position and timestamp as differences from the previous partition,
- * which are usually small. Each character holds five bits of a number, lowest bits first; a
- * character from the second half of the alphabet means that more follow. A cursor carries no
- * authority, so a forged cursor only starts the scan elsewhere. */
+ * which are usually small. If any partition has postponed offsets, those of all follow. Each
+ * character holds five bits of a number, lowest bits first; a character from the second half of the
+ * alphabet means that more follow. A cursor carries no authority, so a forged cursor only starts
+ * the scan elsewhere. */
 #include "broker/browse/partition_cursor_private.h"
+
+#include "base/min_max.h"
 
 #define DIGIT_BITS 5
 #define MORE (1u << DIGIT_BITS)
@@ -46,10 +49,28 @@ static uint64_t read_step(struct esk_reader *reader, uint64_t *last) {
     return *last;
 }
 
+static void write_late(const struct eski_partition_cursor *cursor, struct esk_buffer *text) {
+    write_number(text, cursor->late_low << 1 | cursor->is_late);
+    write_number(text, cursor->late_high);
+}
+
+static void read_late(struct esk_reader *reader, struct eski_partition_cursor *cursor) {
+    uint64_t marked = read_number(reader);
+    cursor->late_low = marked >> 1;
+    cursor->late_high = read_number(reader) & INT64_MAX;
+    cursor->is_late = marked & 1;
+    if (cursor->is_late) {
+        cursor->low = ESK_MAX(cursor->late_low, cursor->low);
+        cursor->high = ESK_MAX(cursor->high, cursor->low);
+        cursor->span = cursor->late_span;
+    }
+}
+
 void eski_browse_cursor_write(uint64_t query_hash, const struct eski_partition_cursor *cursors,
                               uint32_t count, struct esk_buffer *text) {
     uint64_t last_position = 0;
     uint64_t last_ms = 0;
+    bool has_late = false;
     write_number(text, query_hash);
     write_number(text, count);
     for (const struct eski_partition_cursor *cursor = cursors; cursor < cursors + count; cursor++) {
@@ -59,6 +80,10 @@ void eski_browse_cursor_write(uint64_t query_hash, const struct eski_partition_c
         if (has_time) {
             write_step(text, &last_ms, (uint64_t)cursor->reached_ms);
         }
+        has_late |= cursor->is_late || cursor->late_high > 0;
+    }
+    for (uint32_t i = 0; has_late && i < count; i++) {
+        write_late(&cursors[i], text);
     }
 }
 
@@ -78,6 +103,10 @@ bool eski_browse_cursor_read(struct esk_slice text, uint64_t query_hash,
         if (marked & 1) {
             cursor->reached_ms = (int64_t)read_step(&reader, &last_ms);
         }
+    }
+    bool has_late = esk_reader_left(&reader) > 0;
+    for (uint32_t i = 0; has_late && i < its_count && cursors[i].is_backward; i++) {
+        read_late(&reader, &cursors[i]);
     }
     return !reader.failed && esk_reader_left(&reader) == 0;
 }

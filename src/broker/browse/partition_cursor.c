@@ -25,6 +25,19 @@ void eski_partition_cursor_seek(struct eski_partition_cursor *cursor, uint64_t p
     eski_partition_cursor_advance(cursor, position);
 }
 
+void eski_partition_cursor_begin_late(struct eski_partition_cursor *cursor) {
+    if (cursor->late_high == 0 || cursor->low < cursor->high || cursor->match_count > 0 ||
+        cursor->is_unavailable) {
+        return;
+    }
+    cursor->low = ESK_MAX(cursor->late_low, cursor->low);
+    cursor->high = ESK_MAX(cursor->late_high, cursor->low);
+    cursor->late_high = 0;
+    cursor->is_late = true;
+    cursor->span = cursor->late_span;
+    cursor->reached_ms = ESKI_TIME_UNKNOWN;
+}
+
 /* --- A cursor's cached matching records --- */
 
 static struct eski_match *match_of(struct esk_link *link) {
@@ -77,6 +90,9 @@ bool eski_partition_cursor_precedes(const struct eski_partition_cursor *one,
                                     const struct eski_partition_cursor *other) {
     int64_t one_ms = time_of(one);
     int64_t other_ms = time_of(other);
+    if (one->is_late != other->is_late) {
+        return other->is_late;
+    }
     if (one->is_preferred != other->is_preferred) {
         return one->is_preferred;
     }

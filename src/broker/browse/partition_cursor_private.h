@@ -2,7 +2,11 @@
 /* A partition cursor is one partition's state in a browse: the range of unread offsets, and the
  * matches from its last read that have not been returned yet. The matches are only a cache;
  * clearing them makes their offsets unread again. The client's cursor therefore needs only a
- * position and a timestamp for each partition. */
+ * position and a timestamp for each partition.
+ *
+ * A backward scan from a timestamp begins below the first record with a later timestamp, which the
+ * index finds. Only a scan can find the earlier timestamps from that record on, so the cursor
+ * postpones those offsets until all partitions have been read down to their start. */
 #ifndef ESK_BROKER_BROWSE_PARTITION_CURSOR_PRIVATE_H
 #define ESK_BROKER_BROWSE_PARTITION_CURSOR_PRIVATE_H
 
@@ -36,6 +40,11 @@ struct eski_partition_cursor {
     struct esk_link matches; /* In ascending offset order. */
     uint32_t match_count;
     uint64_t match_bytes;
+    /* The postponed offsets are [late_low, late_high). When they become the unread offsets, is_late
+     * is set, and late_high becomes 0. */
+    uint64_t late_low, late_high;
+    bool is_late;
+    uint64_t late_span; /* The first span among these offsets, of which few match. */
     struct esk_offset_gaps gaps;
 };
 
@@ -54,6 +63,9 @@ void eski_partition_cursor_advance(struct eski_partition_cursor *cursor, uint64_
  * last stable offset and the high watermark, so that it continues there when the transactions end.
  */
 void eski_partition_cursor_seek(struct eski_partition_cursor *cursor, uint64_t position);
+
+/* Makes the postponed offsets the unread ones, if the cursor has nothing else left. */
+void eski_partition_cursor_begin_late(struct eski_partition_cursor *cursor);
 
 /* Returns the cursor's next cached match, or NULL if no matches are cached. */
 struct eski_match *eski_partition_cursor_first(const struct eski_partition_cursor *cursor);
