@@ -20,7 +20,7 @@ def test_a_field_may_be_null_exactly_if_it_is_described_so(client):
     client.create_topic("orders")
     description = client.get("/openapi.json").json
     schemas, checked, wrong = description["components"]["schemas"], set(), []
-    more_examples = {"ack": {"lease": "l_0000000000000002", "records": []},
+    more_examples = {"ack": {"lease": None, "records": []},
                      "group_leave": {"member_id": "m"},
                      "records_more": {"keys": ["YQ=="]},
                      "accept_loss": {"topic": "absent", "partition": 0}}

@@ -266,11 +266,13 @@ def test_mistakes_are_named_and_settle_nothing(jobs):
             ("ack", lease | {"acton": "release"}, 400, "action"),
             ("ack", lease | {"action": "nack"}, 400, "release"),
             ("ack", lease | {"records": None}, 400, "array"),
+            ("ack", lease | {"records": []}, 400, "leave records out"),
             ("ack", lease | {"records": [record, {"topic": "jobs"}]}, 400, "records[1]"),
             ("ack", lease | {"records": [record | {"partition": 1}]}, 404, "partition 1")]:
         answer = jobs.post(f"/groups/workers/{call}", body)
         assert answer.status == status and word in answer.error, (body, answer)
-    assert ack(jobs, taken, records=[]).json == {"acknowledged": 0}
+    nothing = {"lease": None, "lease_ms": None, "records": []}
+    assert jobs.post("/groups/workers/ack", nothing).json == {"acknowledged": 0}
     assert jobs.post("/groups/workers/ack", taken).json == {"acknowledged": 1}
 
 

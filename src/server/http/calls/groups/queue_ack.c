@@ -177,6 +177,13 @@ static enum esk_err read_records(struct ack_call *call, const struct esk_json_va
         return esk_fail(error, ESK_ERR_INVALID, "records must be an array of at most %d objects",
                         ESK_QUEUE_PENDING_MAX);
     }
+    /* An empty list may be a generated client's default, or what a worker's filter has left. So it
+     * can stand neither for all records nor for none. */
+    if (count == 0 && queue_call->holder != 0) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "records is empty; name at least one record, or leave records out to "
+                        "acknowledge the whole lease");
+    }
     call->records = esk_arena_alloc_array(&call->request->arena, count + 1, sizeof *call->records);
     queue_call->items =
         esk_arena_alloc_array(&call->request->arena, count + 1, sizeof *queue_call->items);
