@@ -71,6 +71,32 @@ def test_rejected_and_exhausted_records_get_kafka_s_letters(broker, jobs):
         "4", "2", EXHAUSTED]
 
 
+def test_letters_have_a_copy_unless_the_group_is_older_or_has_declined(make_broker):
+    broker = make_broker(environment={"ESKER_PREVIOUS_RELEASE": "9"})
+    client, topic = broker.client(), {NAME: "dlq.jobs"}
+    client.create_topic("dlq.jobs", errors_deadletterqueue_group_enable=True)
+    assert client.put("/groups/old/config", topic).json == topic
+    broker.stop()
+    broker = make_broker(data_dir=broker.data_dir)
+    client = broker.client()
+    until(lambda: client.get("/cluster").json["feature_level"] == 10)
+    assert client.put("/groups/old/config", topic).json == topic
+    client.put("/groups/declined/config", {COPY: False})
+    assert client.put("/groups/declined/config", topic).json == topic | {COPY: "false"}
+    for _ in range(2):  # AlterConfigs resets what it does not name.
+        broker.kafka().call("AlterConfigs", 2, Resources=[{
+            "ResourceType": 32, "ResourceName": "workers",
+            "Configs": [{"Name": NAME, "Value": "dlq.jobs"}]}])
+        assert client.get(CONFIG).json == topic | {COPY: "true"}
+    client.create_topic("jobs")
+    client.produce("jobs", "a")
+    ack(client, take(client), "reject")
+    wait_for_dead(client, 1)
+    client.post("/topics/jobs/trim", {"partition": 0, "offset": 1})
+    assert client.post("/groups/workers/redrive", {}).json["sent"] == 1
+    assert seen(take(client)) == [("a", 1)]
+
+
 def test_letters_keep_their_partition_and_a_copy_that_is_too_large_is_left_out(broker, client):
     client.create_topic("jobs", 4)
     enable(client, 2, max_message_bytes=1000)
@@ -154,7 +180,7 @@ def test_write_is_checked_when_the_topic_is_set_and_for_each_letter(make_broker)
     ack(worker, take(worker, 1))
     assert worker.put(CONFIG, {NAME: "dlq.jobs"}).status == 403
     assert broker.client(key=writer["secret"]).put(CONFIG, {NAME: "dlq.jobs"}).json == {
-        NAME: "dlq.jobs"}
+        NAME: "dlq.jobs", COPY: "true"}
     assert worker.put(CONFIG, {COPY: True}).status == 403
     ack(worker, take(worker, 1), "reject")
     wait_for_dead(worker, 1)

@@ -20,6 +20,7 @@ struct settings_job {
     struct esk_consumer_group_configuration *configuration;
     struct esk_buffer lines;
     struct esk_buffer caller; /* The stored form of the caller, if it enables dead letters. */
+    bool copies_by_default;
     struct esk_error refusal; /* From the checks in the caller's shard. */
 };
 
@@ -114,6 +115,17 @@ static void merge_caller(struct settings_job *job, const struct esk_group_settin
     }
 }
 
+/* A letter without a copy is useless once retention has removed its job. The default is stored with
+ * the dead-letter topic, so that a group whose letters have had no copies stays as it is. */
+static bool begins_copying(const struct settings_job *job,
+                           const struct esk_group_settings *settings) {
+    const struct esk_slice group = job->configuration->request.group;
+    const bool has_old_default =
+        esk_group_settings_line(settings, group, ESK_GROUP_DEAD_LETTER_CALLER).data != NULL &&
+        esk_group_setting_text(settings, group, COPY_RECORD).data == NULL;
+    return job->copies_by_default && job->caller.size > 0 && !has_old_default;
+}
+
 static enum esk_err merge_settings(struct settings_job *job,
                                    const struct esk_group_settings *settings,
                                    struct esk_error *error) {
@@ -124,6 +136,9 @@ static enum esk_err merge_settings(struct settings_job *job,
                                     ? asked->values[id]
                                     : esk_group_setting_text(settings, asked->request.group, id);
         int64_t number;
+        if (text.data == NULL && id == COPY_RECORD && begins_copying(job, settings)) {
+            text = esk_slice_text("true");
+        }
         if (text.data == NULL) {
             continue;
         }
@@ -191,6 +206,9 @@ void esk_broker_group_configure(struct esk_broker_shard *shard,
                                 struct esk_consumer_group_configuration *configuration) {
     struct settings_job *job = esk_alloc_zeroed(1, sizeof(*job));
     job->configuration = configuration;
+    /* A mirror makes the settings equal to the source's. */
+    job->copies_by_default =
+        configuration->caller != NULL && esk_broker_has_level(shard->broker, ESK_LEVEL_SAFE_QUEUES);
     job->refusal.code = check_dead_letters(shard, job, &job->refusal);
     job->change =
         (struct esk_change){.decide = decide_settings, .done = settings_changed, .may_batch = true};

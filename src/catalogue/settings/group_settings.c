@@ -87,7 +87,8 @@ const struct esk_group_setting_row esk_group_setting_rows[ESK_GROUP_SETTING_COUN
          "The topic that gets a dead letter for each failed record."},
     [ESK_GROUP_ERRORS_DEADLETTERQUEUE_COPY_RECORD_ENABLE] =
         {"errors.deadletterqueue.copy.record.enable", ESK_GROUP_SETTING_FLAG, "false", 0, 0,
-         "Whether a dead letter has the key and the value of the failed record."},
+         "Whether a dead letter has the key and the value of the failed record. Unless it is set, "
+         "turning dead letters on sets it to true."},
     [ESK_GROUP_SHARE_RETRY_BACKOFF_MS] = {"share.retry.backoff.ms", ESK_GROUP_SETTING_INT, "0", 0,
                                           WEEK_MS,
                                           "The delay after a record's first failed delivery."},
