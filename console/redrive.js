@@ -74,7 +74,7 @@ export async function redriveDialog(group, from, sent) {
   const step = h('div.stack', actionForm({
     fields: h('div.fields',
       field('Doubtful jobs', select('doubtful', [['hold', 'do not send'], 'send']),
-        'Their letters do not identify them with certainty.'),
+        'Their identity is uncertain, or their topic is compacted.'),
       field('Letters that are not sent', select('unsent', ['keep', 'discard']),
         'The next redrive tries kept letters again.')),
     label: 'Preview',

@@ -85,8 +85,19 @@ def test_jobs_keep_their_bytes_whatever_the_clock_and_compaction_do(broker, clie
     compact(client, 1)
     if copies:
         trim(client, "jobs", 7)
-    assert redrive(client) == (7, {7: "removed", 8: "invalid"})
+    assert redrive(client, include_doubtful=True) == (7, {7: "removed", 8: "invalid"})
     assert stored(7) == jobs
+
+
+def test_a_job_of_a_compacted_topic_replaces_a_newer_value_only_on_request(client):
+    set_up(client, {"key": "trimmed", "value": "old"}, {"key": "k", "value": "old"}, "no key")
+    reject_all(client)
+    assert client.put("/topics/jobs/config", {"cleanup_policy": "compact,delete"}).status == 200
+    client.produce("jobs", {"key": "k", "value": "new"})
+    trim(client, "jobs", 1)
+    assert redrive(client) == (1, {0: "doubtful", 1: "doubtful"})
+    assert client.values("jobs") == ["old", "no key", "new", "no key"]
+    assert redrive(client, include_doubtful=True) == (2, {})
 
 
 def test_a_record_of_a_new_topic_is_not_taken_for_the_job(broker, client):
@@ -99,9 +110,8 @@ def test_a_record_of_a_new_topic_is_not_taken_for_the_job(broker, client):
     assert redrive(client, dry_run=True) == (0, {0: "job_gone", 1: "not_found"})
     client.create_topic("jobs")
     client.produce("jobs", *[{"value": "pay", "timestamp_ms": 1}] * 2)
-    assert redrive(client) == (0, {0: "job_gone", 1: "doubtful"})
     ack(client, take(client))
-    assert redrive(client) == (1, {})
+    assert redrive(client) == (1, {0: "job_gone"})
     assert client.values("jobs") == ["pay", "pay", "copied"]
 
 

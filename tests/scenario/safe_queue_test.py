@@ -183,7 +183,7 @@ def test_a_safe_queue_retries_for_an_hour_and_then_keeps_a_copy(broker, client):
     dead_letters.wait_for_dead(client, 1)
     assert client.values("dlq.jobs") == [job]
     assert "1 dead job awaits a redrive" in broker.esk("queue", "describe", "workers").stdout
-    assert client.post("/groups/workers/redrive", {}).json["sent"] == 1
+    assert client.post("/groups/workers/redrive", {"include_doubtful": True}).json["sent"] == 1
     assert [client.get(QUEUE).json[name] for name in ("dead", "awaiting_redrive")] == [1, 0]
     assert not given_up(client)
 

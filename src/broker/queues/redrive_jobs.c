@@ -113,6 +113,11 @@ static void make_ready(struct eski_redrive *redrive, struct eski_page_item *item
     redrive->ready_bytes += item->job_bytes;
 }
 
+static bool is_compacted(const struct eski_redrive *redrive, uint64_t topic_id) {
+    const struct esk_topic *topic = esk_catalogue_topic(&redrive->shard->catalogue, topic_id);
+    return topic != NULL && (topic->config.cleanup_policy & ESK_CLEANUP_COMPACT) != 0;
+}
+
 /* `walk` is at the job's offset, or is NULL if the job's topic has no record there. */
 static void choose_job(struct eski_redrive *redrive, struct eski_page_item *item,
                        const struct esk_consume_walk *walk) {
@@ -134,6 +139,10 @@ static void choose_job(struct eski_redrive *redrive, struct eski_page_item *item
         doubt = "the copy in its letter differs from that record";
     } else if (!uses_original && letter->lacks_headers) {
         doubt = "the topic no longer has it, and the copy in its letter lacks its headers";
+    } else if (is_compacted(redrive, item->topic) &&
+               (uses_original ? original->key : letter->copy.key).data != NULL) {
+        /* No search could rule that out, because the key can be written at any time. */
+        doubt = "the topic is compacted, so the job would replace any newer record of its key";
     }
     if (!uses_original && !letter->has_copy) {
         leave_unsent(redrive, item, ESKI_LETTER_JOB_GONE,
