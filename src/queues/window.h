@@ -247,6 +247,7 @@ struct esk_queue_scan {
     uint64_t topic;
     uint32_t partition;
     bool is_review;
+    bool starts_topic; /* Reads nothing, but starts the group in a topic that it has awaited. */
     uint64_t first, end;
     uint64_t due_offset; /* Of the first record that is due, or else `end`. */
     uint64_t log_start;

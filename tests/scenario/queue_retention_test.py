@@ -4,7 +4,9 @@ import pytest
 from cluster_expiry_test import create_topic_on_node_1
 
 from harness.bucket import QUICK, figures
+from harness.dead_letters import counts
 from harness.kafka_admin import metric
+from harness.kafka_errors import Errors
 from harness.queues import Sharer, ack, take
 from harness.status import group_warnings
 from harness.waiting import until
@@ -61,6 +63,38 @@ def test_a_queue_holds_the_partitions_in_which_it_has_not_started(broker, client
     assert starts(client) == [0, 0]
     client.put("/topics/jobs/config", {"retention_bytes": 0})
     assert starts(client) == [0, 2]
+
+
+def recreate(client):
+    assert client.delete("/topics/jobs").status == 200
+    client.create_topic("jobs", 2, **EXPIRING)
+    produce(client, 3, partition=1)
+
+
+def test_a_queue_follows_its_recreated_topic_until_its_offsets_are_deleted(broker, client):
+    client.create_topic("jobs")
+    take(client)
+    recreate(client)
+    assert starts(client) == [0, 0]
+    until(lambda: counts(client) == {"waiting": 3})
+
+    # With another start, the queue holds the jobs, but leaves the start to the first worker.
+    client.put("/groups/workers/config", {"share.auto.offset.reset": "by_duration:PT1H"})
+    recreate(client)
+    client = broker.restart().client()
+    recreate(client)
+    assert (starts(client), counts(client)) == ([0, 0], {})
+    client.put("/groups/workers/config", {"share.auto.offset.reset": None})
+    until(lambda: counts(client) == {"waiting": 3})
+    assert ack(client, take(client, 1)).status == 200
+    assert starts(client) == [0, 1]
+
+    answer = broker.kafka().call("DeleteShareGroupOffsets", 0, GroupId="workers",
+                                 Topics=[{"TopicName": "jobs"}])
+    assert answer["Responses"][0]["ErrorCode"] == Errors.NONE
+    until(lambda: starts(client) == [0, 2])
+    recreate(client)
+    until(lambda: starts(client) == [0, 2])
 
 
 def test_jobs_stay_in_tiered_storage(make_broker, tmp_path):

@@ -11,6 +11,7 @@
 #include "broker/core/coordinator_term.h"
 #include "broker/core/steps.h"
 #include "broker/rpc/rpc.h"
+#include "groups/offsets/awaited_topics.h"
 #include "partition/span.h"
 
 #include <stdlib.h>
@@ -78,28 +79,49 @@ static struct oldest_job *job_at(struct holds_rpc *call, size_t index) {
     return &call->jobs[index];
 }
 
-/* A queue that reads a topic holds all records of the partitions in which it has yet to start. */
+/* A queue holds all records of the partitions in which it has yet to start. */
+static void hold_topic(struct holds_rpc *call, const struct esk_consumer_group_state *group,
+                       uint64_t topic) {
+    struct esk_slice name = {0};
+    for (size_t i = first_place_of(call, topic); i < call->count && call->places[i].topic == topic;
+         i++, call->step_count++) {
+        const struct esk_committed *start =
+            esk_commits_find(&group->commits, topic, call->places[i].partition);
+        uint64_t offset = start != NULL ? start->offset : 0;
+        if (offset < job_at(call, i)->offset) {
+            name = name.size > 0 ? name
+                                 : esk_arena_copy(call->rpc.arena, esk_consumer_group_name(group));
+            *job_at(call, i) = (struct oldest_job){offset, name};
+        }
+    }
+}
+
+static void hold_recreated_topic(struct holds_rpc *call,
+                                 const struct esk_consumer_group_state *group,
+                                 struct esk_slice name) {
+    const struct esk_topic *topic = esk_catalogue_find(&call->rpc.server->catalogue, name);
+    call->step_count++;
+    if (topic != NULL && esk_topic_is_new_to(group, topic->topic_id)) {
+        hold_topic(call, group, topic->topic_id);
+    }
+}
+
 static void check_group(void *context, void *value) {
     struct holds_rpc *call = context;
     const struct esk_consumer_group_state *group = value;
     const struct esk_commits *commits = &group->commits;
-    struct esk_slice name = {0};
     call->step_count++;
     for (size_t next = 0; group->is_queue && next < commits->count;) {
-        uint64_t topic = commits->items[next].topic;
-        next = esk_commits_position(commits, topic + 1, 0);
-        for (size_t i = first_place_of(call, topic);
-             i < call->count && call->places[i].topic == topic; i++, call->step_count++) {
-            const struct esk_committed *start =
-                esk_commits_find(commits, topic, call->places[i].partition);
-            uint64_t offset = start != NULL ? start->offset : 0;
-            if (offset < job_at(call, i)->offset) {
-                name = name.size > 0
-                           ? name
-                           : esk_arena_copy(call->rpc.arena, esk_consumer_group_name(group));
-                *job_at(call, i) = (struct oldest_job){offset, name};
-            }
+        uint64_t id = commits->items[next].topic;
+        const struct esk_topic *topic = esk_catalogue_topic(&call->rpc.server->catalogue, id);
+        next = esk_commits_position(commits, id + 1, 0);
+        hold_topic(call, group, id);
+        if (topic != NULL && topic->deleted) { /* The group has yet to learn of the deletion. */
+            hold_recreated_topic(call, group, esk_slice(topic->name, topic->name_size));
         }
+    }
+    for (struct esk_slice names = esk_awaited_topics(group), name; esk_texts_next(&names, &name);) {
+        hold_recreated_topic(call, group, name);
     }
 }
 

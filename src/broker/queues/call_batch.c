@@ -9,6 +9,7 @@
 #include "broker/core/coordinator_term.h"
 #include "broker/core/steps.h"
 #include "broker/watches/log_watch.h"
+#include "groups/offsets/awaited_topics.h"
 #include "groups/offsets/notes.h"
 #include "groups/offsets/queue_rows.h"
 #include "queues/index.h"
@@ -335,12 +336,12 @@ static enum esk_err move_windows(struct call_batch *call_batch, struct esk_queue
         struct open_window *open = open_item(call_batch, item);
         if (open != NULL && call->action == ESK_QUEUE_FORGET && !open->exists) {
             item->err = ESK_ERR_NOT_FOUND;
-        } else if (open != NULL && call->action == ESK_QUEUE_MOVE) {
+        } else if (open != NULL) {
+            /* The stored count also keeps the group from awaiting a topic that it forgets. */
             (void)eski_queue_initial_partitions(call_batch->queue, &call_batch->initial_partitions,
                                                 item->topic);
-            restart_window(open, item->offset);
-        } else if (open != NULL) {
-            restart_window(open, ESK_QUEUE_NO_OFFSET);
+            restart_window(open,
+                           call->action == ESK_QUEUE_MOVE ? item->offset : ESK_QUEUE_NO_OFFSET);
         }
     }
     return err;
@@ -526,12 +527,30 @@ static void apply_acks(struct call_batch *call_batch, const struct esk_queue_cal
     (void)acknowledge_records(call_batch, &acknowledgement); /* Only its items can fail. */
 }
 
+/* One entry creates all windows, so they show the topic's partition count (added_partitions.c). */
+static void start_topic(struct call_batch *call_batch, uint64_t topic) {
+    if (call_batch->state == NULL || !esk_topic_is_new_to(call_batch->state, topic) ||
+        !eski_group_has_room(call_batch->shard, call_batch->state, 0)) {
+        return;
+    }
+    struct open_window *open;
+    for (uint32_t p = 0; (open = window_of(call_batch, topic, p)) != NULL; p++) {
+        call_batch->work++;
+        if (!open->exists) {
+            open->is_only_scanned = false;
+            restart_window(open, 0);
+        }
+    }
+}
+
 static void apply_scans(struct call_batch *call_batch, const struct esk_queue_call *call) {
     for (size_t i = 0; i < call->scan_count; i++) {
         const struct esk_queue_scan *scan = &call->scans[i];
         struct open_window *open = window_of(call_batch, scan->topic, scan->partition);
         call_batch->work += 1 + scan->found_count;
-        if (open != NULL && open->exists) {
+        if (scan->starts_topic) {
+            start_topic(call_batch, scan->topic);
+        } else if (open != NULL && open->exists) {
             esk_queue_window_apply_scan(&open->window, scan);
         }
     }

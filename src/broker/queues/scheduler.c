@@ -10,6 +10,7 @@
 #include "broker/core/coordinator_term.h"
 #include "broker/offsets/queries.h"
 #include "broker/queues/queue_private.h"
+#include "groups/offsets/awaited_topics.h"
 
 #include <stdlib.h>
 
@@ -278,6 +279,23 @@ static void query_ends(struct scheduler *scheduler, const struct esk_consumer_gr
     }
 }
 
+/* Starts the group in its recreated topics, so that their jobs are counted without a worker. A
+ * start other than `earliest` depends on when the first worker comes, and a mirror copies the
+ * source's start. */
+static void plan_starts(struct eski_scanner *scanner,
+                        const struct esk_consumer_group_state *state) {
+    const struct esk_broker_shard *shard = scanner->shard;
+    for (struct esk_slice names = esk_awaited_topics(state), name; esk_texts_next(&names, &name);) {
+        const struct esk_topic *topic = eski_serving_topic(shard, name);
+        if (topic != NULL && topic->mirror_id == 0 && esk_topic_is_new_to(state, topic->topic_id) &&
+            esk_group_setting(&shard->catalogue.group_settings, esk_consumer_group_name(state),
+                              ESK_GROUP_SHARE_AUTO_OFFSET_RESET) == ESK_GROUP_START_EARLIEST) {
+            const struct esk_queue_scan scan = {topic->topic_id, .starts_topic = true};
+            esk_buffer_append(&scanner->scans, &scan, sizeof scan);
+        }
+    }
+}
+
 static void begin_search(struct esk_timer *timer) {
     struct scan_loop *scan_loop = ESK_CONTAINER(timer, struct scan_loop, timer);
     const struct esk_consumer_group_state *state = begin_round(scan_loop);
@@ -294,6 +312,7 @@ static void begin_search(struct esk_timer *timer) {
     }
     eski_delay_limit_enforce(shard, state);
     scan_loop->scanner.shows_uncommitted = eski_queue_may_show_uncommitted(shard, state);
+    plan_starts(&scan_loop->scanner, state);
     query_ends(scan_loop->scheduler, state);
 }
 

@@ -10,6 +10,7 @@
 #include "groups/classic/metadata.h"
 #include "groups/edit.h"
 #include "groups/member_state.h"
+#include "groups/offsets/awaited_topics.h"
 #include "groups/offsets/notes.h"
 #include "groups/offsets/queue_rows.h"
 #include "model/names.h"
@@ -28,7 +29,8 @@
 #define MEMBER_BYTES 160
 
 static size_t bytes_of(const struct esk_consumer_group_state *group) {
-    return GROUP_BYTES + group->started_topics.count * sizeof(struct esk_committed) +
+    return GROUP_BYTES + group->awaited_topics.size +
+           group->started_topics.count * sizeof(struct esk_committed) +
            (group->commits.count + group->windows.count + group->window_indexes.count +
             group->queue_totals.count) *
                sizeof(struct esk_committed) +
@@ -68,6 +70,7 @@ static void group_destroy(struct esk_offsets *offsets, struct esk_consumer_group
     forget_members(offsets, group);
     esk_commits_fini(&group->commits);
     esk_commits_fini(&group->started_topics);
+    esk_buffer_fini(&group->awaited_topics);
     esk_commits_fini(&group->windows);
     esk_commits_fini(&group->window_indexes);
     esk_stored_schedules_fini(&group->schedules);
@@ -356,8 +359,27 @@ static enum esk_err apply_queue_schedules(struct esk_offsets *offsets,
     return err;
 }
 
+static enum esk_err apply_awaited(struct esk_offsets *offsets,
+                                  const struct esk_offsets_topic_awaited *change,
+                                  struct esk_error *error) {
+    if (esk_id_check(change->group, "group", NULL) != ESK_OK) {
+        return esk_fail(error, ESK_ERR_CORRUPT, "a share group has no valid name");
+    }
+    struct esk_consumer_group_state *group = find_or_add(offsets, change->group);
+    offsets->bytes -= bytes_of(group);
+    group->is_queue = true;
+    esk_awaited_topics_set(group, change->name, true);
+    offsets->bytes += bytes_of(group);
+    return ESK_OK;
+}
+
 /* Removes a deleted topic from all groups, and deletes the groups that have no state left. */
-static void apply_drop(struct esk_offsets *offsets, uint64_t topic, struct esk_slice name) {
+static void apply_drop(struct esk_offsets *offsets, const struct esk_offsets_change *change) {
+    const struct esk_offsets_named_topic_dropped drop =
+        change->kind == ESK_OFFSETS_NAMED_TOPIC_DROPPED
+            ? change->named_topic_dropped
+            : (struct esk_offsets_named_topic_dropped){.topic = change->topic_dropped.topic};
+    const uint64_t topic = drop.topic;
     struct esk_consumer_group_state **empty = NULL;
     size_t empty_count = 0;
     size_t position = 0;
@@ -368,6 +390,9 @@ static void apply_drop(struct esk_offsets *offsets, uint64_t topic, struct esk_s
     while (esk_map_next(&offsets->groups, &position, NULL, &value)) {
         struct esk_consumer_group_state *group = value;
         offsets->bytes -= bytes_of(group);
+        if (drop.is_awaited && group->is_queue && !esk_topic_is_new_to(group, topic)) {
+            esk_awaited_topics_set(group, drop.name, esk_consumer_group_reads(group, topic));
+        }
         for (size_t i = esk_commits_position(&group->commits, topic, 0);
              i < group->commits.count && group->commits.items[i].topic == topic; i++) {
             keep_tombstone(offsets, group, topic, group->commits.items[i].partition);
@@ -394,7 +419,7 @@ static void apply_drop(struct esk_offsets *offsets, uint64_t topic, struct esk_s
     }
     free(empty);
     esk_staged_drop_topic(&offsets->staged, topic);
-    esk_tombstones_name_topic(&offsets->tombstones, topic, name);
+    esk_tombstones_name_topic(&offsets->tombstones, topic, drop.name);
 }
 
 static enum esk_err apply_assigned(struct esk_offsets *offsets,
@@ -546,11 +571,11 @@ static enum esk_err apply_change(struct esk_offsets *offsets,
     case ESK_OFFSETS_SERVED_CHANGED:
         return apply_server_assigned(offsets, &change->served_changed, error);
     case ESK_OFFSETS_TOPIC_DROPPED:
-        apply_drop(offsets, change->topic_dropped.topic, esk_slice(NULL, 0));
-        return ESK_OK;
     case ESK_OFFSETS_NAMED_TOPIC_DROPPED:
-        apply_drop(offsets, change->named_topic_dropped.topic, change->named_topic_dropped.name);
+        apply_drop(offsets, change);
         return ESK_OK;
+    case ESK_OFFSETS_TOPIC_AWAITED:
+        return apply_awaited(offsets, &change->topic_awaited, error);
     case ESK_OFFSETS_TOMBSTONE_KEPT:
         return apply_tombstone(offsets, &change->tombstone_kept, error);
     case ESK_OFFSETS_GROUP_ASSIGNED:
@@ -660,6 +685,7 @@ static void machine_snapshot(struct esk_state_machine *machine,
         emit_group(group, emit, context);
         emit_queue(group, emit, context);
         esk_stored_schedules_snapshot(group, emit, context);
+        esk_awaited_topics_snapshot(group, emit, context);
     }
     esk_transaction_table_snapshot(&offsets->transactions, emit, context);
     esk_staged_snapshot(&offsets->staged, emit, context);

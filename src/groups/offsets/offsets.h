@@ -4,8 +4,8 @@
  * ids.
  *
  * A group belongs to the partition that its name hashes to (FNV-1a), and that partition's leader is
- * the group's coordinator. Topics are identified by id, so a recreated topic inherits nothing. The
- * state is owned by one event loop. */
+ * the group's coordinator. Topics are identified by id, so a recreated topic inherits no offset.
+ * The state is owned by one event loop. */
 #ifndef ESK_GROUPS_OFFSETS_OFFSETS_H
 #define ESK_GROUPS_OFFSETS_OFFSETS_H
 
@@ -39,8 +39,9 @@ struct esk_consumer_group_state {
      * partitions that the topic had when the group began to read it. A consumer group has such a
      * row only if the topic had grown by then (broker/groups/added_partitions.c). */
     struct esk_commits started_topics;
-    bool is_queue;          /* The group is a share group. */
-    bool has_safe_defaults; /* The share group was created with ESK_LEVEL_SAFE_QUEUES. */
+    struct esk_buffer awaited_topics; /* See awaited_topics.h. */
+    bool is_queue;                    /* The group is a share group. */
+    bool has_safe_defaults;           /* The share group was created with ESK_LEVEL_SAFE_QUEUES. */
     /* A share group's delivery state of unfinished records, one row (window) for each partition;
      * see queue_rows.h. */
     struct esk_commits windows;
@@ -133,8 +134,10 @@ struct esk_block *esk_offsets_classic_metadata_payload(struct esk_slice group, u
                                                        int64_t time_ms,
                                                        struct esk_slice classic_metadata);
 struct esk_block *esk_offsets_drop_payload(uint64_t topic);
-/* The same with the topic's name, which the tombstones of its commits need. */
-struct esk_block *esk_offsets_named_drop_payload(uint64_t topic, struct esk_slice name);
+/* The same with the topic's name, which the tombstones of its commits need. `is_awaited` makes the
+ * topic's share groups await a new topic of that name, and needs ESK_LEVEL_SAFE_QUEUES. */
+struct esk_block *esk_offsets_named_drop_payload(uint64_t topic, struct esk_slice name,
+                                                 bool is_awaited);
 /* Builds the entry that installs a membership as `generation`. If a topic deletion has raised the
  * group's generation meanwhile, applying the entry uses a later generation. May be called on any
  * thread. */

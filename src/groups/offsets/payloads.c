@@ -68,10 +68,11 @@ struct esk_block *esk_offsets_drop_payload(uint64_t topic) {
     });
 }
 
-struct esk_block *esk_offsets_named_drop_payload(uint64_t topic, struct esk_slice name) {
+struct esk_block *esk_offsets_named_drop_payload(uint64_t topic, struct esk_slice name,
+                                                 bool is_awaited) {
     return payload_of(&(struct esk_offsets_change){
         .kind = ESK_OFFSETS_NAMED_TOPIC_DROPPED,
-        .named_topic_dropped = {topic, name},
+        .named_topic_dropped = {topic, name, is_awaited},
     });
 }
 

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Applies an entry of every kind to an offset partition, and checks that a snapshot keeps its
  * effect. */
-#include "groups/offsets/offsets.h"
+#include "groups/offsets/awaited_topics.h"
 
 #include "support/model/entry_script.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
@@ -59,6 +60,7 @@ static void run_groups(void) {
     run_golden("queue_scheduled");
     run_golden("share_topic_started");
     run_golden("topic_dropped");
+    run_golden("topic_awaited");
 }
 
 static void run_transactions(void) {
@@ -84,7 +86,44 @@ static void every_kind_survives_a_snapshot(void **state) {
     esk_offsets_fini(&replica);
 }
 
+static void drop_topic_of_queue(const char *name, bool is_awaited) {
+    run_commit(ESK_OFFSETS_OFFSETS_COMMITTED, 20);
+    run(&(struct esk_offsets_change){.kind = ESK_OFFSETS_SHARE_TOPIC_STARTED,
+                                     .share_topic_started = {20, 1, esk_slice_text("h")}});
+    run(&(struct esk_offsets_change){
+        .kind = ESK_OFFSETS_NAMED_TOPIC_DROPPED,
+        .named_topic_dropped = {20, esk_slice_text(name), is_awaited}});
+}
+
+static void a_queue_awaits_the_newest_names_once_and_none_of_an_old_entry(void **state) {
+    (void)state;
+    static struct esk_offsets offsets, replica;
+    char name[250] = "";
+    esk_offsets_init(&offsets);
+    esk_offsets_init(&replica);
+    script = (struct entry_script){
+        .kinds = esk_offsets_kinds, .machine = &offsets.machine, .replica = &replica.machine};
+    drop_topic_of_queue("a", true);
+    drop_topic_of_queue("old", false);
+    drop_topic_of_queue("b", true);
+    drop_topic_of_queue("a", true);
+    struct esk_consumer_group_state *group = esk_map_get(&replica.groups, esk_slice_text("h"));
+    assert_true(esk_slice_equal(esk_awaited_topics(group), esk_slice_text("\001b\001a")));
+
+    for (int i = 0; i < 300; i++) {
+        snprintf(name, sizeof name, "%0249d", i);
+        esk_awaited_topics_set(group, esk_slice_text(name), true);
+    }
+    const struct esk_slice names = esk_awaited_topics(group);
+    assert_in_range(names.size, ESK_AWAITED_TOPICS_BYTES_MAX - 250, ESK_AWAITED_TOPICS_BYTES_MAX);
+    assert_memory_equal(names.data + names.size - 249, name, 249);
+    esk_offsets_fini(&offsets);
+    esk_offsets_fini(&replica);
+}
+
 int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(every_kind_survives_a_snapshot)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_kind_survives_a_snapshot),
+        cmocka_unit_test(a_queue_awaits_the_newest_names_once_and_none_of_an_old_entry)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
