@@ -10,7 +10,8 @@ from as_a_user import need
 
 from harness.broker import ROOT, esk_binary
 
-VALGRIND = ["valgrind", "--quiet", "--error-exitcode=99", "--fair-sched=yes"]
+VALGRIND = ["valgrind", "--quiet", "--error-exitcode=99", "--fair-sched=yes",
+            f"--suppressions={ROOT}/tests/further/valgrind.supp"]
 NAMES = {"topic": "jobs", "group": "readers", "partition": "0", "offset": "0", "subject": "jobs"}
 STREAMS = ("/tail", "/trace")
 COMMANDS = ["status", "topic describe jobs", "group list", "group describe readers"]

@@ -72,8 +72,14 @@ class Disk:
             [program, self.device, self.image, power.path, str(seed), str(sector_bytes)],
             stdin=subprocess.PIPE, process_group=0)
         until(lambda: server.poll() is not None or self.device.stat().st_size, "the FUSE file")
-        run("mount", "-t", self.file_system, "-o", f"loop,{MOUNT_OPTIONS[self.file_system]}",
-            self.device, self.root)
+        loop = pathlib.Path(run("losetup", "--find", "--show", self.device).strip())
+        try:
+            # A loop device keeps the setting of its last user, which may have turned flushes off.
+            pathlib.Path("/sys/block", loop.name, "queue/write_cache").write_bytes(b"write back")
+            run("mount", "-t", self.file_system, "-o", MOUNT_OPTIONS[self.file_system], loop,
+                self.root)
+        finally:
+            run("losetup", "--detach", loop)  # This takes effect at the unmount.
 
     def end_last_flush(self) -> None:
         if self.server is not None and self.server.stdin is not None:
