@@ -218,8 +218,12 @@ function showConnection() {
 
 session.addEventListener('away', showConnection);
 session.addEventListener('back', showConnection);
-session.addEventListener('unauthorised',
-  ({ detail }) => askToSignIn({ error: hasCredentials() && detail }));
+session.addEventListener('unauthorised', ({ detail }) => {
+  // The refusal of a second request must not erase the first one's reason.
+  if (hasCredentials() || !main.querySelector('.gate')) {
+    askToSignIn({ error: hasCredentials() && detail });
+  }
+});
 watchHealth(part('health'));
 watchIdentity();
 addEventListener('hashchange', followAddress);

@@ -106,6 +106,9 @@ def test_a_reader_sees_no_change_and_a_revocation_ends_every_page(make_broker, v
         assert admin.delete(f"/admin/keys/{key['key_id']}").status == 200
         tab.see("or was revoked")
         assert "jobs" not in tab.run("document.body.innerText")
+    assert tab.run("""import('/console/api.js').then(api => api.call({ path: '/whoami' }))
+        .catch(error => error.status)""") == 401
+    assert "or was revoked" in tab.text
 
 
 def test_a_reader_cannot_move_or_delete_a_prepared_queue(make_broker, visit):
