@@ -21,6 +21,7 @@ from peers.loads import Figures
 
 LOAD = mixed.Load("a cold replay of 100 partitions", 100, keyed=True)
 RECORDS = 1 << 20
+QUIET_SECONDS = 11  # For 10 s after a write, Esker protects live records from a replay.
 REPLAYS = ("first", "second")
 
 
@@ -53,6 +54,7 @@ def turn(run: Any, target: Target) -> Figures:
     topic = f"replay{next(loads.TOPIC_NUMBERS)}"
     written = mixed.turn(run, target.with_options(keep=True), LOAD, topic=topic, warmup=0,
                          secs=3600, records=50000 if run.quick else RECORDS)
+    time.sleep(0 if run.quick else QUIET_SECONDS)
     return written | {name: replay(target, topic) for name in REPLAYS}
 
 
