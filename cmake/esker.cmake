@@ -123,6 +123,9 @@ foreach(name ${ESK_RE2_STATIC_LIBRARIES})
 endforeach()
 string(APPEND ESK_LINK_re2 ,--end-group)
 find_library(ESK_LINK_unistring NAMES libunistring.a unistring REQUIRED)
+# Debian's expat calls a function of glibc 2.36, but the tarball and the wheel run on 2.34.
+find_library(ESK_ARCHIVE_expat NAMES libexpat.a expat REQUIRED)
+set(ESK_LINK_expat -Wl,--wrap=arc4random_buf ${ESK_ARCHIVE_expat})
 
 function(esk_system_libraries target visibility names)
     foreach(name ${names})

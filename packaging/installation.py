@@ -13,7 +13,7 @@ from sbom import SBOM
 # Every distribution has these libraries, and Debian's copies would need Debian's glibc.
 SYSTEM_PACKAGES = {"libc6", "libgcc-s1", "libstdc++6"}
 # cmake/esker.cmake links these packages' archives into the programs.
-STATIC_PACKAGES = {"libre2-dev", "libunistring-dev"}
+STATIC_PACKAGES = {"libexpat1-dev", "libre2-dev", "libunistring-dev"}
 
 
 class Installation:

@@ -204,7 +204,8 @@ def test_scanners_can_find_all_third_party_code(packages, ending):
         assert b"\nID=" in files["usr/lib/os-release"]
         assert "etc/os-release" not in files  # The broker would not know that it is in an image.
         # These are linked statically.
-        for name in copied - {"node-llhttp", "libre2-dev", "libunistring-dev", "libabsl-dev"}:
+        for name in copied - {"node-llhttp", "libexpat1-dev", "libre2-dev", "libunistring-dev",
+                              "libabsl-dev"}:
             assert b"\nVersion: " in files[f"var/lib/dpkg/status.d/{name}"]
 
 

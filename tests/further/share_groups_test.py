@@ -17,6 +17,7 @@ def test_a_share_consumer_beside_http_and_through_a_kill(broker):
     run(broker, "client-metrics --alter --name s --metrics * --interval 500 --match client_id=w.*")
     client, address = broker.client(), broker.door("kafka")
     client.create_topic("jobs", 2)
+    configure(broker, delivery_count_limit=5)
     client.produce("jobs", "held")
     held = take(client, lease_ms=3600000)
     client.produce("jobs", "accept", "release", "reject", "renew")

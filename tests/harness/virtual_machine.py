@@ -15,7 +15,7 @@ KEPT_S = 7 * 24 * 3600
 TIMEOUT_S = 900
 PACKAGES = ("linux-image-cloud-amd64,systemd-sysv,dbus,udev,sudo,openssh-server,iproute2,e2fsprogs,"
             "ca-certificates,curl,jq,kcat,openssl,gnutls-bin,libcurl3t64-gnutls,libcjose0,libisal2,"
-            "libsnappy1v5,libexpat1,procps")
+            "libsnappy1v5,procps")
 FILES = {
     "etc/hostname": "debian\n",
     # As Debian's installer writes it.

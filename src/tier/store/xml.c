@@ -6,8 +6,17 @@
 #include "base/assert.h"
 
 #include <expat.h>
+#include <unistd.h>
 
 #define DEPTH_MAX 32
+
+/* Gives expat the salt of its hash tables, in place of arc4random_buf (see cmake/esker.cmake). */
+static void draw_salt(void *bytes, size_t size) {
+    const int failed = getentropy(bytes, size);
+    ESK_ASSERT(!failed);
+}
+extern __typeof__(draw_salt) salt __asm__("__wrap_arc4random_buf")
+    __attribute__((alias("draw_salt")));
 
 struct reading {
     XML_Parser parser;

@@ -18,9 +18,9 @@ public class Session {
         var record = new NewRecord().value(Map.of("total", 20))
             .putHeadersItem("one", "a").putHeadersItem("many", Arrays.asList("b", null));
         records.produce("jobs", new ProduceRequest().addRecordsItem(record)
-            .encoding(ProduceRequest.EncodingEnum.JSON), null);
+            .encoding(ProduceRequest.EncodingEnum.JSON), null, null);
         var read = records.consume("jobs", 0, null, null, null, null, ReadEncoding.JSON, null, null,
-            0L, null).getRecords().get(0);
+            null, 0L, null).getRecords().get(0);
 
         var take = new TakeRequest().topic("jobs");
         var taken = groups.take("workers", take);

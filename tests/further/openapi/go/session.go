@@ -37,7 +37,7 @@ func main() {
 
 	take := *esker.NewTakeRequest("jobs")
 	taken := must(groups.Take(ctx, "workers").TakeRequest(take).Execute())
-	ack := esker.NewAckRequest(taken.GetLease())
+	ack := esker.NewAckRequest(taken.Lease)
 	acked := must(groups.Ack(ctx, "workers").AckRequest(*ack).Execute())
 	empty := must(groups.Take(ctx, "workers").TakeRequest(take).Execute())
 
