@@ -88,8 +88,11 @@ static void scan(struct fixture *fixture, bool is_review, uint64_t first, uint64
     struct esk_queue_scan *made = &fixture->scan;
     esk_queue_window_apply_scan(&fixture->window, made);
     end = ESK_MIN(end, (uint64_t)JOBS);
-    *made = (struct esk_queue_scan){
-        .is_review = is_review, first, end, .due_offset = end, .found = fixture->found};
+    *made = (struct esk_queue_scan){.is_review = is_review,
+                                    .first = first,
+                                    .end = end,
+                                    .due_offset = end,
+                                    .found = fixture->found};
     for (uint64_t offset = first; offset < end; offset++) {
         if (is_due(fixture, offset)) {
             made->due_offset = ESK_MIN(made->due_offset, offset);

@@ -67,7 +67,8 @@ def test_relaxed_flushing_writes_idempotent_batches_once_and_delays_none(make_br
         values.append(large(len(values)))
         data = batch(values[-1].encode(), producer_id=producer, epoch=0, sequence=number)
         assert kafka.produce("log", data)["BaseOffset"] == len(values) - 1
-    assert 20 <= metric(broker, "written_once") // 65536 <= 30
+    # A roll of the journal flushes too, after which the next batch may be written once.
+    assert 20 <= metric(broker, "written_once") // 65536 < 40
     broker.kill9()
     assert broker.start().client().values("log") == values
 

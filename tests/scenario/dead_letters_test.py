@@ -71,6 +71,7 @@ def test_rejected_and_exhausted_records_get_kafka_s_letters(broker, jobs):
         "4", "2", EXHAUSTED]
 
 
+@pytest.mark.hooks
 def test_letters_have_a_copy_unless_the_group_is_older_or_has_declined(make_broker):
     broker = make_broker(environment={"ESKER_PREVIOUS_RELEASE": "9"})
     client, topic = broker.client(), {NAME: "dlq.jobs"}
