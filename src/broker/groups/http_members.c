@@ -45,7 +45,8 @@ void eski_member_session_renew_for_job(struct eski_consumer_group *group,
     eski_member_session_renew(group, member);
 }
 
-void eski_member_remember_topics(struct eski_consumer_group *group, uint64_t member_id) {
+void eski_member_remember_topics(struct eski_consumer_group *group, uint64_t member_id,
+                                 const struct eski_member_job *join) {
     const struct esk_group_member *member = http_member(group, member_id);
     struct eski_member_session *session = esk_u64_map_get(&group->sessions, member_id);
     if (member == NULL || session == NULL) {
@@ -53,12 +54,13 @@ void eski_member_remember_topics(struct eski_consumer_group *group, uint64_t mem
     }
     const struct esk_group_topic *topics = eski_consumer_group_get_state(group)->membership.topics;
     free(session->name_hashes);
-    session->name_hashes = esk_alloc_zeroed(member->topic_count + 1, sizeof(uint32_t));
-    session->name_count = member->topic_count;
+    session->name_count = join != NULL ? join->topic_count : member->topic_count;
+    session->name_hashes = esk_alloc_zeroed(session->name_count + 1, sizeof(uint32_t));
     session->topics_fingerprint = 0;
-    for (uint32_t i = 0; i < member->topic_count; i++) {
-        const struct esk_topic *topic = esk_catalogue_topic(&group->coordinator->shard->catalogue,
-                                                            topics[member->topics[i]].id);
+    for (uint32_t i = 0; i < session->name_count; i++) {
+        const struct esk_topic *topic =
+            esk_catalogue_topic(&group->coordinator->shard->catalogue,
+                                join != NULL ? join->topics[i].id : topics[member->topics[i]].id);
         if (topic != NULL) {
             session->name_hashes[i] = esk_crc32c(0, topic->name, strlen(topic->name));
         }

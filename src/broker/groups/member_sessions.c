@@ -185,7 +185,7 @@ void eski_member_sessions_sync(struct eski_consumer_group *group) {
             session->member_id = id;
             esk_u64_map_put(&group->sessions, id, session);
             eski_member_session_renew(group, &state->membership.members[i]);
-            eski_member_remember_topics(group, id);
+            eski_member_remember_topics(group, id, NULL);
         }
     }
     if (state == NULL || group->sessions.count > state->membership.member_count) {

@@ -372,7 +372,7 @@ static void answer_job(struct eski_consumer_group *group, struct eski_member_job
     }
     if (err == ESK_OK && job->action == ESKI_JOIN) {
         job->member_id = edit->member_id;
-        eski_member_remember_topics(group, job->member_id);
+        eski_member_remember_topics(group, job->member_id, job);
         eski_member_session_renew_for_job(group, job);
         err = eski_member_report(group, job);
     }

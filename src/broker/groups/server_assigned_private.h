@@ -47,8 +47,10 @@ void eski_member_job_start(struct eski_member_job *job);
 /* Renews the session of the job's member, provided that the member belongs to the caller. */
 void eski_member_session_renew_for_job(struct eski_consumer_group *group,
                                        const struct eski_member_job *job);
-/* Makes the session of an HTTP or ES01 member remember the names of its present topics. */
-void eski_member_remember_topics(struct eski_consumer_group *group, uint64_t member_id);
+/* Makes the session of an HTTP or ES01 member remember the names of its topics: those of its
+ * `join`, or the stored ones if that is NULL. The stored ones can still include a deleted topic. */
+void eski_member_remember_topics(struct eski_consumer_group *group, uint64_t member_id,
+                                 const struct eski_member_job *join);
 /* Fills in the response to a join, a heartbeat or an assignment request. `group` may be NULL. */
 enum esk_err eski_member_report(struct eski_consumer_group *group, struct eski_member_job *job);
 
