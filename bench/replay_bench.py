@@ -4,7 +4,11 @@
 usage: replay_bench.py [--case NAME...] [--without kafka | --other ESKER]
 
 Each turn writes a new topic, because Esker reads through the page cache once a topic has a second
-consumer. Both replays of a turn begin with an empty page cache, and nothing else runs.
+consumer. Each replay of a turn begins with an empty page cache, and nothing else runs.
+
+Esker's first replay leaves no pages in the cache, so its second needs memory that has long been
+free. That is slow in a virtual machine that returns free memory to its host. Only in the third do
+both brokers reuse the pages that were just dropped.
 """
 import dataclasses
 import functools
@@ -22,7 +26,7 @@ from peers.loads import Figures
 LOAD = mixed.Load("a cold replay of 100 partitions", 100, keyed=True)
 RECORDS = 1 << 20
 QUIET_SECONDS = 11  # For 10 s after a write, Esker protects live records from a replay.
-REPLAYS = ("first", "second")
+REPLAYS = ("first", "second", "third")
 
 
 @dataclasses.dataclass(frozen=True)
