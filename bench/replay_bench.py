@@ -4,11 +4,8 @@
 usage: replay_bench.py [--case NAME...] [--without kafka | --other ESKER]
 
 Each turn writes a new topic, because Esker reads through the page cache once a topic has a second
-consumer. Each replay of a turn begins with an empty page cache, and nothing else runs.
-
-Esker's first replay leaves no pages in the cache, so its second needs memory that has long been
-free. That is slow in a virtual machine that returns free memory to its host. Only in the third do
-both brokers reuse the pages that were just dropped.
+consumer. Each replay of a turn begins with an empty page cache, and nothing else runs. Only in the
+third replay do both brokers reuse the pages that were just dropped.
 """
 import dataclasses
 import functools
