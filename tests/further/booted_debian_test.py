@@ -83,7 +83,7 @@ def errors(vm):
                   "sudo journalctl -q -u esker -p err -o cat --cursor-file cursor")
 
 
-def records(vm, topic="orders"):
+def records(vm, topic="events"):
     return vm.run(f"esk consume {topic}").split()
 
 
@@ -97,8 +97,8 @@ def follow(vm, text):
 
 def test_the_broker_serves_when_the_installation_returns(vm):
     (install,) = blocks("install.md", "The Debian package")
-    vm.run(install + "esk topic create orders --partitions 1; cp /etc/esker.conf stock.conf\n"
-                     "echo first | kcat -b localhost:9092 -P -t orders")
+    vm.run(install + "esk topic create events --partitions 1; cp /etc/esker.conf stock.conf\n"
+                     "echo first | kcat -b localhost:9092 -P -t events")
     assert records(vm) == ["first"]
     assert (show(vm, "StatusText"), errors(vm)) == ("Serving", "")
 
@@ -178,7 +178,7 @@ def test_invalid_options_are_not_retried(vm):
 
 
 def test_the_service_waits_for_its_disk_after_a_reboot(vm):
-    vm.run(blocks("install.md", "A disk for the data")[0] + "echo second | esk produce orders")
+    vm.run(blocks("install.md", "A disk for the data")[0] + "echo second | esk produce events")
     vm.run("sudo e2label /dev/vdb away")
     vm.reboot()
     vm.wait_for("sudo journalctl -b -u esker -p err | grep 'file system at /var/lib/esker,'")
@@ -226,7 +226,7 @@ def test_a_deliberate_new_start_works_and_a_late_mount_does_no_harm(vm):
         if sudo systemctl start esker; then exit 1; fi
         {new_start} sudo systemctl restart esker
         esk topic create stray; sudo mount /dev/vdb /srv/esker""")
-    vm.wait_for("esk consume orders")
+    vm.wait_for("esk consume events")
     assert records(vm) == ["first", "second"]
     assert "are in /srv/esker beneath a new mount" in errors(vm)
     vm.run("""sudo DEBIAN_FRONTEND=noninteractive apt-get purge -y esker; sudo umount /srv/esker
@@ -238,11 +238,11 @@ def test_an_upgrade_keeps_the_records_and_the_options(vm):
     vm.wait_for(SERVES)
     (backup,) = blocks("upgrading.md", "Before an upgrade")
     vm.run("echo 'memory = 200MiB' | sudo tee -a /etc/esker.conf; umask 077\n"
-           "esk topic create orders --partitions 1; echo old | esk produce orders\n" + backup)
+           "esk topic create events --partitions 1; echo old | esk produce events\n" + backup)
     (upgrade,) = blocks("upgrading.md", "A single broker")
     status = vm.run(upgrade)
     assert (ROOT / "VERSION").read_text().strip() in status and "budget of 200" in status
-    vm.run("echo new | esk produce orders")
+    vm.run("echo new | esk produce events")
     assert records(vm) == ["old", "new"]
 
 
