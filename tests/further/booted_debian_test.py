@@ -18,6 +18,7 @@ from harness.releases import released_broker
 from harness.virtual_machine import VirtualMachine
 
 RELEASE_09 = "f057438d"
+OLD_LIBRARY = "usr/lib/x86_64-linux-gnu/libsimdjson.so.14"
 MAKE_DEB = """import sys, pathlib, package
 build, work = map(pathlib.Path, sys.argv[1:])
 package.make_deb(package.Installation(build, work), work / "new", work)"""
@@ -37,6 +38,8 @@ def make_old_deb(new, work):
     tree = work / "old"
     run("dpkg-deb", "--raw-extract", new, tree)
     run("strip", "-o", tree / "usr/bin/esker", released_broker(RELEASE_09))
+    # Debian 13 lacks this library of 0.9. The upgrade removes it with the package's other files.
+    run("install", "-D", f"/{OLD_LIBRARY}", tree / OLD_LIBRARY)
     files = {"esker.service": "usr/lib/systemd/system/esker.service",
              "esker.conf": "etc/esker.conf",
              **{f"debian/{name}": f"DEBIAN/{name}" for name in ("postinst", "prerm", "postrm")}}
