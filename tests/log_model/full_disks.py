@@ -203,7 +203,7 @@ def fill_and_free(run, incident):
     leader = run.site.leader(log)
     incident.full = sorted(run.site.brokers, key=lambda broker: broker is not leader)[:full_count]
     with clients.paused_readers(run, log, draw.choice([0, 2])), incident.clients:
-        if run.site.is_cluster:
+        if len(run.site.brokers) > 1:  # A promoted mirror may be a cluster of one node.
             for _ in attempts(f"{leader.rack} to give up its leadership of {log}"):
                 leave_room(run, leader, -MIB // 4)
                 clients.write(run, [log], 1)
