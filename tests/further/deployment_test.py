@@ -315,6 +315,14 @@ def test_a_recovery_runs_one_pod_that_joins_nobody(render):
     assert objects["ConfigMap", "esker-nodes"]["data"]["join"] == ""
 
 
+def test_another_name_and_a_recovery_change_the_immutable_guard(render):
+    usual, renamed, recovering = (
+        render(*settings)["ConfigMap", "esker-cluster-guard"] for settings in (
+            [], ["fullnameOverride=new"], ["recovery.from=backup,recovery.podsAreGone=true"]))
+    assert usual["immutable"] and not recovering["immutable"]
+    assert usual["data"] != renamed["data"]
+
+
 @pytest.mark.parametrize("setting, shards", [
     ("resources.requests.cpu=2500m", "3"), ("resources.requests.cpu=0.5", "1"),
     ("resources.requests.cpu=null,resources.limits.cpu=4", "4"), ("resources=null", "1"),

@@ -312,3 +312,14 @@ def test_the_output_of_helm_template_is_applied_twice_and_grows(release):
         assert node["rack"] == labels["topology.kubernetes.io/zone"]
         assert [row["address"] for row in node["listeners"] if row["name"] == "outside"] == [
             f"{pod['status']['hostIP']}:{30010 + number}"]
+
+    def passes_guard(values):
+        done = release.attempt(apply(f"3,{values} --show-only templates/guard.yaml"))
+        assert done.returncode == 0 or "is immutable" in done.stderr, done
+        return done.returncode == 0
+
+    recovery = "recovery.from=volume,recovery.podsAreGone=true"
+    assert not passes_guard("fullnameOverride=new") and not passes_guard(recovery)
+    release.run("kubectl delete configmap esker-cluster-guard")
+    assert passes_guard(recovery) and passes_guard("recovery.from=")
+    assert not passes_guard(recovery)  # As after a revert of the commit that ended it.

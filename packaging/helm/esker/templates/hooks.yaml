@@ -19,7 +19,7 @@ would otherwise run them all at once. */ -}}
 {{- fail "recovery.from would stop nodes of the running cluster; uninstall the release first" }}
 {{- end }}
 {{- if and (.Values.recovery).from (not $sets) (not (.Values.recovery).podsAreGone) }}
-{{- fail (printf "recovery.from would replace a running cluster with a new one, and Helm cannot see here whether one runs; delete the StatefulSet %s, wait until its pods are gone, and set recovery.podsAreGone=true" $name) }}
+{{- fail (printf "recovery.from would replace a running cluster with a new one, and Helm cannot see here whether one runs; delete the StatefulSet %s and the ConfigMap %s-cluster-guard, wait until the pods are gone, and set recovery.podsAreGone=true" $name .Release.Name) }}
 {{- end }}
 {{- if and (.Values.recovery).podsAreGone (not (.Values.recovery).from) }}
 {{- fail "recovery.podsAreGone would leave the next recovery unguarded; remove it together with recovery.from" }}
