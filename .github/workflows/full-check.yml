@@ -17,7 +17,12 @@ jobs:
       options: --privileged --init --cgroupns host --volume /dev:/dev
       volumes:
         - /opt/microsoft/powershell/7:/opt/powershell # The guides have examples for it.
+        - /usr/local/lib/android:/unused/android
+        - /usr/local/.ghcup:/unused/haskell
+        - /usr/share/dotnet:/unused/dotnet
     steps:
+      - name: Make room for the builds, which need more than the 14 GB that a runner guarantees
+        run: find /unused -mindepth 2 -delete
       - run: |
           apt-get update && apt-get install -y git ca-certificates curl bzip2 default-jdk-headless maven
           git config --system --add safe.directory "$GITHUB_WORKSPACE"

@@ -47,6 +47,8 @@ jobs:
     permissions:
       contents: write
       packages: write
+    outputs:
+      is_latest: ${{ steps.latest.outputs.is_latest }}
     env:
       GH_TOKEN: ${{ github.token }}
       REGISTRY: ghcr.io
@@ -84,21 +86,27 @@ jobs:
           cargo package --manifest-path clients/rust/Cargo.toml --target-dir crate
           cp "crate/package/es_broker-$VERSION.crate" packages
           (cd packages && sha256sum "es_broker-$VERSION.crate" >>SHA256SUMS)
-      - name: Publish the packages, with the release's section of the changelog
-        run: |
-          awk -v version="$VERSION" '/^## / { is_ours = $2 == version; next } is_ours' CHANGELOG.md >notes.md
-          gh release create "$GITHUB_REF_NAME" --verify-tag --title "Esker $VERSION" --notes-file notes.md packages/*
       - name: Move latest, unless a higher release exists
+        id: latest
         run: |
           tags=$(git ls-remote --tags --refs origin 'v*')
-          if [ "$(cut -d/ -f3 <<<"$tags" | sort -V | tail -1)" = "v$VERSION" ]; then
+          is_latest=false
+          if [ "$(cut -d/ -f3 <<<"$tags" | grep -xE 'v[0-9.]+' | sort -V | tail -1)" = "v$VERSION" ]; then
+            is_latest=true
             for suffix in "" -kafka; do
               docker buildx imagetools create --tag "$IMAGE:latest$suffix" "$IMAGE:$VERSION$suffix"
             done
           fi
+          echo "is_latest=$is_latest" >>"$GITHUB_OUTPUT"
+      - name: Publish the packages, with the release's section of the changelog
+        run: |
+          awk -v version="$VERSION" '/^## / { is_ours = $2 == version; next } is_ours' CHANGELOG.md >notes.md
+          gh release create "$GITHUB_REF_NAME" --verify-tag --title "Esker $VERSION" --notes-file notes.md \
+            --latest=${{ steps.latest.outputs.is_latest }} packages/*
 
   site:
     needs: publish
+    if: needs.publish.outputs.is_latest == 'true'
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:

@@ -105,8 +105,9 @@ def test_a_tag_needs_a_finished_changelog(tmp_path, ending, passes):
     ("0.9.1", [])])
 def test_only_the_highest_release_becomes_latest(tmp_path, version, moved):
     (tmp_path / "moved").touch()
-    stand_in(tmp_path, "git", r"printf '1\trefs/tags/v%s\n' 0.10.0 0.9.0 0.9.1")
+    stand_in(tmp_path, "git", r"printf '1\trefs/tags/v%s\n' 0.10.0 0.10.0-rc1 0.9.0 0.9.1")
     environment = stand_in(tmp_path, "docker", 'echo "$5 $6" >>moved')
-    environment |= {"IMAGE": "image", "VERSION": version}
+    environment |= {"IMAGE": "image", "VERSION": version, "GITHUB_OUTPUT": "output"}
     assert passes_step("Move latest", tmp_path, environment)
     assert (tmp_path / "moved").read_text().splitlines() == moved
+    assert (tmp_path / "output").read_text() == f"is_latest={json.dumps(bool(moved))}\n"
