@@ -30,6 +30,18 @@ def passes(*command: str) -> bool:
     return subprocess.run(command, cwd=ROOT, check=False).returncode == 0
 
 
+def passes_or_keeps_output(*command: str) -> bool:
+    """For the simulations with new seeds, which neither CTest nor pytest runs."""
+    done = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          text=True, errors="replace", check=False)
+    print(done.stdout, end="", flush=True)
+    if done.returncode != 0:
+        kept = ROOT / "build/failures" / f"{time.strftime('%Y%m%d-%H%M%S')}-new-seeds.log"
+        kept.parent.mkdir(exist_ok=True)
+        kept.write_text(f"{' '.join(command)}\n{done.stdout}")
+    return done.returncode == 0
+
+
 def commit() -> str:
     if shutil.which("git") is None:
         return "no commit"
@@ -126,7 +138,8 @@ def build_and_run(part: str, progress: Progress) -> bool:
         return False
     if not (commands := commands_of(part, progress)):
         return run_tests(part, progress)
-    failed = [command for command in commands if not passes(*command)]
+    run = passes_or_keeps_output if part == "new-seeds" else passes
+    failed = [command for command in commands if not run(*command)]
     progress.failures += [f"{part}, at {commit()}: {' '.join(command)}" for command in failed]
     return not failed
 

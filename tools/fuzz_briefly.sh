@@ -24,6 +24,7 @@ printf %s "$seeds" >"$output.seeds"
     -runs=200000 -max_total_time="${ESKER_FUZZ_SECONDS:-5}" -artifact_prefix="$output-" \
     -use_cmp=0 ${seeds:+"-seed_inputs=@$output.seeds"} >"$output.log" 2>&1 || {
     tail -n 60 "$output.log"
+    install -D -m 644 "$output.log" "$root/build/failures/$(date +%Y%m%d-%H%M%S)-fuzz-$target.log"
     echo "FAILED: ESKER_FUZZ_SEED=$seed sh tools/fuzz_briefly.sh $target" >&2
     exit 1
 }

@@ -16,6 +16,16 @@ rm -f "$failed" "$directory/cases.log"
 jobs=$((${ESKER_TESTS_PER_CORE:-2} * $(nproc)))
 [ "$jobs" -le 12 ] || jobs=12
 
+keep() {
+    kept=build/failures/$(date +%Y%m%d-%H%M%S)-$preset.log
+    mkdir -p "$root/build/failures"
+    cat "$@" >"$root/$kept"
+    echo "The tests' output is kept in $kept." >&2
+}
+# CTest gives its log the final name only at its end.
+trap 'keep "$directory"/tests.log*; exit 130' INT TERM
+
+rm -f "$directory"/tests.log*
 status=0
 python=$(cat "$directory/python.txt")
 ESKER_CASES=$directory/cases.log "$python" -B "$root/tools/pytest_server.py" \
@@ -27,10 +37,7 @@ python3 -B "$root/tools/skipped_cases.py" "$directory" >"$directory/skipped.txt"
 echo "The tests' times are in build/$preset/times.txt, and the skipped cases in skipped.txt."
 if [ -f "$failed" ]; then
     sed "s|^[0-9]*:|FAILED in build/$preset: |" "$failed" >&2
-    kept=build/failures/$(date +%Y%m%d-%H%M%S)-$preset.log
-    mkdir -p "$root/build/failures"
-    cp "$directory/tests.log" "$root/$kept"
-    echo "Their output is kept in $kept." >&2
+    keep "$directory/tests.log"
 fi
 awk '$2 == "Test" && $3 ~ /^#/ { n[/ Passed / ? "passed" : /\*Skipped/ ? "skipped" : "failed"]++ }
     END { printf "%d passed, %d failed, %d skipped\n", n["passed"], n["failed"], n["skipped"] }' \

@@ -68,6 +68,16 @@ def test_a_full_check_resumes_until_it_has_passed(tree, capfd):
     assert tree.check("--full", "--restart") == (1, TESTS)
 
 
+@pytest.mark.parametrize("last", ["", "kill 0"], ids=["completed", "interrupted"])
+def test_the_output_of_a_failed_test_is_kept(tree, last):
+    tree.write("b.slow", "echo the cause; false")
+    tree.write("c.slow", last)
+    assert subprocess.run(["sh", tree.root / "tools/run_tests.sh", "release"],
+                          start_new_session=True, check=False).returncode != 0
+    (kept,) = (tree.root / "build/failures").iterdir()
+    assert "the cause" in kept.read_text()
+
+
 @pytest.mark.parametrize(("message", "status"), [("this machine has no IPv6", 0), ("no disk", 1)])
 def test_a_full_check_allows_only_the_listed_skips(tree, message, status):
     row = json.dumps(["scenario/listeners_test.py::test_a", message])

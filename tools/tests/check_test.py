@@ -84,6 +84,15 @@ def test_markers_divide_a_file_into_tests(cases, has_hooks, suffixes):
     assert [entry[0] for entry in list_pytests.entries_of(cases, has_hooks)] == suffixes
 
 
+def test_the_output_of_a_failed_simulation_with_new_seeds_is_kept(tmp_path, monkeypatch):
+    monkeypatch.setattr(check, "ROOT", tmp_path)
+    (tmp_path / "build").mkdir()
+    assert check.passes_or_keeps_output("true")
+    assert not check.passes_or_keeps_output("sh", "-c", "expr 6 '*' 7; false")
+    (kept,) = (tmp_path / "build/failures").iterdir()
+    assert kept.read_text().endswith("\n42\n")
+
+
 def test_lint_fails_without_its_pinned_tools(tmp_path, monkeypatch):
     monkeypatch.setattr(lint, "TOOLS", tmp_path / "bin")
     monkeypatch.setattr(sys, "executable", "false")
