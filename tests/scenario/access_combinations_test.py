@@ -9,7 +9,9 @@ from oidc_providers_test import add_acl
 
 from harness import dead_letters, queues
 from harness.access import Admin
+from harness.kafka import frame
 from harness.kafka_errors import Errors
+from harness.raw import RawConnection
 from harness.transactions import Producer
 from harness.waiting import until
 
@@ -44,15 +46,21 @@ def test_the_owner_of_a_queue_can_redrive_after_an_admin_has(admin):
 
 def test_a_user_without_rights_cannot_flood_the_audit_trail(admin):
     eve = admin.add_user("eve")
+    http = RawConnection(admin.broker.address)
+    over_http = ("DELETE /groups/none HTTP/1.1\r\nhost: esker\r\n"
+                 f"authorization: Bearer {eve.secret}\r\n\r\n")
+    over_kafka = frame("DeleteGroups", 2, {"GroupsNames": ["none"]})
 
-    def is_counted(operation, send):
+    def is_counted(operation, connection, request, receive):
+        """The requests are pipelined, because a slow client could stay below the limit's rate."""
+        connection.send(request * 150)
         for _ in range(150):
-            send()
+            receive()
         return any(event["more"] for event in admin.broker.events("audit", operation=operation))
 
-    until(lambda: all([is_counted("group_delete", lambda: eve.http.delete("/groups/none")),
-                       is_counted("DeleteGroups", lambda: eve.kafka.call(
-                           "DeleteGroups", 2, GroupsNames=["none"]))]))
+    until(lambda: is_counted("group_delete", http, over_http,
+                             lambda: http.read_until(b"HTTP/1.1 404")))
+    until(lambda: is_counted("DeleteGroups", eve.kafka.raw, over_kafka, eve.kafka.read_frame))
 
 
 def test_a_request_that_names_nothing_is_no_administrative_act(admin):
