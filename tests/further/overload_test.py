@@ -92,7 +92,16 @@ def run(site, crowd, service, is_done):
     return has_ended
 
 
+def delete_queues(site):
+    """Even without a worker, a queue reads its backlog once, to find the delayed jobs."""
+    client = site.nodes[0].client()
+    for row in until(lambda: client.get("/groups").json.get("groups")):
+        if row["group"].startswith(("take-", "share-")):
+            until(lambda row=row: client.delete(f"/groups/{row['group']}").status in (200, 404))
+
+
 def assert_memory_returns(site, idle_bytes):
+    delete_queues(site)
     until(lambda: not any(site.used("fetch_memory")), lambda: site.used("fetch_memory"))
     until(lambda: site.used("request_memory") == idle_bytes,
           lambda: (idle_bytes, site.used("request_memory")))
