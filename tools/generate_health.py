@@ -49,7 +49,7 @@ DOCUMENT = """<!-- Made from definitions/health.toml by tools/generate_health.py
 # Health reasons and their remedies
 
 `esk status` and the console report these problems. The worst severity is the cluster's verdict.
-A warning changes neither the verdict nor readiness, and ends by itself. `esk status` shows the
+A warning changes neither the verdict nor readiness, and ends with its cause. `esk status` shows the
 five worst; `--all` and the console show up to five of each row. Warnings about
 clients, groups, queues and transactions need an admin key. If a warning describes intended
 behaviour, you can [silence it](../guides/monitoring.md#silencing-a-warning).
