@@ -10,6 +10,12 @@ include(CheckCCompilerFlag)
 target_compile_options(esk_flags INTERFACE -Wformat=2 -Wno-format-nonliteral
     $<$<C_COMPILER_ID:GNU>:-Wtrampolines -Wbidi-chars=any>)
 
+# Since GCC 15, `{0}` clears only a union's first member, and no padding, without this option.
+check_c_compiler_flag(-fzero-init-padding-bits=all ESK_HAS_ZERO_INIT_PADDING_BITS)
+if(ESK_HAS_ZERO_INIT_PADDING_BITS)
+    add_compile_options(-fzero-init-padding-bits=all)
+endif()
+
 # The sanitizers check the same accesses more exactly, and these options would hide some from them.
 if(NOT ESK_SANITIZE)
     set(options -fstack-protector-strong -fstack-clash-protection -fno-delete-null-pointer-checks

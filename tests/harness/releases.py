@@ -14,6 +14,8 @@ from harness.broker import ROOT
 # The build type None has no optimisation, and so builds quickly.
 BUILD = ["cmake -B built -G Ninja -DCMAKE_BUILD_TYPE=None", "ninja --quiet -C built esker"]
 OPTIMIZED_BUILD = ["cmake --preset release -B built", BUILD[1]]
+# Releases up to 0.10 rely on `{0}` to clear a whole union, which GCC 15 and later do not do.
+COMPILERS = {"CC": "/usr/bin/cc", "CXX": "/usr/bin/c++"}
 
 
 def released_broker(commit, optimized=False):
@@ -35,6 +37,6 @@ def released_broker(commit, optimized=False):
                 shutil.copytree(ROOT / "build" / "cargo", pathlib.Path(work) / "build" / "cargo")
             for command in OPTIMIZED_BUILD if optimized else BUILD:
                 subprocess.run(command.split(), cwd=work, check=True,
-                               env={**os.environ, "ESK_RAFT_LIBRARY": ""})
+                               env={**os.environ, **COMPILERS, "ESK_RAFT_LIBRARY": ""})
             (pathlib.Path(work) / "built" / "esker").rename(program)
     return str(program)
