@@ -21,5 +21,5 @@ target_compile_options(esker_client PRIVATE -fno-strict-aliasing -fsigned-char -
 target_link_libraries(esker_client PRIVATE GnuTLS::GnuTLS ZLIB::ZLIB)
 target_link_options(esker_client PRIVATE
     LINKER:--version-script=${PROJECT_SOURCE_DIR}/src/client/libesker.map)
-set_target_properties(esker_client PROPERTIES OUTPUT_NAME esker C_STANDARD 17 C_EXTENSIONS ON
+set_target_properties(esker_client PROPERTIES OUTPUT_NAME esker C_STANDARD 23 C_EXTENSIONS ON
     POSITION_INDEPENDENT_CODE ON VERSION ${PROJECT_VERSION} SOVERSION ${ESK_CLIENT_SOVERSION})

@@ -22,9 +22,8 @@ BUILD = ROOT / "build" / "release"
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "esker"
 C_FOLDERS = ["src", "tests", "bench", "include", "examples"]
 TOOLS = ROOT / "build" / "python" / "bin"
-# Other versions format or judge differently, and distributions package different ones. Earlier
-# packages of clang-tidy lack the compiler's own headers.
-PINNED = ["ruff==0.17.8", "mypy==2.5.0", "clang-format==14.0.6", "clang-tidy==15.0.2.1"]
+# Other versions format or judge differently, and distributions package different ones.
+PINNED = ["ruff==0.17.9", "mypy==2.5.0", "clang-format==23.1.8", "clang-tidy==23.1.8"]
 MYPY = ["--strict", "--explicit-package-bases", "--ignore-missing-imports", "--implicit-reexport",
         "--follow-imports=silent", "--untyped-calls-exclude=lib", "--untyped-calls-exclude=peers",
         "--untyped-calls-exclude=harness", "--untyped-calls-exclude=overload"]

@@ -15,7 +15,7 @@ static bool take_formatted(const char **at, const char *format, struct tm *parts
 static int take_fraction_ms(const char **at) {
     int ms = 0;
     if (**at == '.' && isdigit((uint8_t)(*at)[1])) {
-        for (int worth = 100; isdigit((uint8_t) * ++*at); worth /= 10) {
+        for (int worth = 100; isdigit((uint8_t)*++*at); worth /= 10) {
             ms += (**at - '0') * worth;
         }
     }

@@ -16,7 +16,7 @@ struct esk_link {
  * makes the build fail if `pointer` does not point to that member's type. */
 #define ESK_CONTAINER(pointer, type, member)                                                       \
     ((void)sizeof((pointer) == &((type *)0)->member),                                              \
-     (type *)(void *)((char *)(pointer)-offsetof(type, member)))
+     (type *)(void *)((char *)(pointer) - offsetof(type, member)))
 
 static inline void esk_list_init(struct esk_link *head) {
     head->previous = head->next = head;

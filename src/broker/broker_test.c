@@ -54,7 +54,7 @@ static enum esk_err create(struct scene *scene, const char *name, uint32_t parti
     return change.err;
 }
 
-static enum esk_err delete (struct scene *scene, const char *name) {
+static enum esk_err delete(struct scene *scene, const char *name) {
     struct change change = change_of(name, 0);
     esk_broker_topic_delete(shard(scene, 1), &change.operation);
     run_all(scene->world);
@@ -226,8 +226,8 @@ static void a_deleted_topic_takes_files_and_commits_along(void **state) {
     stop(scene); /* The stop writes the topic's segments. */
     start(scene);
     assert_true(fake_disk_has(&scene->world->fake.disk, "/data/broker/groups/0000000000000003"));
-    assert_int_equal(delete (scene, "log"), ESK_OK);
-    assert_int_equal(delete (scene, "log"), ESK_ERR_NOT_FOUND);
+    assert_int_equal(delete(scene, "log"), ESK_OK);
+    assert_int_equal(delete(scene, "log"), ESK_ERR_NOT_FOUND);
     assert_false(fake_disk_has(&scene->world->fake.disk, "/data/broker/groups/0000000000000003"));
     assert_int_equal(count_commits(scene, "readers"), 0);
     assert_int_equal(create(scene, "log", 1), ESK_OK);

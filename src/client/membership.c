@@ -54,9 +54,9 @@ enum esk_client_code eski_consumer_excuse(struct esk_consumer *consumer,
 static struct esk_es01_query join_query(const struct esk_consumer *consumer, uint16_t *indexes) {
     struct esk_es01_query query = eski_consumer_query(consumer, ESK_ES01_JOIN);
     query.topic_count = 0;
-    for (uint16_t i = 0; i < consumer->topic_count; i++) {
+    for (uint32_t i = 0; i < consumer->topic_count; i++) {
         if (!consumer->is_missing[i] || !has_topic(consumer)) {
-            indexes[query.topic_count] = i;
+            indexes[query.topic_count] = (uint16_t)i;
             query.topics[query.topic_count++] = query.topics[i];
         }
     }

@@ -177,7 +177,7 @@ void eski_journal_set_state(struct esk_journal *journal, enum eski_journal_state
             [ESKI_JOURNAL_RUNNING][ESKI_JOURNAL_FAILED] = true,
             [ESKI_JOURNAL_CLOSING][ESKI_JOURNAL_CLOSING_FAILED] = true,
             [ESKI_JOURNAL_FAILED][ESKI_JOURNAL_CLOSING_FAILED] = true,
-        };
+    };
     ESK_ASSERT(may_follow[journal->state][state]);
     journal->state = state;
     atomic_store_explicit(&journal->abandon, true, memory_order_relaxed);

@@ -112,7 +112,7 @@ static void clock_decode(struct esk_reader *reader, struct esk_raft_group_clock 
     clock->time_ms = esk_read_i64(reader);
     int64_t wall_ms = esk_read_i64(reader);
     clock->is_unconfirmed = wall_ms < 0;
-    clock->wall_ms = wall_ms < 0 ? (int64_t) - (uint64_t)wall_ms : wall_ms;
+    clock->wall_ms = wall_ms < 0 ? (int64_t)-(uint64_t)wall_ms : wall_ms;
     clock->monotonic_ms = esk_read_i64(reader);
     clock->segment_begun_ms = esk_read_i64(reader);
 }

@@ -54,7 +54,7 @@ void *esk_tool_append(const void *items, int32_t *count, const void *item, size_
 #define ESK_ADD(array, ...)                                                                        \
     ((array).items =                                                                               \
          esk_tool_append((array).items, &(array).count,                                            \
-                         (__typeof__(*(array).items)[]){__VA_ARGS__}, sizeof(*(array).items)))
+                         (__typeof__ (*(array).items)[]){__VA_ARGS__}, sizeof(*(array).items)))
 /* NOLINTBEGIN(bugprone-macro-parentheses): `item` is declared here. */
 #define ESK_EACH(item, array)                                                                      \
     for (__auto_type item = (array).items; item != NULL && item - (array).items < (array).count;   \
@@ -62,7 +62,7 @@ void *esk_tool_append(const void *items, int32_t *count, const void *item, size_
 /* NOLINTEND(bugprone-macro-parentheses) */
 /* Returns the last item without its const, which the comma removes. */
 #define ESK_LAST(array)                                                                            \
-    ((__typeof__(((void)0, *(array).items)) *)(uintptr_t) & (array).items[(array).count - 1])
+    ((__typeof__(((void)0, *(array).items)) *)(uintptr_t)&(array).items[(array).count - 1])
 #define ESK_SORT(array, compare)                                                                   \
     ((array).count > 1 ? qsort((void *)(uintptr_t)(array).items, (size_t)(array).count,            \
                                sizeof(*(array).items), compare)                                    \

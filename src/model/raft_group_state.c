@@ -44,7 +44,7 @@ void esk_configuration_put(struct esk_configuration *configuration, uint64_t rep
         place = (int)configuration->count++;
         configuration->replicas[place] = replica;
     }
-    configuration->learners &= (uint16_t) ~(1u << place);
+    configuration->learners &= (uint16_t)~(1u << place);
     configuration->learners |= (uint16_t)((votes ? 0u : 1u) << place);
 }
 

@@ -33,7 +33,7 @@ static void wait_for(unsigned reader, enum esk_read_pool pool, uint64_t bytes) {
     esk_reservation_wait(&readers[reader], &executor, on_memory);
 }
 
-static bool gets(unsigned reader, uint64_t bytes, enum esk_urgency urgency) {
+static bool is_granted(unsigned reader, uint64_t bytes, enum esk_urgency urgency) {
     return esk_reserve(&readers[reader], READS, bytes, urgency);
 }
 
@@ -60,22 +60,22 @@ static int tear_down(void **state) {
 
 static void optional_bytes_leave_room_for_essential_ones(void **state) {
     (void)state;
-    assert_true(gets(0, 4 * MIB, ESK_OPTIONAL));
-    assert_false(gets(0, MIB, ESK_OPTIONAL));
+    assert_true(is_granted(0, 4 * MIB, ESK_OPTIONAL));
+    assert_false(is_granted(0, MIB, ESK_OPTIONAL));
     assert_true(readers[0].is_shrunk);
     assert_false(readers[0].is_contended);
-    assert_true(gets(1, MIB, ESK_OPTIONAL));
-    assert_false(gets(2, MIB, ESK_OPTIONAL));
+    assert_true(is_granted(1, MIB, ESK_OPTIONAL));
+    assert_false(is_granted(2, MIB, ESK_OPTIONAL));
     assert_true(readers[2].is_contended);
-    assert_true(gets(2, 3 * MIB, ESK_ESSENTIAL));
-    assert_false(gets(3, MIB, ESK_ESSENTIAL));
-    assert_true(gets(3, ESK_UNRESERVED_BYTES, ESK_OPTIONAL));
+    assert_true(is_granted(2, 3 * MIB, ESK_ESSENTIAL));
+    assert_false(is_granted(3, MIB, ESK_ESSENTIAL));
+    assert_true(is_granted(3, ESK_UNRESERVED_BYTES, ESK_OPTIONAL));
     assert_int_equal(esk_read_memory_used(memory, READS), 8 * MIB);
 }
 
 static void waiters_hold_nothing_and_are_served_in_order(void **state) {
     (void)state;
-    assert_true(gets(0, 4 * MIB, ESK_ESSENTIAL) && gets(1, 3 * MIB, ESK_ESSENTIAL));
+    assert_true(is_granted(0, 4 * MIB, ESK_ESSENTIAL) && is_granted(1, 3 * MIB, ESK_ESSENTIAL));
     assert_true(esk_reserve(&readers[2], RESPONSES, MIB, ESK_OPTIONAL));
     wait_for(2, READS, 4 * MIB);
     assert_int_equal(esk_read_memory_used(memory, RESPONSES), 0);
@@ -83,7 +83,7 @@ static void waiters_hold_nothing_and_are_served_in_order(void **state) {
     assert_int_equal(notified[2] + notified[3], 0);
     esk_reservation_release(&readers[1]);
     assert_true(notified[2] == 1 && notified[3] == 0);
-    assert_true(gets(2, 4 * MIB, ESK_ESSENTIAL));
+    assert_true(is_granted(2, 4 * MIB, ESK_ESSENTIAL));
     esk_reservation_expedite(&readers[3]);
     assert_int_equal(notified[3], 1);
     assert_false(esk_reservation_is_held(&readers[3]));
@@ -91,10 +91,10 @@ static void waiters_hold_nothing_and_are_served_in_order(void **state) {
 
 static void small_requests_pass_a_large_waiter_but_not_for_ever(void **state) {
     (void)state;
-    assert_true(gets(0, 4 * MIB, ESK_ESSENTIAL) && gets(1, 3 * MIB, ESK_ESSENTIAL));
+    assert_true(is_granted(0, 4 * MIB, ESK_ESSENTIAL) && is_granted(1, 3 * MIB, ESK_ESSENTIAL));
     wait_for(2, READS, 4 * MIB);
     for (unsigned i = 0; i < 6; i++) {
-        assert_true(gets(3, MIB, ESK_ESSENTIAL));
+        assert_true(is_granted(3, MIB, ESK_ESSENTIAL));
         esk_reservation_release(&readers[3]);
     }
     wait_for(3, READS, MIB);
@@ -104,7 +104,7 @@ static void small_requests_pass_a_large_waiter_but_not_for_ever(void **state) {
 
 static void a_small_waiter_is_served_before_a_large_one(void **state) {
     (void)state;
-    assert_true(gets(0, 4 * MIB, ESK_ESSENTIAL) && gets(1, 4 * MIB, ESK_ESSENTIAL));
+    assert_true(is_granted(0, 4 * MIB, ESK_ESSENTIAL) && is_granted(1, 4 * MIB, ESK_ESSENTIAL));
     wait_for(2, READS, 4 * MIB);
     wait_for(3, READS, MIB);
     esk_reservation_release(&readers[1]);
@@ -134,9 +134,9 @@ static void a_shared_block_is_charged_once_until_its_last_reader_leaves(void **s
 
 static void batches_above_the_pool_take_turns_beside_it(void **state) {
     (void)state;
-    assert_true(gets(0, 60 * MIB, ESK_ESSENTIAL));
+    assert_true(is_granted(0, 60 * MIB, ESK_ESSENTIAL));
     wait_for(1, READS, 5 * MIB);
-    assert_true(gets(2, 4 * MIB, ESK_OPTIONAL));
+    assert_true(is_granted(2, 4 * MIB, ESK_OPTIONAL));
     esk_reservation_release(&readers[0]);
     assert_int_equal(notified[1], 1);
 }
@@ -145,12 +145,12 @@ static void a_wait_for_a_response_covers_its_repeated_read(void **state) {
     (void)state;
     assert_true(esk_reserve(&readers[0], RESPONSES, 4 * MIB, ESK_ESSENTIAL));
     assert_true(esk_reserve(&readers[1], RESPONSES, 4 * MIB, ESK_ESSENTIAL));
-    assert_true(gets(2, 3 * MIB, ESK_ESSENTIAL));
+    assert_true(is_granted(2, 3 * MIB, ESK_ESSENTIAL));
     wait_for(2, RESPONSES, MIB);
     esk_reservation_release(&readers[0]);
-    assert_true(gets(0, 4 * MIB, ESK_ESSENTIAL) && gets(3, 4 * MIB, ESK_ESSENTIAL));
-    assert_true(gets(2, 3 * MIB, ESK_ESSENTIAL));
-    assert_false(gets(2, MIB, ESK_ESSENTIAL));
+    assert_true(is_granted(0, 4 * MIB, ESK_ESSENTIAL) && is_granted(3, 4 * MIB, ESK_ESSENTIAL));
+    assert_true(is_granted(2, 3 * MIB, ESK_ESSENTIAL));
+    assert_false(is_granted(2, MIB, ESK_ESSENTIAL));
 }
 
 int main(void) {

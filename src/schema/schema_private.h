@@ -43,7 +43,7 @@ struct eski_forms {
     struct eski_canonical_form {
         struct esk_slice name;
         struct esk_buffer text;
-    } * forms;
+    } *forms;
     size_t count, capacity;
 };
 /* Adds a reference and returns the buffer for its canonical form. The pointer is valid until the

@@ -17,10 +17,11 @@ static void replay_file(const char *path) {
     size_t size = 0;
     size_t count;
     do {
-        data = realloc(data, size + 65536);
-        if (!data) {
+        uint8_t *larger = realloc(data, size + 65536);
+        if (!larger) {
             abort();
         }
+        data = larger;
         count = fread(data + size, 1, 65536, file);
         size += count;
     } while (count > 0);

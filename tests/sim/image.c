@@ -319,7 +319,7 @@ void sim_inode_write_back_failed(struct sim_inode *inode, size_t page, enum esk_
 
 void sim_inode_flush(struct sim_inode *inode, size_t page) {
     sim_copy_take_page(&inode->media, &inode->device, page);
-    inode->pages[page] &= (uint8_t) ~(SIM_VOLATILE | SIM_SYNCING);
+    inode->pages[page] &= (uint8_t)~(SIM_VOLATILE | SIM_SYNCING);
 }
 
 void sim_inode_flush_size(struct sim_inode *inode) {

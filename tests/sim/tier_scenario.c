@@ -290,7 +290,7 @@ static void run_broker(struct scenario *scenario, void (*run_phase)(struct scena
 }
 
 void sim_tier_scenario(struct sim_run *run) {
-    static void (*const middle_phases[])(struct scenario * scenario) = {
+    static void (*const middle_phases[])(struct scenario *scenario) = {
         phase_rival_cluster, phase_clock_skew, phase_damage};
     struct scenario *scenario = esk_alloc_zeroed(1, sizeof(*scenario));
     struct sim_random *random = &run->random;

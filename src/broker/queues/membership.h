@@ -25,7 +25,7 @@ struct esk_queue_heartbeat {
     struct esk_queue_topic {
         struct esk_uuid uuid;
         uint32_t partition_count; /* 0 if the topic does not exist. */
-    } * topics;                   /* Output, indexed like the member's topics. */
+    } *topics;                    /* Output, indexed like the member's topics. */
 };
 /* Processes a join, heartbeat or leave. Errors include ESK_ERR_UNKNOWN_MEMBER, ESK_ERR_MEMBER_EPOCH
  * and ESK_ERR_GROUP_FULL. */

@@ -45,7 +45,7 @@ struct eski_known_rpc {
     struct esk_rpc rpc;
     struct eski_known_transaction {
         uint64_t producer_id, serial;
-    } * known;
+    } *known;
     size_t count;
     struct esk_read_barrier barrier;
 };

@@ -102,7 +102,7 @@ struct esk_transaction_topics {
         struct esk_slice name;
         int32_t *partitions;
         int32_t partition_count;
-    } * topics; /* Sorted by name. */
+    } *topics; /* Sorted by name. */
     size_t count;
     bool has_offsets; /* The transaction also commits offsets of consumer groups. */
 };

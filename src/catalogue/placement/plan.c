@@ -369,8 +369,9 @@ void esk_plan_new_partitions(struct esk_plan *plan, const struct esk_topic_group
         ESK_ASSERT(choose_nodes(&choice, replicas_asked(config)));
         choose_leader(&choice);
         row->voter_count = (uint8_t)choice.voter_count;
-        for (; row->count < choice.count; row->count++) {
-            row->nodes[row->count] = (uint8_t)(choice.nodes[row->count] - plan->nodes);
+        row->count = (uint8_t)choice.count;
+        for (uint32_t i = 0; i < choice.count; i++) {
+            row->nodes[i] = (uint8_t)(choice.nodes[i] - plan->nodes);
         }
         const struct esk_placement placement = placement_of_row(plan, none.group_id, row);
         count_placement(plan, &placement, 1, 1);

@@ -116,7 +116,7 @@ static enum esk_plan_blocker find_target(const struct relief *relief,
                                          uint32_t *target) {
     const struct esk_plan *plan = relief->plan;
     enum esk_plan_blocker blocker = ESK_BLOCKER_NO_TARGET;
-    uint16_t staying = candidate->nodes & (uint16_t) ~(1u << source);
+    uint16_t staying = candidate->nodes & (uint16_t)~(1u << source);
     const bool for_balance = false;
     double best_cost = 0;
     if (candidate->is_pinned) {
@@ -273,7 +273,7 @@ bool esk_plan_relieve(struct esk_plan *plan) {
     while (relief.sources != 0) {
         uint32_t source = most_urgent(&relief);
         has_proposed |= relieve_node(&relief, source);
-        relief.sources &= (uint16_t) ~(1u << source);
+        relief.sources &= (uint16_t)~(1u << source);
     }
     free(relief.candidates);
     return has_proposed;

@@ -15,7 +15,7 @@ static struct esk_arguments arguments;
 static struct esk_error error;
 
 static enum esk_err parse(const char *const *words) {
-    char *argv[16] = {(char *)(uintptr_t) "esk"};
+    char *argv[16] = {(char *)(uintptr_t)"esk"};
     int argc = 1;
     for (; words[argc - 1]; argc++) {
         argv[argc] = (char *)(uintptr_t)words[argc - 1];

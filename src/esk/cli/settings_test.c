@@ -29,7 +29,7 @@ static void write_profiles(const char *text) {
 }
 
 static enum esk_err read_settings(const char *const *words) {
-    char *argv[16] = {(char *)(uintptr_t) "esk"};
+    char *argv[16] = {(char *)(uintptr_t)"esk"};
     int argc = 1;
     for (; words[argc - 1]; argc++) {
         argv[argc] = (char *)(uintptr_t)words[argc - 1];

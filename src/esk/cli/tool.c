@@ -68,7 +68,7 @@ static int help(struct esk_session *session, const char *const *words, uint32_t 
     if (command && command->passes_on) {
         char *argv[] = {(char *)(uintptr_t)words[0],
                         (char *)(uintptr_t)(count > 1 ? words[1] : "--help"),
-                        (char *)(uintptr_t) "--help", NULL};
+                        (char *)(uintptr_t)"--help", NULL};
         return run_kafka(3, argv);
     }
     if (command) {

@@ -50,7 +50,9 @@ static void reload(struct eski_producers *producers) {
 
 static void a_window_has_exactly_the_keys_that_have_not_left(void **state) {
     (void)state;
-    static struct { uint32_t name, owner, time_s; } list[60000];
+    static struct {
+        uint32_t name, owner, time_s;
+    } list[60000];
     struct fixture fixture;
     struct eski_producers *producers = &fixture.producers;
     unsigned seed = 1;

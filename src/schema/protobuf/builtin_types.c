@@ -8,8 +8,7 @@
 
 #include "schema/protobuf/descriptor_types.inc"
 
-#define TEXT(literal)                                                                              \
-    { (const uint8_t *)(literal), sizeof(literal) - 1 }
+#define TEXT(literal) {(const uint8_t *)(literal), sizeof(literal) - 1}
 
 /* Confluent's serializers do not register imports from these packages. */
 static const struct esk_schema_reference common_types[] = {

@@ -130,7 +130,7 @@ struct eski_es01_merge {
         uint32_t record_count;
         uint32_t bytes;
         uint64_t started_ns;
-    } * frames;
+    } *frames;
     uint32_t record_count;
     uint32_t data_bytes; /* The total wire size of the frames' records. */
 };

@@ -188,7 +188,7 @@ static enum esk_err build(struct esk_compaction_filter *filter, const uint8_t *o
     if (verdict->count == 0) { /* Only the batch header remains. */
         esk_store_u16(at + ESK_BATCH_AT_ATTRIBUTES,
                       header->attributes &
-                          (uint16_t) ~(ESK_BATCH_CODEC_MASK | ESK_BATCH_DELETE_HORIZON));
+                          (uint16_t)~(ESK_BATCH_CODEC_MASK | ESK_BATCH_DELETE_HORIZON));
         esk_store_u64(at + ESK_BATCH_AT_BASE_TIMESTAMP, (uint64_t)verdict->timestamp_ms);
     }
     if (verdict->stamp) {

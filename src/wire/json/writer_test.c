@@ -123,7 +123,7 @@ static void blocks_are_escaped_like_single_bytes_in_exact_memory(void **state) {
         uint8_t *text = esk_alloc(size), *out = esk_alloc(room), expected[6 * 300], *end = expected;
         for (size_t i = 0; i < size; i++) {
             random = random * 1664525u + 1013904223u;
-            text[i] = (random >> 8) % (1 + round / 60) ? 'x' : (uint8_t) "\"\\\n\1"[random >> 30];
+            text[i] = (random >> 8) % (1 + round / 60) ? 'x' : (uint8_t)"\"\\\n\1"[random >> 30];
             assert_int_equal(esk_json_escape_utf8(esk_slice(text + i, 1), &end, end + 6), 1);
         }
         size_t made = 0;

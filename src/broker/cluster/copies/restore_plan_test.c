@@ -104,10 +104,8 @@ static void expect(const struct log logs[3], size_t base, const char *taken, con
     eski_restore_plan_fini(&group.plan);
 }
 
-#define INTACT(text, term)                                                                         \
-    { .batches = (text), .last_term = (term) }
-#define SALVAGED(text)                                                                             \
-    { .batches = (text) }
+#define INTACT(text, term) {.batches = (text), .last_term = (term)}
+#define SALVAGED(text) {.batches = (text)}
 #define LOGS(...) ((const struct log[3]){__VA_ARGS__})
 
 static void healthy_replicas_need_no_piece_and_leave_nothing(void **state) {

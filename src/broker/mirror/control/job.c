@@ -52,7 +52,7 @@ bool eski_mirror_job_list(struct eski_mirror_job *job) {
 }
 
 static void run_verb(struct esk_timer *timer) {
-    static void (*const verbs[])(struct eski_mirror_job * job) = {
+    static void (*const verbs[])(struct eski_mirror_job *job) = {
         [ESK_MIRROR_CREATE] = eski_mirror_define,
         [ESK_MIRROR_CONFIGURE] = eski_mirror_define,
         [ESK_MIRROR_DELETE] = eski_mirror_delete,

@@ -240,7 +240,7 @@ void eski_round_start(struct eski_round *round) {
 }
 
 void eski_round_cancel(struct eski_round *round) {
-    void (*cancel)(struct esk_mirror_step * step) = round->step.cancel;
+    void (*cancel)(struct esk_mirror_step *step) = round->step.cancel;
     round->is_cancelled = true;
     cancel_call(round, &round->metadata_call);
     for (struct esk_link *link = round->calls.next; link != &round->calls; link = link->next) {

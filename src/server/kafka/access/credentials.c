@@ -172,7 +172,7 @@ void esk_kafka_alter_user_scram_credentials(struct esk_kafka_call *call) {
                 .kind = ESK_KEY_REMOVE_VERIFIER,
                 .user = user,
                 .hash = (enum esk_scram_hash)(mechanism - FIRST_MECHANISM),
-            };
+        };
     }
     for (int32_t i = 0; i < request->upsertions.count; i++) {
         queue_upsertion(&alteration, &request->upsertions.items[i]);

@@ -64,8 +64,8 @@ typedef struct esk_kafka_describe_client_quotas_response_entry_data described_en
 
 static bool matches_filter(const struct esk_kafka_describe_client_quotas_request *request,
                            const struct esk_quota_entity *entity) {
-    const enum esk_quota_match matches[] = {
-        entity->user_match, entity->client_match, [ENTITY_IP] = ESK_QUOTA_MATCH_NONE};
+    const enum esk_quota_match matches[] = {entity->user_match, entity->client_match,
+                                            [ENTITY_IP] = ESK_QUOTA_MATCH_NONE};
     const struct esk_slice names[] = {entity->user, entity->client_id, [ENTITY_IP] = {0}};
     for (int32_t i = 0; i < request->components.count; i++) {
         const struct esk_kafka_describe_client_quotas_request_component_data *component =

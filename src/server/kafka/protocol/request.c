@@ -78,7 +78,7 @@ void eski_kafka_request_destroy(struct eski_kafka_request *request) {
 }
 
 void eski_kafka_request_expedite(struct eski_kafka_request *request) {
-    void (*expedite)(struct esk_kafka_call * call) = request->call.expedite;
+    void (*expedite)(struct esk_kafka_call *call) = request->call.expedite;
     if (expedite != NULL) {
         request->call.expedite = NULL;
         esk_connection_wake(request->call.session->connection);

@@ -16,7 +16,7 @@ struct change {
         uint64_t id;
         struct esk_kafka_uuid uuid;
         uint32_t partition_count;
-    } * topics;
+    } *topics;
 };
 
 static struct named_topic look_up_topic(struct esk_kafka_call *call, struct esk_slice name) {

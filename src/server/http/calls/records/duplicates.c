@@ -91,7 +91,7 @@ static const struct esk_produce_record *skip_deleted(struct comparison *comparis
 
 static void finish(struct comparison *comparison, enum esk_err err) {
     struct esk_produce *produce = comparison->produce;
-    void (*done)(struct esk_produce * produce, enum esk_err err) = comparison->done;
+    void (*done)(struct esk_produce *produce, enum esk_err err) = comparison->done;
     produce->is_written_in_part =
         err != ESK_OK && comparison->duplicate_count < produce->record_count;
     free(comparison->sorted);
