@@ -155,7 +155,7 @@ bench)
     packages build test
     compile release
     shift
-    exec python3 -B "$script" "$@"
+    exec /usr/bin/python3 -B "$script" "$@"
     ;;
 fuzz)
     [ $# -gt 0 ] || {

@@ -35,7 +35,7 @@ fi
 # Where the library has no package, node-llhttp ships its C sources.
 llhttp="libllhttp-dev|node-llhttp"
 rust="cargo|cargo-web rustc|rustc-web"
-rust_minor_min=70 # An older cargo clones the whole index of crates.
+rust_minor_min=75 # as in src/consensus/raft/Cargo.toml
 # A Rust from elsewhere, such as rustup's, does as well.
 minor=$(cargo --version 2>/dev/null | sed -n 's/^cargo 1\.\([0-9]*\).*/\1/p')
 [ "${minor:-0}" -lt $rust_minor_min ] || rust=

@@ -10,7 +10,7 @@ import subprocess
 from collections.abc import Callable
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
-BIOME = "@biomejs/biome@2.6.12"
+BIOME = "@biomejs/biome@2.6.13"
 
 Files = list[pathlib.Path]
 

@@ -15,7 +15,8 @@ import diagrams
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 TOOLS = ROOT / "build" / "site-python"
-PINNED = ["sphinx==9.0.4", "myst-parser==5.2.1", "furo==2025.12.19"]
+# Sphinx 9.0 is the last for Debian 12's Python.
+PINNED = ["sphinx>=9.0.4,<=9.2.0", "myst-parser==5.2.1", "furo==2025.12.19"]
 
 
 def install_tools() -> None:

@@ -17,16 +17,23 @@ jobs:
       options: --privileged --init --volume /dev:/dev
     steps:
       - run: |
-          apt-get update && apt-get install -y git ca-certificates default-jdk-headless maven
+          apt-get update && apt-get install -y git ca-certificates curl maven
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # The upgrade tests build earlier releases.
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       - uses: actions/setup-go@v5
         with:
           go-version: stable
           cache: false
       - uses: actions/setup-node@v4
         with:
-          node-version: 20
+          node-version: 26
+      - uses: dtolnay/rust-toolchain@stable
+        with:
+          components: clippy, rustfmt
       - run: .ci/run

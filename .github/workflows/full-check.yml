@@ -24,18 +24,22 @@ jobs:
       - name: Make room for the builds, which need more than the 14 GB that a runner guarantees
         run: find /unused -mindepth 2 -delete
       - run: |
-          apt-get update && apt-get install -y git ca-certificates curl bzip2 default-jdk-headless maven
+          apt-get update && apt-get install -y git ca-certificates curl bzip2 maven
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # The upgrade tests build earlier releases.
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       - uses: actions/setup-go@v5
         with:
           go-version: stable
           cache: false
       - uses: actions/setup-node@v4
         with:
-          node-version: 20
+          node-version: 26
       - uses: dtolnay/rust-toolchain@stable
         with:
           components: clippy, rustfmt

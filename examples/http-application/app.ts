@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A producer, a worker, a group member and a live feed over HTTP, for Node 20 and for browsers.
+// A producer, a worker, a group member and a live feed over HTTP, for Node 26 and for browsers.
 // See docs/guides/http-application.md.
 
 export const esker = { server: "http://localhost:9000", key: "none" };

@@ -8,7 +8,7 @@ from harness.broker import esk_binary
 from harness.registries import NPM, installed, required
 
 CHECK = pathlib.Path(__file__).parents[1] / "atlas" / "check.mjs"
-PACKAGES = ["puppeteer-core@22.15.0", "axe-core@4.10.2"]
+PACKAGES = ["puppeteer-core@26.3.0", "axe-core@4.14.2"]
 
 
 def test_the_exported_reference_is_accessible_and_interactive(tmp_path):

@@ -57,7 +57,7 @@ class Container:
 
 @pytest.fixture
 def container(data_root):
-    folder = installed("azurite", [*NPM, "--prefix", ".", "azurite@3.35.0"])
+    folder = installed("azurite", [*NPM, "--prefix", ".", "azurite@3.38.0"])
     authority = Authority(data_root / "tls")
     pair = authority.server()
     command = [required("node"), folder / "node_modules/azurite/dist/src/blob/main.js",

@@ -455,7 +455,7 @@ PAGES = [
 
 
 def test_every_page_is_accessible_light_dark_and_on_a_phone(make_broker, visit):
-    folder = installed("axe-core", [*NPM, "--prefix", ".", "axe-core@4.14.1"])
+    folder = installed("axe-core", [*NPM, "--prefix", ".", "axe-core@4.14.2"])
     broker = make_broker("--auth", "required", "--coord-member-timeout", "5m")
     admin = broker.admin()
     stock(admin)

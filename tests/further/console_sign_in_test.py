@@ -16,7 +16,7 @@ SCRIPT = pathlib.Path(__file__).with_name("oidc_provider.mjs")
 
 @pytest.fixture
 def provider():
-    folder = installed("oidc-provider", [*NPM, "--prefix", ".", "oidc-provider@8.8.1"], SCRIPT)
+    folder = installed("oidc-provider", [*NPM, "--prefix", ".", "oidc-provider@9.17.0"], SCRIPT)
     with subprocess.Popen([required("node"), folder / SCRIPT.name], stdin=subprocess.PIPE,
                           stdout=subprocess.PIPE, text=True) as process:
         process.issuer = process.stdout.readline().strip()

@@ -145,7 +145,7 @@ def test_three_nodes_keep_their_records_through_restarts_and_a_lost_volume(podma
 def test_the_testcontainers_example(podman, tmp_path):
     example = (ROOT / "examples/testing/container_test.py").read_text()
     (tmp_path / "test_orders.py").write_text(example)
-    library = registries.installed("testcontainers", [*registries.PIP, "testcontainers==4.15.0"])
+    library = registries.installed("testcontainers", [*registries.PIP, "testcontainers==4.16.0"])
     env, path, *_ = clients.python("transact.py")
     with podman.serving():
         # Ryuk, the container that removes forgotten containers, would need a registry.

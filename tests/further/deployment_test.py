@@ -38,7 +38,7 @@ def tool(name, *arguments, check=True, **environment):
 @pytest.fixture
 def render(monkeypatch):
     """render(*settings) maps the kind and the name of each of the chart's objects to the object."""
-    monkeypatch.syspath_prepend(registries.installed("yaml", [*registries.PIP, "PyYAML==6.0.3"]))
+    monkeypatch.syspath_prepend(registries.installed("yaml", [*registries.PIP, "PyYAML==6.0.5"]))
     yaml = importlib.import_module("yaml")
 
     def rendered(*settings, chart=CHART, namespace="shop"):

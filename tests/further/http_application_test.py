@@ -69,7 +69,7 @@ def python_command(_):
 
 
 def typescript_command(folder):
-    compiler = installed("typescript", [*NPM, "--prefix", ".", "typescript@5.9.3"])
+    compiler = installed("typescript", [*NPM, "--prefix", ".", "typescript@7.1.2"])
     shutil.copy(APPLICATION / "app.ts", folder / "app.mts")
     subprocess.run([compiler / "node_modules/.bin/tsc", "--strict", "--skipLibCheck", "--target",
                     "es2022", "--lib", "es2022,dom", "app.mts"], cwd=folder, check=True)

@@ -10,7 +10,7 @@ import pytest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tools"))
 import lint_languages
 
-MANIFESTS = {"go.mod": "module sample\n\ngo 1.19\n",
+MANIFESTS = {"go.mod": "module sample\n\ngo 1.27\n",
              "Cargo.toml": '[package]\nname = "sample"\nversion = "0.1.0"\nedition = "2021"\n'
                            '[lib]\npath = "new.rs"\n'}
 GO = 'package sample\n\nimport "fmt"\n\nfunc {}() {{ fmt.Printf("%d", {}) }}\n'

@@ -9,7 +9,7 @@ import sys
 from harness import registries
 
 GROUP = "monitoring.coreos.com"
-MODELS = [*registries.PIP, "cloudcoil-models-prometheus-operator==0.80.1.0"]
+MODELS = [*registries.PIP, "cloudcoil-models-prometheus-operator==0.93.1.1"]
 PRINT_SCHEMAS = """
 import json
 from cloudcoil.models.prometheus_operator.v1 import PrometheusRule, ServiceMonitor

@@ -42,8 +42,8 @@ test_keys_and_certificates = library.test_a_key_and_a_certificate_are_needed_whe
 @pytest.fixture(scope="module")
 def examples():
     need("cargo")
-    if int(re.search(r"cargo 1\.(\d+)", run("cargo", "--version"))[1]) < 89:
-        pytest.skip("the crate needs Rust 1.89")
+    if int(re.search(r"cargo 1\.(\d+)", run("cargo", "--version"))[1]) < 100:
+        pytest.skip("the crate needs Rust 1.100")
     run("cargo", "metadata", "--no-deps", cwd=CRATE)
     run_or_skip("the registry of crates does not answer", "cargo", "fetch", cwd=CRATE)
     run("cargo", "build", "--examples", cwd=CRATE, env=CARGO)

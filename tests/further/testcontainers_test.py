@@ -30,8 +30,7 @@ def install_drivers():
                    *(SOURCES / name for name in ("go.mod", "go.sum", "main.go")))
     return {"java": [*JAVA, "-cp", f"{jars('testcontainers')}/*", SOURCES / "WithModule.java"],
             "python": ["env", f"PYTHONPATH={python}", sys.executable, SOURCES / "with_module.py"],
-            "node": ["env", f"NODE_PATH={node}", next(node.glob("node-linux-*/bin/node")),
-                     SOURCES / "with_module.js"],
+            "node": ["env", f"NODE_PATH={node}", "node", SOURCES / "with_module.js"],
             "go": [go / "driver"]}
 
 

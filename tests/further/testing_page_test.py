@@ -14,7 +14,7 @@ from interop import clients
 
 EXAMPLES = ROOT / "examples/testing"
 JUNIT = ["mvn", "-q", "-B", "dependency:copy", "-DoutputDirectory=.",
-         "-Dartifact=org.junit.platform:junit-platform-console-standalone:1.11.4"]
+         "-Dartifact=org.junit.platform:junit-platform-console-standalone:6.1.3"]
 TRANSACTIONS = """
 import json, subprocess, sys, urllib.request
 def test_transactions(esker):

@@ -21,8 +21,6 @@ import pathlib
 import subprocess
 import sys
 
-import pytest
-
 from harness.registries import NPM, PIP, installed, required
 
 DRIVERS = pathlib.Path(__file__).parent / "drivers"
@@ -61,10 +59,8 @@ def go(name):
 
 
 def node(script):
-    """With a Node of its own: platformatic needs a newer one than distributions have."""
     modules = installed("kafka-node", NPM, DRIVERS / "node" / "package.json") / "node_modules"
-    program = next(modules.glob("node-linux-*/bin/node"), None) or pytest.skip("no Node 24")
-    return ["env", f"NODE_PATH={modules}", program, DRIVERS / "node" / script]
+    return ["env", f"NODE_PATH={modules}", required("node"), DRIVERS / "node" / script]
 
 
 def confluent_javascript():

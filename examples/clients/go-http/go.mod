@@ -1,3 +1,3 @@
 module orders
 
-go 1.18
+go 1.27

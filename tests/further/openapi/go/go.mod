@@ -1,4 +1,4 @@
 // SPDX-License-Identifier: Apache-2.0
 module example
 
-go 1.23
+go 1.27

@@ -9,12 +9,12 @@
     <dependency>
       <groupId>org.apache.avro</groupId>
       <artifactId>avro</artifactId>
-      <version>1.12.0</version>
+      <version>1.12.2</version>
     </dependency>
     <dependency>
       <groupId>com.squareup.wire</groupId>
       <artifactId>wire-schema-jvm</artifactId>
-      <version>5.3.1</version>
+      <version>7.2.2</version>
     </dependency>
   </dependencies>
 </project>
