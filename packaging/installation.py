@@ -5,6 +5,7 @@ import re
 import shutil
 import sys
 from pathlib import Path
+from typing import NamedTuple
 
 from notices import add_crate_notices, add_notices
 from package_files import DOCUMENTS, HERE, LIBRARY, PROGRAMS, run, write
@@ -14,6 +15,11 @@ from sbom import SBOM
 SYSTEM_PACKAGES = {"libc6", "libgcc-s1", "libstdc++6"}
 # cmake/esker.cmake links these packages' archives into the programs.
 STATIC_PACKAGES = {"libexpat1-dev", "libre2-dev", "libunistring-dev"}
+
+
+class Library(NamedTuple):
+    file: Path
+    package: str
 
 
 class Installation:
@@ -36,7 +42,7 @@ class Installation:
         self.libraries = self.find_libraries(
             {self.tree / name for name in PROGRAMS},
             self.locate("libcurl-gnutls.so.4", "libcurl.so.4"), self.locate("libcjose.so.0"))
-        if not any("llhttp" in path.name for path in self.libraries):
+        if not any("llhttp" in name for name in self.libraries):
             add_notices(self.tree, {"node-llhttp"})  # It is compiled in.
         # RE2 uses Abseil since 2023.
         has_abseil = "absl_" in self.locate("pkgconfig/re2.pc").read_text()
@@ -65,8 +71,9 @@ class Installation:
                 return path
         sys.exit(f"the library {names[0]} is not in {self.library_folders()[0]}; install it")
 
-    def find_libraries(self, programs: set[Path], *loaded: Path) -> dict[Path, str]:
-        """Maps each library that the programs need or load to its package."""
+    def find_libraries(self, programs: set[Path], *loaded: Path) -> dict[str, Library]:
+        """Returns the libraries that the programs need or load, by soname. Each is its package's
+        own file, although the soname's link can lead to a newer compiler's copy."""
         found = set(loaded)
         unread = found | programs
         while unread:
@@ -74,18 +81,21 @@ class Installation:
             unread = set(map(self.locate, needed)) - found
             found |= unread
         owners = run("dpkg-query", f"--admindir={self.root}/var/lib/dpkg", "--search",
-                     *(f"*/{self.triplet}/{path.resolve().name}" for path in found))
-        packages = {Path(line).name: line.partition(":")[0] for line in owners.splitlines()}
-        return {path: packages[path.resolve().name] for path in found}
+                     *(f"*/{self.triplet}/{path.name}*" for path in found))
+        owned = [Library(self.root / file, package)
+                 for package, file in re.findall(r"(?m)^([^\s:]+)\S* /(.+\d)$", owners)]
+        return {path.name: next(each for each in owned if not each.file.is_symlink() and
+                                f"{each.file.name}.".startswith(f"{path.name}."))
+                for path in found}
 
     def bundle(self, top: Path, files: list[str], names: str = ".*") -> None:
         """Adds the libraries whose packages match `names` to `top`, and lets `files` there find
         them by a relative path."""
-        shipped = {path: package for path, package in self.libraries.items()
-                   if package not in SYSTEM_PACKAGES and re.match(names, package)}
-        for path in shipped:
-            write(top / "lib/esker" / path.name, path.read_bytes())
-        add_notices(top, set(shipped.values()), self.root)
+        shipped = {name: each for name, each in self.libraries.items()
+                   if each.package not in SYSTEM_PACKAGES and re.match(names, each.package)}
+        for name, library in shipped.items():
+            write(top / "lib/esker" / name, library.file.read_bytes())
+        add_notices(top, {each.package for each in shipped.values()}, self.root)
         for file in files:  # Unlike a RUNPATH, an RPATH serves the libraries' needs too.
             run("patchelf", "--force-rpath", "--set-rpath", "$ORIGIN/../lib/esker",
                 (top / file).resolve())

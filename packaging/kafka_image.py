@@ -65,9 +65,10 @@ def make_kafka_image_root(installed: Installation, root: Path) -> None:
     libraries = installed.find_libraries(programs)
     for path in programs:
         write(root / "usr/bin" / path.name, path.read_bytes(), 0o755)
-    for path in libraries.keys() - installed.libraries.keys():
-        write(root / "lib" / installed.triplet / path.name, path.read_bytes(), 0o755)
-    record_packages(root, {*TOOLS.values(), *libraries.values()}, installed.root)
+    for name in libraries.keys() - installed.libraries.keys():
+        write(root / "lib" / installed.triplet / name, libraries[name].file.read_bytes(), 0o755)
+    record_packages(root, {*TOOLS.values(), *(each.package for each in libraries.values())},
+                    installed.root)
     # It needs no library that the broker lacks.
     run(f"{installed.triplet}-objcopy", "--strip-unneeded", installed.build / "kafka_tools",
         root / "usr/bin/kafka_tools")

@@ -73,11 +73,11 @@ def make_image_root(installed: Installation, root: Path) -> None:
     """Writes the two programs and what they load, without a shell or a package manager."""
     installed.copy_programs(root / "usr")
     loader = Path(run("patchelf", "--print-interpreter", root / "usr/bin/esker")).relative_to("/")
-    for path in installed.libraries:
-        target = loader if path.name == loader.name else Path("lib", installed.triplet, path.name)
-        write(root / target, path.read_bytes(), 0o755)
+    for name, library in installed.libraries.items():
+        target = loader if name == loader.name else Path("lib", installed.triplet, name)
+        write(root / target, library.file.read_bytes(), 0o755)
     add_converters(installed.root, installed.triplet, root)
-    record_packages(root, set(installed.libraries.values()), installed.root)
+    record_packages(root, {each.package for each in installed.libraries.values()}, installed.root)
     record_packages(root, {"ca-certificates"})
     write(root / "etc/esker.conf", image_options())
     write(root / AUTHORITIES, trusted_authorities())
