@@ -284,7 +284,8 @@ def test_the_values_for_platform_teams_reach_their_objects(render):
                      "networkPolicy.clients[0].podSelector.matchLabels.team=shop",
                      "initContainers[0].name=first,recovery.from=,users.acls={--cluster}",
                      "topics[0].name=prices,topics[0].partitions=6,topics[0].cleanupPolicy=compact")
-    assert all(name.startswith("events") for _, name in objects)
+    # The guard has the release's name, so that it notices a changed name of the other objects.
+    assert [name for _, name in objects if not name.startswith("events")] == ["esker-cluster-guard"]
     assert objects["Service", "events"]["metadata"]["annotations"] == {"a": "b"}
     spec = objects["StatefulSet", "events"]["spec"]
     assert spec["volumeClaimTemplates"][0]["metadata"]["annotations"] == {"c": "d"}
