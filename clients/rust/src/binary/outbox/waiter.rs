@@ -96,7 +96,7 @@ impl<'a> Waiter<'a> {
             if layout.is_none() {
                 self.lookups = Some(topic.lookups);
                 topic.used = Instant::now();
-                topic.layout_due = Some(topic.used).filter(|_| !topic.is_asking);
+                topic.layout_due = (!topic.is_asking).then_some(topic.used);
                 self.shared.wake();
             }
             if outbox.collect() {
