@@ -84,7 +84,7 @@ static void put_camel(struct esk_buffer *out, struct esk_slice name, bool is_typ
             is_upper = true;
             continue;
         }
-        esk_buffer_u8(out, is_upper && c >= 'a' && c <= 'z' ? c - 'a' + 'A' : c);
+        esk_buffer_u8(out, (uint8_t)(is_upper && c >= 'a' && c <= 'z' ? c - 'a' + 'A' : c));
         is_upper = false;
     }
 }
