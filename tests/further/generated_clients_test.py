@@ -28,7 +28,7 @@ def run(folder, program, *arguments, **variables):
 
 def generate(broker, language, folder):
     tool = installed("openapi-generator", [
-        *MAVEN, "dependency:copy", "-Dartifact=org.openapitools:openapi-generator-cli:7.29.0"])
+        *MAVEN, "dependency:copy", "-Dartifact=org.openapitools:openapi-generator-cli:7.27.0"])
     manual = (ROOT / "docs/reference/http-api.md").read_text(encoding="utf-8")
     options = re.search(f"openapi-generator-cli (generate .* -g {language}.*)", manual)[1].split()
     folder.mkdir(exist_ok=True)
