@@ -79,7 +79,7 @@ def test_no_file_needs_more_than_rhel_9_has(packages, top):
 
 def test_the_programs_and_the_library_are_hardened(top):
     # The instructions that mark the target of an indirect branch, and that probe a large frame.
-    patterns = {"x86_64": [r"endbr64", r"sub +\$0x1000,%rsp\n.*orq +\$0x0,\(%rsp\)"],
+    patterns = {"x86_64": [r"endbr64", r"sub +\$0x1000,%rsp\n.*or[bq] +\$0x0,\(%rsp\)"],
                 "aarch64": [r"bti\s+c", r"paciasp", r"str\s+xzr, \[sp, #1024\]"]}[MACHINE]
     files = [file for file in elf_files(top) if file.name in ("esker", "esk", "libesker.so.0")]
     assert len(files) >= 2

@@ -4,6 +4,7 @@ import dataclasses
 import re
 import shutil
 import subprocess
+import threading
 from collections.abc import Callable
 from typing import Any
 
@@ -231,11 +232,26 @@ def throttled_client(fixture: Fixture) -> Incident:
         answer = kafka.call("Produce", 9, Acks=-1, TimeoutMs=30000, TopicData=data)
         return bool(answer["ThrottleTimeMs"] == 0)
 
+    # One produce for each look at the status would stay below the quota on a busy machine.
+    def flood() -> None:
+        while not has_ended.is_set():
+            works()
+
+    def end_flood() -> None:
+        has_ended.set()
+        producer.join()
+
+    def repair(_: str) -> None:
+        end_flood()
+        broker.esk("quota", "set", "--client-id", "backfill", "--produce-rate", "1GiB")
+
+    has_ended, producer = threading.Event(), threading.Thread(target=flood)
+    producer.start()
+    fixture("request").addfinalizer(end_flood)
     return Incident(broker, rf"backfill \(127.0.0.1\) was throttled for \d+ % of the last {TIME}:"
                     " it is over the produce quota of its client id, which is 10000 bytes",
                     "The client cannot write or read as fast", "If that is not intended, find",
-                    lambda _: broker.esk("quota", "set", "--client-id", "backfill",
-                                         "--produce-rate", "1GiB"), works, works)
+                    repair, works)
 
 
 def unreachable_object_store(fixture: Fixture) -> Incident:
