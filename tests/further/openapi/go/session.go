@@ -29,7 +29,7 @@ func main() {
 
 	must(groups.QueueCreate(ctx, "workers").QueueCreateRequest(*esker.NewQueueCreateRequest("jobs")).Execute())
 	record := esker.NewNewRecord(map[string]any{"total": 20})
-	record.SetHeaders(map[string]any{"one": "a", "many": []any{"b", nil}})
+	record.SetHeaders(map[string]*any{"one": new(any("a")), "many": new(any([]any{"b", nil}))})
 	produce := esker.NewProduceRequest([]esker.NewRecord{*record})
 	produce.SetEncoding("json")
 	must(records.Produce(ctx, "jobs").ProduceRequest(*produce).Execute())
