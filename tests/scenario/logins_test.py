@@ -9,6 +9,7 @@ import threading
 import pytest
 from kafka_access_test import Refused, log_in
 
+from harness.broker import TIMEOUT_S
 from harness.es01 import Es01Client
 from harness.logins import logged_in, set_password
 from harness.waiting import attempts, until
@@ -129,7 +130,21 @@ def test_logins_are_audited_and_repeats_are_counted(guarded):
 
 
 def test_many_names_cannot_flood_the_log(guarded):
-    statuses = at_once(120, lambda i: basic(guarded, f"user{i}", "guess").status)
+    """A busy broker hashes passwords more slowly than the limit's rate. With SCRAM, the clients
+    hash them, and then send their proofs together."""
+    have_hashed = threading.Barrier(120)
+
+    def when_all_have_hashed(message):
+        have_hashed.wait(TIMEOUT_S)
+        return message
+
+    def attempt(number):
+        with pytest.raises((Refused, ConnectionError)) as refusal:
+            log_in(guarded.kafka(), "guess", "SCRAM-SHA-256", f"user{number}",
+                   final=when_all_have_hashed)
+        return 429 if refusal.type is ConnectionError else 401
+
+    statuses = at_once(have_hashed.parties, attempt)
     assert guarded.stop() == 0
     throttled = logins(guarded, status=429)
     assert len(throttled) < total(throttled) == statuses.count(429)
