@@ -3,10 +3,11 @@
 
 Records have 1,000 bytes and are not compressed. The copying rate is that of a backlog in 16
 partitions, after backlogs have warmed MirrorMaker up. Its CPU time is that of Esker and MirrorMaker
-together. The lag is the time until Esker has the ends that Kafka had at some moment.
+together. The lag is the time until Esker has the ends that Kafka had at some moment. With --other,
+the mirror of another build takes the place of MirrorMaker, and each round has a new broker.
 """
-import argparse
 import contextlib
+import functools
 import os
 import pathlib
 import re
@@ -19,7 +20,7 @@ from statistics import median
 from typing import Any
 
 from lib import Process, Run
-from peers import brokers
+from peers import brokers, mixed
 from peers.warmup import warm_up
 
 # isort: split
@@ -36,6 +37,8 @@ LAG_BATCH_RECORDS = 50
 MEMORY_MIB = 512
 PATIENCE_S = 300
 CASES = ["mirror-maker", "promotion", "memory"]
+FIGURES = {"copying a backlog": " records/s", "CPU time per record": " µs",
+           "longest lag at 20,000 records/s": " s"}
 
 
 class Side:
@@ -158,17 +161,19 @@ def longest_lag_s(run: Any, source: Side, target: Side, name: str) -> float:
     return longest_s
 
 
-def measure(run: Any, source: Side, copier: Any) -> list[list[float]]:
-    """Returns the rate and the CPU time of each round, and the lag."""
+def measure(run: Any, source: Side, copier: Any, build: brokers.Build,
+            count: int) -> list[list[float]]:
+    """Returns the rate and the CPU time of each of `count` rounds, and the lag."""
     source.create("load")
     source.produce("load", records(1))
-    broker = run.broker()
-    target = Side(broker.door("kafka"))
+    broker = run.broker(*build.options, start=False)
+    broker.program = build.program
+    target = Side(broker.start().door("kafka"))
     with copier(run, source, broker) as pids:
         target.await_ends("load", [1] * PARTITIONS)
         if jvms := pids[1:]:
             warm_up(run, "all rows", jvms, lambda: copy_backlog(run, source, target, pids))
-        rounds = [copy_backlog(run, source, target, pids) for _ in range(1 + run.rounds)][1:]
+        rounds = [copy_backlog(run, source, target, pids) for _ in range(1 + count)][1:]
         figures = [*map(list, zip(*rounds, strict=True)),
                    [longest_lag_s(run, source, target, copier.__name__)]]
     run.stop(broker)
@@ -176,19 +181,35 @@ def measure(run: Any, source: Side, copier: Any) -> list[list[float]]:
     return figures
 
 
+def report_figures(run: Any, ours: list[list[float]], name: str, theirs: list[list[float]]) -> None:
+    for (what, unit), own, other in zip(FIGURES.items(), ours, theirs, strict=True):
+        run.note(f"{what}: mirror {median(own):,.2f}{unit}, {name} {median(other):,.2f}{unit}")
+        run.headline(what, own, unit, {name: other})
+
+
+def compare_builds(run: Any, source: Side) -> None:
+    builds = brokers.builds(run)
+    rounds: dict[str, list[list[float]]] = {build.name: [[] for _ in FIGURES] for build in builds}
+    for build in mixed.alternating(builds, run.rounds):
+        found = measure(run, source, mirror, build, 1)
+        for figures, new in zip(rounds[build.name], found, strict=True):
+            figures += new
+    ours, theirs = rounds.values()
+    report_figures(run, ours, builds[1].name, theirs)
+
+
 def compare(run: Any, source: Side) -> None:
     for _ in attempts("the transaction coordinator", PATIENCE_S):
         source.kafka.call("FindCoordinator", 3, Key="tx", KeyType=1)
         if not Producer(source.kafka).code:
             break
+    if run.arguments.other:
+        compare_builds(run, source)
+        return
     # MirrorMaker goes first, and its warm-up also warms Kafka.
-    theirs, ours = (measure(run, source, copier) for copier in (mirror_maker, mirror))
-    for what, unit, own, other in zip(
-            ("copying a backlog", "CPU time per record", "longest lag at 20,000 records/s"),
-            (" records/s", " µs", " s"), ours, theirs, strict=True):
-        run.note(f"{what}: mirror {median(own):,.2f}{unit}, "
-                 f"MirrorMaker 2 {median(other):,.2f}{unit}")
-        run.headline(what, own, unit, {"MirrorMaker 2": other})
+    theirs, ours = (measure(run, source, copier, brokers.builds(run)[0], run.rounds)
+                    for copier in (mirror_maker, mirror))
+    report_figures(run, ours, "MirrorMaker 2", theirs)
     run.goal("rate to MirrorMaker's", median(ours[0]) / median(theirs[0]), 2, at_least=True)
     run.goal("CPU to MirrorMaker's and Esker's", median(ours[1]) / median(theirs[1]), 1 / 4)
     run.goal("longest lag", ours[2][0], 1, " s")
@@ -206,7 +227,7 @@ def copy_many(source: Side, broker: Any, partitions: int, count: int) -> None:
 
 
 def promotion(run: Any, source: Side) -> None:
-    broker, partitions = run.broker(), 100 if run.quick else 1000
+    broker, partitions = run.broker(*run.arguments.esker_option), 100 if run.quick else 1000
     copy_many(source, broker, partitions, 1)
     began = time.monotonic()
     broker.esk("mirror", "promote", "prod")
@@ -220,7 +241,7 @@ def memory(run: Any) -> None:
     """The source is Esker, which keeps the run short. The backlog
     is larger than --memory."""
     source, partitions = run.broker(), 500 if run.quick else 10000
-    broker = run.broker("--memory", f"{MEMORY_MIB}MiB")
+    broker = run.broker("--memory", f"{MEMORY_MIB}MiB", *run.arguments.esker_option)
     copy_many(Side(source.door("kafka")), broker, partitions, 64)
     status = pathlib.Path(f"/proc/{broker.pid}/status").read_text(encoding="ascii")
     peak_mib = int(re.findall(r"VmHWM:\s+(\d+)", status)[0]) / 1024
@@ -229,12 +250,8 @@ def memory(run: Any) -> None:
     run.goal(what, peak_mib, MEMORY_MIB, " MiB")
 
 
-def add_options(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--case", action="append", choices=CASES,
-                        help="run only this case; may be repeated")
-
-
 def main() -> int:
+    add_options = functools.partial(brokers.add_options, CASES, has_kafka=False)
     with Run("Mirroring", seconds=3, rounds=3, add_options=add_options) as run:
         chosen = run.arguments.case or CASES
         if {"mirror-maker", "promotion"} & set(chosen):
