@@ -9,9 +9,9 @@ import pytest
 
 from harness.es01 import Es01Client, Es01Error
 from harness.es01 import record as es01_record
-from harness.waiting import attempts
+from harness.waiting import TIMEOUT_S, attempts
 
-RATE = 1_000_000  # bytes a second, of the test that measures
+RATE = 500_000  # bytes a second, of the test that measures
 SECONDS = 3
 SIZE = 50_000
 WRITE = {"action": "write", "topic_prefix": "*"}
@@ -131,19 +131,29 @@ class Meter:
         self.start = time.monotonic()
         self.through = 0
         self.in_flight = 0
+        self.overflow = 0  # The most refill that a full budget can have lost while nobody asked.
         self.shortfalls = []
 
+    def is_done(self):
+        """Slow clients need longer to use up the budget."""
+        seconds = time.monotonic() - self.start
+        has_result = self.shortfalls or self.through > 2 * RATE * (1 + seconds)
+        return seconds >= (SECONDS if has_result else TIMEOUT_S)
+
     def run(self, attempt):
-        while time.monotonic() - self.start < SECONDS:
+        while not self.is_done():
             with self.lock:
                 self.in_flight += SIZE
                 asked = time.monotonic()
             taken = attempt()
             with self.lock:
-                self.through += SIZE if taken else 0
-                if not taken:  # so all that was due by then had gone, but for less than one
+                if taken:
+                    refill = RATE * (time.monotonic() - self.start)
+                    self.overflow = max(self.overflow, refill - self.through)
+                    self.through += SIZE
+                else:  # so all that was due by then had gone, but for less than one
                     due = RATE * (1 + asked - self.start)
-                    self.shortfalls.append((due - self.through - self.in_flight) / due)
+                    self.shortfalls.append(due - self.overflow - self.through - self.in_flight)
                 self.in_flight -= SIZE
 
 
@@ -191,5 +201,5 @@ def test_the_rate_is_kept_over_all_connections_and_doors(make_broker, direction)
         thread.join()
     seconds = time.monotonic() - meter.start
     assert meter.through < 1.1 * RATE * (1 + seconds)
-    assert meter.shortfalls and min(meter.shortfalls) < 0.05  # and as much was in flight
+    assert meter.shortfalls and min(meter.shortfalls) < 0
     assert counter(admin, f"key_{direction}_bytes_total", key_id) == meter.through
