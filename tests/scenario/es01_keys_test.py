@@ -148,9 +148,10 @@ def test_the_produce_quota_is_one_budget_over_both_doors(broker, admin):
             assert text.startswith("too large: ") and "produce_bytes_per_sec" in text
             began = time.monotonic()
             first, = client.produce("t", b"x" * 9_000)
+            # Both doors are asked at once, because the budget refills within a second.
+            ids = [client.start_produce("t", b"x" * 9_999), client.start_produce("t", b"x")]
             over = admin.http.post("/topics/t/produce", {"records": [{"value": "x" * 9_000}]},
                                    headers={"x-es-key": token})
-            ids = [client.start_produce("t", b"x" * 9_999), client.start_produce("t", b"x")]
             opcode, text = client.finish(ids[0])
             if time.monotonic() - began < 0.8:
                 assert over.status == 429 and opcode == ERROR
