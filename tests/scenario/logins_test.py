@@ -76,7 +76,9 @@ def test_the_registry_accepts_a_password_until_it_changes(guarded):
 def test_wrong_passwords_throttle_only_their_user_at_their_address(guarded):
     assert basic(guarded, "ann", "pä:ss").status == 200
     for _ in attempts("a refusal of the right and cached password"):
-        assert {401, 429} >= set(at_once(15, lambda i: basic(guarded, "ann", i).status))
+        # Each guess is new, because the broker does not count the repeats of a wrong password.
+        statuses = at_once(15, lambda _: basic(guarded, "ann", secrets.token_hex()).status)
+        assert {401, 429} >= set(statuses)
         if (refusal := basic(guarded, "ann", "pä:ss")).status == 429:
             break
     assert refusal.headers["Retry-After"] == "1"
