@@ -255,7 +255,8 @@ def test_a_burst_of_refusals_is_no_warning_and_a_higher_limit_ends_them(make_bro
     broker = make_broker("--kafka-max-connections-per-ip", "1")
     assert is_served() and not is_served() and not is_served()
     assert {"limit_near", "limit_refusing"} & set(warnings(broker)) == {"limit_near"}
-    until(lambda: not is_served() and "limit_refusing" in warnings(broker, 1000))
+    # The status must be asked within a fifth of this time after a refusal.
+    until(lambda: not is_served() and "limit_refusing" in warnings(broker, 5000))
     broker.restart("--kafka-max-connections-per-ip", "4")
     assert all(is_served() for _ in range(3))
     assert not {"limit_near", "limit_refusing"} & set(warnings(broker, 1000))
