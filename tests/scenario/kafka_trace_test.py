@@ -89,8 +89,10 @@ def test_only_admins_trace_and_not_even_they_see_secrets(make_broker):
 
 def test_it_is_sampled_and_bounded(broker, client):
     kafka, slow, large = broker.kafka(), Trace(broker, "rate=1"), Trace(broker, "api=OffsetFetch")
+    # The requests are pipelined, because a slow client could stay near the trace's rate.
+    kafka.raw.send(frame("ApiVersions", 0, {}) * 200)
     for _ in range(200):
-        kafka.call("ApiVersions", 0)
+        kafka.read_frame()
     shown = skipped = 0
     while shown + skipped < 200:
         event = slow.next()
