@@ -19,7 +19,7 @@ from concurrent.futures import ThreadPoolExecutor
 from statistics import median
 from typing import Any
 
-from lib import Process, Run
+from lib import Process, Run, tables
 from peers import brokers, mixed
 from peers.warmup import warm_up
 
@@ -183,8 +183,9 @@ def measure(run: Any, source: Side, copier: Any, build: brokers.Build,
 
 def report_figures(run: Any, ours: list[list[float]], name: str, theirs: list[list[float]]) -> None:
     for (what, unit), own, other in zip(FIGURES.items(), ours, theirs, strict=True):
-        run.note(f"{what}: mirror {median(own):,.2f}{unit}, {name} {median(other):,.2f}{unit}")
         run.headline(what, own, unit, {name: other})
+        run.note(f"{what}: mirror {median(own):,.2f}{unit}, {name} {median(other):,.2f}{unit}, "
+                 f"ratio {tables.ratio_cell(run.headlines[-1], name)}")
 
 
 def compare_builds(run: Any, source: Side) -> None:
