@@ -32,6 +32,7 @@ enum esk_mirrored_role {
 struct esk_mirrored_batch {
     struct esk_block *block;
     enum esk_mirrored_role role;
+    bool lacks_delays; /* It is known that no record is a delayed job. */
 };
 
 /* The last mirrored batch that has records. All members are 0 if there is none. */

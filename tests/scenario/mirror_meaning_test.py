@@ -1,12 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """A mirror with default settings copies what gives records their meaning, or is not promoted."""
 import json
+import time
 
 import mirror_copies_test
+import pytest
+from delayed_jobs_test import counts
 from mirror_copies_test import register
 from mirror_rights_test import readable, stored
 
 from harness.access import Admin
+from harness.kafka import batch
 from harness.mirrors import Mirror, by_kind, make_source
 from harness.waiting import until
 
@@ -50,6 +54,21 @@ def test_a_queue_continues_with_its_settings_and_dead_letters(source, target):
     assert [job["value"] for job in taken["records"]] == ["e", "f"]
     ack(target.http, taken, action="reject")
     until(lambda: target.http.values("dlq.orders") == ["e", "f"])
+
+
+@pytest.mark.parametrize("attributes", [0, 1], ids=["uncompressed", "gzip"])
+def test_a_copied_job_keeps_its_delay(make_broker, attributes):
+    origin, copy = make_broker(), make_broker().client()
+    origin.client().create_topic("orders")
+    now_ms = int(time.time() * 1000)
+    delayed = {"value": "tomorrow", "headers": [("esker-deliver-at-ms", str(now_ms + 86400000))]}
+    for records in ["a"], ["b", delayed], ["c"]:
+        data = batch(*records, timestamp=now_ms, attributes=attributes)
+        assert origin.kafka().produce("orders", data)["ErrorCode"] == 0
+    Mirror(copy, origin.door("kafka")).promote()
+    assert copy.put("/groups/workers/queue", {"topic": "orders"}).status < 300
+    until(lambda: counts(copy) == {"waiting": 3, "delayed": 1})
+    assert [job["value"] for job in take(copy, 10)["records"]] == ["a", "b", "c"]
 
 
 def test_settings_follow_and_validation_needs_the_schemas(source, target):

@@ -91,9 +91,9 @@ static void begin_fetch(struct fetch *fetch, struct esk_partition *partition) {
         if (end > partition->next_offset && end > source.start_offset) {
             const struct esk_block *block = source.batches[i].block;
             fetch->batches[write->batch_count++] = (struct esk_mirrored_batch){
-                esk_block_grow(esk_block_copy(esk_slice(block->data, block->size)),
-                               block->size + ESK_MIRRORED_TRAILER_BYTES),
-                source.batches[i].role};
+                .block = esk_block_grow(esk_block_copy(esk_slice(block->data, block->size)),
+                                        block->size + ESK_MIRRORED_TRAILER_BYTES),
+                .role = source.batches[i].role};
         }
     }
     esk_partition_write_mirrored(partition, write);

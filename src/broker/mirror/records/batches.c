@@ -38,7 +38,7 @@ struct esk_batch_header esk_mirror_batch_header(const struct esk_mirror_batches 
 }
 
 void esk_mirror_batches_add(struct esk_mirror_batches *batches, struct esk_slice batch,
-                            enum esk_mirrored_role role) {
+                            enum esk_mirrored_role role, bool lacks_delays) {
     struct esk_block *block = esk_block_create((uint32_t)batch.size + ESK_MIRRORED_TRAILER_BYTES);
     memcpy(block->data, batch.data, batch.size);
     block->size = (uint32_t)batch.size;
@@ -46,7 +46,7 @@ void esk_mirror_batches_add(struct esk_mirror_batches *batches, struct esk_slice
         batches->capacity = 2 * batches->capacity + 4;
         batches->at = esk_realloc(batches->at, batches->capacity * sizeof(*batches->at));
     }
-    batches->at[batches->count] = (struct esk_mirrored_batch){block, role};
+    batches->at[batches->count] = (struct esk_mirrored_batch){block, role, lacks_delays};
     const struct esk_batch_header header = esk_mirror_batch_header(batches, batches->count++);
     batches->bytes += batch.size;
     batches->end_offset = esk_batch_end_offset(&header);
@@ -126,10 +126,9 @@ static void renumber(struct esk_slice batch, const struct esk_batch_header *head
 }
 
 static enum esk_err check_records(struct reading *reading, struct esk_slice batch,
-                                  const struct esk_batch_header *header,
-                                  struct esk_slice *records) {
+                                  const struct esk_batch_header *header, struct esk_slice *records,
+                                  struct esk_batch_stats *stats) {
     static const struct esk_batch_limits limits = {.record_bytes = UINT32_MAX};
-    struct esk_batch_stats stats;
     if (!esk_batch_crc_valid(batch.data, header)) {
         return esk_fail(reading->error, ESK_ERR_CORRUPT, "its CRC does not match");
     }
@@ -142,25 +141,26 @@ static enum esk_err check_records(struct reading *reading, struct esk_slice batc
     }
     enum esk_err err = esk_batch_records(batch, header, ESK_INFLATED_BYTES_MAX, &reading->inflated,
                                          records, reading->error);
-    return err ? err : esk_batch_stats(*records, &limits, header, &stats, reading->error);
+    return err ? err : esk_batch_stats(*records, &limits, header, stats, reading->error);
 }
 
 static enum esk_err read_batch(struct reading *reading, struct esk_slice batch) {
     struct esk_mirror_batches *batches = reading->batches;
     struct esk_batch_header header;
     struct esk_slice records = {0};
+    struct esk_batch_stats stats = {0};
     enum esk_err err = esk_batch_parse(batch, &header, reading->error);
     if (err != ESK_OK) {
         return err;
     }
     reading->renumbered.size = 0;
-    if ((err = check_records(reading, batch, &header, &records)) == ESK_ERR_CORRUPT) {
+    if ((err = check_records(reading, batch, &header, &records, &stats)) == ESK_ERR_CORRUPT) {
         renumber(batch, &header, &reading->renumbered);
     }
     if (reading->renumbered.size > 0) {
         batch = esk_buffer_slice(&reading->renumbered);
         err = esk_batch_parse(batch, &header, reading->error);
-        err = err ? err : check_records(reading, batch, &header, &records);
+        err = err ? err : check_records(reading, batch, &header, &records, &stats);
     }
     if (err != ESK_OK) {
         return err;
@@ -182,7 +182,8 @@ static enum esk_err read_batch(struct reading *reading, struct esk_slice batch) 
     if ((header.attributes & ESK_BATCH_CONTROL) && header.producer_id == ESK_GAP_PRODUCER_ID) {
         batches->end_offset = esk_batch_end_offset(&header); /* The source does not store it. */
     } else {
-        esk_mirror_batches_add(batches, batch, decide_role(reading, &header, records));
+        esk_mirror_batches_add(batches, batch, decide_role(reading, &header, records),
+                               stats.latest_due_ms == 0);
     }
     return ESK_OK;
 }

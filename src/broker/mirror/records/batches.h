@@ -17,9 +17,9 @@ struct esk_mirror_batches {
     uint64_t end_offset; /* The log has no further batch below this offset. */
 };
 
-/* Appends a copy of the batch, and moves end_offset behind it. */
+/* Appends a copy of the batch, and moves end_offset behind it. lacks_delays may always be false. */
 void esk_mirror_batches_add(struct esk_mirror_batches *batches, struct esk_slice batch,
-                            enum esk_mirrored_role role);
+                            enum esk_mirrored_role role, bool lacks_delays);
 void esk_mirror_batches_fini(struct esk_mirror_batches *batches); /* Leaves them empty. */
 struct esk_batch_header esk_mirror_batch_header(const struct esk_mirror_batches *batches, size_t i);
 

@@ -162,7 +162,7 @@ static void compare_on_helper(struct esk_mail *mail) {
             bool is_aborted = !(header.attributes & ESK_BATCH_CONTROL) &&
                               esk_aborted_has_batch(&verifier->aborted, &header);
             esk_mirror_batches_add(&copy, esk_slice(batch, header.size_bytes),
-                                   is_aborted ? ESK_MIRRORED_ABORTED : ESK_MIRRORED_PLAIN);
+                                   is_aborted ? ESK_MIRRORED_ABORTED : ESK_MIRRORED_PLAIN, false);
         }
     }
     uint64_t end = verifier->read.next_offset;

@@ -119,6 +119,7 @@ static void submit_batch(struct job *job, struct esk_mirrored_batch batch, int64
     eski_mirrored_trailer_write(batch, complete_ms);
     submit->kind = ESK_ENTRY_MIRRORED_BATCH;
     submit->block = batch.block;
+    submit->lacks_delays = batch.lacks_delays;
     submit->record_count = esk_load_u32(batch.block->data + ESK_BATCH_AT_LAST_DELTA) + 1;
     submit->is_conditional = true;
     submit->expected_offset = base_of(batch);
@@ -134,7 +135,7 @@ static void submit_fillers(struct job *job, uint64_t end_offset) {
         block->size = ESK_BATCH_HEADER_BYTES;
         esk_batch_write_empty(block->data, ESK_MIN(count, ESK_BATCH_OFFSETS_MAX));
         esk_batch_patch(block->data, (int64_t)job->offset, -1);
-        submit_batch(job, (struct esk_mirrored_batch){block, ESK_MIRRORED_PLAIN},
+        submit_batch(job, (struct esk_mirrored_batch){.block = block, .role = ESK_MIRRORED_PLAIN},
                      job->partition->producers.copy->state.complete_ms);
     }
 }
@@ -155,7 +156,9 @@ static void step_end(struct job *job) {
                 esk_marker_batch(&marker, esk_wall_ms(partition->shard->platform));
             block = esk_block_grow(block, block->capacity + ESK_MIRRORED_TRAILER_BYTES);
             esk_batch_patch(block->data, (int64_t)job->offset, -1);
-            submit_batch(job, (struct esk_mirrored_batch){block, ESK_MIRRORED_ABORT_MARKER}, 0);
+            submit_batch(
+                job, (struct esk_mirrored_batch){.block = block, .role = ESK_MIRRORED_ABORT_MARKER},
+                0);
         }
         submit_fillers(job, state.resume_offset);
     }

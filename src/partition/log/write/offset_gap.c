@@ -21,7 +21,8 @@ static void append_filler(struct esk_partition *partition, uint64_t offset, uint
     block->size = ESK_BATCH_HEADER_BYTES;
     esk_batch_write_empty(block->data, count);
     esk_batch_patch(block->data, (int64_t)offset, (int32_t)esk_raft_group_term(partition->group));
-    eski_mirrored_trailer_write((struct esk_mirrored_batch){block, ESK_MIRRORED_PLAIN}, 0);
+    eski_mirrored_trailer_write(
+        (struct esk_mirrored_batch){.block = block, .role = ESK_MIRRORED_PLAIN}, 0);
     eski_room_overdraw(partition->shard, block->size);
     struct eski_pending_entry *pending =
         eski_pending_create(partition, ESK_ENTRY_MIRRORED_BATCH, block);
