@@ -171,7 +171,7 @@ def test_pods_stop_one_at_a_time_unless_all_are_allowed_to(release):
     release.install()
     release.fill()
     release.esk("cluster may-stop --wait")
-    release.run("kubectl delete pod esker-1 esker-2")
+    release.run("kubectl delete pod esker-1 esker-2 --wait=false")
     release.settle()
     events = re.findall(r'"event":"node-(dead|alive)"', release.run("kubectl logs esker-0"))
     assert events[-4:] == ["dead", "alive", "dead", "alive"]
