@@ -82,8 +82,9 @@ class Installation:
             found |= unread
         owners = run("dpkg-query", f"--admindir={self.root}/var/lib/dpkg", "--search",
                      *(f"*/{self.triplet}/{path.name}*" for path in found))
-        owned = [Library(self.root / file, package)
-                 for package, file in re.findall(r"(?m)^([^\s:]+)\S* /(.+\d)$", owners)]
+        # In a sysroot, dpkg's paths already begin with it (tools/arm64_sysroot.sh).
+        owned = [Library(Path(file), package)
+                 for package, file in re.findall(r"(?m)^([^\s:]+)\S* (/.+\d)$", owners)]
         return {path.name: next(each for each in owned if not each.file.is_symlink() and
                                 f"{each.file.name}.".startswith(f"{path.name}."))
                 for path in found}
