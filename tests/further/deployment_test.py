@@ -354,6 +354,12 @@ def test_the_chart_refuses_wrong_values(setting, named):
                          f"--set={setting}", check=False)
 
 
+def test_the_text_false_does_not_say_that_the_pods_are_gone():
+    assert "running cluster" in tool(
+        "helm", "template", CHART, "--kube-version=1.34.0", OWN_KEY, "--skip-schema-validation",
+        "--set=recovery.from=volume", "--set-string=recovery.podsAreGone=false", check=False)
+
+
 def test_the_default_values_pass_the_linter():
     assert "0 chart(s) failed" in tool("helm", "lint", "--strict", CHART)
 

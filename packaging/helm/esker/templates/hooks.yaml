@@ -18,7 +18,7 @@ would otherwise run them all at once. */ -}}
 {{- if and (.Values.recovery).from (gt (int $running.replicas) 1) }}
 {{- fail "recovery.from would stop nodes of the running cluster; uninstall the release first" }}
 {{- end }}
-{{- if and (.Values.recovery).from (not $sets) (not (.Values.recovery).podsAreGone) }}
+{{- if and (.Values.recovery).from (not $sets) (ne (toString (.Values.recovery).podsAreGone) "true") }}
 {{- fail (printf "recovery.from would replace a running cluster with a new one, and Helm cannot see here whether one runs; delete the StatefulSet %s and the ConfigMap %s-cluster-guard, wait until the pods are gone, and set recovery.podsAreGone=true" $name .Release.Name) }}
 {{- end }}
 {{- if and (.Values.recovery).podsAreGone (not (.Values.recovery).from) }}
