@@ -135,7 +135,7 @@ class Meter:
         self.shortfalls = []
 
     def is_done(self):
-        """Slow clients need longer to use up the budget."""
+        """Slow clients need longer to use up the budget and its refill."""
         seconds = time.monotonic() - self.start
         has_result = self.shortfalls or self.through > 2 * RATE * (1 + seconds)
         return seconds >= (SECONDS if has_result else TIMEOUT_S)
@@ -151,7 +151,8 @@ class Meter:
                     refill = RATE * (time.monotonic() - self.start)
                     self.overflow = max(self.overflow, refill - self.through)
                     self.through += SIZE
-                else:  # so all that was due by then had gone, but for less than one
+                elif self.through >= SECONDS * RATE:  # An early refusal would not test the refill.
+                    # All that was due by then had gone, but for less than one record.
                     due = RATE * (1 + asked - self.start)
                     self.shortfalls.append(due - self.overflow - self.through - self.in_flight)
                 self.in_flight -= SIZE
