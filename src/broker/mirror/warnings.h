@@ -16,7 +16,7 @@
     X(NAME_TAKEN, "name_taken", "left_behind", "topics whose names are taken here")                \
     X(TOPIC, "topic", "left_behind", "topics that are not copied")                                 \
     X(RECORDS, "records", "left_behind", "records that are not copied")                            \
-    X(GROUP, "group", "left_behind", "groups whose offsets are not copied")                        \
+    X(GROUP, "group", "left_behind", "groups and queues that are not copied whole")                \
     X(SCHEMA, "schema", "left_behind", "schemas that are not copied whole")                        \
     X(ACL, "acl", "left_behind", "rights that are not copied")                                     \
     X(RECORD_SIZE, "record_size", "differs", "topics that allow larger records than this node")    \
