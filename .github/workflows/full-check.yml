@@ -40,6 +40,9 @@ jobs:
       - uses: actions/setup-node@v4
         with:
           node-version: 26
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
       - uses: dtolnay/rust-toolchain@stable
         with:
           components: clippy, rustfmt
