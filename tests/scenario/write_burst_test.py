@@ -40,8 +40,12 @@ def rows_led_by(node, topic):
             if row["topic"] == topic and row["role"] == "leader"]
 
 
-def count_uncommitted(node, topic):
-    return sum(row["last_index"] > row["commit_index"] for row in rows_led_by(node, topic))
+def count_uncommitted(node, led):
+    """Counts only the burst's partitions, which `led` lists. Others can come from a full node, and
+    then have the entry of their new term uncommitted."""
+    partitions = {row["partition"] for row in led}
+    return sum(row["last_index"] > row["commit_index"] for row in rows_led_by(node, "burst")
+               if row["partition"] in partitions)
 
 
 def limit_links(cluster, bytes_per_s):
@@ -115,9 +119,9 @@ def test_a_leader_proposes_no_more_of_a_burst_than_its_followers_have_granted(sm
     # The acknowledgement that reports a node's free space has its grant too.
     until(lambda: all(node["disk_used_percent"] > 90
                       for node in leader.client().get("/cluster").json["nodes"][1:]))
-    clients = begin_burst(leader)
+    led, clients = rows_led_by(leader, "burst"), begin_burst(leader)
     for _ in attempts("a full follower"):
-        assert count_uncommitted(leader, "burst") <= 6
+        assert count_uncommitted(leader, led) <= 6
         if any("produce_no_space" in cluster[node].log_text() for node in (2, 3)):
             break
     for kafka in clients:
@@ -130,8 +134,8 @@ def test_a_burst_that_full_followers_block_fills_no_disk(small_cluster):
     cluster, disks = small_cluster
     leader, client = cluster[1], cluster[1].client()
     limit_links(cluster, 1e6)
-    clients = begin_burst(leader)
-    until(lambda: count_uncommitted(leader, "burst") >= 45)
+    led, clients = rows_led_by(leader, "burst"), begin_burst(leader)
+    until(lambda: count_uncommitted(leader, led) >= 45)
     fill_followers(cluster, disks)
     limit_links(cluster, 1e12)
     for node in 2, 3:
