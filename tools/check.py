@@ -20,7 +20,9 @@ ROOT = pathlib.Path(__file__).resolve().parents[1]
 PYTEST = ["/usr/bin/python3", "-B", "tools/run_pytest.py", "-qrs", "-p", "no:cacheprovider"]
 TARGETS = {"fuzz": ["fuzzers", "esker", "esk"], "debug": ["pytests"]}  # Otherwise all are built.
 ENVIRONMENTS = {"scenarios": {"ESKER_TEST_TMPFS": "1", "ESKER_TESTS_PER_CORE": "5"},
-                "asan": {"ESKER_TEST_TMPFS": "1", "ESKER_TESTS_PER_CORE": "3"}}
+                "asan": {"ESKER_TEST_TMPFS": "1", "ESKER_TESTS_PER_CORE": "3"},
+                # Some tests fill a disk within one deadline, and this build is by far the slowest.
+                "tsan": {"ESKER_TEST_TIMEOUT": "180"}}
 TEST_RESULT = re.compile(r" *\d+/\d+ Test +#\d+: (?P<name>\S+) \.*[ *]*(?P<result>\w+)")
 # From 2,000 seeds on, the simulation requires rare states, which new seeds may miss by chance.
 NEW_SIMULATION_SEEDS_MAX = 1999
