@@ -13,6 +13,7 @@ from harness.framework_letters import spring_letter
 from harness.kafka import batch
 from harness.registries import NPM, installed
 from harness.transactions import Producer
+from harness.waiting import until
 
 pytest_plugins = ["console_fixtures"]
 
@@ -76,6 +77,8 @@ def test_of_ten_thousand_partitions_only_visible_rows_are_in_the_page(broker, cl
     tab.click("Size")
     tab.wait("rows('Partitions')[0][0] === 'Partition 7777'")
     tab.click("Records")
+    # The search reads every partition, which can outlast a page's deadline on a busy machine.
+    until(lambda: tab.run("rows('Records').length"), "the newest records", timeout_s=300)
     assert tab.rows("Records", 50)[0][4] == "the largest"
 
 
@@ -272,10 +275,11 @@ def test_a_key_sees_its_part_a_403_never_signs_out_and_a_revocation_does(make_br
     tab = visit(broker, "/topics", key=keys.copied("Copy secret"), hurry=True)
     assert [row[0] for row in tab.rows("Topics", 2)] == ["orders", "orders.eu"]
     assert "New topic" not in tab.text and "Keys" not in tab.text
-    for topic, buttons in [("orders", []), ("orders.eu", ["Produce"])]:
+    for topic, buttons in [("orders", ""), ("orders.eu", "Produce")]:
         tab.go(f"/topics/{topic}/config")
         tab.see("retention_ms")
-        assert tab.run("all('main button:not(.skip)').map(node => node.textContent)") == buttons
+        # The right to write comes in a response of its own.
+        tab.wait(f"all('main button:not(.skip)').map(b => b.textContent).join() === '{buttons}'")
     for address in ("/topics/secret", "/keys", "/cluster"):
         tab.go(address)
         tab.see("(status 403)")
