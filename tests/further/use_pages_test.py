@@ -11,7 +11,7 @@ import pytest
 
 from harness.broker import ROOT
 from harness.registries import PIP, installed, required
-from interop.clients import DRIVERS, JAVA, confluent_javascript, jars
+from interop.clients import JAVA, confluent_javascript, jars
 
 ALSO_NEEDED = {"java": ["javac"], "shell": ["curl", "jq"]}
 ENVIRONMENT = {**os.environ, "LC_ALL": "C.UTF-8", "POWERSHELL_TELEMETRY_OPTOUT": "1",
@@ -34,10 +34,10 @@ def example(language, client):
 
 def install_kafka_client(language, folder):
     """Makes the language's client available in the folder and returns environment variables.
-    The installations are the same as in interop/clients.py, so they are downloaded only once."""
+    Java's and Node's are those of interop/clients.py, so they are downloaded only once."""
     if language == "python":
-        packages = installed("kafka-python", [*PIP, "-r", "requirements.txt"],
-                             DRIVERS / "requirements.txt")
+        # The page's python3 may be another one than that which runs the tests.
+        packages = installed("example-python", ["python3", *PIP[1:], "confluent-kafka"])
         return {"PYTHONPATH": str(packages)}
     if language == "java":
         required("javac")
