@@ -2,6 +2,7 @@
 """A mirror stores whatever a Kafka log can hold, and notices when that log has changed."""
 import contextlib
 import os
+import threading
 
 import pytest
 
@@ -229,3 +230,24 @@ def test_a_throttled_response_is_not_taken_for_a_gap(client, source):
     source.throttled_fetches = 10
     follow(source, client, t=Log(stored(0, "a"), config=COMPACTED))
     assert client.values("t") == ["a"]
+
+
+def test_a_refreshed_status_shows_a_record_that_no_fetch_has_seen(client, source):
+    log, is_held, is_released = Log(stored(0, "a")), threading.Event(), threading.Event()
+    follow(source, client, t=log)
+    await_partition(client, "t", lag_ms=0)
+
+    def hold_fetches(connection, api, frame):
+        if api == "Fetch":
+            is_held.set()
+            is_released.wait()
+        connection.sendall(frame)
+
+    source.send = hold_fetches
+    until(is_held.is_set)
+    log.batches.append(stored(1, "b"))
+    [row] = client.get("/admin/mirrors/m?refresh=true").json["partitions"]
+    is_released.set()
+    assert (row["copied_offset"], row["source_end_offset"]) == (1, 2)
+    assert row["lag_ms"] > 0
+    await_partition(client, "t", copied_offset=2, source_end_offset=2, lag_ms=0)

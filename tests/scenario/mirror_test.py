@@ -242,3 +242,12 @@ def test_esk_changes_only_the_given_settings(source, broker):
     assert "no topic that matches" in broker.esk("mirror", "status", "prod", "--wait").stdout
     refused = broker.esk("mirror", "config", "prod", "--credentials", "reader", check=False)
     assert "--mirror-credentials" in refused.stderr
+
+
+def test_waiting_for_the_copy_includes_the_record_before_the_command(source, broker, client):
+    create(broker, source)
+    there = source.client()
+    for number in range(5):
+        there.produce("orders", str(number))
+        broker.esk("mirror", "status", "prod", "--wait")
+        assert client.values("orders")[-1] == str(number)

@@ -4,6 +4,7 @@
  * when all its partitions accept writes. */
 #include "broker/mirror/control/job_private.h"
 
+#include "base/min_max.h"
 #include "base/time_units.h"
 
 #include <inttypes.h>
@@ -31,15 +32,25 @@ static void warn_about(struct esk_mirror_warnings *warnings,
     }
 }
 
+/* Applies the end that a metadata round has read. If a fetch has not seen it yet, the copy has
+ * lagged at most since the last fetch that found it complete. */
+static void take_end(struct esk_mirror_partition *row, int64_t end_offset) {
+    if (row->phase == ESK_MIRROR_PROMOTED) {
+        row->source_end_offset = end_offset;
+    } else if (row->state == ESK_MIRROR_PARTITION_FOLLOWING && row->source_end_offset >= 0 &&
+               row->source_end_offset < end_offset) {
+        row->source_end_offset = end_offset;
+        row->lag_ms = row->lag_ms > 0 ? row->lag_ms : ESK_MAX(row->complete_age_ms, 1);
+    }
+}
+
 static void return_status(struct eski_mirror_table *table) {
     struct eski_mirror_job *job = ESK_CONTAINER(table, struct eski_mirror_job, table);
     struct esk_u64_map rows = {0};
 
     for (size_t i = 0; i < table->count; i++) {
         struct esk_mirror_partition *row = &table->rows[i];
-        if (row->phase == ESK_MIRROR_PROMOTED) {
-            esk_u64_map_put(&rows, row->group_id, row);
-        }
+        esk_u64_map_put(&rows, row->group_id, row);
         warn_about(&job->operation->warnings, row);
         job->operation->has_failed |= row->state == ESK_MIRROR_PARTITION_FAILED;
     }
@@ -48,7 +59,7 @@ static void return_status(struct eski_mirror_table *table) {
         struct esk_mirror_partition *row = esk_u64_map_get(&rows, esk_read_u64(&ends));
         int64_t end_offset = (int64_t)esk_read_u64(&ends);
         if (row != NULL) {
-            row->source_end_offset = end_offset;
+            take_end(row, end_offset);
         }
     }
     esk_u64_map_fini(&rows);

@@ -98,6 +98,7 @@ static void start_round(struct eski_mirror_worker *worker, struct esk_mirror_con
     }
     round->step.source = worker->source;
     round->step.round_number = worker->round_count++;
+    round->is_refresh = call != NULL && call->request == ESK_MIRROR_REQUEST_ROUND;
     if (call != NULL && call->request == ESK_MIRROR_REQUEST_PROMOTION) {
         round->step.is_final = true;
         round->chosen = call->topics;

@@ -36,7 +36,7 @@ struct esk_mirror_partition {
     /* The leader's status; see struct esk_mirror_status_call. */
     bool is_known;
     enum esk_mirror_partition_state state;
-    uint64_t copied_offset, lag_ms;
+    uint64_t copied_offset, lag_ms, complete_age_ms;
     bool is_confirmed; /* A fetch that was sent during the promotion has found the copy complete. */
     int64_t source_end_offset, source_stable_offset;
     const char *error, *warning;

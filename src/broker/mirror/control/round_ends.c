@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads the source's high watermarks with one ListOffsets for each broker. A promotion reads those
  * of its partitions twice. Other rounds read those of promoted partitions, where a new record shows
- * that a producer was forgotten. */
+ * that a producer was forgotten. A refresh also reads those of following partitions, because their
+ * last fetch may be older than the source's last write. */
 #include "broker/mirror/control/round_private.h"
 
 #include <inttypes.h>
@@ -24,7 +25,8 @@ static void take_end(struct eski_round *round, size_t index, int64_t end_offset)
         eski_round_fail_moved(round, row);
     }
     round->ends[index] = end_offset;
-    if (!round->step.is_final && row->is_known && (uint64_t)end_offset != row->copied_offset) {
+    if (row->phase == ESK_MIRROR_PROMOTED && row->is_known &&
+        (uint64_t)end_offset != row->copied_offset) {
         round->diverged_count++;
         round->step.warn(&round->step, ESK_WARN_SOURCE_WRITTEN,
                          "%s/%u was promoted at offset %" PRIu64 ", but now ends at %" PRId64
@@ -50,7 +52,8 @@ static void ends_listed(struct eski_round_call *call) {
             query->awaited_count--;
             if (listed->error_code == 0 && listed->offset >= 0) {
                 take_end(round, (size_t)(row - round->table.rows), listed->offset);
-            } else {
+            } else if (round->step.is_final || row->phase == ESK_MIRROR_PROMOTED) {
+                /* Otherwise, the partition's fetch gets the same error and reports it. */
                 eski_round_fail(round, ESK_ERR_UNAVAILABLE,
                                 "the end of %s/%u is unknown, because %s", row->topic,
                                 row->partition, esk_source_refusal(listed->error_code).text);
@@ -151,7 +154,8 @@ void eski_round_read_ends(struct eski_round *round) {
         round->ends_ns = esk_loop_now_ns(round->step.shard->loop);
     }
     for (size_t i = 0; i < table->count; i += table->rows[i].partition_count) {
-        if (table->rows[i].phase == phase) {
+        if (table->rows[i].phase == phase ||
+            (round->is_refresh && table->rows[i].phase == ESK_MIRROR_FOLLOWING)) {
             find_leaders(round, &table->rows[i], &leaders[i]);
         }
         if (table->rows[i].phase == ESK_MIRROR_PROMOTED && !round->step.is_final) {

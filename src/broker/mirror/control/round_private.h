@@ -29,6 +29,7 @@ struct eski_round {
     struct esk_mirror_step step;
     struct esk_slice chosen; /* The topics of a promotion; empty for all. */
     enum esk_mirror_offsets offsets;
+    bool is_refresh;          /* A status request waits for the round. */
     bool is_dry_run;          /* The promotion continues after errors, and switches nothing. */
     uint64_t lag_deadline_ns; /* A promotion waits until then for the remaining records. */
     void (*done)(struct eski_round *round);

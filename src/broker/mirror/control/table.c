@@ -106,6 +106,7 @@ static void collect_status(struct esk_rpc_round *round, size_t index, struct esk
     row->state = call->state;
     row->copied_offset = call->copied_offset;
     row->lag_ms = call->lag_ms;
+    row->complete_age_ms = call->complete_age_ms;
     row->is_confirmed = call->complete_age_ms < call->awaited_ms;
     row->source_end_offset = call->source_end_offset;
     row->source_stable_offset = call->source_stable_offset;
