@@ -251,3 +251,14 @@ def test_a_refreshed_status_shows_a_record_that_no_fetch_has_seen(client, source
     assert (row["copied_offset"], row["source_end_offset"]) == (1, 2)
     assert row["lag_ms"] > 0
     await_partition(client, "t", copied_offset=2, source_end_offset=2, lag_ms=0)
+
+
+def test_waiting_for_the_copy_fails_if_the_source_withholds_its_end(broker, client, source):
+    follow(source, client, t=Log(stored(0, "a")))
+    respond = source.respond
+    source.respond = lambda api, request: respond(api, request) if api != "ListOffsets" else {
+        "Topics": [{"Name": "t", "Partitions": [{"ErrorCode": Errors.LEADER_NOT_AVAILABLE}]}]}
+    waited = broker.esk("mirror", "status", "m", "--wait", "--retries", "1", check=False)
+    assert waited.returncode == 1 and "did not report the partition's end" in waited.stderr
+    del source.respond
+    broker.esk("mirror", "status", "m", "--wait")

@@ -246,8 +246,38 @@ def test_esk_changes_only_the_given_settings(source, broker):
 
 def test_waiting_for_the_copy_includes_the_record_before_the_command(source, broker, client):
     create(broker, source)
-    there = source.client()
+    there, kafka = source.client(), source.kafka()
     for number in range(5):
         there.produce("orders", str(number))
+        commit(kafka, "billing", {0: 6 + number})
         broker.esk("mirror", "status", "prod", "--wait")
+        assert committed(broker.kafka(), "billing") == {("orders", 0): 6 + number}
         assert client.values("orders")[-1] == str(number)
+
+
+def test_waiting_for_the_copy_names_a_lost_source_and_gives_up(source, broker):
+    create(broker, source)
+    catch_up(broker)
+    source.stop()
+    until(lambda: "refused" in (broker.client().get(PATH).json["partitions"][0]["error"] or ""))
+    waited = broker.esk("mirror", "status", "prod", "--wait", "--retries", "2", check=False)
+    assert waited.returncode == 1
+    retried, failure = waited.stderr.splitlines()
+    assert "orders/0" in retried and retried.endswith("trying again")
+    assert "orders/0" in failure and "refused" in failure
+    source.start().client().produce("orders", "f")
+    broker.esk("mirror", "status", "prod", "--wait")
+    assert broker.client().values("orders") == list("abcdef")
+
+
+def test_waiting_for_the_copy_includes_a_topic_whose_first_fetch_is_throttled(source, broker):
+    create(broker, source, bytes_per_sec=10_000)
+    catch_up(broker)
+    there = source.client()
+    there.produce("orders", "x" * 30_000)
+    until(lambda: len(broker.client().values("orders")) == 6)
+    there.create_topic("late")
+    for _ in range(4):
+        there.produce("late", "x" * 6000)
+    broker.esk("mirror", "status", "prod", "--wait")
+    assert len(broker.client().values("late")) == 4

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements `esk mirror status`, `verify`, `promote` and `failover`. */
+#include "base/min_max.h"
 #include "esk/commands/commands.h"
 #include "esk/http/retry.h"
 #include "esk/output/listing.h"
@@ -23,13 +24,13 @@ static bool has_state(const struct esk_json_value *row, const char *state) {
     return esk_slice_equal(esk_json_field_text(row, "state"), esk_slice_text(state));
 }
 
-static struct summary summarize(const struct esk_json_value *root, uint64_t lag_ms_max) {
+static struct summary summarize(const struct esk_json_value *root) {
     struct summary summary = {0};
     struct esk_json_iterator rows = esk_json_field_elements(root, "partitions");
     for (struct esk_json_value row; esk_json_next_element(&rows, &row);) {
         summary.failed += has_state(&row, "failed");
         if (has_state(&row, "following")) {
-            summary.lagging += esk_json_field_number(&row, "lag_ms") > lag_ms_max ||
+            summary.lagging += esk_json_field_number(&row, "lag_ms") > CURRENT_MS ||
                                esk_json_field_text(&row, "error").size > 0;
             summary.copied_offsets += esk_json_field_number(&row, "copied_offset");
             summary.source_offsets += esk_json_field_number(&row, "source_end_offset");
@@ -79,7 +80,7 @@ static int print_status(struct esk_session *session, const struct esk_json_value
         {"ERROR", "error", false},
         {0},
     };
-    uint64_t failed = summarize(root, 0).failed;
+    uint64_t failed = summarize(root).failed;
     if (!session->is_json) {
         esk_listing_table(&session->out, root, "partitions", columns);
         print_warnings(&session->out, root);
@@ -96,16 +97,56 @@ static int print_status(struct esk_session *session, const struct esk_json_value
                                  failed, failed == 1 ? " has" : "s have");
 }
 
-/* Waits until the copy is current both before and after a metadata round, which finds new topics
- * and raises the committed offsets. */
+/* Pauses before the next poll. A status with a partition's error counts as a failed attempt. */
+static int pause_after(struct esk_retry *errors, const struct esk_json_value *root) {
+    struct esk_json_iterator rows = esk_json_field_elements(root, "partitions");
+    for (struct esk_json_value row; esk_json_next_element(&rows, &row);) {
+        const struct esk_slice topic = esk_json_field_text(&row, "topic");
+        const struct esk_slice error = esk_json_field_text(&row, "error");
+        if (has_state(&row, "following") && error.size > 0) {
+            char *cause =
+                esk_text_format("%.*s/%" PRIu64 " is not being copied: %.*s", (int)topic.size,
+                                (const char *)topic.data, esk_json_field_number(&row, "partition"),
+                                (int)error.size, (const char *)error.data);
+            int code = esk_retry_pause(errors, cause, POLL_MS)
+                           ? ESK_EXIT_DONE
+                           : esk_print_error(ESK_EXIT_FAILED, "%s", cause);
+            free(cause);
+            return code;
+        }
+    }
+    esk_retry_reset(errors);
+    return esk_session_pause(errors->session, POLL_MS);
+}
+
+/* Returns whether each partition is copied up to its item of `ends`, which is the source's end in
+ * the first refreshed status. A small lag is no proof, because a new partition's begins at 0. */
+static bool has_reached(const struct esk_json_value *root, uint64_t *ends, bool is_refreshed) {
+    bool is_reached = true;
+    struct esk_json_iterator rows = esk_json_field_elements(root, "partitions");
+    for (struct esk_json_value row, end; esk_json_next_element(&rows, &row); ends++) {
+        bool is_known = esk_json_find(&row, "source_end_offset", &end) && end.type != ESK_JSON_NULL;
+        uint64_t end_offset = esk_json_field_number(&row, "source_end_offset");
+        if (is_known && is_refreshed && esk_json_field_text(&row, "error").size == 0) {
+            *ends = ESK_MIN(*ends, end_offset);
+        }
+        uint64_t due_offset = *ends == UINT64_MAX ? 0 : *ends;
+        is_reached &= !has_state(&row, "following") || esk_json_field_number(&row, "lag_ms") == 0 ||
+                      (is_known && esk_json_field_number(&row, "copied_offset") >= due_offset);
+    }
+    return is_reached;
+}
+
+/* Waits until the copy is current after two metadata rounds in a row. The first finds new topics
+ * and reads the source's ends. Only the second can raise the committed offsets to those ends. */
 static int await_copy(struct esk_session *session, const char *path, struct esk_json_value *root) {
-    struct esk_retry retry = esk_retry_of(session);
+    struct esk_retry retry = esk_retry_of(session), errors = retry;
     struct esk_progress progress = esk_progress_begin(session->shows_progress, 0, 0);
     char *refresh_path = esk_text_format("%s?refresh=true", path);
     size_t partition_count = 0;
-    uint64_t waited_ms = 0; /* Since the last new partition, whose lag began at 0. */
+    uint64_t *ends = NULL;
     int code = ESK_EXIT_DONE;
-    for (bool was_current = false; code == ESK_EXIT_DONE;) {
+    for (bool was_current = false, was_confirmed = false; code == ESK_EXIT_DONE;) {
         struct esk_json_value partitions;
         code = esk_retry_call(&retry, "GET", was_current ? refresh_path : path, esk_slice(NULL, 0),
                               root);
@@ -113,23 +154,29 @@ static int await_copy(struct esk_session *session, const char *path, struct esk_
             break;
         }
         bool has_grown = esk_json_count(&partitions) != partition_count;
-        partition_count = esk_json_count(&partitions);
-        waited_ms = has_grown ? 0 : waited_ms;
-        const struct summary summary = summarize(root, waited_ms > CURRENT_MS ? CURRENT_MS : 0);
+        if (has_grown) {
+            partition_count = esk_json_count(&partitions);
+            free(ends);
+            ends = esk_alloc_zeroed(partition_count + 1, sizeof(*ends));
+            memset(ends, 0xff, partition_count * sizeof(*ends));
+        }
+        const struct summary summary = summarize(root);
+        bool is_current = has_reached(root, ends, was_current) && summary.lagging == 0;
         if (summary.failed > 0 || has_state(root, "failed") ||
-            (summary.lagging == 0 && was_current && !has_grown)) {
+            (is_current && was_confirmed && !has_grown)) {
             break;
         }
-        was_current = summary.lagging == 0;
-        if (!was_current) {
+        was_confirmed = is_current && was_current;
+        was_current = is_current;
+        if (!is_current) {
             progress.before = progress.total == 0 ? summary.copied_offsets : progress.before;
             progress.total = summary.source_offsets;
             esk_progress_show(&progress, summary.copied_offsets, 0, 0);
-            code = esk_session_pause(session, POLL_MS);
-            waited_ms += POLL_MS;
+            code = pause_after(&errors, root);
         }
     }
     esk_progress_clear();
+    free(ends);
     free(refresh_path);
     return code;
 }
@@ -236,7 +283,7 @@ static int print_omissions(struct esk_session *session) {
         (void)esk_print_error(0, "warning: %s", (const char *)text.data);
         esk_buffer_fini(&text);
     }
-    const struct summary summary = summarize(&status, CURRENT_MS);
+    const struct summary summary = summarize(&status);
     if (summary.lagging + summary.failed > 0) {
         (void)esk_print_error(0,
                               "warning: the copy is incomplete in %" PRIu64

@@ -34,11 +34,14 @@ static void warn_about(struct esk_mirror_warnings *warnings,
 
 /* Applies the end that a metadata round has read. If a fetch has not seen it yet, the copy has
  * lagged at most since the last fetch that found it complete. */
-static void take_end(struct esk_mirror_partition *row, int64_t end_offset) {
+static void take_end(struct esk_mirror_partition *row, int64_t end_offset, bool is_refresh) {
+    bool follows = row->state == ESK_MIRROR_PARTITION_FOLLOWING && row->source_end_offset >= 0;
     if (row->phase == ESK_MIRROR_PROMOTED) {
         row->source_end_offset = end_offset;
-    } else if (row->state == ESK_MIRROR_PARTITION_FOLLOWING && row->source_end_offset >= 0 &&
-               row->source_end_offset < end_offset) {
+    } else if (follows && is_refresh && end_offset < 0 && row->error[0] == '\0') {
+        row->error = "the source did not report the partition's end; check the source's brokers "
+                     "if this lasts";
+    } else if (follows && row->source_end_offset < end_offset) {
         row->source_end_offset = end_offset;
         row->lag_ms = row->lag_ms > 0 ? row->lag_ms : ESK_MAX(row->complete_age_ms, 1);
     }
@@ -59,7 +62,7 @@ static void return_status(struct eski_mirror_table *table) {
         struct esk_mirror_partition *row = esk_u64_map_get(&rows, esk_read_u64(&ends));
         int64_t end_offset = (int64_t)esk_read_u64(&ends);
         if (row != NULL) {
-            take_end(row, end_offset);
+            take_end(row, end_offset, job->operation->refreshes);
         }
     }
     esk_u64_map_fini(&rows);

@@ -43,7 +43,8 @@ struct esk_mirror_control_call {
     bool is_dry_run, is_forced;
     struct esk_encoded_warnings warnings; /* Output. */
     bool has_failed;                      /* Output: the last round found a failure. */
-    /* Output: the Raft group id and the source's end of each partition that was read, as u64. */
+    /* Output: the Raft group id and the source's end of each promoted partition, as u64. After a
+     * refresh, the following partitions are included, with -1 if the end could not be read. */
     struct esk_slice ends;
     /* The leader's state: */
     struct esk_link link;

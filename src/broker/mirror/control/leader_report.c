@@ -19,7 +19,7 @@ static void take_ends(struct eski_mirror_report *report, const struct eski_round
     }
     for (size_t i = 0; i < round->table.count; i++) {
         const struct esk_mirror_partition *row = &round->table.rows[i];
-        if (round->ends[i] >= 0) {
+        if (round->ends[i] >= 0 || (round->is_refresh && row->phase == ESK_MIRROR_FOLLOWING)) {
             esk_buffer_u64(&report->ends, row->group_id);
             esk_buffer_u64(&report->ends, (uint64_t)round->ends[i]);
         }

@@ -53,7 +53,6 @@ static void ends_listed(struct eski_round_call *call) {
             if (listed->error_code == 0 && listed->offset >= 0) {
                 take_end(round, (size_t)(row - round->table.rows), listed->offset);
             } else if (round->step.is_final || row->phase == ESK_MIRROR_PROMOTED) {
-                /* Otherwise, the partition's fetch gets the same error and reports it. */
                 eski_round_fail(round, ESK_ERR_UNAVAILABLE,
                                 "the end of %s/%u is unknown, because %s", row->topic,
                                 row->partition, esk_source_refusal(listed->error_code).text);
