@@ -1,18 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
 # The libraries and programs are those of definitions/layers.toml; their sources are found by glob.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 file(STRINGS VERSION ESK_VERSION)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS VERSION)
 project(esker VERSION ${ESK_VERSION} LANGUAGES C)
+include(cmake/compilers.cmake)
+esk_require_compiler(C)
 if(NOT PROJECT_IS_TOP_LEVEL)
     include(cmake/embedded.cmake) # another project wants the client library, and nothing else
     return()
 endif()
 enable_language(CXX)
+esk_require_compiler(CXX)
 
 set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_EXTENSIONS ON)
 set(CMAKE_CXX_STANDARD 23)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 if(NOT CMAKE_BUILD_TYPE)
     set(CMAKE_BUILD_TYPE RelWithDebInfo)

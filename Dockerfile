@@ -3,8 +3,11 @@
 # images without an engine, and reads their settings from the last two stages.
 FROM debian:12-slim AS build
 WORKDIR /source
+COPY do pyproject.toml ./
 COPY tools/install-packages.sh tools/
-RUN sh tools/install-packages.sh build package
+COPY tools/setup tools/setup
+RUN ./do setup build package
+ENV PATH=/source/build/python/bin:/root/.cache/esker/tools/bin:$PATH
 COPY . .
 ARG OPTIMIZATION=-O2
 # .dockerignore leaves just enough of .git to name the commit, but Git also wants these folders.

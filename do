@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# The one front of everything: see usage below. Needs sh; installs the packages it lacks.
+# The one front of everything: see usage below. Needs sh; installs the packages and tools it lacks.
 set -eu
 
 usage() {
@@ -19,6 +19,9 @@ usage: ./do COMMAND
   sim [SEED]         simulate: one seed, or seeds 1 to 2,000
   faults [N [NAME]]  Kafka's clients against three nodes, under each fault N times (10); as root
   soak MINUTES [SEED] the same faults in random order, with a check for leaks; as root
+  setup [GROUP...]   only install the packages and tools for: build (the default), test, check,
+                     package or docs
+  exec COMMAND...    run a command with those tools and the Python environment on the PATH
   format             format all C sources
   generate           update the pages, alert rules and dashboard that come from definitions/
   docs               build the manual as a site with a search, in build/site
@@ -33,9 +36,13 @@ TEXT
 }
 
 root=$(CDPATH= cd -- "$(dirname -- "$0")" && pwd)
+. "$root/tools/setup/path.sh"
 
 packages() {
     sh "$root/tools/install-packages.sh" "$@"
+    # A version manager's python3 would fail, because it lacks the release of .python-version.
+    "$(PATH=/usr/bin:$PATH && command -v python3)" -B "$root/tools/setup/install_tools.py" "$@"
+    hash -r
 }
 
 compile() {
@@ -51,7 +58,7 @@ run_with_hooks() {
     packages build test check
     compile debug esker esk
     export ESKER_BINARY="$root/build/debug/esker" ESK_BINARY="$root/build/debug/esk"
-    exec /usr/bin/python3 -B -m pytest -qsrs -p no:cacheprovider "$root/tests/further/$1_test.py"
+    exec python3 -B -m pytest -qsrs -p no:cacheprovider "$root/tests/further/$1_test.py"
 }
 
 # introduce OPTION...: what someone needs who starts a broker for the first time.
@@ -134,7 +141,7 @@ test)
     fi
     ;;
 check)
-    command -v python3 >/dev/null || packages build
+    packages build test check docs
     exec python3 -B "$root/tools/check.py" "$@"
     ;;
 coverage)
@@ -155,7 +162,7 @@ bench)
     packages build test
     compile release
     shift
-    exec /usr/bin/python3 -B "$script" "$@"
+    exec python3 -B "$script" "$@"
     ;;
 fuzz)
     [ $# -gt 0 ] || {
@@ -197,6 +204,18 @@ soak)
     export ESKER_SOAK_MINUTES="$1" ESKER_SOAK_SEED="${2:-1}"
     run_with_hooks cluster_soak
     ;;
+setup)
+    [ $# -gt 0 ] || set -- build
+    packages "$@"
+    ;;
+exec)
+    [ $# -gt 0 ] || {
+        echo "usage: ./do exec COMMAND..., like ./do exec pytest tests/scenario/tail_test.py" >&2
+        exit 2
+    }
+    packages build test
+    exec "$@"
+    ;;
 format)
     packages check
     python3 -B "$root/tools/lint.py" --format
@@ -212,20 +231,20 @@ docs)
 screenshots)
     packages build test check
     compile release esker
-    exec /usr/bin/python3 -B "$root/tools/screenshots.py"
+    exec python3 -B "$root/tools/screenshots.py"
     ;;
 bare)
     exec sh "$root/tools/try_bare.sh" "$@"
     ;;
 record)
     [ $# -eq 1 ] || {
-        echo "usage: ./do record FOLDER, where FOLDER is a new folder in tests/data, like v10" >&2
+        echo "usage: ./do record FOLDER, where FOLDER is a new folder in tests/data, like v12" >&2
         exit 2
     }
     at_most_a_folder "$@"
     packages build test
     compile release esker esk
-    exec /usr/bin/python3 -B "$root/tests/data/record_release.py" "$1" \
+    exec python3 -B "$root/tests/data/record_release.py" "$1" \
         "$root/build/release/esker" "$root/build/release/esk"
     ;;
 install)

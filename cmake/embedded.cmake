@@ -4,7 +4,7 @@
 include(${CMAKE_CURRENT_LIST_DIR}/client.cmake)
 find_package(GnuTLS REQUIRED)
 find_package(ZLIB REQUIRED)
-find_package(Python3 3.11 REQUIRED COMPONENTS Interpreter)
+find_package(Python3 3.15 REQUIRED COMPONENTS Interpreter)
 
 set(ESK_GENERATED ${PROJECT_BINARY_DIR}/generated)
 add_custom_command(OUTPUT ${ESK_GENERATED}/base/errors.c ${ESK_GENERATED}/base/errors.h
@@ -17,7 +17,8 @@ add_library(esker_client ${sources} ${ESK_GENERATED}/base/errors.h)
 add_library(esker::client ALIAS esker_client)
 target_include_directories(esker_client BEFORE PUBLIC include PRIVATE src ${ESK_GENERATED})
 target_compile_definitions(esker_client PRIVATE _GNU_SOURCE ESK_VERSION="${PROJECT_VERSION}")
-target_compile_options(esker_client PRIVATE -fno-strict-aliasing -fsigned-char -w)
+target_compile_options(esker_client PRIVATE -fno-strict-aliasing -fsigned-char -w
+    $<$<C_COMPILER_ID:GNU>:-fzero-init-padding-bits=all>)
 target_link_libraries(esker_client PRIVATE GnuTLS::GnuTLS ZLIB::ZLIB)
 target_link_options(esker_client PRIVATE
     LINKER:--version-script=${PROJECT_SOURCE_DIR}/src/client/libesker.map)

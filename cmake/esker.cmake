@@ -3,11 +3,11 @@
 
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
-# The system's Python: pytest and the test clients come from its packages.
-if(NOT Python3_EXECUTABLE AND EXISTS /usr/bin/python3)
-    set(Python3_EXECUTABLE /usr/bin/python3)
+# The tests need the environment that `./do` makes. The generators run on any Python 3.15.
+if(NOT Python3_EXECUTABLE AND EXISTS ${CMAKE_SOURCE_DIR}/build/python/bin/python3)
+    set(Python3_EXECUTABLE ${CMAKE_SOURCE_DIR}/build/python/bin/python3)
 endif()
-find_package(Python3 3.11 REQUIRED COMPONENTS Interpreter)
+find_package(Python3 3.15 REQUIRED COMPONENTS Interpreter)
 set(ESK_GENERATED ${CMAKE_BINARY_DIR}/generated)
 
 option(ESK_TEST_HOOKS "esker takes ESKER_FAULTS and injected errors; never in a release" OFF)

@@ -5,29 +5,21 @@
 # - -ftrivial-auto-var-init would clear large buffers on the stack for every request, and would hide
 #   uninitialized variables from Valgrind.
 # tests/further/portability_test.py looks for the defences in the packaged files.
-include(CheckCCompilerFlag)
 
 target_compile_options(esk_flags INTERFACE -Wformat=2 -Wno-format-nonliteral
     $<$<C_COMPILER_ID:GNU>:-Wtrampolines -Wbidi-chars=any>)
 
 # Since GCC 15, `{0}` clears only a union's first member, and no padding, without this option.
-check_c_compiler_flag(-fzero-init-padding-bits=all ESK_HAS_ZERO_INIT_PADDING_BITS)
-if(ESK_HAS_ZERO_INIT_PADDING_BITS)
-    add_compile_options(-fzero-init-padding-bits=all)
-endif()
+add_compile_options($<$<C_COMPILER_ID:GNU>:-fzero-init-padding-bits=all>)
 
 # The sanitizers check the same accesses more exactly, and these options would hide some from them.
 if(NOT ESK_SANITIZE)
     set(options -fstack-protector-strong -fstack-clash-protection -fno-delete-null-pointer-checks
-        -fno-strict-overflow)
+        -fno-strict-overflow -fstrict-flex-arrays=3)
     if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
         list(APPEND options -fcf-protection=full)
     elseif(CMAKE_SYSTEM_PROCESSOR STREQUAL aarch64)
         list(APPEND options -mbranch-protection=standard)
-    endif()
-    check_c_compiler_flag(-fstrict-flex-arrays=3 ESK_HAS_STRICT_FLEX_ARRAYS)
-    if(ESK_HAS_STRICT_FLEX_ARRAYS)
-        list(APPEND options -fstrict-flex-arrays=3)
     endif()
     # The C library's checks work only in optimized code.
     string(TOUPPER ${CMAKE_BUILD_TYPE} type)

@@ -26,7 +26,7 @@ set(ESK_LONG_TESTS interop.clients crash.damage scenario.http_input scenario.rec
 
 # Gives a test its time limit in seconds and its labels.
 cmake_policy(PUSH)
-cmake_policy(VERSION 3.25) # CTest has IN_LIST only on request.
+cmake_policy(VERSION 4.4) # CTest has IN_LIST only on request.
 function(esk_schedule name timeout_s)
     set(labels ${ARGN})
     if(name IN_LIST ESK_SLOW_TESTS OR name MATCHES "\\.slow$")

@@ -18,7 +18,7 @@ Version: {version}
 Summary: The event-streaming broker Esker, with a context manager and a pytest fixture
 License: Apache-2.0; esker_broker/share/doc/esker has the licences of the bundled libraries
 Classifier: Framework :: Pytest
-Requires-Python: >=3.9
+Requires-Python: >=3.15
 """
 ENTRY_POINTS = """\
 [console_scripts]

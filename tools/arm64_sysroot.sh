@@ -7,10 +7,9 @@ set -eu
 root=$(CDPATH= cd -- "$(dirname -- "$0")/.." && pwd)
 sysroot=$root/build/arm64-sysroot
 packages="$(sh "$root/tools/install-packages.sh" --list-libraries) libstdc++6 libcmocka-dev
-    libcurl4-gnutls-dev libstd-rust-web-dev
+    libcurl4-gnutls-dev libstdc++-12-dev
     $(sh "$root/tools/install-packages.sh" --list-image-tools)"
-rust=$(dpkg-query -W -f '${Version}' rustc-web)
-[ "$(cat "$sysroot/recipe" 2>/dev/null)" != "$packages $rust" ] || exit 0
+[ "$(cat "$sysroot/recipe" 2>/dev/null)" != "$packages" ] || exit 0
 
 echo "unpacking the arm64 libraries into $sysroot" >&2
 rm -rf "$sysroot"
@@ -37,9 +36,4 @@ for deb in "$sysroot"/var/cache/apt/archives/*.deb; do
     rm "$deb"
 done >"$database/status"
 
-library=$(dpkg-query --admindir="$database" -W -f '${Version}' libstd-rust-web-dev)
-if [ "$library" != "$rust" ]; then
-    echo "$0: rustc-web $rust does not fit Debian's current library for arm64; upgrade it" >&2
-    exit 1
-fi
-echo "$packages $rust" >"$sysroot/recipe"
+echo "$packages" >"$sysroot/recipe"

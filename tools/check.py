@@ -17,7 +17,7 @@ from check_progress import Progress, Result
 from skipped_cases import report, skipped_cases, without_allowed
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
-PYTEST = ["/usr/bin/python3", "-B", "tools/run_pytest.py", "-qrs", "-p", "no:cacheprovider"]
+PYTEST = [sys.executable, "-B", "tools/run_pytest.py", "-qrs", "-p", "no:cacheprovider"]
 TARGETS = {"fuzz": ["fuzzers", "esker", "esk"], "debug": ["pytests"]}  # Otherwise all are built.
 ENVIRONMENTS = {"scenarios": {"ESKER_TEST_TMPFS": "1", "ESKER_TESTS_PER_CORE": "5"},
                 "asan": {"ESKER_TEST_TMPFS": "1", "ESKER_TESTS_PER_CORE": "3"},
@@ -204,8 +204,6 @@ def open_progress(arguments: argparse.Namespace) -> Progress:
 def main() -> int:
     arguments = parse_arguments()
     os.environ["ESKER_WERROR"] = "1"  # for tools/compile.sh
-    if not passes("sh", "tools/install-packages.sh", "build", "test", "check"):
-        return 1
     progress = open_progress(arguments)
     parts = FULL if arguments.full else arguments.parts or USUAL
     began = time.monotonic()

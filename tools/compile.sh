@@ -15,10 +15,12 @@ directory=$root/build/$preset
 if [ "$preset" = arm64 ]; then
     sh "$root/tools/install-packages.sh" arm64
     sh "$root/tools/arm64_sysroot.sh"
+    [ -d "$(rustc --print target-libdir --target aarch64-unknown-linux-gnu)" ] ||
+        rustup target add aarch64-unknown-linux-gnu
 fi
 if [ -f "$directory/CMakeCache.txt" ] &&
-    ! grep -qxF "CMAKE_HOME_DIRECTORY:INTERNAL=$root" "$directory/CMakeCache.txt"; then
-    rm -rf "$directory" # the tree was moved
+    ! grep -qsxF "$root/build/python/bin/python3" "$directory/python.txt"; then
+    rm -rf "$directory" # The tree was moved, or the folder was configured with other tools.
 fi
 configure() {
     mkdir -p "$directory"

@@ -17,10 +17,10 @@ else
     sh "$root/tools/run_tests.sh" coverage -LE 'further|slow|hooks' || :
     sh "$root/tools/run_tests.sh" coverage -L hooks || :
 fi
-llvm-profdata merge -sparse --failure-mode=all -o merged.profdata profiles/*.profraw
+llvm-profdata-22 merge -sparse --failure-mode=all -o merged.profdata profiles/*.profraw
 set -- esker -object esk -instr-profile merged.profdata -ignore-filename-regex='/generated/|^/usr/'
-llvm-cov show "$@" -format=html -show-branches=count -output-dir html
-llvm-cov report "$@" >report.txt
+llvm-cov-22 show "$@" -format=html -show-branches=count -output-dir html
+llvm-cov-22 report "$@" >report.txt
 echo "Each file is in build/coverage/report.txt, and each line in build/coverage/html/index.html."
 awk '$1 == "TOTAL" { print "The tests ran " $10 " of the lines and " $13 " of the branches." }' \
     report.txt

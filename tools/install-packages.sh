@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Installs the distribution packages that Esker needs: install-packages.sh GROUP...
-#   build   the compilers and libraries of `./do run` and `./do build`
+#   build   the libraries of `./do run` and `./do build`
 #   test    what `./do test` needs besides
 #   package what `./do package` needs besides
 #   arm64   the cross compilers and the emulator; only on Debian 12
@@ -9,6 +9,7 @@
 #   docs    what `./do docs` needs
 #   boot    QEMU, for `./do check boot`
 #   check   what `./do check`, `./do format` and `./do fuzz` need besides
+# The compilers come from tools/setup, because the distributions' are too old.
 # It is quiet, and returns at once if all are installed. It needs root or sudo otherwise. Without
 # apt, or with ESKER_SKIP_PACKAGES=1, it installs nothing.
 #
@@ -34,25 +35,17 @@ fi
 
 # Where the library has no package, node-llhttp ships its C sources.
 llhttp="libllhttp-dev|node-llhttp"
-rust="cargo|cargo-web rustc|rustc-web"
-rust_minor_min=75 # as in src/consensus/raft/Cargo.toml
-# A Rust from elsewhere, such as rustup's, does as well.
-minor=$(cargo --version 2>/dev/null | sed -n 's/^cargo 1\.\([0-9]*\).*/\1/p')
-[ "${minor:-0}" -lt $rust_minor_min ] || rust=
 
-wanted=
+wanted="python3 python3-venv ca-certificates" # They run tools/setup/install_tools.py.
 for group in "$@"; do
     case $group in
     build)
-        wanted="$wanted gcc g++ cmake ninja-build pkg-config|pkgconf python3 $llhttp $libraries
-            ca-certificates $rust"
+        wanted="$wanted binutils ninja-build pkg-config|pkgconf $llhttp $libraries"
         # Only its headers are needed, and the flavours exclude each other.
         pkg-config --exists libcurl 2>/dev/null || wanted="$wanted libcurl4-gnutls-dev"
         ;;
     test)
-        wanted="$wanted libcmocka-dev python3-pytest python3-requests curl procps util-linux
-            gnutls-bin kcat python3-pip python3-jwt python3-cryptography python3-confluent-kafka
-            openssl iproute2"
+        wanted="$wanted libcmocka-dev curl procps util-linux gnutls-bin kcat openssl iproute2"
         ;;
     package)
         wanted="$wanted dpkg-dev patchelf git $image_tools"
@@ -63,10 +56,10 @@ for group in "$@"; do
             echo "$0: the cross build for arm64 needs Debian 12 on x86-64" >&2
             exit 1
         fi
-        wanted="$wanted g++-aarch64-linux-gnu qemu-user mmdebstrap cargo-web rustc-web"
+        wanted="$wanted clang-22 lld-22 binutils-aarch64-linux-gnu qemu-user mmdebstrap"
         ;;
     docs)
-        wanted="$wanted python3 python3-venv graphviz"
+        wanted="$wanted graphviz"
         ;;
     containers)
         wanted="$wanted podman runc netavark aardvark-dns dpkg-dev patchelf $image_tools"
@@ -77,16 +70,15 @@ for group in "$@"; do
     check)
         wanted="$wanted dpkg-dev patchelf mmdebstrap umoci iproute2 iptables git openssl"
         wanted="$wanted libfaketime valgrind $image_tools"
-        wanted="$wanted libuv1-dev" # the upgrade tests build fc3bc13, which needs it
-        wanted="$wanted clang llvm ccache python3-venv libclang-rt-dev"
+        wanted="$wanted gcc g++" # They build the releases up to 0.10, and try the headers.
+        wanted="$wanted clang-22 llvm-22 libclang-rt-22-dev ccache"
         wanted="$wanted shellcheck fish zsh mandoc groff-base jq strace qemu-user"
         wanted="$wanted libgoogle-gson-java"
         wanted="$wanted btrfs-progs xfsprogs e2fsprogs bindfs squashfs-tools libfuse3-dev"
-        command -v npx >/dev/null || wanted="$wanted npm" # It runs Biome.
         wanted="$wanted chromium|" # Ubuntu's is a snap
         ;;
     *)
-        echo "usage: $0 build|test|package|arm64|containers|boot|check..." >&2
+        echo "usage: $0 build|test|package|docs|arm64|containers|boot|check..." >&2
         exit 2
         ;;
     esac
@@ -97,31 +89,19 @@ names_of() (
     echo $*
 )
 
-# is_usable NAME VERSION. Debian 12 has cargo-web and rustc-web, because the usual two are too old.
-is_usable() {
-    case $1 in
-    cargo | rustc) dpkg --compare-versions "$2" ge 1.$rust_minor_min ;;
-    *) true ;;
-    esac
-}
-
-# first_usable CHOICES LIST: prints the first choice that is in LIST, whose words are NAME=VERSION.
+# first_usable CHOICES LIST: prints the first choice that is in LIST.
 first_usable() {
     for name in $(names_of "$1"); do
         case " $2 " in
-        *" $name="*)
-            list=" $2 "
-            version=${list#*" $name="}
-            if is_usable "$name" "${version%% *}"; then
-                echo "$name"
-                return
-            fi
+        *" $name "*)
+            echo "$name"
+            return
             ;;
         esac
     done
 }
 
-installed=$(dpkg-query -W -f '${db:Status-Status} ${Package}=${Version}\n' $(names_of $wanted) \
+installed=$(dpkg-query -W -f '${db:Status-Status} ${Package}\n' $(names_of $wanted) \
     2>/dev/null | sed -n 's/^installed //p' | tr '\n' ' ')
 lacking=
 for choices in $wanted; do
@@ -133,7 +113,7 @@ done
 choose() {
     offered=$(LC_ALL=C apt-cache policy $(names_of $lacking) 2>/dev/null | awk '
         /^[^ ]/ { name = substr($1, 1, length($1) - 1) }
-        $1 == "Candidate:" && $2 != "(none)" { printf "%s=%s ", name, $2 }')
+        $1 == "Candidate:" && $2 != "(none)" { printf "%s ", name }')
     missing= unknown=
     for choices in $lacking; do
         name=$(first_usable "$choices" "$offered")

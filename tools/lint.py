@@ -8,6 +8,7 @@ contents of the source and of all its headers, the flags, the checks and the ver
 import concurrent.futures
 import functools
 import hashlib
+import importlib.metadata
 import json
 import os
 import pathlib
@@ -21,9 +22,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[1]
 BUILD = ROOT / "build" / "release"
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "esker"
 C_FOLDERS = ["src", "tests", "bench", "include", "examples"]
-TOOLS = ROOT / "build" / "python" / "bin"
-# Other versions format or judge differently, and distributions package different ones.
-PINNED = ["ruff==0.17.9", "mypy==2.5.0", "clang-format==23.1.8", "clang-tidy==23.1.8"]
+TOOLS = pathlib.Path(sys.executable).parent  # The group `check` of pyproject.toml pins them.
 MYPY = ["--strict", "--explicit-package-bases", "--ignore-missing-imports", "--implicit-reexport",
         "--follow-imports=silent", "--untyped-calls-exclude=lib", "--untyped-calls-exclude=peers",
         "--untyped-calls-exclude=harness", "--untyped-calls-exclude=overload"]
@@ -35,15 +34,6 @@ def passes(*command: str | pathlib.Path) -> bool:
 
 def output(*command: str | pathlib.Path) -> str:
     return subprocess.check_output(command, cwd=ROOT, text=True)
-
-
-def install_tools() -> None:
-    """Raises CalledProcessError if they cannot be had, so that no check passes without its tool."""
-    installed = TOOLS.parent / "pinned.txt"
-    if not installed.exists() or installed.read_text().split() != PINNED:
-        output(sys.executable, "-m", "venv", TOOLS.parent)
-        output(TOOLS / "pip", "-q", "install", *PINNED)
-        installed.write_text("\n".join(PINNED))
 
 
 def check_python() -> bool:
@@ -106,7 +96,7 @@ def check_tidy() -> bool:
         file = pathlib.Path(entry["file"]).resolve()
         if file.suffix == ".c" and any(file.is_relative_to(ROOT / each) for each in C_FOLDERS):
             entries.setdefault(file, entry)
-    settings = [*PINNED[-1:], digest_of(str(ROOT / ".clang-tidy"))]
+    settings = [importlib.metadata.version("clang-tidy"), digest_of(str(ROOT / ".clang-tidy"))]
     with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
         results = list(pool.map(lambda entry: tidy(entry, inputs, settings), entries.values()))
     print(f"clang-tidy accepts {sum(results)} of {len(results)} files")
@@ -114,7 +104,6 @@ def check_tidy() -> bool:
 
 
 def main() -> bool:
-    install_tools()
     if sys.argv[1:] == ["--format"]:
         return run_clang_format("-i")
     return (check_python() & check_languages() & run_clang_format("-n", "-Werror") &

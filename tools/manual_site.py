@@ -14,24 +14,12 @@ import sys
 import diagrams
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
-TOOLS = ROOT / "build" / "site-python"
-# Sphinx 9.0 is the last for Debian 12's Python.
-PINNED = ["sphinx>=9.0.4,<=9.2.0", "myst-parser==5.2.1", "furo==2025.12.19"]
-
-
-def install_tools() -> None:
-    installed = TOOLS / "pinned.txt"
-    if not installed.exists() or installed.read_text().split() != PINNED:
-        subprocess.run([sys.executable, "-m", "venv", TOOLS], check=True)
-        subprocess.run([TOOLS / "bin/python", "-m", "pip", "-q", "install", *PINNED], check=True)
-        installed.write_text("\n".join(PINNED))
 
 
 def build(source: pathlib.Path, site: pathlib.Path) -> bool:
     """Reads all pages again, because Sphinx checks only the links of the pages that it reads."""
-    install_tools()
     result = subprocess.run(
-        [TOOLS / "bin/python", "-B", "-m", "sphinx", "--quiet", "--fail-on-warning", "--fresh-env",
+        [sys.executable, "-B", "-m", "sphinx", "--quiet", "--fail-on-warning", "--fresh-env",
          "--jobs=auto", f"--conf-dir={ROOT / 'tools/site'}", f"--doctree-dir={site}/.doctrees",
          source, site], env=os.environ | {"ESKER_SITE_SOURCE": str(source)}, check=False)
     shutil.rmtree(site / ".doctrees", ignore_errors=True)

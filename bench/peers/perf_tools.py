@@ -7,6 +7,7 @@ clients are counted in the same way. A client that ends early or makes no progre
 import contextlib
 import pathlib
 import subprocess
+import sys
 import time
 from collections.abc import Iterator
 from typing import Any
@@ -35,7 +36,7 @@ def java_producer(topic: Topic, batch_bytes: int = 0) -> list[str]:
 
 
 def librdkafka_producer(topic: Topic) -> list[str]:
-    return ["/usr/bin/python3", str(pathlib.Path(__file__).with_name("librdkafka_producer.py")),
+    return [sys.executable, str(pathlib.Path(__file__).with_name("librdkafka_producer.py")),
             topic.target.address, topic.name, str(RECORD_BYTES)]
 
 

@@ -40,8 +40,6 @@ def extracted(path: pathlib.Path) -> tuple[tempfile.TemporaryDirectory[str], flo
     become holes, so that each case's copy is cheap."""
     folder = tempfile.TemporaryDirectory(prefix="esker-stored-")
     with tempfile.TemporaryDirectory() as whole, tarfile.open(path) as archive:
-        # Extraction filters are not in every Python 3.11.
-        archive.extraction_filter = getattr(tarfile, "data_filter", None)
         archive.extractall(whole)
         subprocess.run(["cp", "-aT", "--sparse=always", whole, folder.name], check=True)
         return folder, max(member.mtime for member in archive)

@@ -47,7 +47,7 @@ def try_program(make_broker, data_root):
 
 def build_project(folder, lines, *options):
     (folder / "CMakeLists.txt").write_text(
-        "cmake_minimum_required(VERSION 3.25)\nproject(user C)\nenable_testing()\n"
+        "cmake_minimum_required(VERSION 4.4)\nproject(user C)\nenable_testing()\n"
         f'add_executable(program "{EXAMPLE}")\n{lines}')
     run("cmake", "-G", "Ninja", "-S", folder, "-B", folder / "build", *options)
     run("cmake", "--build", folder / "build")

@@ -4,12 +4,12 @@ cloudcoil's models, which are generated from the operator's own definitions."""
 import functools
 import json
 import subprocess
+import sys
 
 from harness import registries
 
 GROUP = "monitoring.coreos.com"
-PYTHON = "python3.15"  # The models need a newer Python than Debian's, which runs the tests.
-MODELS = [PYTHON, *registries.PIP[1:], "cloudcoil-models-prometheus-operator==0.93.1.1"]
+MODELS = [*registries.PIP, "cloudcoil-models-prometheus-operator==0.93.1.1"]
 PRINT_SCHEMAS = """
 import json
 from cloudcoil.models.prometheus_operator.v1 import PrometheusRule, ServiceMonitor
@@ -39,7 +39,7 @@ def structural(schema, types):
 @functools.cache
 def definitions():
     schemas = json.loads(subprocess.check_output(
-        [PYTHON, "-c", PRINT_SCHEMAS], cwd=registries.installed("operator", MODELS)))
+        [sys.executable, "-c", PRINT_SCHEMAS], cwd=registries.installed("operator", MODELS)))
     return [{"metadata": {"name": f"{kind.lower()}s.{GROUP}"}, "spec": {
         "group": GROUP, "scope": "Namespaced",
         "names": {"kind": kind, "plural": f"{kind.lower()}s"},

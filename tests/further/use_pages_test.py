@@ -2,15 +2,17 @@
 """Runs the programs in examples/clients with the commands that docs/guides/clients.md gives. An
 example is skipped if its language or library is missing."""
 import os
+import pathlib
 import re
 import shlex
 import shutil
 import subprocess
+import sys
 
 import pytest
 
 from harness.broker import ROOT
-from harness.registries import PIP, installed, required
+from harness.registries import installed, required
 from interop.clients import JAVA, confluent_javascript, jars
 
 ALSO_NEEDED = {"java": ["javac"], "shell": ["curl", "jq"]}
@@ -36,9 +38,7 @@ def install_kafka_client(language, folder):
     """Makes the language's client available in the folder and returns environment variables.
     Java's and Node's are those of interop/clients.py, so they are downloaded only once."""
     if language == "python":
-        # The page's python3 may be another one than that which runs the tests.
-        packages = installed("example-python", ["python3", *PIP[1:], "confluent-kafka"])
-        return {"PYTHONPATH": str(packages)}
+        return {"PATH": f"{pathlib.Path(sys.executable).parent}:{os.environ['PATH']}"}
     if language == "java":
         required("javac")
         (folder / "libs").symlink_to(jars())

@@ -138,9 +138,8 @@ def test_a_file_that_skips_while_it_loads_is_refused(tmp_path):
     assert done.returncode == 1 and "b_test.py is skipped while it loads" in done.stderr
 
 
-@pytest.mark.slow  # The first run installs clang-tidy.
+@pytest.mark.slow  # Only `./do check` installs clang-tidy.
 def test_a_changed_header_is_linted_again_and_a_failure_is_not_remembered(tmp_path, monkeypatch):
-    lint.install_tools()
     monkeypatch.setattr(lint, "CACHE", tmp_path)
     shutil.copy(check.ROOT / ".clang-tidy", tmp_path)
     source, header = tmp_path / "a.c", tmp_path / "a.h"

@@ -12,9 +12,8 @@ pytestmark = pytest.mark.skipif(not shutil.which("dpkg"), reason="needs dpkg")
 # The file `versions` has the exceptions. Every other package is offered, in version 1.85.
 STAND_INS = {
     "id": "echo 0",
-    "cargo": "exit 1",
     "pkg-config": "exit 1",
-    "dpkg-query": "sed 's/.*/installed &=1.85/' installed",
+    "dpkg-query": "sed 's/.*/installed &/' installed",
     "apt-cache": """[ -f lists ] || exit 0
         shift
         for name; do
@@ -43,22 +42,19 @@ def install(folder, group, versions):
 
 
 @pytest.mark.parametrize(("versions", "chosen"), [
-    ({}, {"libllhttp-dev", "cargo", "rustc", "pkg-config"}),
-    ({"libllhttp-dev": "absent", "cargo": "0.66.0+ds1-1", "rustc": "1.63.0+dfsg1-2"},
-     {"node-llhttp", "cargo-web", "rustc-web", "pkg-config"}),
-    ({"pkg-config": "(none)", "cargo-web": "absent", "rustc-web": "absent"},
-     {"libllhttp-dev", "cargo", "rustc", "pkgconf"}),
+    ({}, {"libllhttp-dev", "pkg-config"}),
+    ({"libllhttp-dev": "absent"}, {"node-llhttp", "pkg-config"}),
+    ({"pkg-config": "(none)"}, {"libllhttp-dev", "pkgconf"}),
 ])
 def test_it_installs_the_first_choice_that_is_offered(tmp_path, versions, chosen):
     installed, _ = install(tmp_path, "build", versions)
-    assert installed & {"libllhttp-dev", "node-llhttp", "cargo", "rustc", "cargo-web", "rustc-web",
-                        "pkg-config", "pkgconf"} == chosen
-    assert {"g++", "libsimdjson-dev"} <= installed
+    assert installed & {"libllhttp-dev", "node-llhttp", "pkg-config", "pkgconf"} == chosen
+    assert {"python3-venv", "libsimdjson-dev"} <= installed
 
 
 def test_a_second_run_is_silent_although_an_optional_package_is_not_offered(tmp_path):
     installed, _ = install(tmp_path, "check", {"chromium": "(none)"})
-    assert "clang" in installed and "chromium" not in installed
+    assert "clang-22" in installed and "chromium" not in installed
     (tmp_path / "calls").unlink()
     assert install(tmp_path, "check", {"chromium": "(none)"}) == (installed, "")
     assert not (tmp_path / "calls").exists()

@@ -16,40 +16,40 @@ use std::panic::{catch_unwind, AssertUnwindSafe};
 unsafe fn borrow_entries<'a>(first: *const Entry, count: usize) -> &'a [Entry] {
     match count {
         0 => &[],
-        _ => std::slice::from_raw_parts(first, count),
+        _ => unsafe { std::slice::from_raw_parts(first, count) },
     }
 }
 
 /// # Safety
 /// `start.entries` must point to `start.entry_count` entries.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn eski_raft_create(start: &Start) -> Option<Box<Replica>> {
-    let entries = borrow_entries(start.entries, start.entry_count);
+    let entries = unsafe { borrow_entries(start.entries, start.entry_count) };
     catch_unwind(|| Box::new(Replica::new(start, entries))).ok()
 }
 
 /// # Safety
 /// `step.entries` must point to as many entries as `step.message` counts.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn eski_raft_step(
     replica: &mut Replica,
     step: &Step,
     outcome: &mut MaybeUninit<Outcome>,
 ) -> bool {
     let count = step.message.map_or(0, |message| message.count as usize);
-    let entries = borrow_entries(step.entries, count);
+    let entries = unsafe { borrow_entries(step.entries, count) };
     catch_unwind(AssertUnwindSafe(|| {
         outcome.write(replica.step(step, entries));
     }))
     .is_ok()
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn eski_raft_progress(replica: &Replica, other: u64) -> Progress {
     replica.progress(other)
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn eski_raft_destroy(replica: Box<Replica>) {
     drop(replica);
 }
