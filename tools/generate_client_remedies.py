@@ -8,13 +8,10 @@ from typing import Any
 NOTICE = """/* SPDX-License-Identifier: Apache-2.0 */
 /* Generated from definitions/client_remedies.toml; do not edit. */
 """
-HEADER = NOTICE + """#ifndef ESK_MODEL_CLIENT_REMEDY_TABLE_H
-#define ESK_MODEL_CLIENT_REMEDY_TABLE_H
+HEADER = NOTICE + """#pragma once
 
 enum esk_remedy_flag {{
 {rows}}};
-
-#endif
 """
 SOURCE = NOTICE + """#include "model/client_remedies.h"
 

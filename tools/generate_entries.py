@@ -54,7 +54,7 @@ def part_labels(family):
 
 def header(families):
     newest = max(kind["version"] for family in families for kind in family["entry_kind"])
-    out = [NOTE + "#ifndef ESK_MODEL_ENTRIES_H", "#define ESK_MODEL_ENTRIES_H", "",
+    out = [NOTE + "#pragma once", "",
            '#include "base/error.h"', '#include "base/memory.h"', "",
            "/* The columns of a kind. All are 0 for a number that no kind has. */",
            "struct esk_kind_rules {", "    const char *name;",
@@ -82,7 +82,7 @@ def header(families):
                 " * the bytes do not match the kind. */",
                 f"enum esk_err {prefix}_decode(struct esk_slice payload, "
                 f"struct {prefix}_change *change,\n    struct esk_error *error);", ""]
-    return "\n".join(out + ["#endif", ""])
+    return "\n".join(out)
 
 
 def encode_case(family, kind):

@@ -7,8 +7,7 @@ import tomllib
 
 HEADER = """/* SPDX-License-Identifier: Apache-2.0 */
 /* Generated from definitions/errors.toml; do not edit. */
-#ifndef ESK_BASE_ERRORS_H
-#define ESK_BASE_ERRORS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -37,8 +36,6 @@ int esk_err_kafka_code(enum esk_err code);
 
 /* Whether the same request may succeed later. */
 bool esk_err_retriable(enum esk_err code);
-
-#endif
 """
 
 SOURCE = """/* SPDX-License-Identifier: Apache-2.0 */

@@ -6,8 +6,7 @@ import tomllib
 
 HEADER = """/* SPDX-License-Identifier: Apache-2.0 */
 /* Generated from definitions/esk.toml; do not edit. */
-#ifndef ESK_ESK_COMMAND_TABLE_H
-#define ESK_ESK_COMMAND_TABLE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -64,8 +63,6 @@ enum esk_tool_command_id {{
 /* Indexed by enum esk_tool_command_id, in the order of help. */
 extern const struct esk_tool_command esk_tool_commands[ESK_TOOL_COMMAND_COUNT];
 extern const struct esk_tool_option esk_tool_globals[ESK_TOOL_GLOBAL_COUNT];
-
-#endif
 """
 
 SOURCE = """/* SPDX-License-Identifier: Apache-2.0 */

@@ -6,15 +6,12 @@ import tomllib
 
 HEADER = """/* SPDX-License-Identifier: Apache-2.0 */
 /* Generated from definitions/features.toml; do not edit. */
-#ifndef ESK_MODEL_FEATURE_TABLE_H
-#define ESK_MODEL_FEATURE_TABLE_H
+#pragma once
 
 enum esk_feature_level {{
 {rows}    ESK_BASELINE_LEVEL = {baseline}, /* The previous release's level. */
     ESK_FEATURE_LEVEL = {highest}, /* The highest level that this program supports. */
 }};
-
-#endif
 """
 
 PAGE = """\

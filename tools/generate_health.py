@@ -23,14 +23,11 @@ BRACKETS = re.compile(r"\[[^][]*\]")
 
 HEADER = """/* SPDX-License-Identifier: Apache-2.0 */
 /* Generated from definitions/health.toml; do not edit. */
-#ifndef ESK_BROKER_REPORT_HEALTH_TABLE_H
-#define ESK_BROKER_REPORT_HEALTH_TABLE_H
+#pragma once
 
 enum esk_reason {{
 {codes}    ESK_REASON_COUNT
 }};
-
-#endif
 """
 
 SOURCE = """/* SPDX-License-Identifier: Apache-2.0 */

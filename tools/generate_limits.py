@@ -14,8 +14,7 @@ REQUIRED = {"name", "counts", "bound", "refusal", "remedy", "shown_by"}
 
 HEADER = """/* SPDX-License-Identifier: Apache-2.0 */
 /* Generated from definitions/limits.toml; do not edit. */
-#ifndef ESK_OBSERVE_LIMIT_TABLE_H
-#define ESK_OBSERVE_LIMIT_TABLE_H
+#pragma once
 
 enum esk_limit {{
 {codes}}};
@@ -29,8 +28,6 @@ struct esk_limit_description {{
 
 /* Indexed by enum esk_limit. */
 extern const struct esk_limit_description esk_limit_table[ESK_LIMIT_COUNT];
-
-#endif
 """
 
 SOURCE = """/* SPDX-License-Identifier: Apache-2.0 */

@@ -8,8 +8,7 @@ BUCKETS = 36  # ESK_HISTOGRAM_BUCKETS; observe/exposition.c asserts that they ag
 
 HEADER = """/* SPDX-License-Identifier: Apache-2.0 */
 /* Generated from definitions/metrics.toml; do not edit. */
-#ifndef ESK_OBSERVE_METRIC_TABLE_H
-#define ESK_OBSERVE_METRIC_TABLE_H
+#pragma once
 
 #include <stdint.h>
 
@@ -36,8 +35,6 @@ struct esk_metric_description {{
 
 /* Indexed by enum esk_metric. */
 extern const struct esk_metric_description esk_metric_table[ESK_METRIC_COUNT];
-
-#endif
 """
 
 SOURCE = """/* SPDX-License-Identifier: Apache-2.0 */

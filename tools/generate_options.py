@@ -5,8 +5,7 @@ import tomllib
 
 HEADER = """/* SPDX-License-Identifier: Apache-2.0 */
 /* Generated from definitions/options.toml; do not edit. */
-#ifndef ESK_ESKER_OPTION_TABLE_H
-#define ESK_ESKER_OPTION_TABLE_H
+#pragma once
 
 #include <stdint.h>
 
@@ -57,8 +56,6 @@ struct esk_option_description {{
 
 /* Indexed by enum esk_option, in the order of help. */
 extern const struct esk_option_description esk_option_table[ESK_OPTION_COUNT];
-
-#endif
 """
 
 SOURCE = """/* SPDX-License-Identifier: Apache-2.0 */
@@ -73,8 +70,7 @@ const struct esk_option_description esk_option_table[ESK_OPTION_COUNT] = {{
 
 DEFAULTS = """/* SPDX-License-Identifier: Apache-2.0 */
 /* Generated from definitions/options.toml; do not edit. In bytes and milliseconds. */
-#ifndef ESK_MODEL_OPTION_DEFAULTS_H
-#define ESK_MODEL_OPTION_DEFAULTS_H
+#pragma once
 
 {lines}
 #endif

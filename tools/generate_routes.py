@@ -8,8 +8,7 @@ import generate_openapi
 
 HEADER = """/* SPDX-License-Identifier: Apache-2.0 */
 /* Generated from definitions/routes.toml; do not edit. */
-#ifndef ESK_SERVER_HTTP_PROTOCOL_ROUTE_H
-#define ESK_SERVER_HTTP_PROTOCOL_ROUTE_H
+#pragma once
 
 #include "base/error.h"
 #include "wire/http/head.h"
@@ -54,8 +53,6 @@ struct esk_route {{
     const char *const *query, *const *fields, *const *returned;
 }};
 #define ESK_ROUTE_COUNT {count}
-
-#endif
 """
 
 OPERATIONS = """/* SPDX-License-Identifier: Apache-2.0 */
@@ -69,20 +66,16 @@ const char *const esk_operation_names[ESK_OPERATION_COUNT] = {{
 
 TABLE_HEADER = """/* SPDX-License-Identifier: Apache-2.0 */
 /* Generated from definitions/routes.toml; do not edit. */
-#ifndef ESK_SERVER_HTTP_CALLS_ROUTE_TABLE_H
-#define ESK_SERVER_HTTP_CALLS_ROUTE_TABLE_H
+#pragma once
 
 #include "server/http/protocol/route.h"
 
 extern const struct esk_route esk_http_routes[ESK_ROUTE_COUNT];
-
-#endif
 """
 
 HANDLERS = """/* SPDX-License-Identifier: Apache-2.0 */
 /* Generated from definitions/routes.toml; do not edit. */
-#ifndef ESK_SERVER_HTTP_CALLS_HANDLERS_PRIVATE_H
-#define ESK_SERVER_HTTP_CALLS_HANDLERS_PRIVATE_H
+#pragma once
 
 #include "server/http/protocol/route.h"
 

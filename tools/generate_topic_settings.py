@@ -15,8 +15,7 @@ C_TYPES = {**dict.fromkeys(NUMBERS, "int64_t"), "choice": "uint8_t", "set": "uin
 NOTE = """/* SPDX-License-Identifier: Apache-2.0 */
 /* Generated from definitions/topic_settings.toml; do not edit. */
 """
-HEADER = NOTE + """#ifndef ESK_MODEL_TOPIC_TABLE_H
-#define ESK_MODEL_TOPIC_TABLE_H
+HEADER = NOTE + """#pragma once
 
 #include "model/partitioner.h"
 
@@ -30,8 +29,6 @@ struct esk_topic_config {{
 {fields}    uint8_t mirror_phase; /* enum esk_mirror_phase, which the catalogue sets */
     bool adopts_partitioner; /* as in struct esk_setting_values */
 }};
-
-#endif
 """
 SOURCE = NOTE + """#include "model/topic_config.h"
 

@@ -4,8 +4,7 @@
  * missing, it reports the gap and resumes at the next verifiable message. Time is linear in the
  * file's size. Memory is 16 bytes per TCP segment, about 800 bytes per connection, and one message
  * at a time. */
-#ifndef ESK_ATLAS_CAPTURE_H
-#define ESK_ATLAS_CAPTURE_H
+#pragma once
 
 #include "atlas/frame.h"
 #include "base/memory.h"
@@ -32,5 +31,3 @@ void esk_capture_walk(struct esk_slice bytes, const struct esk_capture_visitor *
 void esk_capture_payload(struct esk_buffer *capture);
 /* Visits each request in a plain sequence of request frames. */
 void esk_capture_requests(struct esk_slice bytes, const struct esk_capture_visitor *visitor);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Extracts and pairs the requests and responses of one captured connection. */
-#ifndef ESK_ATLAS_EXCHANGE_PRIVATE_H
-#define ESK_ATLAS_EXCHANGE_PRIVATE_H
+#pragma once
 
 #include "atlas/capture.h"
 #include "atlas/pairs_private.h"
@@ -40,5 +39,3 @@ void eski_exchange_each(struct eski_capture *c, struct eski_stream *client,
                         struct eski_stream *server,
                         void (*show)(struct eski_capture *c, struct eski_stream *client,
                                      struct eski_stream *server, const struct eski_pair *pair));
-
-#endif

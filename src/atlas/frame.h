@@ -2,8 +2,7 @@
 /* Scans a complete input for the atlas, Esker's built-in reference and decoder of Kafka's wire
  * format. One visitor receives the message and its envelope: the frame size and header of a request
  * or response, or the prefix of a stored record. Bare batches have no envelope. Does no I/O. */
-#ifndef ESK_ATLAS_FRAME_H
-#define ESK_ATLAS_FRAME_H
+#pragma once
 
 #include "wire/kafka/scan.h"
 
@@ -38,5 +37,3 @@ void esk_atlas_input_resolve_version(struct esk_atlas_input *input);
 
 /* Writes a title such as "Fetch request v12", "OffsetCommitKey v0" or "RecordBatch v2". */
 void esk_atlas_input_title(const struct esk_atlas_input *input, char *text, size_t size);
-
-#endif

@@ -2,8 +2,7 @@
 /* Parses bytes in the forms that people paste: hex digits with or without separators, 0x or \x
  * notation, a C array or string, a dump from xxd, hexdump, od, tcpdump or Wireshark, or the atlas's
  * own byte layout. Does no I/O. */
-#ifndef ESK_ATLAS_HEX_H
-#define ESK_ATLAS_HEX_H
+#pragma once
 
 #include "base/memory.h"
 
@@ -24,5 +23,3 @@ bool esk_hex_is_text(struct esk_slice bytes);
  * position in `problem`. */
 bool esk_hex_read(struct esk_slice text, size_t limit_bytes, struct esk_buffer *output,
                   struct esk_hex_problem *problem);
-
-#endif

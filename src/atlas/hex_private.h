@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Declares the state and functions that the parsers of pasted hex share. */
-#ifndef ESK_ATLAS_HEX_PRIVATE_H
-#define ESK_ATLAS_HEX_PRIVATE_H
+#pragma once
 
 #include "atlas/hex.h"
 #include "base/hex.h"
@@ -35,5 +34,3 @@ bool eski_hex_read_dump(struct eski_hex *hex);
 /* Converts the output to a pcap file if its blocks are TCP packets or both sides of a
  * connection. */
 void eski_hex_make_capture(struct eski_hex *hex);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Encodes a Kafka message from the JSON that json_out.h prints. Unknown keys are rejected, and
  * missing keys get the defaults from the message definitions. */
-#ifndef ESK_ATLAS_JSON_IN_H
-#define ESK_ATLAS_JSON_IN_H
+#pragma once
 
 #include "atlas/frame.h"
 #include "base/memory.h"
@@ -22,5 +21,3 @@ bool eski_json_bytes(const struct esk_json_value *value, struct esk_arena *arena
 /* Encodes and appends the batches in {"batches":[…]}. Only v2 batches are supported. */
 enum esk_err eski_batches_from_json(const struct esk_json_value *body, struct esk_arena *arena,
                                     struct esk_buffer *output, struct esk_error *error);
-
-#endif

@@ -2,8 +2,7 @@
 /* Prints a message as one line of JSON in the format of Kafka's request log. To bound memory, the
  * input is scanned once to validate it, again to print it, and a third time if there are
  * warnings. */
-#ifndef ESK_ATLAS_JSON_OUT_H
-#define ESK_ATLAS_JSON_OUT_H
+#pragma once
 
 #include "atlas/frame.h"
 #include "atlas/sink.h"
@@ -22,5 +21,3 @@ void esk_atlas_json_problem(const struct esk_atlas_problem *problem, struct esk_
 
 /* Prints {"batches":[…]} for bare records that have already been validated. */
 void eski_json_batches(const struct esk_atlas_input *input, struct esk_atlas_sink *sink);
-
-#endif

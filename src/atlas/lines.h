@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements the machine-readable line protocol of `esk kafka decode --lines` and `esk kafka encode
  * --lines`. */
-#ifndef ESK_ATLAS_LINES_H
-#define ESK_ATLAS_LINES_H
+#pragma once
 
 #include "atlas/sink.h"
 #include "wire/json/document.h"
@@ -16,5 +15,3 @@ bool esk_atlas_decode_line(char *line, size_t size, struct esk_atlas_sink *sink)
  * succeeded. */
 bool esk_atlas_encode_line(char *line, size_t size, struct esk_json_document *document,
                            struct esk_atlas_sink *sink);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Extracts TCP segments from capture files. */
-#ifndef ESK_ATLAS_PACKET_PRIVATE_H
-#define ESK_ATLAS_PACKET_PRIVATE_H
+#pragma once
 
 #include "base/bytes.h"
 
@@ -28,5 +27,3 @@ struct eski_packet_visitor {
 bool eski_packets_are(struct esk_slice file);
 /* Visits each TCP segment in file order. */
 void eski_packets_each(struct esk_slice file, const struct eski_packet_visitor *visitor);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Prints the text parts of the atlas: an API's summary, introduction and byte layout, and the list
  * of all APIs. */
-#ifndef ESK_ATLAS_PAGE_H
-#define ESK_ATLAS_PAGE_H
+#pragma once
 
 #include "atlas/sink.h"
 #include "base/error.h"
@@ -49,5 +48,3 @@ void esk_atlas_releases(const struct esk_kafka_message *request, const char *sep
  * 4.0 removed. */
 void esk_atlas_list_json(bool removed, struct esk_atlas_sink *sink);
 void esk_atlas_list_text(bool removed, struct esk_atlas_sink *sink);
-
-#endif

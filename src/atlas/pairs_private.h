@@ -2,8 +2,7 @@
 /* A queue of a captured connection's pending requests, in the order in which they were sent. Kafka
  * responds in that order, so a response nearly always matches the oldest request. Some requests get
  * no response. */
-#ifndef ESK_ATLAS_PAIRS_PRIVATE_H
-#define ESK_ATLAS_PAIRS_PRIVATE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -52,5 +51,3 @@ void eski_pairs_answer(struct eski_pairs *pairs, struct eski_pair *pair,
                        const struct eski_captured_frame *response);
 /* Removes and returns the oldest pair. The queue must not be empty. */
 struct eski_pair eski_pairs_take(struct eski_pairs *pairs);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Formats the cells of one row of an object tree: a scanned node's name, type, value and
  * description. The text tree, the HTML site and the byte grid all use these functions. */
-#ifndef ESK_ATLAS_ROW_H
-#define ESK_ATLAS_ROW_H
+#pragma once
 
 #include "atlas/frame.h"
 #include "base/memory.h"
@@ -26,5 +25,3 @@ void esk_atlas_row_value(const struct esk_atlas_input *input,
 /* Returns the node's full description, or "". A generated description is stored in `scratch`. */
 const char *esk_atlas_row_about(const struct esk_atlas_input *input,
                                 const struct esk_kafka_scan_node *node, char scratch[64]);
-
-#endif

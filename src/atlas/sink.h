@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A buffered text output. The buffer is flushed to a file as it fills, so output of any length
  * needs bounded memory. Without a file, all output stays in the buffer. A sink has one owner. */
-#ifndef ESK_ATLAS_SINK_H
-#define ESK_ATLAS_SINK_H
+#pragma once
 
 #include "base/memory.h"
 
@@ -47,5 +46,3 @@ bool esk_atlas_uuid_parse(struct esk_slice text, uint8_t uuid[16]);
 /* Writes the shortest text that parses back to the same number. The text always has a decimal point
  * or an exponent. */
 void esk_atlas_real_text(double number, char text[32]);
-
-#endif

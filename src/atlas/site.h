@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Generates the atlas as a static site with an index and one page per API, readable without
  * JavaScript. */
-#ifndef ESK_ATLAS_SITE_H
-#define ESK_ATLAS_SITE_H
+#pragma once
 
 #include "atlas/sink.h"
 #include "base/error.h"
@@ -20,5 +19,3 @@ enum esk_err esk_atlas_export(const char *directory, bool removed, struct esk_er
  * Returns false and writes nothing for an unknown name. May run on any thread. The largest page has
  * several MB and takes on the order of 10 ms, so an event loop should use a helper thread. */
 bool esk_atlas_file(struct esk_slice name, struct esk_atlas_sink *sink, const char **content_type);
-
-#endif

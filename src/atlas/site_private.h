@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Declares the functions that generate the parts of the atlas site. */
-#ifndef ESK_ATLAS_SITE_PRIVATE_H
-#define ESK_ATLAS_SITE_PRIVATE_H
+#pragma once
 
 #include "atlas/frame.h"
 #include "atlas/page.h"
@@ -33,5 +32,3 @@ void eski_site_page(const struct esk_kafka_message *request,
  * version. */
 void eski_site_changes(const struct esk_kafka_message *message, int16_t version,
                        struct esk_atlas_sink *sink);
-
-#endif

@@ -2,8 +2,7 @@
 /* Generates the atlas's minimal example of a message: numbers are 0, booleans false, and strings
  * and bytes empty. Each array has one element, nullable structs are present, tagged fields are
  * omitted, and records are one empty batch of 61 bytes. May run on any thread. */
-#ifndef ESK_ATLAS_SMALLEST_H
-#define ESK_ATLAS_SMALLEST_H
+#pragma once
 
 #include "base/memory.h"
 #include "wire/kafka/schema.h"
@@ -13,5 +12,3 @@
  * version of the message. */
 void esk_atlas_smallest(const struct esk_kafka_message *message, int16_t version,
                         struct esk_buffer *output);
-
-#endif

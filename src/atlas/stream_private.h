@@ -2,8 +2,7 @@
 /* Reassembles the TCP connections of a capture into the captured bytes of each direction. It needs
  * 16 bytes per segment; the payload stays in the file. A "run" is a range of a stream that was
  * captured without a gap. */
-#ifndef ESK_ATLAS_STREAM_PRIVATE_H
-#define ESK_ATLAS_STREAM_PRIVATE_H
+#pragma once
 
 #include "atlas/packet_private.h"
 #include "base/list.h"
@@ -67,5 +66,3 @@ bool eski_stream_is_segment(struct eski_stream *stream, uint64_t position);
 /* Returns a captured byte's offset in the file, which orders the bytes of both directions in
  * time. */
 uint64_t eski_stream_file_position(struct eski_stream *stream, uint64_t position);
-
-#endif

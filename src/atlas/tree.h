@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Prints a message as an object tree with five columns and one row per value, with children below
  * their parent. */
-#ifndef ESK_ATLAS_TREE_H
-#define ESK_ATLAS_TREE_H
+#pragma once
 
 #include "atlas/frame.h"
 #include "atlas/sink.h"
@@ -17,5 +16,3 @@ bool esk_atlas_tree(const struct esk_atlas_input *input, size_t value_chars_max,
  * Returns the number of lines. */
 size_t esk_atlas_warnings(const struct esk_atlas_input *input, const char *prefix,
                           struct esk_atlas_sink *sink);
-
-#endif

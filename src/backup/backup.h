@@ -10,8 +10,7 @@
  * files are listed. A file that the backup has not read yet is hard-linked into backup.tmp before
  * it is renamed or removed, and an unread block is copied before it is overwritten or truncated. If
  * that fails, the backup fails and the broker's change proceeds. */
-#ifndef ESK_BACKUP_BACKUP_H
-#define ESK_BACKUP_BACKUP_H
+#pragma once
 
 #include "base/memory.h"
 #include "platform/disk_scheduler.h"
@@ -73,5 +72,3 @@ static inline void esk_backup_read(struct esk_backup *backup) {
 static inline void esk_backup_destroy(struct esk_backup *backup) {
     backup->destroy(backup);
 }
-
-#endif

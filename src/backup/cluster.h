@@ -2,8 +2,7 @@
 /* Writes the frames that surround the nodes' parts in a cluster backup
  * (docs/reference/file-formats.md). Each call appends to backup->bytes and continues
  * backup->checksum. No call blocks. */
-#ifndef ESK_BACKUP_CLUSTER_H
-#define ESK_BACKUP_CLUSTER_H
+#pragma once
 
 #include "backup/backup.h"
 #include "wire/backup/archive.h"
@@ -24,5 +23,3 @@ size_t esk_backup_put_offsets(struct esk_backup *backup, uint64_t group_id,
                               struct esk_slice snapshot, size_t position);
 /* Appends the end frame and sets is_whole. */
 void esk_backup_put_end(struct esk_backup *backup);
-
-#endif

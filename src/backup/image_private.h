@@ -3,8 +3,7 @@
  * order. Taking it only lists the files. For entry N, backup.tmp/N is a hard link that is made
  * before the file loses its name, and backup.tmp/N.old holds the preserved blocks at their original
  * positions. All calls block. */
-#ifndef ESK_BACKUP_IMAGE_PRIVATE_H
-#define ESK_BACKUP_IMAGE_PRIVATE_H
+#pragma once
 
 #include "backup/backup.h"
 #include "platform/platform.h"
@@ -79,5 +78,3 @@ uint8_t *eski_block_create(void);
  * last block. Fails if preserving any block of the image has failed. */
 enum esk_err eski_image_read(struct eski_image *image, struct eski_image_entry *entry,
                              uint8_t *block, size_t *size, struct esk_error *error);
-
-#endif

@@ -3,8 +3,7 @@
  * move to the data directory once all are verified and synced. The empty restore.tmp then keeps
  * brokers from serving the folder until the restore is finished. The calls block, and run on the
  * main thread. */
-#ifndef ESK_BACKUP_UNPACK_H
-#define ESK_BACKUP_UNPACK_H
+#pragma once
 
 #include "base/memory.h"
 #include "platform/platform.h"
@@ -22,5 +21,3 @@ enum esk_err esk_backup_finish_restore(struct esk_platform *platform, const char
                                        struct esk_error *error);
 /* Returns ESK_ERR_CONFLICT if the folder has an unfinished restore. */
 enum esk_err esk_backup_check_unpacked(const char *data_folder, struct esk_error *error);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The backup service: a wrapper platform that intercepts the broker's file changes, and the running
  * backup's copy-on-write image, which it protects from those changes. */
-#ifndef ESK_BACKUP_WATCH_PRIVATE_H
-#define ESK_BACKUP_WATCH_PRIVATE_H
+#pragma once
 
 #include "backup/backup.h"
 #include "backup/image_private.h"
@@ -21,5 +20,3 @@ struct esk_backups {
 };
 
 extern const struct esk_platform_ops eski_watch_ops;
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Splits a network address into its host and its port. Does no I/O, and any thread may call it. */
-#ifndef ESK_BASE_ADDRESS_H
-#define ESK_BASE_ADDRESS_H
+#pragma once
 
 #include "base/bytes.h"
 
@@ -28,5 +27,3 @@ static inline struct esk_address esk_address_of(const char *text) {
 static inline const char *esk_address_without_host(const char *text) {
     return text + esk_address_of(text).written.size;
 }
-
-#endif

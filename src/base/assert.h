@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Assertions, which catch bugs in Esker and stay enabled in release builds. External input is never
  * asserted: invalid input produces an error. */
-#ifndef ESK_BASE_ASSERT_H
-#define ESK_BASE_ASSERT_H
+#pragma once
 
 #include <stddef.h>
 
@@ -19,5 +18,3 @@ extern void (*esk_abort_writer)(const char *line, size_t size);
 
 /* Writes the formatted message through esk_abort_writer and aborts. Any thread may call it. */
 void esk_abort(const char *format, ...) __attribute__((noreturn, format(printf, 1, 2)));
-
-#endif

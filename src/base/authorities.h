@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the system's certificate authorities. The tarball and the wheel bring Debian's GnuTLS and
  * libcurl to other distributions, and these libraries know only Debian's file. */
-#ifndef ESK_BASE_AUTHORITIES_H
-#define ESK_BASE_AUTHORITIES_H
+#pragma once
 
 /* Returns the PEM file to trust, or NULL if the libraries' default applies. Blocks briefly. */
 const char *esk_authorities_fallback(void);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sixteen bytes that are compared at once. gcc and clang compile the operators of this type to SSE2
  * or NEON, which every x86-64 or arm64 processor has. */
-#ifndef ESK_BASE_BYTE_VECTOR_H
-#define ESK_BASE_BYTE_VECTOR_H
+#pragma once
 
 #include <endian.h>
 #include <stdint.h>
@@ -40,5 +39,3 @@ static inline uint32_t esk_vector_bits(esk_byte_vector vector) {
 #endif
 }
 #define ESK_VECTOR_HITS(comparison) esk_vector_bits((esk_byte_vector)(comparison))
-
-#endif

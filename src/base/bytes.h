@@ -3,8 +3,7 @@
  * overrun, every read returns 0 and every write does nothing, so a decoder needs to check `failed`
  * only once, at the end. Integers are big-endian unless a name says otherwise. Cursors are not
  * thread-safe and do not own the bytes. */
-#ifndef ESK_BASE_BYTES_H
-#define ESK_BASE_BYTES_H
+#pragma once
 
 #include <endian.h>
 #include <stdbool.h>
@@ -165,5 +164,3 @@ static inline void esk_prefetch_heads(const uint8_t *start, const uint8_t *end) 
         __builtin_prefetch((const void *)(third + 64));
     }
 }
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Pure functions that the programs' command lines share: parsing numbers with units, suggesting
  * corrections for mistyped words, and formatting help text. */
-#ifndef ESK_BASE_COMMAND_LINE_H
-#define ESK_BASE_COMMAND_LINE_H
+#pragma once
 
 #include "base/memory.h"
 
@@ -44,5 +43,3 @@ struct esk_help_description {
  * position in `out` of the start of the current line, which already holds the option's name. */
 void esk_help_description(struct esk_buffer *out, size_t line, size_t indent, size_t width,
                           const struct esk_help_description *meaning);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Recognises a compressed file by its first bytes, so that an error can suggest a remedy. */
-#ifndef ESK_BASE_COMPRESSION_MAGIC_H
-#define ESK_BASE_COMPRESSION_MAGIC_H
+#pragma once
 
 #include "base/bytes.h"
 
@@ -18,5 +17,3 @@ static inline const char *esk_compression_detect(struct esk_slice beginning) {
     }
     return memcmp(beginning.data, "\x28\xb5\x2f\xfd", 4) == 0 ? "zstd" : NULL;
 }
-
-#endif

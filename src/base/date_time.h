@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads dates and times in the forms of ISO 8601. Any thread may call it. */
-#ifndef ESK_BASE_DATE_TIME_H
-#define ESK_BASE_DATE_TIME_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -16,5 +15,3 @@ struct esk_date_time {
  * this machine's zone if `is_local`. Returns false for other texts, and for days that a month
  * lacks. */
 bool esk_date_time_read(const char *text, bool is_local, struct esk_date_time *time);
-
-#endif

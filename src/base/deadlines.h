@@ -2,8 +2,7 @@
 /* An intrusive min-heap of deadlines. Equal deadlines are popped in the order in which they were
  * pushed, so the firing order is deterministic. The heap is not thread-safe and reads no clock: the
  * caller passes the current time. */
-#ifndef ESK_BASE_DEADLINES_H
-#define ESK_BASE_DEADLINES_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -44,5 +43,3 @@ struct esk_deadline *esk_deadlines_at(const struct esk_deadlines *deadlines, siz
 /* Removes and returns the earliest deadline if it is due at or before now_ns, and otherwise returns
  * NULL. With a now_ns of UINT64_MAX, every deadline is due. */
 struct esk_deadline *esk_deadlines_pop(struct esk_deadlines *deadlines, uint64_t now_ns);
-
-#endif

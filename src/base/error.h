@@ -2,8 +2,7 @@
 /* An error code with a message, to which callers add context as the error propagates. The codes
  * (enum esk_err, with ESK_OK == 0) are generated from definitions/errors.toml into
  * base/errors.h. */
-#ifndef ESK_BASE_ERROR_H
-#define ESK_BASE_ERROR_H
+#pragma once
 
 #include "base/errors.h"
 
@@ -36,5 +35,3 @@ void esk_wrap(struct esk_error *error, const char *format, ...)
  * - ENOENT gives ESK_ERR_NOT_FOUND.
  * - EIO and unknown values give ESK_ERR_IO. */
 enum esk_err esk_err_from_errno(int number);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Checksums and hashes. The functions are pure, and any thread may call them. */
-#ifndef ESK_BASE_HASH_H
-#define ESK_BASE_HASH_H
+#pragma once
 
 #include "base/bytes.h"
 
@@ -23,5 +22,3 @@ struct esk_hash128 esk_hash128(const void *bytes, size_t size, uint64_t seed);
 uint32_t esk_fnv1a32(const void *bytes, size_t size);
 /* Returns the murmur2 hash with the seed 0x9747b28c, as Kafka's Java client computes it. */
 uint32_t esk_murmur2(const void *bytes, size_t size);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads hexadecimal digits of either case. Any thread may call these functions. */
-#ifndef ESK_BASE_HEX_H
-#define ESK_BASE_HEX_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -24,5 +23,3 @@ static inline int32_t esk_hex_number(const void *text, size_t count) {
     }
     return number;
 }
-
-#endif

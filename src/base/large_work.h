@@ -6,8 +6,7 @@
  * A thread holds at most one turn, and only computes while it holds it, so every wait ends. The
  * turn ends with the worker's job. Threads that are no workers never wait, and neither does any
  * thread before esk_large_work_configure. */
-#ifndef ESK_BASE_LARGE_WORK_H
-#define ESK_BASE_LARGE_WORK_H
+#pragma once
 
 #include <stddef.h>
 
@@ -29,5 +28,3 @@ size_t esk_large_work_allowance(void);
 void esk_large_work_begin(size_t bytes);
 /* Ends the calling thread's turn, if it has one. The thread must have freed the memory. */
 void esk_large_work_end(void);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* An intrusive, circular, doubly linked list whose head is also an esk_link. It is not
  * thread-safe. */
-#ifndef ESK_BASE_LIST_H
-#define ESK_BASE_LIST_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -48,5 +47,3 @@ static inline void esk_list_remove(struct esk_link *link) {
 static inline struct esk_link *esk_list_first(const struct esk_link *head) {
     return head->next == head ? NULL : head->next;
 }
-
-#endif

@@ -3,8 +3,7 @@
  * keys are copied. Values are borrowed and must not be NULL. The maps are not thread-safe.
  * Iteration order is unspecified but deterministic: the seed is 0, so the order depends only on the
  * operations performed. */
-#ifndef ESK_BASE_MAP_H
-#define ESK_BASE_MAP_H
+#pragma once
 
 #include "base/bytes.h"
 
@@ -39,5 +38,3 @@ void *esk_u64_map_get(const struct esk_u64_map *map, uint64_t key);
 void *esk_u64_map_put(struct esk_u64_map *map, uint64_t key, void *value);
 void *esk_u64_map_remove(struct esk_u64_map *map, uint64_t key);
 bool esk_u64_map_next(const struct esk_u64_map *map, size_t *position, uint64_t *key, void **value);
-
-#endif

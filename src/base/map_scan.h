@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Incremental iteration over a map that may change between the steps. */
-#ifndef ESK_BASE_MAP_SCAN_H
-#define ESK_BASE_MAP_SCAN_H
+#pragma once
 
 #include "base/map.h"
 
@@ -10,5 +9,3 @@
  * visited exactly once, even if the map is resized. `visit` must not change the map. */
 bool esk_map_scan(const struct esk_map *map, uint64_t *cursor,
                   void (*visit)(void *context, void *value), void *context);
-
-#endif

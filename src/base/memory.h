@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Allocation that never returns NULL, arenas, growable buffers and reference-counted blocks. The
  * caller must bound any size that comes from external input. */
-#ifndef ESK_BASE_MEMORY_H
-#define ESK_BASE_MEMORY_H
+#pragma once
 
 #include "base/bytes.h"
 #include "base/poison.h"
@@ -116,5 +115,3 @@ struct esk_block *esk_block_grow(struct esk_block *block, uint32_t capacity)
 struct esk_block *esk_block_copy(struct esk_slice bytes);
 struct esk_block *esk_block_retain(struct esk_block *block);
 void esk_block_release(struct esk_block *block); /* Does nothing for NULL. */
-
-#endif

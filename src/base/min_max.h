@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The smaller and the larger of two numbers, in the type that C's arithmetic gives the pair. Each
  * argument is evaluated once. The macros can be nested, but are not constant expressions. */
-#ifndef ESK_BASE_MIN_MAX_H
-#define ESK_BASE_MIN_MAX_H
+#pragma once
 
 #define ESK_MIN(a, b) ESKI_CHOOSE(a, <, b, __COUNTER__)
 #define ESK_MAX(a, b) ESKI_CHOOSE(a, >, b, __COUNTER__)
@@ -14,5 +13,3 @@
         __typeof__((a) + (b)) one_##number = (a), other_##number = (b);                            \
         one_##number comparison other_##number ? one_##number : other_##number;                    \
     })
-
-#endif

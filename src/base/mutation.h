@@ -6,8 +6,7 @@
  * tests/sim/mutation.c.
  *
  *     if (ESK_MUTATED(NO_CRC_CHECK) || crc == stored) ...      ESK_REACHED(JOURNAL_CUT); */
-#ifndef ESK_BASE_MUTATION_H
-#define ESK_BASE_MUTATION_H
+#pragma once
 
 /* Each row has a mutation's name and the incorrect behaviour that the mutation enables. */
 #define ESK_MUTATION_TABLE(X)                                                                      \
@@ -171,6 +170,4 @@ extern unsigned esk_reached_count[ESK_REACHED_COUNT];
 #else
 #define ESK_MUTATED(name) (0)
 #define ESK_REACHED(name) ((void)0)
-#endif
-
 #endif

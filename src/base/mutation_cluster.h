@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The mutations and coverage counters (see base/mutation.h) that need several replicas. */
-#ifndef ESK_BASE_MUTATION_CLUSTER_H
-#define ESK_BASE_MUTATION_CLUSTER_H
+#pragma once
 
 /* The consensus scenario, which runs Raft groups on their own, detects these mutations. */
 #define ESK_GROUP_MUTATION_TABLE(X)                                                                \
@@ -180,5 +179,3 @@
     X(ENTRIES_REPLACED, "a follower replaces entries with those of a new leader")                  \
     X(JOINT_CONFIGURATION, "a leader enters a joint configuration")                                \
     X(GROUP_GETS_PEERS, "a single replica gains peers and switches to raft-rs")
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The mutations and coverage counters (see base/mutation.h) of the tiered storage scenario. */
-#ifndef ESK_BASE_MUTATION_TIER_H
-#define ESK_BASE_MUTATION_TIER_H
+#pragma once
 
 #define ESK_TIER_MUTATION_TABLE(X)                                                                 \
     X(TIER_SWEPT_ONCE, "an orphaned upload is deleted only once instead of twice")                 \
@@ -32,5 +31,3 @@
     X(TIER_TOPIC_CLEARED, "a listing shows that a deleted topic has no objects left")              \
     X(TIER_CONTESTED, "another broker's claim is found")                                           \
     X(TIER_RESTORED, "a partition starts from a restored manifest")
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tells the address sanitizer which parts of an allocation have not been handed out, so that it
  * reports an access to them. In other builds, these functions compile to nothing. */
-#ifndef ESK_BASE_POISON_H
-#define ESK_BASE_POISON_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -31,5 +30,3 @@
 static inline bool esk_may_pool(size_t count, size_t count_max) {
     return !ESK_HAS_ADDRESS_SANITIZER && count < count_max;
 }
-
-#endif

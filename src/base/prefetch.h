@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Many thousands of topics or groups do not fit into the processor's cache. A pass over them asks
  * for their memory some items ahead, so that it does not wait for each in turn. */
-#ifndef ESK_BASE_PREFETCH_H
-#define ESK_BASE_PREFETCH_H
+#pragma once
 
 #include <stddef.h>
 
@@ -17,5 +16,3 @@ static inline void esk_prefetch(const void *data, size_t size) {
         __builtin_prefetch((const char *)data + size - 1);
     }
 }
-
-#endif

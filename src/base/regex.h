@@ -5,8 +5,7 @@
  *
  * PCRE2 cannot serve here. It accepts patterns that Kafka refuses, such as a++ and (?!a), and under
  * a limit on its work it gives up on names that match, as with .*a.*a.*a.*[xy]|a+. */
-#ifndef ESK_BASE_REGEX_H
-#define ESK_BASE_REGEX_H
+#pragma once
 
 #include "base/bytes.h"
 #include "base/error.h"
@@ -25,5 +24,3 @@ enum esk_err esk_regex_compile(struct esk_slice text, struct esk_regex **regex,
 void esk_regex_destroy(struct esk_regex *regex); /* Accepts NULL. */
 /* Returns whether the whole name matches. */
 bool esk_regex_matches(const struct esk_regex *regex, struct esk_slice name);
-
-#endif

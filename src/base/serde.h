@@ -7,8 +7,7 @@
  *         ESK_SERDE(serde, point->x);
  *         esk_serde_bytes(serde, &point->label);
  *     } */
-#ifndef ESK_BASE_SERDE_H
-#define ESK_BASE_SERDE_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -56,5 +55,3 @@ void *esk_serde_allocate(struct esk_serde *serde, size_t count, size_t size);
          ? (void)((count) = (__typeof__(count))esk_serde_count(serde, 0),                          \
                   (items) = esk_serde_allocate(serde, count, sizeof(*(items))))                    \
          : (void)esk_serde_count(serde, count))
-
-#endif

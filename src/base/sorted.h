@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Keeps a short array of numbers in ascending order, for medians. */
-#ifndef ESK_BASE_SORTED_H
-#define ESK_BASE_SORTED_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -13,5 +12,3 @@ static inline void esk_sorted_insert(uint32_t *sorted, size_t count, uint32_t nu
     }
     sorted[count] = number;
 }
-
-#endif

@@ -2,8 +2,7 @@
 /* Keeps the names of a collection in the order of strcmp, so that a listing need not sort them. The
  * names are distinct and borrowed; each is usually the last member of the struct that it names. The
  * functions are not thread-safe, including those that only read. */
-#ifndef ESK_BASE_SORTED_NAMES_H
-#define ESK_BASE_SORTED_NAMES_H
+#pragma once
 
 #include <stddef.h>
 
@@ -20,5 +19,3 @@ void esk_sorted_names_remove(struct esk_sorted_names *names, const char *name); 
 /* Returns the index of the first item that is greater than `name`, or `count` if there is none. All
  * items are then in order, until the next is added. */
 size_t esk_sorted_names_after(struct esk_sorted_names *names, const char *name);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads text files as editors save them: with or without a byte order mark, and with lines that
  * end in LF, CR LF or CR. Does no I/O, and any thread may call it. */
-#ifndef ESK_BASE_TEXT_FILE_H
-#define ESK_BASE_TEXT_FILE_H
+#pragma once
 
 #include "base/bytes.h"
 
@@ -65,5 +64,3 @@ char *esk_text_lines_next(struct esk_text_lines *lines);
 /* Splits a line of esk_text_lines_next at its first '='. `line` becomes the name, and the result
  * is the value; both are trimmed. Returns NULL and changes nothing if the line has no '='. */
 char *esk_text_lines_value(const struct esk_text_lines *lines, char *line);
-
-#endif

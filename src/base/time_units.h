@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Factors between units of time. The nanosecond factors are unsigned, like the monotonic clock. The
  * millisecond factors are signed, like the wall clock and record timestamps. */
-#ifndef ESK_BASE_TIME_UNITS_H
-#define ESK_BASE_TIME_UNITS_H
+#pragma once
 
 #include <stdint.h>
 
@@ -15,5 +14,3 @@
 #define ESK_MS_PER_MINUTE INT64_C(60000)
 #define ESK_MS_PER_HOUR (60 * ESK_MS_PER_MINUTE)
 #define ESK_MS_PER_DAY (24 * ESK_MS_PER_HOUR)
-
-#endif

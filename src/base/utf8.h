@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads and writes UTF-8 (RFC 3629) with libunistring. Surrogates, overlong encodings and values
  * above U+10FFFF are malformed. Any thread may call these functions. */
-#ifndef ESK_BASE_UTF8_H
-#define ESK_BASE_UTF8_H
+#pragma once
 
 #include "base/memory.h"
 
@@ -18,5 +17,3 @@ size_t esk_utf8_from_latin1(struct esk_slice text, uint8_t *out);
 /* Converts UTF-8 to at most text.size bytes of ISO-8859-1, and sets *size to their number. Returns
  * false if the text is malformed or has a character above U+00FF. */
 bool esk_utf8_to_latin1(struct esk_slice text, uint8_t *out, size_t *size);
-
-#endif

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The identity of this build. The build system defines ESK_VERSION from the file VERSION. */
-#ifndef ESK_BASE_VERSION_H
-#define ESK_BASE_VERSION_H
+#pragma once
 
 /* The first 12 digits of the Git commit, or "unknown". */
 extern const char esk_git_commit[];
-
-#endif

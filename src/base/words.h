@@ -2,8 +2,7 @@
 /* Splits a command line into options and operands with getopt_long, in their order. Unlike there,
  * an option's name cannot be abbreviated, so that a new option never breaks a script. getopt_long
  * has global state: a process reads one command line at a time. */
-#ifndef ESK_BASE_WORDS_H
-#define ESK_BASE_WORDS_H
+#pragma once
 
 #include "base/memory.h"
 
@@ -45,5 +44,3 @@ bool esk_words_next(struct esk_words *words, struct esk_word *word);
 /* Takes the next word as an optional value. Returns NULL if there is none, or if it begins with
  * `prefix`. */
 const char *esk_words_take_unless(struct esk_words *words, const char *prefix);
-
-#endif

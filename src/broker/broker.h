@@ -10,8 +10,7 @@
  * server logs those texts and sends the client an id instead.
  *
  * API keys, group members, schemas and the like have their own headers in the subfolders. */
-#ifndef ESK_BROKER_BROKER_H
-#define ESK_BROKER_BROKER_H
+#pragma once
 
 #include "broker/consume/consume.h"
 #include "broker/core/memory.h"
@@ -21,5 +20,3 @@
 #include "broker/produce/produce.h"
 #include "broker/report/scrape.h"
 #include "broker/topics/topics.h"
-
-#endif

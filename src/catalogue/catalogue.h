@@ -4,8 +4,7 @@
  * codec come from definitions/entries.toml. Group 0's shard applies the committed entries, and
  * every other shard has a copy that receives the same changes by mail. Each copy is used by one
  * thread only, so reads are plain lookups. */
-#ifndef ESK_CATALOGUE_CATALOGUE_H
-#define ESK_CATALOGUE_CATALOGUE_H
+#pragma once
 
 #include "base/map.h"
 #include "base/sorted_names.h"
@@ -204,5 +203,3 @@ struct esk_catalogue_change esk_catalogue_creation(const struct esk_topic *topic
 
 /* Encodes a change as an entry's payload. The caller owns the block. */
 struct esk_block *esk_catalogue_payload(const struct esk_catalogue_change *change);
-
-#endif

@@ -2,8 +2,7 @@
 /* Idempotent producers in the catalogue: their names, numeric ids and owners. Numeric ids come from
  * blocks, and each block is committed as an entry before any of its ids is used. No id is ever
  * assigned twice. Each copy is used by one thread only. */
-#ifndef ESK_CATALOGUE_PRODUCERS_H
-#define ESK_CATALOGUE_PRODUCERS_H
+#pragma once
 
 #include "base/list.h"
 #include "base/map.h"
@@ -55,5 +54,3 @@ struct esk_producer *esk_producer_find(const struct esk_producers *producers,
                                        struct esk_slice name);
 struct esk_producer *esk_producer_by_id(const struct esk_producers *producers, uint64_t id);
 size_t esk_producers_owned(const struct esk_producers *producers, uint64_t owner);
-
-#endif

@@ -2,8 +2,7 @@
 /* The catalogue's state of tiered storage: the cluster's claims on the bucket, the cluster uuids
  * under which its objects are named, and the topics that have objects. Each copy is used by one
  * thread only. */
-#ifndef ESK_CATALOGUE_TIER_STATE_H
-#define ESK_CATALOGUE_TIER_STATE_H
+#pragma once
 
 #include "base/memory.h"
 #include "model/entries.h"
@@ -63,5 +62,3 @@ enum esk_err esk_tier_state_apply(struct esk_tier_state *tier_state,
                                   struct esk_error *error);
 void esk_tier_state_snapshot(const struct esk_tier_state *tier_state,
                              void (*emit)(void *context, struct esk_slice payload), void *context);
-
-#endif

@@ -5,8 +5,7 @@
  * A channel starts closed. Call eski_channel_begin for each address of a target, then
  * eski_channel_step until the channel is ready or has failed, then read and write, and finally call
  * eski_channel_close. A failure closes the channel and leaves a code and message in `error`. */
-#ifndef ESK_CLIENT_CHANNEL_H
-#define ESK_CLIENT_CHANNEL_H
+#pragma once
 
 #include "base/memory.h"
 #include <esker/client.h>
@@ -95,5 +94,3 @@ ssize_t eski_channel_write(struct eski_channel *channel, const struct iovec *par
 /* Sends TLS records that eski_channel_write left buffered. Returns false if the channel failed and
  * is now closed. */
 bool eski_channel_flush(struct eski_channel *channel);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Internals of the blocking client that the group consumer uses. */
-#ifndef ESK_CLIENT_CLIENT_PRIVATE_H
-#define ESK_CLIENT_CLIENT_PRIVATE_H
+#pragma once
 
 #include "client/pipeline_private.h"
 
@@ -30,5 +29,3 @@ void eski_client_keep_answer(struct esk_client *client, struct esk_buffer *kept)
 /* Sets and returns ESK_CLIENT_PROTOCOL for a reply that is well-formed but has impossible
  * contents. */
 enum esk_client_code eski_client_protocol_error(struct esk_client_error *error, const char *what);
-
-#endif

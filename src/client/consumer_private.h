@@ -2,8 +2,7 @@
 /* A consumer group member built on the blocking client. membership.c maintains the assigned
  * partitions and consumer.c reads them. A partition's position advances only when a poll returns
  * the records before that position. */
-#ifndef ESK_CLIENT_CONSUMER_PRIVATE_H
-#define ESK_CLIENT_CONSUMER_PRIVATE_H
+#pragma once
 
 #include "client/client_private.h"
 
@@ -65,5 +64,3 @@ bool eski_consumer_release(struct esk_consumer *consumer, bool releases_all);
 /* Returns ESK_CLIENT_REVOKED if has_lost is set. */
 enum esk_client_code eski_consumer_check_loss(const struct esk_consumer *consumer,
                                               struct esk_client_error *error);
-
-#endif

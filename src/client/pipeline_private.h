@@ -6,8 +6,7 @@
  * its callback runs. A lost connection or a transient error returns a sent request to the queued
  * state at its old position. `unsent` is therefore always the first queued request in the list, and
  * no later request is in the sent state, except while `is_draining` is set. */
-#ifndef ESK_CLIENT_PIPELINE_PRIVATE_H
-#define ESK_CLIENT_PIPELINE_PRIVATE_H
+#pragma once
 
 #include "base/list.h"
 #include "client/channel.h"
@@ -223,5 +222,3 @@ void eski_pipeline_sleep(struct esk_pipeline *pipeline, uint64_t until_ns);
 
 /* Returns the client error code for a broker's error message (answer.c). Has no side effects. */
 enum esk_client_code eski_code_of_error(struct esk_slice text);
-
-#endif

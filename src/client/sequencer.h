@@ -5,8 +5,7 @@
  * A broker accepts any first sequence from a producer that is new to a partition. Nothing may
  * therefore be sent to a partition after sequence 0 until that is acknowledged: if the first
  * request were rejected, a later request would be written ahead of it. */
-#ifndef ESK_CLIENT_SEQUENCER_H
-#define ESK_CLIENT_SEQUENCER_H
+#pragma once
 
 #include "base/bytes.h"
 
@@ -55,5 +54,3 @@ bool eski_topic_may_send(const struct eski_topic *topic, const uint8_t *frame, s
  * header, be uncompressed, and already hold an id of the same length. */
 void eski_sequencer_assign(struct eski_sequencer *sequencer, struct eski_topic *topic,
                            uint8_t *frame, size_t frame_size);
-
-#endif

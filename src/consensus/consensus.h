@@ -12,8 +12,7 @@
  *
  * The only replica of a group costs a few counters; raft-rs runs from the first configuration
  * change on. docs/internals/replication.md has the rules. Not thread-safe. */
-#ifndef ESK_CONSENSUS_CONSENSUS_H
-#define ESK_CONSENSUS_CONSENSUS_H
+#pragma once
 
 #include "base/error.h"
 #include "consensus/message.h"
@@ -187,5 +186,3 @@ uint32_t esk_raft_group_leader(const struct esk_raft_group *group); /* The leade
 uint64_t esk_raft_group_term(const struct esk_raft_group *group);
 uint64_t esk_raft_group_last_index(const struct esk_raft_group *group);
 uint64_t esk_raft_group_commit_index(const struct esk_raft_group *group);
-
-#endif

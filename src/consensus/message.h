@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Encodes the Raft messages between a group's replicas (docs/internals/protocol-peers.md).
  * Entries and snapshot files are sent alongside, framed by the caller. The functions are pure. */
-#ifndef ESK_CONSENSUS_MESSAGE_H
-#define ESK_CONSENSUS_MESSAGE_H
+#pragma once
 
 #include "model/raft_group_state.h"
 
@@ -57,5 +56,3 @@ void esk_raft_snapshot_metadata_write(struct esk_writer *writer,
                                       const struct esk_raft_snapshot_metadata *snapshot);
 void esk_raft_snapshot_metadata_read(struct esk_reader *reader,
                                      struct esk_raft_snapshot_metadata *snapshot);
-
-#endif

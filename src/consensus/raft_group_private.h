@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A replica's internal state: its log indexes, which suffice for the only member of a group, and
  * the additional state for a group with several members. */
-#ifndef ESK_CONSENSUS_RAFT_GROUP_PRIVATE_H
-#define ESK_CONSENSUS_RAFT_GROUP_PRIVATE_H
+#pragma once
 
 #include "consensus/raft_private.h"
 
@@ -95,5 +94,3 @@ void eski_outbox_add(void *peers, const struct esk_raft_message *message);
  * that must complete before the message is sent. */
 void eski_outbox_hold(struct esk_raft_group *group);
 void eski_outbox_shrink(struct eski_raft_peers *peers);
-
-#endif

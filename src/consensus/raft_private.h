@@ -2,8 +2,7 @@
 /* The four-function interface to raft-rs; raft/src/interface.rs mirrors the structs. raft-rs
  * decides who leads and what is committed. The C side decides when a message may be sent and when
  * an entry may be applied. */
-#ifndef ESK_CONSENSUS_RAFT_PRIVATE_H
-#define ESK_CONSENSUS_RAFT_PRIVATE_H
+#pragma once
 
 #include "consensus/consensus.h"
 
@@ -74,5 +73,3 @@ _Static_assert(sizeof(struct esk_raft_message) == 88, "see interface.rs");
 _Static_assert(offsetof(struct esk_entry, payload) + sizeof(struct esk_slice) ==
                    sizeof(struct esk_entry),
                "see interface.rs");
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The program's part in telling a copy of a data directory from its original. */
-#ifndef ESK_ESKER_COPIES_H
-#define ESK_ESKER_COPIES_H
+#pragma once
 
 #include "broker/lifecycle/start.h"
 #include "esker/options.h"
@@ -12,5 +11,3 @@ enum esk_err esk_declare_and_start(const struct esk_options *given,
                                    struct esk_broker_options *options,
                                    struct esk_tier_options *tier, struct esk_broker **broker,
                                    struct esk_error *error);
-
-#endif

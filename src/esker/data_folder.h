@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Opens the data directory for this process, before any file in it is used. For the main thread. */
-#ifndef ESK_ESKER_DATA_FOLDER_H
-#define ESK_ESKER_DATA_FOLDER_H
+#pragma once
 
 #include "observe/log.h"
 #include "platform/platform.h"
@@ -15,5 +14,3 @@
  * process continues as the owner of the data, so that this user can open the new files. */
 enum esk_err esk_data_folder_open(struct esk_platform *platform, const char *path, bool is_offline,
                                   const struct esk_log *log, struct esk_error *error);
-
-#endif

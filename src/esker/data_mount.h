@@ -3,8 +3,7 @@
  * directory esker-service has the file `data-mount`, whose two lines name the mount point and the
  * data directory of the last start on a file system of its own. Without that state directory in
  * STATE_DIRECTORY, these functions have no effect. They block, and are for the main thread. */
-#ifndef ESK_ESKER_DATA_MOUNT_H
-#define ESK_ESKER_DATA_MOUNT_H
+#pragma once
 
 #include "observe/log.h"
 #include "platform/platform.h"
@@ -18,5 +17,3 @@ enum esk_err esk_data_mount_check(struct esk_platform *platform, const char *dat
  * root's nor that of the state directory. A failure is only logged. */
 void esk_data_mount_remember(struct esk_platform *platform, const char *data_folder,
                              const struct esk_log *log);
-
-#endif

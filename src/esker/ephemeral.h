@@ -2,8 +2,7 @@
 /* The temporary data directory of --ephemeral. A child process waits for the broker's end and then
  * removes the directory, so that a crash or SIGKILL leaves nothing either. The functions are for
  * the main thread, and do nothing without --ephemeral. */
-#ifndef ESK_ESKER_EPHEMERAL_H
-#define ESK_ESKER_EPHEMERAL_H
+#pragma once
 
 #include "esker/options.h"
 
@@ -23,5 +22,3 @@ enum esk_err esk_ephemeral_init(struct esk_ephemeral *ephemeral, struct esk_opti
                                 struct esk_error *error);
 /* Blocks until the directory is removed. */
 void esk_ephemeral_fini(struct esk_ephemeral *ephemeral);
-
-#endif

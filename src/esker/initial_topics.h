@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The topics of --topic. A list has items NAME[:PARTITIONS[:POLICY]], separated by commas.
  * A space alone is refused, because "orders 3" would otherwise name two topics. */
-#ifndef ESK_ESKER_INITIAL_TOPICS_H
-#define ESK_ESKER_INITIAL_TOPICS_H
+#pragma once
 
 #include "base/error.h"
 
@@ -19,5 +18,3 @@ enum esk_err esk_initial_topics_check(const char *list, struct esk_error *error)
  * a stop is requested, and otherwise the errors of esk_broker_topic_create. */
 enum esk_err esk_initial_topics_create(struct esk_broker *broker, const char *list,
                                        size_t kafka_bytes, struct esk_error *error);
-
-#endif

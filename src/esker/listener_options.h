@@ -2,8 +2,7 @@
 /* Turns the options into the list of client listeners. --bind and the options --bind-NAME are
  * short forms for listeners named "http" and NAME. docs/reference/options.md has the
  * rules. */
-#ifndef ESK_ESKER_LISTENER_OPTIONS_H
-#define ESK_ESKER_LISTENER_OPTIONS_H
+#pragma once
 
 #include "esker/options.h"
 #include "security/certificates.h"
@@ -50,5 +49,3 @@ const struct esk_listener_plan *esk_listener_plans_main(const struct esk_listene
                                                         enum esk_protocol protocol);
 /* Adds the option that configured the listener to an error's message. */
 void esk_listener_plan_wrap(const struct esk_listener_plan *plan, struct esk_error *error);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Opens the client listeners, logs their addresses, and publishes the addresses to the other nodes
  * of a cluster. For the main thread only. */
-#ifndef ESK_ESKER_LISTENERS_H
-#define ESK_ESKER_LISTENERS_H
+#pragma once
 
 #include "esker/tls.h"
 
@@ -22,5 +21,3 @@ struct esk_listeners {
 /* Opens all listeners, and in a cluster blocks like esk_broker_advertise. The plans are borrowed
  * until the server stops. Returns the errors of esk_server_listen. */
 enum esk_err esk_listeners_open(const struct esk_listeners *listeners, struct esk_error *error);
-
-#endif

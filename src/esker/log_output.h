@@ -7,8 +7,7 @@
  * with further room for warnings and errors. Other lines are dropped and counted, and once output
  * resumes a `log-dropped` event in their place reports the count. Flush before ending the process.
  */
-#ifndef ESK_ESKER_LOG_OUTPUT_H
-#define ESK_ESKER_LOG_OUTPUT_H
+#pragma once
 
 #include "base/error.h"
 #include "observe/log.h"
@@ -36,5 +35,3 @@ void esk_log_output_flush(void);
 /* The reporter for esk_crash_install. It writes its line before it flushes the queue, whose lock
  * the crashed thread may hold. */
 void esk_log_output_crash(const struct esk_crash *crash);
-
-#endif

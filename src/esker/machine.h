@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Determines the cores and memory available to this process, including cgroup limits (versions 1
  * and 2, mounted at /sys/fs/cgroup), and raises the limits that the process may raise. */
-#ifndef ESK_ESKER_MACHINE_H
-#define ESK_ESKER_MACHINE_H
+#pragma once
 
 #include "observe/log.h"
 
@@ -46,5 +45,3 @@ void esk_machine_fit_large_work(const struct esk_hardware *machine, uint64_t bud
 uint32_t esk_machine_unsent_bytes(uint64_t budget_bytes);
 /* Returns how many unsent bytes the sockets of a few fast readers may queue together. */
 uint64_t esk_machine_large_unsent_bytes(uint64_t budget_bytes);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Checks and interprets the options that make a broker a cluster node. */
-#ifndef ESK_ESKER_NODE_H
-#define ESK_ESKER_NODE_H
+#pragma once
 
 #include "broker/core/options.h"
 #include "esker/options.h"
@@ -28,5 +27,3 @@ char *esk_node_address(const struct esk_options *options, const char *bound);
  * `bound`. The host is that of `given`, or that of the node for a wildcard address. The caller
  * frees the result. */
 char *esk_node_advertised_address(const char *node_address, const char *given, const char *bound);
-
-#endif

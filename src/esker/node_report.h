@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes this node's response to GET /admin/diagnostics. */
-#ifndef ESK_ESKER_NODE_REPORT_H
-#define ESK_ESKER_NODE_REPORT_H
+#pragma once
 
 #include "broker/report/diagnostics.h"
 #include "esker/options.h"
@@ -24,5 +23,3 @@ void esk_node_report_init(struct esk_node_report *report, const struct esk_optio
 /* Sets the source of the protocol servers' metrics, or removes it with NULL. Other nodes can ask
  * for a report before and after the time in which those servers exist. */
 void esk_node_report_set_http(struct esk_node_report *report, struct esk_http *http);
-
-#endif

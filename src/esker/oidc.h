@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Turns the --oidc options into an OIDC provider. For the main thread only. */
-#ifndef ESK_ESKER_OIDC_H
-#define ESK_ESKER_OIDC_H
+#pragma once
 
 #include "esker/options.h"
 #include "identity/oidc.h"
@@ -13,5 +12,3 @@ enum esk_err esk_oidc_options_check(const struct esk_options *options, struct es
 enum esk_err esk_oidc_start(const struct esk_options *options, struct esk_platform *platform,
                             const struct esk_log *log, struct esk_oidc **oidc,
                             struct esk_error *error);
-
-#endif

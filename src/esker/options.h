@@ -6,8 +6,7 @@
  * around names and values are ignored, as are blank lines and lines that begin with # or ;. A
  * quoted value may have leading or trailing spaces. An empty environment variable counts as
  * unset. */
-#ifndef ESK_ESKER_OPTIONS_H
-#define ESK_ESKER_OPTIONS_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -40,5 +39,3 @@ void esk_options_fini(struct esk_options *options);
 void esk_options_short_help(struct esk_buffer *out);
 void esk_options_help(struct esk_buffer *out);
 void esk_options_version(struct esk_buffer *out);
-
-#endif

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#ifndef ESK_ESKER_OPTIONS_PRIVATE_H
-#define ESK_ESKER_OPTIONS_PRIVATE_H
+#pragma once
 
 #include "esker/options.h"
 
@@ -35,5 +34,3 @@ enum esk_err eski_options_read_file(struct esk_options *options, const char *pat
 enum esk_option eski_option_find(struct esk_slice name);
 /* Returns the option with the most similar name, or ESK_OPTION_COUNT if none is close. */
 enum esk_option eski_option_nearest(struct esk_slice name);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The file of --ready-file. The functions block, and do nothing if `path` is NULL. The path "-"
  * means standard output. */
-#ifndef ESK_ESKER_READY_FILE_H
-#define ESK_ESKER_READY_FILE_H
+#pragma once
 
 #include "esker/listener_options.h"
 
@@ -14,5 +13,3 @@ enum esk_err esk_ready_file_remove(const char *path, struct esk_error *error);
  * listener. */
 enum esk_err esk_ready_file_write(const char *path, char *const addresses[ESK_PROTOCOL_COUNT],
                                   struct esk_error *error);
-
-#endif

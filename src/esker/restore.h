@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The first step of --restore, after which the broker opens the data once. For the main thread. */
-#ifndef ESK_ESKER_RESTORE_H
-#define ESK_ESKER_RESTORE_H
+#pragma once
 
 #include "observe/log.h"
 #include "platform/platform.h"
@@ -13,5 +12,3 @@
 enum esk_err esk_restore_unpack(struct esk_platform *platform, const char *backup,
                                 const char *folder, const struct esk_log *log, bool *is_partial,
                                 struct esk_error *error);
-
-#endif

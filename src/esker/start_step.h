@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Runs an operation of the broker from the main thread, during the start. */
-#ifndef ESK_ESKER_START_STEP_H
-#define ESK_ESKER_START_STEP_H
+#pragma once
 
 #include "broker/core/shards.h"
 
@@ -21,5 +20,3 @@ enum esk_err esk_start_step_run(struct esk_start_step *step, struct esk_error *e
 /* Ends an attempt, in the shard's loop. `error` is read only after a failure. */
 void esk_start_step_end(struct esk_start_step *step, enum esk_err err,
                         const struct esk_error *error);
-
-#endif

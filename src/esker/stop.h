@@ -5,8 +5,7 @@
  *
  * SIGHUP requests a reload (esk_stop_on_hangup) and does not end the process. SIGPIPE and SIGXFSZ
  * are ignored; the affected writes return errors instead. */
-#ifndef ESK_ESKER_STOP_H
-#define ESK_ESKER_STOP_H
+#pragma once
 
 #include "base/error.h"
 #include "observe/log.h"
@@ -63,5 +62,3 @@ void esk_stop_on_second(void (*run)(void *context), void *context);
 bool esk_stop_wait(void);
 /* Returns whether a signal or a failure has requested a stop. */
 bool esk_stop_requested(void);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reports to systemd, by the protocol of sd_notify(3). Without NOTIFY_SOCKET, as under a unit of
  * another type, these functions have no effect. Any thread may call them, and none blocks. */
-#ifndef ESK_ESKER_SYSTEMD_H
-#define ESK_ESKER_SYSTEMD_H
+#pragma once
 
 #include "base/error.h"
 #include "observe/log.h"
@@ -28,5 +27,3 @@ void esk_systemd_failed(const struct esk_error *error);
  * systemd, the code tells the unit whether to try again: it is ESK_EXIT_MISSING if the error is
  * about something that may still arrive, and otherwise ESK_EXIT_USAGE if `is_invalid`. */
 int esk_systemd_exit_code(const struct esk_error *error, bool is_invalid, int usual);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Loads the listeners' certificates. An error at startup is fatal; an error during a reload keeps
  * the current certificates. For the main thread only. */
-#ifndef ESK_ESKER_TLS_H
-#define ESK_ESKER_TLS_H
+#pragma once
 
 #include "esker/listener_options.h"
 #include "observe/log.h"
@@ -56,5 +55,3 @@ void esk_tls_reload(struct esk_tls *tls, struct esk_server *server);
 /* Call this once a second. It reloads certificates whose files have changed, and warns once a day
  * of each certificate that is outside its validity period or expires soon. */
 void esk_tls_tick(struct esk_tls *tls, struct esk_server *server);
-
-#endif

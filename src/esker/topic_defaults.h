@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The settings of --topic-default. A list has items NAME=VALUE, separated by spaces. A later item
  * replaces an earlier item of the same setting. */
-#ifndef ESK_ESKER_TOPIC_DEFAULTS_H
-#define ESK_ESKER_TOPIC_DEFAULTS_H
+#pragma once
 
 #include "model/topic_config.h"
 
@@ -17,5 +16,3 @@ enum esk_err esk_topic_defaults_parse(const char *list, struct esk_setting_value
  * errors of esk_broker_settings_change. */
 enum esk_err esk_topic_defaults_store(struct esk_broker *broker, const char *list,
                                       struct esk_error *error);
-
-#endif

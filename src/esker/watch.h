@@ -3,8 +3,7 @@
  * and in the log every five. Each second, it also checks that --data-dir still names the held
  * directory. If it names another, the thread stops the broker with a failure. The main thread
  * cannot do this work, because a recovery or a hung file system would block it. */
-#ifndef ESK_ESKER_WATCH_H
-#define ESK_ESKER_WATCH_H
+#pragma once
 
 #include "base/error.h"
 #include "observe/log.h"
@@ -14,5 +13,3 @@
 enum esk_err esk_watch_begin(const struct esk_log *log, struct esk_error *error);
 /* Adds the check of the data directory, which must be held by now. */
 void esk_watch_data_directory(void);
-
-#endif

@@ -11,8 +11,7 @@
  * If all members subscribe to the same topics, the number of moves is minimal.
  *
  * Every partition of a topic that has a subscriber gets an owner. */
-#ifndef ESK_GROUPS_ASSIGN_H
-#define ESK_GROUPS_ASSIGN_H
+#pragma once
 
 #include "groups/membership.h"
 
@@ -20,5 +19,3 @@
  * partition counts as unowned if it has ESK_NO_OWNER or if its owner no longer subscribes to the
  * topic. The result is deterministic. */
 void esk_membership_assign(struct esk_membership *membership);
-
-#endif

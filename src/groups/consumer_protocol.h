@@ -3,8 +3,7 @@
  * exchange (Kafka's ConsumerProtocol). In every version, both begin with a version number and a
  * list of topics; this code writes version 0. The bytes come from clients, so malformed bytes
  * simply end the list. All functions are pure. */
-#ifndef ESK_GROUPS_CONSUMER_PROTOCOL_H
-#define ESK_GROUPS_CONSUMER_PROTOCOL_H
+#pragma once
 
 #include "groups/partition_set.h"
 
@@ -50,5 +49,3 @@ void esk_consumer_subscription_add(struct esk_buffer *out, struct esk_slice name
 void esk_consumer_assignment_add(struct esk_buffer *out, struct esk_slice name,
                                  struct esk_partition_set_cursor at);
 struct esk_slice esk_consumer_bytes_end(struct esk_buffer *out, struct esk_arena *arena);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Computes the next generation of a group's membership from joins and leaves, including the new
  * assignment. The functions are pure and are meant to run on a helper thread. */
-#ifndef ESK_GROUPS_EDIT_H
-#define ESK_GROUPS_EDIT_H
+#pragma once
 
 #include "groups/membership.h"
 
@@ -45,5 +44,3 @@ bool esk_membership_edit_with(const struct esk_membership *old, struct esk_group
 
 /* Returns a copy, which the caller frees with esk_membership_fini. */
 struct esk_membership esk_membership_copy(const struct esk_membership *membership);
-
-#endif

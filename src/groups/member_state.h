@@ -6,8 +6,7 @@
  *
  * Both are immutable blocks, so copies of a membership share them, and decoded values borrow from
  * them. docs/internals/format-groups.md describes the bytes. The functions are pure. */
-#ifndef ESK_GROUPS_MEMBER_STATE_H
-#define ESK_GROUPS_MEMBER_STATE_H
+#pragma once
 
 #include "groups/membership.h"
 #include "groups/partition_set.h"
@@ -146,5 +145,3 @@ enum esk_err esk_member_states_decode(struct esk_slice member_states,
 void esk_texts_add(struct esk_buffer *list, struct esk_slice text);
 /* Removes the first string from the list and stores it in *text. Returns false at the end. */
 bool esk_texts_next(struct esk_slice *list, struct esk_slice *text);
-
-#endif

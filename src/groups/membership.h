@@ -5,8 +5,7 @@
  *
  * A membership is a plain value that one thread at a time owns. Its encoding is the field
  * `membership` of the entry group_assigned (docs/internals/format-groups.md). */
-#ifndef ESK_GROUPS_MEMBERSHIP_H
-#define ESK_GROUPS_MEMBERSHIP_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -74,5 +73,3 @@ void esk_membership_encode(const struct esk_membership *membership, struct esk_b
  * wrong. The memory allocated is bounded by the size of the input. */
 enum esk_err esk_membership_decode(struct esk_slice bytes, struct esk_membership *membership,
                                    struct esk_error *error);
-
-#endif

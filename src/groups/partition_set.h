@@ -6,8 +6,7 @@
  *
  * Results are allocated in the given arena, which must have no limit, and their data is never NULL.
  * The functions are pure and may run on any thread. */
-#ifndef ESK_GROUPS_PARTITION_SET_H
-#define ESK_GROUPS_PARTITION_SET_H
+#pragma once
 
 #include "base/memory.h"
 
@@ -63,5 +62,3 @@ bool esk_partition_set_overlap(struct esk_slice a, struct esk_slice b);
 
 /* Copies the buffer's bytes into the arena and frees the buffer. */
 struct esk_slice esk_buffer_move_to_arena(struct esk_buffer *buffer, struct esk_arena *arena);
-
-#endif

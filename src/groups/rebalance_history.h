@@ -12,8 +12,7 @@
  * Eight requests for a rebalance in a row are troubling too. Cooperative assignors need up to
  * three.
  */
-#ifndef ESK_GROUPS_REBALANCE_HISTORY_H
-#define ESK_GROUPS_REBALANCE_HISTORY_H
+#pragma once
 
 #include "base/bytes.h"
 #include "base/list.h"
@@ -91,5 +90,3 @@ void esk_rebalance_history_end_series(struct esk_rebalance_history *history);
 
 /* Returns the cause's name in the HTTP API. */
 const char *esk_rebalance_cause_name(enum esk_rebalance_cause cause);
-
-#endif

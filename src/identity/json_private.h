@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Access to the string members of tokens and key sets. */
-#ifndef ESK_IDENTITY_JSON_PRIVATE_H
-#define ESK_IDENTITY_JSON_PRIVATE_H
+#pragma once
 
 #include "base/memory.h"
 #include "wire/json/document.h"
@@ -35,5 +34,3 @@ static inline enum esk_err eski_json_parse(struct esk_json_document *document,
     memset(esk_buffer_grow(text, ESK_JSON_PADDING), 0, ESK_JSON_PADDING);
     return esk_json_document_parse(document, esk_buffer_slice(text), root, error);
 }
-
-#endif

@@ -2,8 +2,7 @@
 /* Reads a JSON Web Token (RFC 7519) and checks everything except its signature, following the
  * advice of RFC 8725. Nothing that is read may be trusted until key_set.h has checked the
  * signature. The functions do no I/O, and any thread may call them. */
-#ifndef ESK_IDENTITY_JWT_H
-#define ESK_IDENTITY_JWT_H
+#pragma once
 
 #include "base/bytes.h"
 #include "base/error.h"
@@ -43,5 +42,3 @@ bool esk_jwt_has_shape(struct esk_slice text);
 enum esk_err esk_jwt_read(struct esk_slice token, const struct esk_jwt_policy *policy,
                           int64_t now_ms, struct esk_jwt *jwt, struct esk_error *error);
 void esk_jwt_fini(struct esk_jwt *jwt);
-
-#endif

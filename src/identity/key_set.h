@@ -2,8 +2,7 @@
 /* A provider's public keys, read from a JSON Web Key Set (RFC 7517). The JOSE library cjose imports
  * the keys and checks signatures. It is loaded at run time, so that a broker without OIDC needs
  * neither cjose nor OpenSSL. One thread at a time may use a set, and never an event loop. */
-#ifndef ESK_IDENTITY_KEY_SET_H
-#define ESK_IDENTITY_KEY_SET_H
+#pragma once
 
 #include "identity/jwt.h"
 
@@ -24,5 +23,3 @@ bool esk_key_set_verifies(const struct esk_key_set *set, struct esk_slice token,
 
 /* Returns ESK_ERR_UNSUPPORTED unless cjose can be loaded. */
 enum esk_err esk_key_set_check_library(struct esk_error *error);
-
-#endif

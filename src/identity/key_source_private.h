@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Gets the text of a provider's key set from a URL or a file. */
-#ifndef ESK_IDENTITY_KEY_SOURCE_PRIVATE_H
-#define ESK_IDENTITY_KEY_SOURCE_PRIVATE_H
+#pragma once
 
 #include "base/memory.h"
 #include "platform/curl.h"
@@ -27,5 +26,3 @@ void eski_key_source_fini(struct eski_key_source *source);
 /* Appends the key set's text. Blocks for up to five seconds. */
 enum esk_err eski_key_source_read(struct eski_key_source *source, struct esk_buffer *text,
                                   struct esk_error *error);
-
-#endif

@@ -4,8 +4,7 @@
  * The compute pool checks signatures and a separate thread fetches keys, so neither an event loop
  * nor a token whose key is known ever waits for the provider. Keys are fetched at the start, then
  * periodically, and whenever no known key verifies a token. A failed fetch keeps the known keys. */
-#ifndef ESK_IDENTITY_OIDC_H
-#define ESK_IDENTITY_OIDC_H
+#pragma once
 
 #include "base/list.h"
 #include "identity/jwt.h"
@@ -59,5 +58,3 @@ void esk_oidc_check(struct esk_oidc *oidc, struct esk_token_check *check);
 /* Sets the user, groups and expiry of *jwt and returns true if the token has passed a check with
  * the current keys and has not expired. This costs one hash, and any thread may call it. */
 bool esk_oidc_find_checked(struct esk_oidc *oidc, struct esk_slice token, struct esk_jwt *jwt);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The state that oidc.c, which checks tokens, shares with refresh.c, which fetches keys. */
-#ifndef ESK_IDENTITY_OIDC_PRIVATE_H
-#define ESK_IDENTITY_OIDC_PRIVATE_H
+#pragma once
 
 #include "identity/key_set.h"
 #include "identity/key_source_private.h"
@@ -44,5 +43,3 @@ struct esk_oidc {
 enum esk_err eski_oidc_fetch(struct esk_oidc *oidc, struct esk_error *error);
 /* The fetching thread's only mail, which runs until esk_oidc_close. */
 void eski_oidc_refresh(struct esk_mail *mail);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A certificate's subject as text, spelled as Java spells it (RFC 2253), so that ACLs and mapping
  * rules that were written for Kafka match. */
-#ifndef ESK_IDENTITY_SUBJECT_H
-#define ESK_IDENTITY_SUBJECT_H
+#pragma once
 
 #include "base/bytes.h"
 
@@ -14,5 +13,3 @@ char *esk_certificate_subject(struct esk_slice certificate);
 /* Returns the URI among the certificate's alternative names, such as "URI:spiffe://shop/billing",
  * or NULL unless there is exactly one. The caller frees the text. Any thread may call this. */
 char *esk_certificate_uri(struct esk_slice certificate);
-
-#endif

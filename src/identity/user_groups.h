@@ -2,8 +2,7 @@
 /* The groups that a token gives its user, which ACLs name as in `Group:ops`. They have nothing to
  * do with consumer groups. A list of groups is one text, in which a tab precedes each name. A name
  * is not empty and has no control characters. Any thread may call these functions. */
-#ifndef ESK_IDENTITY_USER_GROUPS_H
-#define ESK_IDENTITY_USER_GROUPS_H
+#pragma once
 
 #include "base/memory.h"
 
@@ -17,5 +16,3 @@ bool esk_user_groups_next(struct esk_slice *groups, struct esk_slice *name);
 /* The same for a list as people write it, with commas and perhaps spaces between the names. */
 bool esk_comma_list_next(struct esk_slice *list, struct esk_slice *name);
 bool esk_comma_list_has(const char *list, struct esk_slice name);
-
-#endif

@@ -9,8 +9,7 @@
  * certificate's URI instead. No other rule sees the URI, because a pattern that was written for
  * subjects might find another user's name in it. Rules are immutable, so any thread may use them.
  */
-#ifndef ESK_IDENTITY_USER_RULES_H
-#define ESK_IDENTITY_USER_RULES_H
+#pragma once
 
 #include "base/bytes.h"
 #include "base/error.h"
@@ -27,5 +26,3 @@ void esk_user_rules_destroy(struct esk_user_rules *rules); /* Does nothing for N
  * backtrack, so do not call this on an event loop. */
 char *esk_user_rules_apply(const struct esk_user_rules *rules, const char *subject,
                            const char *uri);
-
-#endif

@@ -5,8 +5,7 @@
  *
  * Life cycle: call esk_journal_check_init, _run and _repair once each in that order, then
  * esk_journal_check_result until the result is final, and then esk_journal_check_fini. */
-#ifndef ESK_JOURNAL_CHECK_H
-#define ESK_JOURNAL_CHECK_H
+#pragma once
 
 #include "base/memory.h"
 #include "journal/journal.h"
@@ -30,5 +29,3 @@ void esk_journal_check_repair(const struct esk_journal_check *check, struct esk_
 enum esk_err esk_journal_check_result(const struct esk_journal_check *check,
                                       const struct esk_journal *journal, struct esk_error *error);
 void esk_journal_check_fini(struct esk_journal_check *check); /* Accepts a zeroed check. */
-
-#endif

@@ -5,8 +5,7 @@
  * The journal builds no frame while all queued appends are *deferred*. The deferral ends after at
  * most 2 ms, once the appends are large enough for a write of their own, or as soon as any other
  * append is queued. It changes nothing else: appends keep their order and their callbacks. */
-#ifndef ESK_JOURNAL_DEFERRAL_H
-#define ESK_JOURNAL_DEFERRAL_H
+#pragma once
 
 #include "journal/journal.h"
 
@@ -17,5 +16,3 @@ void esk_journal_defer(struct esk_journal *journal, const struct esk_journal_app
 void esk_journal_expedite(struct esk_journal *journal);
 /* Returns whether the queued appends wait because all of them are deferred. */
 bool esk_journal_is_deferring(const struct esk_journal *journal);
-
-#endif

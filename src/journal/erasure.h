@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Erases the payloads of existing Raft groups from a journal's files on request, in the same way as
  * those of a deleted group. Only the journal's loop may call the functions, and none blocks. */
-#ifndef ESK_JOURNAL_ERASURE_H
-#define ESK_JOURNAL_ERASURE_H
+#pragma once
 
 #include "journal/journal.h"
 #include "model/topic_groups.h"
@@ -13,5 +12,3 @@ uint64_t esk_journal_erase(struct esk_journal *journal, const struct esk_topic_g
 /* Returns ESK_OK when the files are gone, and ESK_ERR_AGAIN before. ESK_ERR_NO_SPACE means that the
  * journal has no room for a new file, and ESK_ERR_CONFLICT that a file could not be removed. */
 enum esk_err esk_journal_erasure_result(const struct esk_journal *journal, uint64_t last_file);
-
-#endif

@@ -6,8 +6,7 @@
  * It records only what was durable before it was written, so a power cut cannot make it claim too
  * much. A separate thread writes it, and no acknowledgement waits for that write.
  * docs/internals/format-journal.md describes the bytes. */
-#ifndef ESK_JOURNAL_EVIDENCE_PRIVATE_H
-#define ESK_JOURNAL_EVIDENCE_PRIVATE_H
+#pragma once
 
 #include "journal/files_private.h"
 
@@ -70,5 +69,3 @@ void eski_evidence_withdraw(struct esk_journal *journal);
  * false if a write failed. */
 bool eski_evidence_await(struct esk_journal *journal);
 void eski_evidence_fini(struct esk_journal *journal);
-
-#endif

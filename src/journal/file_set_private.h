@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A set of journal files' numbers. It is exact for the 64 numbers up to its highest, and counts all
  * lower numbers as members. A zeroed set is empty. */
-#ifndef ESK_JOURNAL_FILE_SET_PRIVATE_H
-#define ESK_JOURNAL_FILE_SET_PRIVATE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -25,5 +24,3 @@ static inline struct eski_file_set eski_file_set_union(struct eski_file_set a,
     return (struct eski_file_set){high.highest,
                                   high.bits | (distance < 64 ? low.bits << distance : 0)};
 }
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A journal's files: which groups need them, and how they are created, released and read. Only the
  * journal's loop may use these declarations, unless a comment says otherwise. */
-#ifndef ESK_JOURNAL_FILES_PRIVATE_H
-#define ESK_JOURNAL_FILES_PRIVATE_H
+#pragma once
 
 #include "base/map.h"
 #include "journal/file_set_private.h"
@@ -249,5 +248,3 @@ enum esk_err eski_read_window_frame(struct eski_read_window *window, uint64_t po
                                     uint64_t generation, uint64_t number,
                                     struct eski_frame_header *header, const uint8_t **frame,
                                     struct esk_error *error);
-
-#endif

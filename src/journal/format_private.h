@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Encodes and decodes journal files: a header block, then frames of whole blocks, each holding
  * records. docs/internals/format-journal.md describes the bytes. The functions are pure. */
-#ifndef ESK_JOURNAL_FORMAT_PRIVATE_H
-#define ESK_JOURNAL_FORMAT_PRIVATE_H
+#pragma once
 
 #include "base/memory.h"
 #include "journal/journal.h"
@@ -97,5 +96,3 @@ uint8_t *eski_forget_encode(uint8_t *at, uint64_t group_id);
  * and ESK_ERR_CORRUPT for a malformed record. */
 enum esk_err eski_record_decode(struct esk_reader *reader, struct eski_record *record,
                                 struct esk_error *error);
-
-#endif

@@ -13,8 +13,7 @@
  * the journal calls make_room and then frees its own spare space. If that does not help, appends
  * wait and esk_journal_has_room is false until space returns; partitions answer
  * ESK_ERR_NO_SPACE. */
-#ifndef ESK_JOURNAL_JOURNAL_H
-#define ESK_JOURNAL_JOURNAL_H
+#pragma once
 
 #include "base/error.h"
 #include "base/list.h"
@@ -176,5 +175,3 @@ void esk_journal_forget(struct esk_journal *journal, uint64_t group_id);
 /* Writes all queued appends, waits for them, and writes an empty frame that records them as
  * durable. Then frees the journal and calls `done` in the loop. */
 void esk_journal_close(struct esk_journal *journal, void (*done)(void *context), void *context);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The options and metrics of a shard's journal. journal.h has the calls. */
-#ifndef ESK_JOURNAL_JOURNAL_OPTIONS_H
-#define ESK_JOURNAL_JOURNAL_OPTIONS_H
+#pragma once
 
 #include "base/error.h"
 #include "observe/log.h"
@@ -68,5 +67,3 @@ struct esk_journal_options {
     void (*no_room)(void *context); /* Called when esk_journal_no_room_count has risen. */
     void *context;
 };
-
-#endif

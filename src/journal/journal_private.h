@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The state of a running journal: write slots, frames and appends. Only the journal's loop may use
  * it, unless a comment says otherwise. */
-#ifndef ESK_JOURNAL_JOURNAL_PRIVATE_H
-#define ESK_JOURNAL_JOURNAL_PRIVATE_H
+#pragma once
 
 #include "journal/evidence_private.h"
 #include "journal/recovery_private.h"
@@ -267,5 +266,3 @@ void eski_start_in_loop(struct esk_mail *mail);
 /* Returns the oldest file with states to relocate, or NULL. */
 struct eski_file *eski_relocation_file(const struct esk_journal *journal);
 uint64_t eski_oldest_file(const struct esk_journal *journal);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* State shared by the two passes of journal recovery: the scan and the replay. */
-#ifndef ESK_JOURNAL_RECOVERY_PRIVATE_H
-#define ESK_JOURNAL_RECOVERY_PRIVATE_H
+#pragma once
 
 #include "base/memory.h"
 #include "journal/files_private.h"
@@ -87,5 +86,3 @@ void eski_numbers_add(uint64_t **numbers, size_t *count, uint64_t number);
 /* Accepts the frames of all live files, and adds the files after the journal's end to the
  * recovery's discarded_files. */
 enum esk_err eski_scan_frames(struct eski_journal_scan *scan, struct esk_error *error);
-
-#endif

@@ -5,8 +5,7 @@
  *
  * All calls block, and come between esk_journal_recover and esk_journal_open. They never touch a
  * frame that recovery has accepted, and leave a new or salvaged journal alone. */
-#ifndef ESK_JOURNAL_START_ROOM_H
-#define ESK_JOURNAL_START_ROOM_H
+#pragma once
 
 #include "journal/journal.h"
 
@@ -24,5 +23,3 @@ enum esk_err esk_journal_give_up_space(struct esk_journal_recovery *recovery, ui
  * it again when there is an inode. Returns ESK_ERR_NO_SPACE if it removes nothing. */
 enum esk_err esk_journal_give_up_inode(struct esk_journal_recovery *recovery,
                                        struct esk_error *error);
-
-#endif

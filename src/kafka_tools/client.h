@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A blocking Kafka client for the commands. It logs in, finds nodes and coordinators, and retries.
  * Responses are in the current arena. Each API has one version, which Esker and Kafka 4 accept. */
-#ifndef ESK_KAFKA_TOOLS_CLIENT_H
-#define ESK_KAFKA_TOOLS_CLIENT_H
+#pragma once
 
 #include "kafka_tools/program.h"
 #include "wire/kafka/codec.h"
@@ -86,5 +85,3 @@ struct esk_status esk_status_of(int16_t code, struct esk_slice message);
 const struct esk_kafka_metadata_response *esk_client_metadata(const struct esk_texts *topics,
                                                               bool may_create);
 const struct esk_kafka_find_coordinator_response *esk_client_coordinator(const char *group);
-
-#endif

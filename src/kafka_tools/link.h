@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One connection to a broker, which carries a request and then its response. All calls block, until
  * the link's deadline at most. */
-#ifndef ESK_KAFKA_TOOLS_LINK_H
-#define ESK_KAFKA_TOOLS_LINK_H
+#pragma once
 
 #include "base/error.h"
 #include "kafka_tools/login.h"
@@ -23,5 +22,3 @@ enum esk_err esk_link_open(struct esk_link *link, struct esk_tls_client_options 
 enum esk_err esk_link_exchange(struct esk_link *link, struct esk_slice request,
                                struct esk_slice *response, struct esk_error *error);
 void esk_link_close(struct esk_link *link);
-
-#endif

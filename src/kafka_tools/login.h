@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The TLS and SASL settings of a Java client's properties. */
-#ifndef ESK_KAFKA_TOOLS_LOGIN_H
-#define ESK_KAFKA_TOOLS_LOGIN_H
+#pragma once
 
 #include "client/tls/session.h"
 
@@ -13,5 +12,3 @@ struct esk_tool_login {
 
 /* Reads the properties and the stores that they name. `protocol` applies if they name none. */
 struct esk_tool_login esk_tool_login_read(const char *protocol);
-
-#endif

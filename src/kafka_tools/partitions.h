@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Lists of partitions, with their leaders and offsets. All results are in the current arena. */
-#ifndef ESK_KAFKA_TOOLS_PARTITIONS_H
-#define ESK_KAFKA_TOOLS_PARTITIONS_H
+#pragma once
 
 #include "kafka_tools/client.h"
 
@@ -51,5 +50,3 @@ struct esk_status esk_offsets_commit(const char *group, int32_t generation, cons
 struct esk_slice esk_consumer_protocol_encode(const char *name, const void *body);
 const void *esk_consumer_protocol_decode(const char *name, struct esk_slice bytes);
 struct esk_partitions esk_partitions_assigned(struct esk_slice assignment); /* Sorted. */
-
-#endif

@@ -4,8 +4,7 @@
  * The program has one thread and runs one command. A failure therefore ends the process, and memory
  * comes from an arena that is not freed. The two commands that run for long switch to arenas of
  * their own, and reset those. */
-#ifndef ESK_KAFKA_TOOLS_PROGRAM_H
-#define ESK_KAFKA_TOOLS_PROGRAM_H
+#pragma once
 
 #include "base/memory.h"
 #include "base/min_max.h"
@@ -102,5 +101,3 @@ bool esk_property_is_true(enum esk_property_kind kind, const char *name, bool ot
  * serves other programs too, so its properties cause only a warning unless they concern security.
  * Every request calls this, so a command reads all that it needs before its first one. */
 void esk_flags_check_used(void);
-
-#endif

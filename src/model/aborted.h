@@ -2,8 +2,7 @@
 /* The aborted transactions of a partition, sorted by the offsets of their abort markers. Only the
  * partition's event loop adds to the list and trims it. A view is an immutable snapshot of the list
  * that needs no copy, and any thread may read it. */
-#ifndef ESK_MODEL_ABORTED_H
-#define ESK_MODEL_ABORTED_H
+#pragma once
 
 #include "model/record_batch.h"
 
@@ -47,5 +46,3 @@ bool esk_aborted_has_marker_in(const struct esk_aborted *aborted, uint64_t from,
  * and overlap that interval. */
 void esk_aborted_collect(const struct esk_aborted *aborted, uint64_t from, uint64_t to,
                          bool takes_earlier, struct esk_buffer *ranges);
-
-#endif

@@ -5,8 +5,7 @@
  *
  * The caller supplies the bytes, on any thread. A check returns NULL or describes the fault, and
  * the cursor then stays at the damaged batch. */
-#ifndef ESK_MODEL_BATCH_CURSOR_H
-#define ESK_MODEL_BATCH_CURSOR_H
+#pragma once
 
 #include "model/record_batch.h"
 
@@ -36,5 +35,3 @@ struct esk_batch_stream {
     uint8_t head[ESK_BATCH_HEADER_BYTES];
 };
 void esk_batch_stream_feed(struct esk_batch_stream *stream, struct esk_slice chunk);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Client ids of Kafka's protocol. The functions are pure, and any thread may call them. */
-#ifndef ESK_MODEL_CLIENT_ID_H
-#define ESK_MODEL_CLIENT_ID_H
+#pragma once
 
 #include "base/bytes.h"
 
@@ -11,5 +10,3 @@
 struct esk_slice esk_client_id_stem(struct esk_slice id);
 /* Returns a hash of a whole client id and its host, which is the same on every node. */
 uint64_t esk_client_key(struct esk_slice id, struct esk_slice host);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Selects the remedies for a Kafka client's bugs, which definitions/client_remedies.toml lists. Any
  * thread may call these functions. */
-#ifndef ESK_MODEL_CLIENT_REMEDIES_H
-#define ESK_MODEL_CLIENT_REMEDIES_H
+#pragma once
 
 #include "model/client_remedy_table.h"
 
@@ -28,5 +27,3 @@ uint32_t esk_client_remedies_select(const struct esk_client_remedy *table, const
 
 /* Returns a warning about a bug of this software that the broker cannot remedy, or NULL. */
 const char *esk_client_software_remark(const char *software);
-
-#endif

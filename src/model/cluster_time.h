@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Estimates the time from the wall clocks of several nodes, a minority of which may be wrong. The
  * functions are pure. All times are milliseconds since 1970. */
-#ifndef ESK_MODEL_CLUSTER_TIME_H
-#define ESK_MODEL_CLUSTER_TIME_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -29,5 +28,3 @@ bool esk_time_bounds_find(const int64_t *wall_ms, uint32_t count, uint32_t membe
  * own_ms. Of three clocks, only a wrong one has a large skew; two clocks that differ both have
  * one. */
 int64_t esk_clock_skew_ms(int64_t own_ms, const int64_t *wall_ms, uint32_t count);
-
-#endif

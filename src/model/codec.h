@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The compression codecs of Kafka's record batches. The enum values are those of the batch
  * attributes. */
-#ifndef ESK_MODEL_CODEC_H
-#define ESK_MODEL_CODEC_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -45,5 +44,3 @@ bool esk_codec_widen_window(enum esk_codec codec, uint8_t *frame, size_t inflate
 
 /* Returns "none", "gzip" and so on, or "unknown" for an invalid value. */
 const char *esk_codec_name(enum esk_codec codec);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The parts of the LZ4 and zstd formats and the helpers that the codec files share. */
-#ifndef ESK_MODEL_CODEC_PRIVATE_H
-#define ESK_MODEL_CODEC_PRIVATE_H
+#pragma once
 
 #include "model/codec.h"
 
@@ -46,5 +45,3 @@ bool eski_lz4_inflate_blocks(struct esk_slice input, size_t limit_bytes, struct 
 /* The same for a single gzip member of at least 1 KiB whose header has no optional fields. */
 bool eski_gzip_inflate_blocks(struct esk_slice input, size_t limit_bytes,
                               struct esk_buffer *output);
-
-#endif

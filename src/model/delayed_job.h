@@ -3,8 +3,7 @@
  * time in milliseconds since 1970, in decimal digits, and of several times the last one counts. A
  * produce with any other value is refused. In a record that is stored already, such a header is
  * ignored. The functions are pure. */
-#ifndef ESK_MODEL_DELAYED_JOB_H
-#define ESK_MODEL_DELAYED_JOB_H
+#pragma once
 
 #include "model/record.h"
 
@@ -58,5 +57,3 @@ static inline int64_t esk_record_deliver_at_ms(struct esk_record record) {
     }
     return time_ms;
 }
-
-#endif

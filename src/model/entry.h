@@ -2,8 +2,7 @@
 /* The entries of a Raft group's log, which are replicated, journalled and applied. The numbers of
  * the kinds are stored on disk and sent between nodes, so a number must never be reused. The
  * journal defines how an entry is framed, and the code that applies a kind defines its payload. */
-#ifndef ESK_MODEL_ENTRY_H
-#define ESK_MODEL_ENTRY_H
+#pragma once
 
 #include "base/bytes.h"
 #include "model/limits.h"
@@ -62,5 +61,3 @@ struct esk_entry {
     uint8_t kind;   /* An enum esk_entry_kind. An unknown kind is refused with ESK_ERR_VERSION. */
     struct esk_slice payload;
 };
-
-#endif

@@ -10,8 +10,7 @@
  * Only the previous release can run in the same cluster, so everything up to its level,
  * ESK_BASELINE_LEVEL, is used without a gate. The nodes of an older cluster all stop, and start on
  * this release. Its stored level is then raised at once. */
-#ifndef ESK_MODEL_FEATURE_LEVEL_H
-#define ESK_MODEL_FEATURE_LEVEL_H
+#pragma once
 
 #include "model/feature_table.h"
 
@@ -35,5 +34,3 @@ static inline uint32_t esk_feature_level(void) {
 #endif
     return level;
 }
-
-#endif

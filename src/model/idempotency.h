@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the broker keeps of a record with an idempotency key. The hashes are stored, and choose
  * partitions, so their definition must never change. The functions are pure. */
-#ifndef ESK_MODEL_IDEMPOTENCY_H
-#define ESK_MODEL_IDEMPOTENCY_H
+#pragma once
 
 #include "base/hash.h"
 
@@ -45,5 +44,3 @@ static inline uint32_t esk_idempotency_bucket(const struct esk_idempotency_hash 
     return (uint32_t)((mixed ^ mixed >> 32 ^ hash->high) * UINT64_C(0x9e3779b97f4a7c15) >>
                       (64 - bits));
 }
-
-#endif

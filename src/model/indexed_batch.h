@@ -3,8 +3,7 @@
  * does not depend on the batch's size. A slice is a valid uncompressed batch of consecutive
  * records. As after compaction, its header keeps the base offset, the timestamps and the producer.
  * These functions do no I/O, and any thread may call them. */
-#ifndef ESK_MODEL_INDEXED_BATCH_H
-#define ESK_MODEL_INDEXED_BATCH_H
+#pragma once
 
 #include "model/record_batch.h"
 
@@ -28,5 +27,3 @@ struct esk_batch_slice {
 struct esk_batch_slice esk_indexed_batch_slice(const struct esk_indexed_batch *batch,
                                                uint64_t offset, uint32_t records_max,
                                                uint64_t bytes_max);
-
-#endif

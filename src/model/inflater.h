@@ -2,8 +2,7 @@
 /* Decompression for a thread that validates one batch after another. Each thread keeps an output
  * buffer between batches, so that it does not allocate and fault in new pages for each batch. Any
  * thread may call these functions. What a thread keeps is freed when the thread exits. */
-#ifndef ESK_MODEL_INFLATER_H
-#define ESK_MODEL_INFLATER_H
+#pragma once
 
 #include "model/codec.h"
 
@@ -16,5 +15,3 @@ struct esk_buffer esk_inflater_take_buffer(void);
 
 /* Takes the buffer's memory, and keeps it for the calling thread or frees it. */
 void esk_inflater_keep_buffer(struct esk_buffer *buffer);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Samples whether a batch's keys are in the partition that the topic's partitioner gives them, and
  * infers a producer's hash function from the partitions of its keys. */
-#ifndef ESK_MODEL_KEY_ROUTING_H
-#define ESK_MODEL_KEY_ROUTING_H
+#pragma once
 
 #include "model/partitioner.h"
 
@@ -40,5 +39,3 @@ void esk_key_evidence_collect(struct esk_slice records, int32_t record_count, ui
 /* Adds a batch's evidence to a topic's. Returns whether that now shows *partitioner. */
 bool esk_key_evidence_add(struct esk_key_evidence *topic, const struct esk_key_evidence *batch,
                           enum esk_partitioner *partitioner);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The fixed limits that more than one source folder uses. Configurable limits are in
  * definitions/options.toml, and limits.c asserts the relations between the two kinds. */
-#ifndef ESK_MODEL_LIMITS_H
-#define ESK_MODEL_LIMITS_H
+#pragma once
 
 #include <stdint.h>
 
@@ -65,5 +64,3 @@
 static inline uint64_t esk_transfer_ns(uint64_t bytes) {
     return bytes > ESK_LARGE_ENTRY_BYTES ? bytes * 250 : 0;
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a mirrored partition knows about the source's log and its own progress. */
-#ifndef ESK_MODEL_MIRRORED_STATE_H
-#define ESK_MODEL_MIRRORED_STATE_H
+#pragma once
 
 #include "base/memory.h"
 #include "model/limits.h"
@@ -55,5 +54,3 @@ struct esk_mirrored_state {
     uint64_t skipped_offset, skipped_end_offset;
     char failure[ESK_MIRRORED_FAILURE_BYTES];
 };
-
-#endif

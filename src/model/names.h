@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Validation of user-supplied names and of UTF-8. The functions are pure, and any thread may call
  * them. A failed check returns ESK_ERR_INVALID with a message that can be shown to the client. */
-#ifndef ESK_MODEL_NAMES_H
-#define ESK_MODEL_NAMES_H
+#pragma once
 
 #include "base/bytes.h"
 #include "base/error.h"
@@ -27,5 +26,3 @@ bool esk_utf8_valid(struct esk_slice bytes);
 /* Returns the size of the longest prefix that is valid UTF-8, which is bytes.size if all is
  * valid. */
 size_t esk_utf8_valid_size(struct esk_slice bytes);
-
-#endif

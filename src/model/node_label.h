@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* How messages refer to a node. Ids follow the order of joining, so an id alone can suggest the
  * wrong machine. */
-#ifndef ESK_MODEL_NODE_LABEL_H
-#define ESK_MODEL_NODE_LABEL_H
+#pragma once
 
 #include <stdint.h>
 #include <stdio.h>
@@ -29,5 +28,3 @@ static inline struct esk_node_label esk_node_label(uint32_t node, const char *na
     }
     return label;
 }
-
-#endif

@@ -4,8 +4,7 @@
  *
  * Where the position of a gap is unknown, its size identifies it. A recovery skips 2^32 offsets
  * above the highest known offset, so a distance of 2^32 + 7 is one gap and 7 other offsets. */
-#ifndef ESK_MODEL_OFFSET_GAPS_H
-#define ESK_MODEL_OFFSET_GAPS_H
+#pragma once
 
 #include <stdint.h>
 
@@ -38,5 +37,3 @@ uint64_t esk_offset_distance_estimate(uint64_t first, uint64_t end);
 uint64_t esk_offset_before(const struct esk_offset_gaps *gaps, uint64_t end, uint64_t distance);
 /* Encodes or decodes the last field of a message. An empty list takes no bytes. */
 void esk_offset_gaps_serde(struct esk_serde *serde, struct esk_offset_gaps *gaps);
-
-#endif

@@ -6,8 +6,7 @@
  * leader applies an entry later than its followers if its own disk is slower. A client may
  * therefore hold a valid offset beyond that end. Only a read barrier (Raft thesis, 6.4) that began
  * after the request arrived *confirms* the bounds. A broker without a cluster needs no barrier. */
-#ifndef ESK_MODEL_OFFSET_RANGE_H
-#define ESK_MODEL_OFFSET_RANGE_H
+#pragma once
 
 #include "base/error.h"
 
@@ -21,5 +20,3 @@ static inline enum esk_err esk_offset_check(uint64_t offset, uint64_t start_offs
     }
     return is_confirmed ? ESK_ERR_OUT_OF_RANGE : ESK_ERR_AGAIN;
 }
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The owner of a group or transactional id is the id of the first key in a chain of rotations, 0 if
  * there is no owner, or one of the values below. */
-#ifndef ESK_MODEL_OWNER_H
-#define ESK_MODEL_OWNER_H
+#pragma once
 
 #include <stdint.h>
 
@@ -11,5 +10,3 @@
 /* An admin has created the group for the key that will claim it. The value tells such a group from
  * an ownerless group that may have been used through an ACL before release 0.4. */
 #define ESK_OWNER_AWAITED (UINT64_MAX - 1)
-
-#endif

@@ -2,8 +2,7 @@
 /* The transaction state that a data partition or offset partition keeps for each producer: the
  * serial number of the producer's latest transaction there, and whether that transaction is still
  * open (see transaction.h). The state is derived only from log entries. It is not thread-safe. */
-#ifndef ESK_MODEL_PARTICIPANTS_H
-#define ESK_MODEL_PARTICIPANTS_H
+#pragma once
 
 #include "base/list.h"
 #include "base/map.h"
@@ -50,5 +49,3 @@ bool esk_participants_have_ended(const struct esk_participants *participants, ui
 void esk_participants_put(struct esk_participants *participants, const struct esk_participant *row);
 /* Forgets a producer that has a row. */
 void esk_participants_remove(struct esk_participants *participants, uint64_t producer_id);
-
-#endif

@@ -2,8 +2,7 @@
 /* Maps a record key to a partition. The mapping is the same for every protocol and must never
  * change, because the order of a key's records depends on it. The enum values are stored in a
  * topic's configuration, and sent over ES01. */
-#ifndef ESK_MODEL_PARTITIONER_H
-#define ESK_MODEL_PARTITIONER_H
+#pragma once
 
 #include "base/bytes.h"
 
@@ -19,5 +18,3 @@ enum esk_partitioner {
  * An empty key is hashed like any other key. */
 int32_t esk_partition_for_key(enum esk_partitioner partitioner, struct esk_slice key,
                               int32_t partition_count);
-
-#endif

@@ -8,8 +8,7 @@
  *   bits 0-35   the cluster's counter, which alone makes the id unique
  *
  * Tagged ids stay below 2^53, so JavaScript reads them exactly. */
-#ifndef ESK_MODEL_PRODUCER_ID_H
-#define ESK_MODEL_PRODUCER_ID_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -41,5 +40,3 @@ static inline bool esk_producer_id_fits(uint64_t id, uint64_t owner) {
     return !esk_producer_id_is_tagged(id) ||
            esk_producer_id_make(esk_producer_id_counter(id), owner) == id;
 }
-
-#endif

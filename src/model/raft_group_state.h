@@ -3,8 +3,7 @@
  * consensus state, and the checkpoint, up to which the applied state is durable in segment and
  * snapshot files. The journal can store either part without changing the other. All structs are
  * plain data. */
-#ifndef ESK_MODEL_RAFT_GROUP_STATE_H
-#define ESK_MODEL_RAFT_GROUP_STATE_H
+#pragma once
 
 #include "base/bytes.h"
 
@@ -122,5 +121,3 @@ struct esk_raft_group_state {
 static inline bool esk_raft_group_state_is_alone(const struct esk_raft_group_state *state) {
     return state->configuration.count == 1 && state->configuration.replicas[0] == state->replica;
 }
-
-#endif

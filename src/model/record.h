@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads the individual records of a RecordBatch v2, after any decompression (see record_batch.h).
  * These functions do no I/O, and any thread may call them. */
-#ifndef ESK_MODEL_RECORD_H
-#define ESK_MODEL_RECORD_H
+#pragma once
 
 #include "base/bytes.h"
 
@@ -42,5 +41,3 @@ bool esk_record_header_next(struct esk_record *record, struct esk_record_header 
 /* Returns the total size of the key, the value, and the header names and values. Limits, quotas and
  * max_bytes use this size. */
 uint64_t esk_record_size(const struct esk_record *record);
-
-#endif

@@ -6,8 +6,7 @@
  * from the attributes on, so the base offset and leader epoch can be set without recomputing it.
  *
  * These functions do no I/O, and any thread may call them. */
-#ifndef ESK_MODEL_RECORD_BATCH_H
-#define ESK_MODEL_RECORD_BATCH_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -202,5 +201,3 @@ void esk_batch_builder_mark(struct esk_batch_builder *builder, uint32_t position
 struct esk_block *esk_batch_builder_finish(struct esk_batch_builder *builder);
 /* Discards the unfinished batch. It is safe to call this after esk_batch_builder_finish. */
 void esk_batch_builder_abandon(struct esk_batch_builder *builder);
-
-#endif

@@ -2,8 +2,7 @@
 /* The record that a refused produce names. A leader's refusal reaches other nodes only as a
  * message, so the forms that this file reads are part of the peer protocol and must not change. The
  * function is pure, and any thread may call it. */
-#ifndef ESK_MODEL_REFUSED_RECORD_H
-#define ESK_MODEL_REFUSED_RECORD_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -23,5 +22,3 @@ struct esk_refused_record esk_refused_record_of(const char *message);
 static inline bool esk_refusal_says_not_stored(const char *message) {
     return strstr(message, ESK_NOT_STORED_TEXT) != NULL;
 }
-
-#endif

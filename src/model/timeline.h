@@ -12,8 +12,7 @@
  * record, which was written at 10:00.
  *
  * The functions are pure, and all times come from the partition's clock. */
-#ifndef ESK_MODEL_TIMELINE_H
-#define ESK_MODEL_TIMELINE_H
+#pragma once
 
 #include "base/memory.h"
 #include "model/offset_gaps.h"
@@ -84,5 +83,3 @@ struct esk_unread {
 /* Describes the records at and above `offset`. */
 struct esk_unread esk_backlog_unread(const struct esk_backlog *backlog,
                                      const struct esk_offset_gaps *gaps, uint64_t offset);
-
-#endif

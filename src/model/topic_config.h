@@ -2,8 +2,7 @@
 /* The topic settings that definitions/topic_settings.toml defines. The catalogue stores only the
  * explicitly set values, as "name=value\n" lines. struct esk_topic_config combines those values
  * with the defaults. The functions are pure, and any thread may call them. */
-#ifndef ESK_MODEL_TOPIC_CONFIG_H
-#define ESK_MODEL_TOPIC_CONFIG_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -194,5 +193,3 @@ static inline uint32_t esk_min_in_sync_above_majority(const struct esk_topic_con
     int64_t required = ESK_MIN(config->min_insync_replicas, voters);
     return required > voters / 2 + 1 ? (uint32_t)required : 0;
 }
-
-#endif

@@ -3,8 +3,7 @@
  * one contiguous block of ids. When partitions are first added, a second block is reserved that is
  * large enough for all future partitions. The mapping is therefore plain data, and an old copy
  * stays correct for the partitions that it covers. */
-#ifndef ESK_MODEL_TOPIC_GROUPS_H
-#define ESK_MODEL_TOPIC_GROUPS_H
+#pragma once
 
 #include "base/assert.h"
 
@@ -38,5 +37,3 @@ static inline bool esk_group_partition(const struct esk_topic_groups *groups, ui
     *partition = (uint32_t)(group_id - groups->added) + groups->first_count;
     return group_id - groups->added < groups->count - groups->first_count;
 }
-
-#endif

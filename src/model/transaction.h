@@ -6,8 +6,7 @@
  * neither a write nor a marker for a serial that has already ended there. A late write therefore
  * cannot open a transaction that is never ended, and a late or repeated marker cannot end the next
  * transaction. */
-#ifndef ESK_MODEL_TRANSACTION_H
-#define ESK_MODEL_TRANSACTION_H
+#pragma once
 
 #include "base/memory.h"
 
@@ -39,5 +38,3 @@ bool esk_marker_batch_commits(struct esk_slice batch);
 /* Returns the serial, modulo 2^31, of the transaction that the marker ends, or 0 if the marker has
  * no serial. */
 uint32_t esk_marker_batch_serial(struct esk_slice batch);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The UUIDs that identify a cluster and its topics to Kafka's clients. The functions are pure. */
-#ifndef ESK_MODEL_UUID_H
-#define ESK_MODEL_UUID_H
+#pragma once
 
 #include "base/bytes.h"
 
@@ -30,5 +29,3 @@ struct esk_uuid esk_uuid(uint64_t high, uint64_t low);
 struct esk_uuid esk_uuid_from_random(struct esk_uuid bits);
 /* Formats a UUID as Kafka does: URL-safe base64 without padding. */
 void esk_uuid_text(const uint8_t bytes[ESK_UUID_BYTES], char text[ESK_UUID_TEXT_BYTES]);
-
-#endif

@@ -7,8 +7,7 @@
  * A shard fills its registry at startup. Once scrapes may run, the registry never changes and any
  * thread may read it. The registries of all shards are merged: series with equal labels are summed,
  * and a metric whose first label is "shard" has one series per shard. */
-#ifndef ESK_OBSERVE_EXPOSITION_H
-#define ESK_OBSERVE_EXPOSITION_H
+#pragma once
 
 #include "base/memory.h"
 #include "observe/metric_table.h"
@@ -42,5 +41,3 @@ void esk_metrics_sample(struct esk_buffer *out, enum esk_metric metric, struct e
 /* Appends all lines of one histogram. */
 void esk_metrics_histogram(struct esk_buffer *out, enum esk_metric metric, struct esk_slice labels,
                            const struct esk_histogram *histogram);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The state of a limit, for the status. Unlike a scrape, reading it resets nothing. */
-#ifndef ESK_OBSERVE_LIMIT_STATUS_H
-#define ESK_OBSERVE_LIMIT_STATUS_H
+#pragma once
 
 #include "observe/limits.h"
 
@@ -13,5 +12,3 @@ struct esk_limit_status {
 };
 /* Any thread may call it. The fields are read one by one, so they may differ in age. */
 struct esk_limit_status esk_limit_status_of(enum esk_limit limit);
-
-#endif

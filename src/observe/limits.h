@@ -5,8 +5,7 @@
  *
  * The counters are global to the process, so that every layer can report without a context
  * argument. Any thread may call these functions, and none blocks. */
-#ifndef ESK_OBSERVE_LIMITS_H
-#define ESK_OBSERVE_LIMITS_H
+#pragma once
 
 #include "base/memory.h"
 #include "observe/limit_table.h"
@@ -46,5 +45,3 @@ void esk_limit_keep_fullest(struct esk_limit_usage *fullest, uint64_t used, uint
 /* Appends the metrics of all limits. `measured` is indexed by enum esk_limit; where its maximum is
  * 0, the published usage is shown instead. */
 void esk_limits_write(struct esk_buffer *out, const struct esk_limit_usage *measured);
-
-#endif

@@ -10,8 +10,7 @@
  * Values may contain any bytes. They are escaped, so that an entry is always a single line and JSON
  * output is always valid JSON and UTF-8. Invalid UTF-8 becomes U+FFFD in JSON and \xNN in text. The
  * event "audit" is written at every log level. */
-#ifndef ESK_OBSERVE_LOG_H
-#define ESK_OBSERVE_LOG_H
+#pragma once
 
 #include "observe/metrics.h"
 
@@ -63,5 +62,3 @@ extern struct esk_counter esk_log_dropped_lines;
 #define ESK_LOG(log, level, event, text, ...)                                                      \
     esk_log_line((log), (level), (event), (text), (struct esk_field[]){__VA_ARGS__},               \
                  sizeof((struct esk_field[]){__VA_ARGS__}) / sizeof(struct esk_field))
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What operators can do with the log of a running process: change its level, and read its recent
  * warnings. The state is global, like standard error. Any thread may call these functions. */
-#ifndef ESK_OBSERVE_LOG_CONTROL_H
-#define ESK_OBSERVE_LOG_CONTROL_H
+#pragma once
 
 #include "base/memory.h"
 #include "observe/log.h"
@@ -19,5 +18,3 @@ void esk_log_set_level(const struct esk_log *log, enum esk_log_level level);
 /* Appends the last lines of the levels warn and error, oldest first. They include the warnings that
  * the level has suppressed. */
 void esk_log_recent_warnings(struct esk_buffer *lines);
-
-#endif

@@ -4,8 +4,7 @@
  * got. Of its further lines, ESK_LOG_REPEATS_BURST are written at once, and then one in every
  * ESK_LOG_REPEAT_MS. The state is global, like standard error, and any thread may call these
  * functions. */
-#ifndef ESK_OBSERVE_LOG_REPEATS_H
-#define ESK_OBSERVE_LOG_REPEATS_H
+#pragma once
 
 #include "observe/log.h"
 
@@ -18,5 +17,3 @@ void esk_log_repeats_limit(void);
  * event's lines that were left out since its last line. */
 bool esk_log_repeats_admit(const struct esk_log *log, const char *event,
                            const struct esk_field *fields, size_t count, uint64_t *suppressed);
-
-#endif

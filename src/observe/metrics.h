@@ -3,8 +3,7 @@
  * a scrape may read from any thread. definitions/metrics.toml lists the metrics with their help
  * texts and labels, and observe/metric_table.h is generated from it. observe/exposition.h formats
  * the metrics as text. */
-#ifndef ESK_OBSERVE_METRICS_H
-#define ESK_OBSERVE_METRICS_H
+#pragma once
 
 #include "base/memory.h"
 
@@ -50,5 +49,3 @@ uint64_t esk_histogram_count(const struct esk_histogram *histogram);
  * the true value. Returns UINT64_MAX if the quantile is above all bounds, and 0 if the histogram is
  * empty. */
 uint64_t esk_histogram_quantile(const struct esk_histogram *histogram, double quantile);
-
-#endif

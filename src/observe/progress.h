@@ -4,8 +4,7 @@
  * their work, so a new kind of recovery shows progress without calls of its own. The state is
  * global, because a process starts only once. Any thread may call these functions, and none
  * blocks. */
-#ifndef ESK_OBSERVE_PROGRESS_H
-#define ESK_OBSERVE_PROGRESS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -32,5 +31,3 @@ void esk_progress_advance(uint64_t bytes);
 void esk_progress_end(void);
 
 struct esk_progress esk_progress_read(void);
-
-#endif

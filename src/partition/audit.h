@@ -2,8 +2,7 @@
 /* An audit says which batches a replica of a stopped node has intact, in its segments and in its
  * journal. A restore compares the audits of all volumes, so that it deletes no last copy of a
  * record. All functions block. */
-#ifndef ESK_PARTITION_AUDIT_H
-#define ESK_PARTITION_AUDIT_H
+#pragma once
 
 #include "journal/journal_options.h"
 #include "model/raft_group_state.h"
@@ -65,5 +64,3 @@ enum esk_err esk_run_read(const struct esk_journal_options *journal,
  * the stored checkpoint changes, so the call may be repeated after a crash. */
 enum esk_err esk_partition_complete(struct esk_partition *partition, struct esk_file *file,
                                     struct esk_error *error);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Describes the records that consumers have yet to read, from memory and on any replica. */
-#ifndef ESK_PARTITION_BACKLOG_H
-#define ESK_PARTITION_BACKLOG_H
+#pragma once
 
 #include "model/timeline.h"
 #include "partition/partition.h"
@@ -10,5 +9,3 @@
  * loop, and never waits. If the partition does not know where its last record is, the backlog
  * includes the offsets in doubt, and a search in the background corrects later backlogs. */
 struct esk_backlog *esk_partition_backlog(struct esk_partition *partition, uint64_t offset);
-
-#endif

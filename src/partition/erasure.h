@@ -3,8 +3,7 @@
  * a node. The caller repeats one call in each shard, which begins the next step and says what it
  * waits for. Nothing is stored: after a restart, the same calls repeat the steps that are needed.
  */
-#ifndef ESK_PARTITION_ERASURE_H
-#define ESK_PARTITION_ERASURE_H
+#pragma once
 
 #include "model/topic_groups.h"
 
@@ -59,5 +58,3 @@ enum esk_erasure_place {
  * entry for each partition. Call it in the shard's loop. It does not block. */
 void esk_log_shard_erase(struct esk_log_shard *shard, const struct esk_erasure_scope *scope,
                          const enum esk_erasure_place *places, struct esk_erasure_waits *waits);
-
-#endif

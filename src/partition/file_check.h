@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Checks quickly that a restart could load a shard's replicas from their files. A backup runs the
  * check before it copies the files. Call it in the shard's loop. */
-#ifndef ESK_PARTITION_FILE_CHECK_H
-#define ESK_PARTITION_FILE_CHECK_H
+#pragma once
 
 #include "base/error.h"
 #include "base/list.h"
@@ -33,5 +32,3 @@ struct esk_file_check {
     struct esk_link link; /* Internal. */
 };
 void esk_log_shard_check_files(struct esk_log_shard *shard, struct esk_file_check *check);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Support for consumers that fetch from a follower (KIP-392). All functions run in the shard's
  * event loop, and none blocks. */
-#ifndef ESK_PARTITION_FOLLOWER_READS_H
-#define ESK_PARTITION_FOLLOWER_READS_H
+#pragma once
 
 #include "partition/partition.h"
 
@@ -23,5 +22,3 @@ bool esk_log_shard_is_leaving(const struct esk_log_shard *shard);
 /* Records whether this node is stalled or slow. While it is, a follower ends a read that has waited
  * for the disk for a second with ESK_ERR_NOT_LEADER, also one that it began as the leader. */
 void esk_log_shard_set_impaired(struct esk_log_shard *shard, bool is_impaired);
-
-#endif

@@ -3,8 +3,7 @@
  * have seen. These functions are for a record partition that has no other replica. They block, and
  * are called between esk_log_shard_verify and esk_log_shard_open, which makes their effect durable.
  */
-#ifndef ESK_PARTITION_GAP_H
-#define ESK_PARTITION_GAP_H
+#pragma once
 
 #include "partition/partition.h"
 
@@ -42,5 +41,3 @@ bool esk_partition_lacks_uploads(const struct esk_partition *partition,
 enum esk_err esk_partition_take_uploads(struct esk_partition *partition,
                                         struct esk_uploaded_manifest *stored,
                                         uint64_t resume_offset, struct esk_error *error);
-
-#endif

@@ -7,8 +7,7 @@
  * and completes the submit with ESK_OK once their originals are applied. The caller then submits
  * the other records in a new batch. If the keys do not fit into memory, the submit fails with
  * ESK_ERR_LIMIT. */
-#ifndef ESK_PARTITION_IDEMPOTENCY_H
-#define ESK_PARTITION_IDEMPOTENCY_H
+#pragma once
 
 #include "model/idempotency.h"
 
@@ -53,5 +52,3 @@ struct esk_keyed_records {
 static inline uint32_t esk_key_trailer_bytes(uint32_t key_count) {
     return ESK_KEY_TRAILER_HEAD_BYTES + key_count * ESK_KEY_TRAILER_KEY_BYTES;
 }
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Support for a reader that caches batches outside the partition. The functions run in the shard's
  * event loop, and do not block. */
-#ifndef ESK_PARTITION_LOG_VERSION_H
-#define ESK_PARTITION_LOG_VERSION_H
+#pragma once
 
 #include "partition/read.h"
 
@@ -17,5 +16,3 @@ uint64_t esk_partition_log_version(struct esk_partition *partition);
  * they are trimmed, aborted or not yet stable. */
 bool esk_partition_read_cached(struct esk_partition *partition, struct esk_read *read,
                                struct esk_block *batch);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Stores the batches of a mirror's source at their own offsets. Functions run in the shard's loop.
  * docs/internals/mirrors.md describes the design. */
-#ifndef ESK_PARTITION_MIRRORED_H
-#define ESK_PARTITION_MIRRORED_H
+#pragma once
 
 #include "model/mirrored_state.h"
 #include "partition/partition.h"
@@ -37,5 +36,3 @@ struct esk_mirrored_write {
 /* Starts a write on the leader. A partition may have only one at a time. */
 void esk_partition_write_mirrored(struct esk_partition *partition,
                                   struct esk_mirrored_write *write);
-
-#endif

@@ -6,8 +6,7 @@
  * (the catalogue, committed offsets) applies them to a map in memory, which is stored in snapshots.
  * Both kinds share the code for submit, journal, checkpoint and recovery. All functions run in the
  * shard's event loop. log/log.h has the state diagram. */
-#ifndef ESK_PARTITION_PARTITION_H
-#define ESK_PARTITION_PARTITION_H
+#pragma once
 
 #include "base/list.h"
 #include "consensus/consensus.h"
@@ -187,5 +186,3 @@ struct esk_partition_stats {
 void esk_partition_stats(const struct esk_partition *partition, struct esk_partition_stats *stats);
 /* Returns the partition's Raft state for inspection, borrowed for this loop iteration. */
 const struct esk_raft_group *esk_partition_raft_group(const struct esk_partition *partition);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Requests for retention, compaction and scrub passes over a shard's partitions. They are made and
  * completed in the shard's event loop. */
-#ifndef ESK_PARTITION_PASSES_H
-#define ESK_PARTITION_PASSES_H
+#pragma once
 
 #include "base/list.h"
 
@@ -73,5 +72,3 @@ struct esk_scrub_pass {
     struct esk_link link;           /* Internal. */
 };
 void esk_log_shard_run_scrub(struct esk_log_shard *shard, struct esk_scrub_pass *pass);
-
-#endif

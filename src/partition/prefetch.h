@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Loads the state of partitions into the processor's cache before a fetch examines them. */
-#ifndef ESK_PARTITION_PREFETCH_H
-#define ESK_PARTITION_PREFETCH_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -14,5 +13,3 @@ struct esk_log_shard;
  * partitions, and ignores unknown ids. It affects only speed. Call it in the shard's loop. */
 void esk_log_shard_prefetch(const struct esk_log_shard *shard, const uint64_t *group_ids,
                             size_t count);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reading whole batches from a partition. A read is started in the event loop of the partition's
  * shard. */
-#ifndef ESK_PARTITION_READ_H
-#define ESK_PARTITION_READ_H
+#pragma once
 
 #include "base/list.h"
 #include "model/aborted.h"
@@ -121,5 +120,3 @@ void esk_partition_read(struct esk_partition *partition, struct esk_read *read);
 void esk_partition_read_cancel(struct esk_read *read);
 /* Releases the read's parts, their array and their memory. Any thread may call it. */
 void esk_read_release(struct esk_read *read);
-
-#endif

@@ -9,8 +9,7 @@
  * - ESK_ERR_NO_QUORUM: the entry was not written, because no majority accepts entries.
  * - ESK_ERR_OUTCOME_UNKNOWN: the entry has an index and may still be committed. The replica has
  *   stopped leading, and leads again only after the entry is applied or truncated. */
-#ifndef ESK_PARTITION_REPLICAS_H
-#define ESK_PARTITION_REPLICAS_H
+#pragma once
 
 #include "model/cluster_time.h"
 #include "partition/shard.h"
@@ -167,5 +166,3 @@ struct esk_replica_progress {
 /* Fills `progress` with one element for each member, and returns their number. */
 size_t esk_partition_progress(const struct esk_partition *partition,
                               struct esk_replica_progress progress[ESK_REPLICAS_MAX]);
-
-#endif

@@ -4,8 +4,7 @@
  * then elect a leader that lacks acknowledged entries. The replica keeps its remaining records,
  * which may be the last copy, until it is replaced or an operator accepts the loss.
  * docs/reference/failures.md describes the whole process. */
-#ifndef ESK_PARTITION_SALVAGE_H
-#define ESK_PARTITION_SALVAGE_H
+#pragma once
 
 #include "base/map.h"
 #include "partition/shard.h"
@@ -85,5 +84,3 @@ void esk_log_shard_replace_partition(struct esk_log_shard *shard,
 /* Mutes or unmutes the shard. A muted shard treats all other nodes as dead, so its replicas neither
  * vote nor acknowledge entries. */
 void esk_log_shard_set_muted(struct esk_log_shard *shard, bool is_muted);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds an offset in a partition by timestamp or leader epoch. A search is started in the shard's
  * event loop. Helper threads read the files and decompress the batches. */
-#ifndef ESK_PARTITION_SEARCH_H
-#define ESK_PARTITION_SEARCH_H
+#pragma once
 
 #include "partition/partition.h"
 
@@ -30,5 +29,3 @@ struct esk_search {
 };
 
 void esk_partition_search(struct esk_partition *partition, struct esk_search *search);
-
-#endif

@@ -11,8 +11,7 @@
  * A request for several partitions takes all locks of a shard at once, and visits the shards in
  * ascending order before it submits anything. So requests cannot deadlock or overtake each
  * other. */
-#ifndef ESK_PARTITION_SEQUENCES_H
-#define ESK_PARTITION_SEQUENCES_H
+#pragma once
 
 #include "model/limits.h"
 #include "observe/limits.h"
@@ -129,5 +128,3 @@ void esk_log_shard_producer_states(const struct esk_log_shard *shard, size_t mos
 struct esk_limit_usage esk_log_shard_producer_state_usage(struct esk_log_shard *shard);
 /* Returns the usage of the limit producer_memory. */
 struct esk_limit_usage esk_log_shard_producer_usage(const struct esk_log_shard *shard);
-
-#endif

@@ -5,8 +5,7 @@
  * Life cycle: esk_log_shard_recover and the calls up to esk_log_shard_open block, and run in one
  * thread before anything is served. esk_log_shard_start passes the shard to its event loop, which
  * owns it from then on. esk_log_shard_stop ends it. */
-#ifndef ESK_PARTITION_SHARD_H
-#define ESK_PARTITION_SHARD_H
+#pragma once
 
 #include "journal/journal.h"
 #include "model/feature_level.h"
@@ -229,5 +228,3 @@ struct esk_log_shard_metrics {
     struct esk_counter remote_reads;
 };
 const struct esk_log_shard_metrics *esk_log_shard_metrics(const struct esk_log_shard *shard);
-
-#endif

@@ -2,8 +2,7 @@
 /* Support for readers that serve stored batches from many partitions, such as Kafka's Fetch: log
  * bounds, notification of new records, and file ranges for sendfile. All functions run in the
  * shard's event loop, and none blocks. */
-#ifndef ESK_PARTITION_SPAN_H
-#define ESK_PARTITION_SPAN_H
+#pragma once
 
 #include "partition/partition.h"
 
@@ -44,5 +43,3 @@ uint32_t esk_partition_fitting_bytes(struct esk_partition *partition, uint64_t o
  * batches, or bytes_max if it is unknown. Accepts any offset, and NULL for the partition. */
 uint32_t esk_partition_expect_read(struct esk_partition *partition, uint64_t offset,
                                    uint32_t bytes_max);
-
-#endif

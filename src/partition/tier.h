@@ -2,8 +2,7 @@
 /* A partition's use of tiered storage. Readers need nothing from this header, because a read below
  * the local start goes to the object store automatically. Functions run in the shard's event
  * loop. */
-#ifndef ESK_PARTITION_TIER_H
-#define ESK_PARTITION_TIER_H
+#pragma once
 
 #include "partition/span.h"
 #include "tier/manifest.h"
@@ -81,5 +80,3 @@ void esk_tier_scheduler_end_round(struct esk_tier_scheduler *tier_scheduler);
 void esk_tier_scheduler_stop(struct esk_tier_scheduler *tier_scheduler);
 /* Frees the scheduler after the stop. Any thread may call it. */
 void esk_tier_scheduler_destroy(struct esk_tier_scheduler *tier_scheduler);
-
-#endif

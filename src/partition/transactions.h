@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The transaction state of a record partition. Functions run in the shard's event loop. The queries
  * work on any replica. */
-#ifndef ESK_PARTITION_TRANSACTIONS_H
-#define ESK_PARTITION_TRANSACTIONS_H
+#pragma once
 
 #include "model/participants.h"
 #include "partition/partition.h"
@@ -19,5 +18,3 @@ const struct esk_participants *esk_partition_participants(const struct esk_parti
  * already ended in this partition. Only `done` needs to be set in `submit`. */
 void esk_partition_write_marker(struct esk_partition *partition, const struct esk_marker *marker,
                                 struct esk_submit *submit);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a trim needs to know of a leader that full disks may keep from committing. partition.h has
  * the trim itself. All functions run in the shard's event loop. */
-#ifndef ESK_PARTITION_TRIM_H
-#define ESK_PARTITION_TRIM_H
+#pragma once
 
 #include "partition/partition.h"
 
@@ -20,5 +19,3 @@ uint32_t esk_partition_blocking_node(const struct esk_partition *partition);
 /* Returns whether this replica is a blocked leader of a topic's partition, and has waited for 1 s
  * for a full voter, or for 5 s for a voter that needs a snapshot. */
 bool esk_partition_is_stalled(const struct esk_partition *partition);
-
-#endif

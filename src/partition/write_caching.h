@@ -9,8 +9,7 @@
  *
  * A busy partition always has early batches. A reader therefore takes a *mark* when it begins, and
  * ignores the batches that were acknowledged after the mark. */
-#ifndef ESK_PARTITION_WRITE_CACHING_H
-#define ESK_PARTITION_WRITE_CACHING_H
+#pragma once
 
 #include "partition/replicas.h"
 
@@ -36,5 +35,3 @@ bool esk_partition_is_near_end(const struct esk_partition *partition, const stru
 
 /* Voids the receipts of a node, because a connection to it has ended. */
 void esk_log_shard_void_receipts(struct esk_log_shard *shard, uint32_t node);
-
-#endif

@@ -4,8 +4,7 @@
  * Each class of work may use a limited number of threads at once, and the pool can grow to the sum
  * of these limits. A job therefore never waits for the jobs of another class. Within a class, the
  * clients take turns. One client's jobs start in order, but can run concurrently. */
-#ifndef ESK_PLATFORM_COMPUTE_POOL_H
-#define ESK_PLATFORM_COMPUTE_POOL_H
+#pragma once
 
 #include "platform/platform.h"
 
@@ -35,5 +34,3 @@ void esk_compute_pool_post(struct esk_compute_pool *pool, enum esk_work_class wo
                            uint64_t client_id, struct esk_mail *mail);
 /* Runs a short mail that frees memory, ahead of all jobs that wait for their turns. */
 void esk_compute_pool_post_cleanup(struct esk_compute_pool *pool, struct esk_mail *mail);
-
-#endif

@@ -2,8 +2,7 @@
 /* Lets a worker wait for another thread. The simulation replaces both functions, and waits in
  * virtual time. It switches threads at every call into the platform, even a read of the clock, so
  * the holder of a mutex must make no such call. */
-#ifndef ESK_PLATFORM_CONDITION_H
-#define ESK_PLATFORM_CONDITION_H
+#pragma once
 
 #include <pthread.h>
 #include <stdint.h>
@@ -15,5 +14,3 @@
 void esk_condition_wait(pthread_cond_t *condition, pthread_mutex_t *mutex, uint64_t timeout_ns);
 /* Wakes all waiting threads. The caller holds the mutex. */
 void esk_condition_wake(pthread_cond_t *condition);
-
-#endif

@@ -2,8 +2,7 @@
 /* The functions of libcurl that are used. The library is loaded at run time, and only by a broker
  * that has an object store, an OIDC provider or a mirror of schemas. Its requests block, so only
  * workers make them. */
-#ifndef ESK_PLATFORM_CURL_H
-#define ESK_PLATFORM_CURL_H
+#pragma once
 
 #include "base/error.h"
 
@@ -46,5 +45,3 @@ enum esk_err esk_curl_load(struct esk_curl *curl, const char *purpose, struct es
  * `authorities_path` is a PEM file that replaces the system's authorities, or NULL. */
 void esk_curl_prepare(const struct esk_curl *curl, CURL *handle, const char *url,
                       bool may_use_proxy, const char *authorities_path);
-
-#endif

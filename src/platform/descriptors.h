@@ -11,8 +11,7 @@
  * independently. They are not reservations: descriptors can still run out, because there is also a
  * system-wide limit. An open then fails with ESK_ERR_LIMIT, and the guard below retries it after
  * closing segment files. */
-#ifndef ESK_PLATFORM_DESCRIPTORS_H
-#define ESK_PLATFORM_DESCRIPTORS_H
+#pragma once
 
 #include "platform/platform.h"
 
@@ -34,5 +33,3 @@ struct esk_descriptors esk_descriptors_divide(uint64_t limit, uint32_t shard_cou
 struct esk_platform *esk_descriptors_guard_create(struct esk_platform *inner,
                                                   bool (*relieve)(void *context), void *context);
 void esk_descriptors_guard_destroy(struct esk_platform *guard); /* Does nothing for NULL. */
-
-#endif

@@ -22,8 +22,7 @@
  * cloud volume's rate is never compressed, which bounds the CPU time.
  *
  * Periods come one at a time. Any thread may call the other functions, which take no lock. */
-#ifndef ESK_PLATFORM_DISK_COMPRESSION_H
-#define ESK_PLATFORM_DISK_COMPRESSION_H
+#pragma once
 
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -63,5 +62,3 @@ bool esk_disk_compression_take_turn(struct esk_disk_compression *compression);
 /* Reports what compression has made of a frame. */
 void esk_disk_compression_note_frame(struct esk_disk_compression *compression,
                                      uint64_t offered_bytes, uint64_t stored_bytes);
-
-#endif

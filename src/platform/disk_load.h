@@ -24,8 +24,7 @@
  * one.
  *
  * Any thread may call the functions, which take no lock. Flushes and periods come one at a time. */
-#ifndef ESK_PLATFORM_DISK_LOAD_H
-#define ESK_PLATFORM_DISK_LOAD_H
+#pragma once
 
 #include "platform/disk_compression.h"
 #include "platform/disk_throttle.h"
@@ -83,5 +82,3 @@ bool esk_disk_load_needs_single_writes(const struct esk_disk_load *load, uint64_
  * the bandwidth to write as many zeros before them. Otherwise it returns 0. */
 unsigned esk_disk_load_compressed_zeros_percent(const struct esk_disk_load *load);
 uint64_t esk_disk_load_break_even_bytes(const struct esk_disk_load *load);
-
-#endif

@@ -2,8 +2,7 @@
 /* The decisions of the disk scheduler (disk_scheduler.h): how large a permit is, which request gets
  * the next one, and whether the disk is saturated. The functions are pure: they read no clock, take
  * no lock and never wait. */
-#ifndef ESK_PLATFORM_DISK_QUEUE_PRIVATE_H
-#define ESK_PLATFORM_DISK_QUEUE_PRIVATE_H
+#pragma once
 
 #include "base/time_units.h"
 #include "platform/disk_scheduler.h"
@@ -54,5 +53,3 @@ struct eski_disk_request *eski_disk_queue_grant(struct eski_disk_queue *queue);
  * and every ESKI_DISK_HUNG_NS until then. */
 void eski_disk_queue_note_wait(struct eski_disk_queue *queue, struct eski_disk_request *request);
 void eski_disk_queue_release(struct eski_disk_queue *queue, struct esk_disk_permit permit);
-
-#endif

@@ -11,8 +11,7 @@
  *
  * Any thread may call the functions. A transfer with NULL for its scheduler gets its whole permit
  * at once, which suits small appends and recovery. The decisions are in disk_queue.c. */
-#ifndef ESK_PLATFORM_DISK_SCHEDULER_H
-#define ESK_PLATFORM_DISK_SCHEDULER_H
+#pragma once
 
 #include "platform/platform.h"
 
@@ -85,5 +84,3 @@ bool esk_disk_has_producers(const struct esk_disk_scheduler *scheduler, uint64_t
 /* Returns whether bulk work has lately waited nearly all the time, so the disk is the limit. */
 bool esk_disk_is_saturated(const struct esk_disk_scheduler *scheduler, uint64_t now_ns);
 struct esk_disk_scheduler_stats esk_disk_scheduler_stats(struct esk_disk_scheduler *scheduler);
-
-#endif

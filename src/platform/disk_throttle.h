@@ -11,8 +11,7 @@
  *   Compression would make that shortage worse.
  *
  * Periods come one at a time. Any thread may call the other functions, which take no lock. */
-#ifndef ESK_PLATFORM_DISK_THROTTLE_H
-#define ESK_PLATFORM_DISK_THROTTLE_H
+#pragma once
 
 #include "platform/disk_window.h"
 
@@ -38,5 +37,3 @@ void esk_disk_throttle_note_period(struct esk_disk_throttle *throttle,
 void esk_disk_throttle_note_timer(struct esk_disk_throttle *throttle, uint64_t late_ns);
 /* Only the caller of esk_disk_throttle_note_period may ask. */
 bool esk_disk_is_throttled(const struct esk_disk_throttle *throttle, uint64_t now_ns);
-
-#endif

@@ -4,8 +4,7 @@
  * The timer has a coarse clock of its own, which its owner advances. A call therefore reads no
  * system clock, and the owner can leave out the time in which the process did not run. Any thread
  * may use the platform. The other functions are for the owner's thread, and never block. */
-#ifndef ESK_PLATFORM_DISK_TIMER_H
-#define ESK_PLATFORM_DISK_TIMER_H
+#pragma once
 
 #include "platform/platform.h"
 
@@ -23,5 +22,3 @@ struct esk_platform *esk_disk_timer_create(struct esk_platform *inner);
 void esk_disk_timer_destroy(struct esk_platform *platform); /* Does nothing for NULL. */
 /* Advances the timer's clock by elapsed_ms, and returns the measurements. */
 struct esk_disk_times esk_disk_timer_advance(struct esk_platform *platform, uint32_t elapsed_ms);
-
-#endif

@@ -15,8 +15,7 @@
  * must keep up. Both windows are then fixed, because a smaller one would only postpone that work.
  *
  * The functions are pure. */
-#ifndef ESK_PLATFORM_DISK_WINDOW_H
-#define ESK_PLATFORM_DISK_WINDOW_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -50,5 +49,3 @@ struct esk_disk_window {
 
 struct esk_disk_window esk_disk_window_idle(uint64_t unit_bytes);
 void esk_disk_window_adapt(struct esk_disk_window *window, const struct esk_disk_period *period);
-
-#endif

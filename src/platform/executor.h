@@ -11,8 +11,7 @@
  * never overtakes an earlier mail that it depends on through a chain of mails. There is no other
  * ordering between senders, and mails to the sender itself have only the guarantee that esk_post
  * states. The simulation delivers mails in any order that these rules allow. */
-#ifndef ESK_PLATFORM_EXECUTOR_H
-#define ESK_PLATFORM_EXECUTOR_H
+#pragma once
 
 #include "base/deadlines.h"
 
@@ -82,5 +81,3 @@ static inline void esk_timer_start(struct esk_loop *loop, struct esk_timer *time
 static inline void esk_timer_stop(struct esk_loop *loop, struct esk_timer *timer) {
     loop->ops->timer_stop(loop, timer);
 }
-
-#endif

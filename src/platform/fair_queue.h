@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Shares a worker between clients. The clients take turns, however many connections and requests
  * each has. */
-#ifndef ESK_PLATFORM_FAIR_QUEUE_H
-#define ESK_PLATFORM_FAIR_QUEUE_H
+#pragma once
 
 #include "platform/executor.h"
 
@@ -14,5 +13,3 @@ struct esk_fair_queue *esk_fair_queue_create(struct esk_executor *worker, unsign
 void esk_fair_queue_destroy(struct esk_fair_queue *queue);
 /* Runs the mail on the worker in the client's turn. Any loop may call this. */
 void esk_fair_queue_post(struct esk_fair_queue *queue, uint64_t client_id, struct esk_mail *mail);
-
-#endif

@@ -9,8 +9,7 @@
  * - ESK_ERR_LIMIT if descriptors or memory ran out. This is not a device fault: the call did
  *   nothing or wrote only a part, and may be retried. A sync that has started never returns this
  *   code. */
-#ifndef ESK_PLATFORM_FILE_H
-#define ESK_PLATFORM_FILE_H
+#pragma once
 
 #include "base/bytes.h"
 #include "base/error.h"
@@ -206,5 +205,3 @@ enum esk_err esk_path_space(struct esk_platform *platform, const char *path, uin
 /* Calls syncfs on the path's file system. This stalls all I/O, so use it only at a clean stop. */
 enum esk_err esk_path_sync_all(struct esk_platform *platform, const char *path,
                                struct esk_error *error);
-
-#endif

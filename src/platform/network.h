@@ -7,8 +7,7 @@
  * A network is created with the broker's loops and its own address, and is destroyed after all its
  * ports have closed. Each loop opens one port, and only that loop may use the port and its
  * channels. No call blocks, an open channel never times out, and no callback runs inside a call. */
-#ifndef ESK_PLATFORM_NETWORK_H
-#define ESK_PLATFORM_NETWORK_H
+#pragma once
 
 #include "base/memory.h"
 #include "platform/executor.h"
@@ -104,5 +103,3 @@ struct esk_network_ops {
 struct esk_network {
     const struct esk_network_ops *ops;
 };
-
-#endif

@@ -10,8 +10,7 @@
  * The interval is a few times the duration of a write, up to a limit. A fast disk and an idle
  * processor therefore cause short waits. A slow disk, a busy processor and replication, which all
  * gain more by fewer writes, cause longer waits. */
-#ifndef ESK_PLATFORM_PACER_H
-#define ESK_PLATFORM_PACER_H
+#pragma once
 
 #include "platform/executor.h"
 
@@ -65,5 +64,3 @@ void esk_pacer_report(struct esk_pacer *pacer, uint64_t write_ns);
  * pacer's loop does, the mail may run during the call. */
 void esk_pacer_run(struct esk_pacer *pacer, struct esk_mail *mail, uint64_t bytes,
                    enum esk_pacer_wait wait);
-
-#endif

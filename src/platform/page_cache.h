@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Access to the kernel's page cache, for workers and for real files only. */
-#ifndef ESK_PLATFORM_PAGE_CACHE_H
-#define ESK_PLATFORM_PAGE_CACHE_H
+#pragma once
 
 #include "platform/file.h"
 
@@ -18,5 +17,3 @@ bool esk_page_cache_can_load_huge(const struct esk_file *file);
  * meanwhile. That copies nothing, and costs far less CPU than the small pages of a read without
  * readahead. Returns false if some of the bytes are still missing, as with older kernels. */
 bool esk_page_cache_load_huge(const struct esk_file *file, uint64_t position);
-
-#endif

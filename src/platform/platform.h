@@ -2,8 +2,7 @@
 /* The interface through which all code from the journal to the broker accesses time, random
  * numbers, disk and threads. It has two implementations: src/runtime (epoll, real files and
  * threads) and tests/sim (a virtual clock and a faulty disk, driven by one seed). */
-#ifndef ESK_PLATFORM_PLATFORM_H
-#define ESK_PLATFORM_PLATFORM_H
+#pragma once
 
 #include "platform/executor.h"
 #include "platform/file.h"
@@ -85,5 +84,3 @@ static inline void esk_pause(struct esk_platform *platform, uint64_t ns) {
     ESKI_FIND_LAYER(platform, pause);
     platform->ops->pause(platform, ns);
 }
-
-#endif

@@ -2,8 +2,7 @@
 /* Operating system statistics about this process and its files, for reports. No stored state
  * depends on them, so a simulated broker has no probe. Only workers may call a probe. A value that
  * cannot be determined is 0. */
-#ifndef ESK_PLATFORM_PROBE_H
-#define ESK_PLATFORM_PROBE_H
+#pragma once
 
 #include <stdint.h>
 
@@ -27,5 +26,3 @@ struct esk_probe {
     /* Returns the CPU time of a running loop. It does not block, so a loop may call it too. */
     uint64_t (*loop_cpu_ns)(struct esk_loop *loop);
 };
-
-#endif

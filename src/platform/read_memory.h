@@ -14,8 +14,7 @@
  * beside the pool, to one reader at a time, so a batch of any size is read and delays no small one.
  *
  * Any thread may call these functions, but only one at a time for one reservation. None blocks. */
-#ifndef ESK_PLATFORM_READ_MEMORY_H
-#define ESK_PLATFORM_READ_MEMORY_H
+#pragma once
 
 #include "base/list.h"
 #include "platform/executor.h"
@@ -119,5 +118,3 @@ void esk_reservation_wait(struct esk_reservation *reservation, struct esk_execut
                           void (*run)(struct esk_mail *mail));
 /* Ends a wait soon, with or without the memory. Call it on `waiter`, before `run`. */
 void esk_reservation_expedite(struct esk_reservation *reservation);
-
-#endif

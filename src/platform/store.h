@@ -5,8 +5,7 @@
  *
  * The outcome of a failed call is unknown: a PUT may have taken effect, or may take effect later.
  * Bytes that were read may be corrupt. */
-#ifndef ESK_PLATFORM_STORE_H
-#define ESK_PLATFORM_STORE_H
+#pragma once
 
 #include "base/bytes.h"
 #include "base/error.h"
@@ -72,5 +71,3 @@ struct esk_store {
     bool limits_rewrites;   /* The store allows only one change of an object in a second. */
     atomic_bool is_closing; /* Any thread may set this. From then on, calls fail within a second. */
 };
-
-#endif

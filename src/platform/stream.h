@@ -4,8 +4,7 @@
  *
  * A stream belongs to the loop that opened it. It has no timeouts, and runs no callback inside a
  * call. Every failure, including a failure to connect, is reported by `read`. */
-#ifndef ESK_PLATFORM_STREAM_H
-#define ESK_PLATFORM_STREAM_H
+#pragma once
 
 #include "base/bytes.h"
 #include "base/error.h"
@@ -47,5 +46,3 @@ struct esk_dialer {
                          struct esk_error *error);
     void (*close)(struct esk_stream *stream); /* Frees the stream, also from inside `ready`. */
 };
-
-#endif

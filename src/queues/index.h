@@ -3,8 +3,7 @@
  * in the same state) into blocks and summarises each block, so that an acquisition or an
  * acknowledgement decodes only the blocks that it needs. An index is an array of struct
  * esk_queue_block, and exists only in memory. */
-#ifndef ESK_QUEUES_INDEX_H
-#define ESK_QUEUES_INDEX_H
+#pragma once
 
 #include "queues/window.h"
 
@@ -51,5 +50,3 @@ const struct esk_queue_block *esk_queue_index_match(const struct esk_queue_encod
                                                     uint64_t offset,
                                                     const struct esk_reader *reader,
                                                     size_t *cursor);
-
-#endif

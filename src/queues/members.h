@@ -2,8 +2,7 @@
 /* The members of a share group. Every member is assigned all partitions of its topics, so no member
  * waits for another and members need not be stored. A new coordinator learns them from their
  * heartbeats. */
-#ifndef ESK_QUEUES_MEMBERS_H
-#define ESK_QUEUES_MEMBERS_H
+#pragma once
 
 #include "base/bytes.h"
 
@@ -25,5 +24,3 @@ struct esk_queue_member {
 size_t esk_queue_member_bytes(const struct esk_queue_member *member);
 /* Makes a deep copy in `room`, which must be aligned and have esk_queue_member_bytes bytes. */
 struct esk_queue_member *esk_queue_member_copy(const struct esk_queue_member *member, void *room);
-
-#endif

@@ -5,8 +5,7 @@
  * A patch is a list of edits. An edit is three varints followed by new bytes: the number of bytes
  * to copy from the old window, the number of old bytes to skip after that, and the number of new
  * bytes. The rest of the old window after the last edit is dropped. */
-#ifndef ESK_QUEUES_PATCH_H
-#define ESK_QUEUES_PATCH_H
+#pragma once
 
 #include "queues/window.h"
 
@@ -18,5 +17,3 @@ void esk_queue_patch_make(const struct esk_queue_encoded *old, uint64_t next_sta
 /* Appends the patched window, which the caller must still validate. Returns false if the patch is
  * malformed. */
 bool esk_queue_patch_apply(struct esk_slice old, struct esk_slice patch, struct esk_buffer *next);
-
-#endif

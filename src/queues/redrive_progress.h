@@ -5,8 +5,7 @@
  * "handled 40 17" may follow, with the letters from that offset on that no redrive must send.
  *
  * These functions do no I/O, and any thread may call them. */
-#ifndef ESK_QUEUES_REDRIVE_PROGRESS_H
-#define ESK_QUEUES_REDRIVE_PROGRESS_H
+#pragma once
 
 #include "base/memory.h"
 
@@ -41,5 +40,3 @@ uint64_t esk_redrive_progress_next(const struct esk_redrive_progress *progress, 
 /* Removes a decimal number, and one following `separator` if there is one, from the front of
  * `text`. Returns false if there is no number, or if it exceeds INT64_MAX. */
 bool esk_redrive_take_number(struct esk_slice *text, char separator, uint64_t *number);
-
-#endif

@@ -9,8 +9,7 @@
  * because the window will reach it.
  *
  * A plain value without clock or disk; its bytes are in docs/internals/format-groups.md. */
-#ifndef ESK_QUEUES_SCHEDULE_H
-#define ESK_QUEUES_SCHEDULE_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -88,5 +87,3 @@ uint64_t esk_schedule_edit_take_due(struct esk_schedule_edit *edit, uint64_t end
 uint64_t esk_schedule_edit_drop(struct esk_schedule_edit *edit, uint64_t end, uint64_t counted_end);
 /* Returns the number of parked jobs from `offset` on. */
 uint64_t esk_schedule_edit_parked_from(const struct esk_schedule_edit *edit, uint64_t offset);
-
-#endif

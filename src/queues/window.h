@@ -17,8 +17,7 @@
  * In a group with a dead-letter topic, a record is archiving until its dead letter has committed.
  *
  * A plain value without clock or disk; its bytes are in docs/internals/format-groups.md. */
-#ifndef ESK_QUEUES_WINDOW_H
-#define ESK_QUEUES_WINDOW_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -279,5 +278,3 @@ enum esk_err esk_queue_window_decode(uint64_t start, struct esk_slice bytes, uin
  * them. The window borrows the bytes and the index. */
 void esk_queue_window_open(const struct esk_queue_encoded *stored, uint32_t epoch,
                            struct esk_queue_window *window);
-
-#endif

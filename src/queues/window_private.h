@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The steps of window.c from which acquisition.c and parking.c build their changes. */
-#ifndef ESK_QUEUES_WINDOW_PRIVATE_H
-#define ESK_QUEUES_WINDOW_PRIVATE_H
+#pragma once
 
 #include "queues/window.h"
 
@@ -18,5 +17,3 @@ size_t eski_window_split_at(struct esk_queue_window *window, uint64_t offset);
 void eski_window_insert_run(struct esk_queue_window *window, size_t at, struct esk_queue_run run);
 /* Returns whether an acknowledgement applies to the run. */
 bool eski_run_is_acknowledged(const struct esk_queue_run *run, uint64_t holder, uint8_t outcome);
-
-#endif

@@ -3,8 +3,7 @@
  * files. No thread has to wait for such a write, which saves two wake-ups per small durable write.
  * io_uring would work too, but containers commonly forbid it. Only the loop's thread may call these
  * functions. */
-#ifndef ESK_RUNTIME_AIO_H
-#define ESK_RUNTIME_AIO_H
+#pragma once
 
 #include "platform/file.h"
 
@@ -26,5 +25,3 @@ void eski_aio_fini(struct eski_aio *aio); /* No write may be in flight. */
 bool eski_aio_write(struct eski_aio *aio, int fd, struct esk_write *write);
 /* Calls eski_file_write_ended for each completed write, and then posts the write's mail. */
 void eski_aio_reap(struct eski_aio *aio);
-
-#endif

@@ -2,8 +2,7 @@
 /* Reports a fatal signal, such as a segmentation fault or an abort, and then lets that signal end
  * the process, so that the system still writes a core dump. In a build with the address or thread
  * sanitizer these functions do nothing, because the sanitizer reports such signals. */
-#ifndef ESK_RUNTIME_CRASH_H
-#define ESK_RUNTIME_CRASH_H
+#pragma once
 
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 #define ESK_IS_SANITIZED 1
@@ -28,5 +27,3 @@ void esk_crash_install(void (*report)(const struct esk_crash *crash));
 /* Unblocks the fatal signals in the calling thread, and gives the thread a second stack on which a
  * stack overflow can be reported. Does nothing without esk_crash_install. */
 void esk_crash_watch_thread(void);
-
-#endif

@@ -6,8 +6,7 @@
  *
  * A process holds at most one directory. Any thread may call these functions, except that no other
  * thread may use a file during esk_data_directory_hold. */
-#ifndef ESK_RUNTIME_DATA_DIRECTORY_H
-#define ESK_RUNTIME_DATA_DIRECTORY_H
+#pragma once
 
 #include "base/error.h"
 
@@ -38,5 +37,3 @@ int esk_path_stat(const char *path, struct stat *status);
 int esk_path_statvfs(const char *path, struct statvfs *status);
 int esk_path_mkdir(const char *path, mode_t mode);
 int esk_path_unlink(const char *path); /* Also removes an empty folder. */
-
-#endif

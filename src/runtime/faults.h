@@ -30,8 +30,7 @@
  *
  * When a rule first applies, a JSON line with the event fault-injected and the rule's index goes to
  * standard error. tests/harness/fault_rules.py fails a test whose faults never happen. */
-#ifndef ESK_RUNTIME_FAULTS_H
-#define ESK_RUNTIME_FAULTS_H
+#pragma once
 
 #include "platform/platform.h"
 
@@ -40,5 +39,3 @@
 enum esk_err esk_faults_create(struct esk_platform *inner, const char *rules,
                                struct esk_platform **faulty, struct esk_error *error);
 void esk_faults_destroy(struct esk_platform *faulty); /* Does nothing for NULL. */
-
-#endif

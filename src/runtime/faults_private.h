@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The parsed form of the rules in faults.h. A mutex protects their call counts. */
-#ifndef ESK_RUNTIME_FAULTS_PRIVATE_H
-#define ESK_RUNTIME_FAULTS_PRIVATE_H
+#pragma once
 
 #include "base/error.h"
 
@@ -57,5 +56,3 @@ void eski_fault_rules_fini(struct eski_fault_rules *rules);
 /* Counts the call and returns the fault to inject, or 0. Any thread may call it. */
 int eski_fault_decide(struct eski_fault_rules *rules, enum eski_fault_operation operation,
                       const char *path);
-
-#endif

@@ -4,8 +4,7 @@
  * An iteration is divided into spans. A span ends with its callback, or when a second request is
  * noted in the same callback. The longest span gets the blame. A request is noted when it starts
  * and when it responds, so that the work of a later callback is attributed to it too. */
-#ifndef ESK_RUNTIME_LONG_TURN_H
-#define ESK_RUNTIME_LONG_TURN_H
+#pragma once
 
 #include "base/bytes.h"
 #include "observe/log.h"
@@ -20,5 +19,3 @@ void esk_loop_log_long_turns(struct esk_loop *loop, const struct esk_log *log, u
  * `peer` is an IPv6 or IPv4-mapped address. Only the loop's thread may call this. */
 void esk_loop_note_request(struct esk_loop *loop, const char *protocol, const char *operation,
                            struct esk_slice user, const uint8_t peer[16]);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The state with which a loop attributes its long iterations; see long_turn.h. */
-#ifndef ESK_RUNTIME_LONG_TURN_PRIVATE_H
-#define ESK_RUNTIME_LONG_TURN_PRIVATE_H
+#pragma once
 
 #include "runtime/long_turn.h"
 
@@ -25,5 +24,3 @@ void eski_turn_begin(struct eski_turn *turn);
 void eski_turn_enter(struct eski_turn *turn, uintptr_t function);
 /* Logs the iteration if it was long. `name` is the loop's name. */
 void eski_turn_end(struct eski_turn *turn, const char *name, uint64_t cpu_ns);
-
-#endif

@@ -10,8 +10,7 @@
  *
  * The life cycle is create, start (or run on the caller's thread), stop, join, destroy. Before the
  * loop is destroyed, other code must have stopped its polls. */
-#ifndef ESK_RUNTIME_LOOP_H
-#define ESK_RUNTIME_LOOP_H
+#pragma once
 
 #include "base/error.h"
 #include "observe/metrics.h"
@@ -53,5 +52,3 @@ const struct esk_counter *esk_loop_iteration_max_ns(const struct esk_loop *loop)
  * may reset the gauge after reading it. */
 const struct esk_counter *esk_loop_iteration_recent_max_ns(const struct esk_loop *loop);
 void esk_loop_iteration_reset(struct esk_loop *loop);
-
-#endif

@@ -2,8 +2,7 @@
 /* A loop's mailbox, with many senders and one receiver. It is a lock-free stack that the receiver
  * takes as a whole and reverses, so each sender's mails stay in order. The mails are the stack's
  * nodes, so the mailbox is never full. */
-#ifndef ESK_RUNTIME_MAILBOX_PRIVATE_H
-#define ESK_RUNTIME_MAILBOX_PRIVATE_H
+#pragma once
 
 #include "platform/executor.h"
 
@@ -21,5 +20,3 @@ bool eski_mailbox_empty(const struct eski_mailbox *mailbox);
 /* Removes all mails and returns them oldest first, or NULL if there are none. Sets *last to the
  * newest mail. Only the receiver may call this. */
 struct esk_mail *eski_mailbox_take(struct eski_mailbox *mailbox, struct esk_mail **last);
-
-#endif

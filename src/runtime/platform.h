@@ -2,8 +2,7 @@
 /* The real platform, which uses the operating system's files, clocks, random numbers and threads. A
  * process needs only one. Any thread may call its functions, but only workers may call those that
  * block (files and pause). Workers must be destroyed before the platform. */
-#ifndef ESK_RUNTIME_PLATFORM_H
-#define ESK_RUNTIME_PLATFORM_H
+#pragma once
 
 #include "observe/log.h"
 #include "platform/platform.h"
@@ -21,5 +20,3 @@ void esk_runtime_platform_skip_syncs(struct esk_platform *platform);
 enum esk_err esk_runtime_platform_prepare(struct esk_platform *platform, const struct esk_log *log,
                                           struct esk_error *error);
 void esk_runtime_platform_destroy(struct esk_platform *platform); /* Does nothing for NULL. */
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Watches descriptors in a loop's epoll set. Only the loop's thread may call these functions, or
  * any thread while the loop is not running. None of them blocks. */
-#ifndef ESK_RUNTIME_POLL_H
-#define ESK_RUNTIME_POLL_H
+#pragma once
 
 #include "platform/executor.h"
 
@@ -27,5 +26,3 @@ void esk_poll_stop(struct esk_loop *loop, struct esk_poll *poll);
 /* Runs the mail after the last I/O callback of this iteration, and before all other mails. Only an
  * I/O callback may call this function. */
 void esk_loop_post_after_polls(struct esk_loop *loop, struct esk_mail *mail);
-
-#endif

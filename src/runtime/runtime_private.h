@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Internal declarations of the runtime: the functions in the platform's operation table, and the
  * calling thread's executor. */
-#ifndef ESK_RUNTIME_PRIVATE_H
-#define ESK_RUNTIME_PRIVATE_H
+#pragma once
 
 #include "platform/platform.h"
 
@@ -54,5 +53,3 @@ enum esk_err eski_runtime_path_space(struct esk_platform *platform, const char *
                                      struct esk_error *error);
 enum esk_err eski_runtime_path_sync_all(struct esk_platform *platform, const char *path,
                                         struct esk_error *error);
-
-#endif

@@ -6,8 +6,7 @@
  * Payloads and schemas are untrusted. Nesting, output and work are limited, and the limits grow
  * with the sizes of the input and the schema. They never depend on earlier calls. One call can
  * still take a second, so use a helper thread. */
-#ifndef ESK_SCHEMA_CODEC_H
-#define ESK_SCHEMA_CODEC_H
+#pragma once
 
 #include "schema/frame.h"
 #include "schema/schema.h"
@@ -80,5 +79,3 @@ enum esk_err esk_schema_encode(const struct esk_schema_codec *codec,
                                struct esk_schema_workspace *workspace, struct esk_slice json,
                                struct esk_slice message, struct esk_buffer *out,
                                struct esk_error *error);
-
-#endif

@@ -2,8 +2,7 @@
 /* What the record codecs share: the state of one conversion with its limits and its error, JSON
  * output, and the text forms of numbers, dates and times. Functions that return bool report a
  * failure in the conversion and return false. */
-#ifndef ESK_SCHEMA_CODEC_PRIVATE_H
-#define ESK_SCHEMA_CODEC_PRIVATE_H
+#pragma once
 
 #include "base/map.h"
 #include "schema/codec.h"
@@ -152,5 +151,3 @@ bool eski_parse_date(struct esk_slice text, struct eski_time *time);
 /* These write and read an optional fraction of a second, such as ".250". */
 void eski_put_fraction(struct eski_conversion *conversion, uint32_t nanos);
 uint32_t eski_read_fraction(struct esk_reader *reader);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Describes the top-level fields of a schema as the columns of a table, whose cells are text. Any
  * thread may call this, and the work is that of compiling the schema. */
-#ifndef ESK_SCHEMA_COLUMNS_H
-#define ESK_SCHEMA_COLUMNS_H
+#pragma once
 
 #include "schema/schema.h"
 
@@ -39,5 +38,3 @@ struct esk_schema_columns {
 enum esk_err esk_schema_columns(enum esk_schema_type type, struct esk_schema_source source,
                                 struct esk_slice message, struct esk_arena *arena,
                                 struct esk_schema_columns *columns, struct esk_error *error);
-
-#endif

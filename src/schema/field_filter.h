@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Selects JSON texts by comparing one of their fields with a value, as in `total>=200`.
  * docs/reference/schema-rules.md defines the syntax and the comparisons. Does no I/O. */
-#ifndef ESK_SCHEMA_FIELD_FILTER_H
-#define ESK_SCHEMA_FIELD_FILTER_H
+#pragma once
 
 #include "schema/codec.h"
 
@@ -51,5 +50,3 @@ static inline bool esk_field_filter_accepts(const struct esk_field_filter *filte
                                             unsigned outcomes) {
     return (outcomes & filter->wanted) != 0 && (outcomes & filter->unwanted) == 0;
 }
-
-#endif

@@ -3,8 +3,7 @@
  * schema id before the payload, or else a 1 and the schema's GUID into a record header. Protobuf's
  * message indexes follow the id or GUID. As for Confluent's deserializers, a header takes
  * precedence. Any thread may call these functions. */
-#ifndef ESK_SCHEMA_FRAME_H
-#define ESK_SCHEMA_FRAME_H
+#pragma once
 
 #include "base/error.h"
 #include "model/record.h"
@@ -47,5 +46,3 @@ const char *esk_schema_frame_text(const struct esk_schema_frame *frame,
 /* These convert a GUID, or any other UUID, to and from its form with 36 characters. */
 void esk_schema_guid_text(const uint8_t *guid, char text[ESK_SCHEMA_GUID_TEXT_BYTES]);
 bool esk_schema_guid_parse(struct esk_slice text, uint8_t guid[ESK_SCHEMA_GUID_BYTES]);
-
-#endif

@@ -4,8 +4,7 @@
  * untrusted: the work is bounded by a text's size, and nesting and references are bounded by
  * constants. A text of one megabyte takes on the order of 10 ms, so call these functions on a
  * helper thread. */
-#ifndef ESK_SCHEMA_SCHEMA_H
-#define ESK_SCHEMA_SCHEMA_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -116,5 +115,3 @@ enum esk_err esk_schema_backward_confluent(enum esk_schema_type type,
 enum esk_err esk_schema_forward_confluent(enum esk_schema_type type,
                                           struct esk_schema_source reader,
                                           struct esk_schema_source writer, struct esk_error *error);
-
-#endif

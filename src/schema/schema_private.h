@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Declares what the schema formats share: JSON parsing, canonical JSON and error formatting. */
-#ifndef ESK_SCHEMA_PRIVATE_H
-#define ESK_SCHEMA_PRIVATE_H
+#pragma once
 
 #include "schema/schema.h"
 #include "wire/json/document.h"
@@ -75,5 +74,3 @@ enum esk_err eski_protobuf_forward_confluent(const struct esk_schema_source *rea
                                              struct esk_error *error);
 bool eski_json_confluent_accepts(const struct esk_schema_source *newer,
                                  const struct esk_schema_source *older);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds text, and removes the differences in spelling that a search should not notice. All
  * functions take linear time, accept any bytes, and do no I/O. */
-#ifndef ESK_SCHEMA_SEARCH_TEXT_H
-#define ESK_SCHEMA_SEARCH_TEXT_H
+#pragma once
 
 #include "base/memory.h"
 
@@ -15,5 +14,3 @@ bool esk_search_text_needs_unescaping(struct esk_slice text, struct esk_slice by
 void esk_search_text_unescape(struct esk_slice bytes, struct esk_buffer *out);
 /* Changes the capital letters of the Latin, Greek and Cyrillic alphabets to small ones. */
 void esk_search_text_fold_case(uint8_t *bytes, size_t size);
-
-#endif

@@ -2,8 +2,7 @@
 /* Finds a text that someone has copied from a record as it was shown. Showing a record indents its
  * JSON, joins its lines, and turns binary data into hex or base64, so such a text often differs
  * from the record's bytes. One thread at a time may use a search. Does no I/O. */
-#ifndef ESK_SCHEMA_SHOWN_TEXT_H
-#define ESK_SCHEMA_SHOWN_TEXT_H
+#pragma once
 
 #include "base/memory.h"
 
@@ -28,5 +27,3 @@ bool esk_shown_text_is_in(struct esk_shown_text *shown, struct esk_slice bytes);
 /* Returns whether the text shows all of `bytes`. A decoded string also matches without its quotes.
  */
 bool esk_shown_text_equals(struct esk_shown_text *shown, struct esk_slice bytes, bool is_decoded);
-
-#endif

@@ -2,8 +2,7 @@
 /* An ACL as Kafka defines it (KIP-11, KIP-140, KIP-290): it allows or denies one operation on a
  * resource pattern to a principal that connects from a host. The enums have Kafka's wire values.
  * The functions are pure, and any thread may call them. */
-#ifndef ESK_SECURITY_ACL_H
-#define ESK_SECURITY_ACL_H
+#pragma once
 
 #include "base/memory.h"
 #include "security/principal.h"
@@ -119,5 +118,3 @@ struct esk_acl_network {
 struct esk_acl_network esk_acl_network_parse(struct esk_slice host);
 bool esk_acl_network_contains(const struct esk_acl_network *network,
                               const uint8_t address[ESK_CLIENT_ADDRESS_BYTES]);
-
-#endif

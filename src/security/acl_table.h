@@ -5,8 +5,7 @@
  * One thread owns a table, and only that thread changes or lists it. Any thread may call the
  * functions below "Matching"; they take a lock that is almost never contended, because each shard
  * has a table of its own. */
-#ifndef ESK_SECURITY_ACL_TABLE_H
-#define ESK_SECURITY_ACL_TABLE_H
+#pragma once
 
 #include "security/acl.h"
 
@@ -87,5 +86,3 @@ void esk_acl_table_open_by_default(struct esk_acl_table *table);
  * resource. An empty name asks whether any resource of the type can be open. Accepts NULL. */
 bool esk_acl_table_is_open(struct esk_acl_table *table, enum esk_acl_resource resource,
                            struct esk_slice name);
-
-#endif

@@ -3,8 +3,7 @@
  * share the same bucket, which is a single word updated by compare-and-swap, so the quota is exact
  * across shards. Any thread may call these functions. Times must come from one monotonic clock; a
  * loop's cached iteration time is accurate enough. */
-#ifndef ESK_SECURITY_BUDGET_H
-#define ESK_SECURITY_BUDGET_H
+#pragma once
 
 #include "base/bytes.h"
 
@@ -38,5 +37,3 @@ void esk_budget_forgive_beyond(struct esk_budget *budget, uint64_t rate, uint64_
 uint64_t esk_budget_spent_percent(const struct esk_budget *budget, uint64_t now_ns);
 /* Returns whether any budget is left. If not, sets *wait_ns to the time until some is available. */
 bool esk_budget_has(const struct esk_budget *budget, uint64_t now_ns, uint64_t *wait_ns);
-
-#endif

@@ -3,8 +3,7 @@
  * is created when it is first charged. A bucket that has refilled is the same as a new one, so such
  * buckets are dropped, and the table's size follows the number of active clients. Each call holds a
  * lock briefly. */
-#ifndef ESK_SECURITY_BUDGET_TABLE_H
-#define ESK_SECURITY_BUDGET_TABLE_H
+#pragma once
 
 #include "base/bytes.h"
 
@@ -41,5 +40,3 @@ bool esk_budget_table_exchange(struct esk_budget_table *table,
                                struct esk_budget_hold *taken, uint64_t debt_max_ns, uint64_t now_ns,
                                uint64_t *wait_ns);
 size_t esk_budget_table_count(struct esk_budget_table *table); /* The buckets in memory. */
-
-#endif

@@ -2,8 +2,7 @@
 /* A server's TLS credentials: its certificate chain, its private key and, for mutual TLS, the CAs
  * that sign client certificates. They are loaded and validated together, and are immutable
  * afterwards. A reload creates a new object, and existing connections keep the old one. */
-#ifndef ESK_SECURITY_CERTIFICATES_H
-#define ESK_SECURITY_CERTIFICATES_H
+#pragma once
 
 #include "base/error.h"
 
@@ -79,5 +78,3 @@ struct esk_client_certificate *
 esk_client_certificate_create(const struct esk_certificates *certificates,
                               struct gnutls_session_int *session);
 void esk_client_certificate_destroy(struct esk_client_certificate *client); /* Accepts NULL. */
-
-#endif

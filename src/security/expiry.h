@@ -2,8 +2,7 @@
 /* The end of the session that a token has opened. It is to a token what revocation is to an API
  * key: a mark that protocol servers check, and watches that end waiting requests. An expiry belongs
  * to one loop, and only that loop may use it. */
-#ifndef ESK_SECURITY_EXPIRY_H
-#define ESK_SECURITY_EXPIRY_H
+#pragma once
 
 #include "platform/executor.h"
 #include "security/key.h"
@@ -24,5 +23,3 @@ void esk_expiry_retain(struct esk_expiry *expiry);  /* Does nothing for NULL. */
 void esk_expiry_release(struct esk_expiry *expiry); /* Does nothing for NULL. */
 /* Like esk_key_watch, with the expiry in place of a revocation. */
 void esk_expiry_watch(struct esk_expiry *expiry, struct esk_key_watch *watch);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The users that a listener's file names. They are in no catalogue, so they last only while the
  * file names them. The list never changes, and any thread may read it. */
-#ifndef ESK_SECURITY_FILE_USERS_H
-#define ESK_SECURITY_FILE_USERS_H
+#pragma once
 
 #include "security/scram.h"
 
@@ -21,5 +20,3 @@ static inline const struct esk_file_user *esk_file_user_find(const struct esk_fi
     }
     return list;
 }
-
-#endif

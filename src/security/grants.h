@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The permissions of an API key. A grant allows an action on the topics under a prefix. The
  * functions are pure, and any thread may call them. */
-#ifndef ESK_SECURITY_GRANTS_H
-#define ESK_SECURITY_GRANTS_H
+#pragma once
 
 #include "base/bytes.h"
 #include "base/error.h"
@@ -39,5 +38,3 @@ bool esk_grants_allow(const struct esk_grant *grants, uint32_t count, enum esk_a
                       struct esk_slice topic);
 bool esk_grants_have_admin(const struct esk_grant *grants, uint32_t count);
 bool esk_grant_equal(const struct esk_grant *a, const struct esk_grant *b);
-
-#endif

@@ -2,8 +2,7 @@
 /* One shard's copy of an API key. The copy belongs to the shard's loop. While a reference is held,
  * any thread may read the id, owner and name and call esk_key_allows. The counters that all shards
  * share are in `usage`. */
-#ifndef ESK_SECURITY_KEY_H
-#define ESK_SECURITY_KEY_H
+#pragma once
 
 #include "base/list.h"
 #include "security/grants.h"
@@ -94,5 +93,3 @@ void esk_key_revoke(struct esk_key *key);
 #define ESK_KEY_ID_BYTES 20 /* "k_", 16 hexadecimal digits and a NUL. */
 void esk_key_id_format(uint64_t id, char text[ESK_KEY_ID_BYTES]);
 bool esk_key_id_parse(struct esk_slice text, uint64_t *id);
-
-#endif

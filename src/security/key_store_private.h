@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Converts the key stores of Java and of OpenSSL to PEM. */
-#ifndef ESK_SECURITY_KEY_STORE_PRIVATE_H
-#define ESK_SECURITY_KEY_STORE_PRIVATE_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -18,5 +17,3 @@ bool eski_trusted_entries_to_pem(struct esk_slice store, const char *password,
                                  struct esk_buffer *pem);
 /* Appends a block of PEM, and returns GnuTLS's code. */
 int eski_pem_append(const char *label, struct esk_slice der, struct esk_buffer *pem);
-
-#endif

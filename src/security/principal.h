@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A principal is the user that ACLs name, as in `User:alice`. It has a name and a source, which
  * says how the client proved that name. Any thread may call these functions. */
-#ifndef ESK_SECURITY_PRINCIPAL_H
-#define ESK_SECURITY_PRINCIPAL_H
+#pragma once
 
 #include "base/bytes.h"
 #include "base/error.h"
@@ -47,5 +46,3 @@ uint64_t esk_principal_owner(enum esk_principal_source source, struct esk_slice 
 static inline bool esk_owner_is_keyless(uint64_t id) {
     return (id & ESK_KEYLESS_OWNER_BITS) == ESK_KEYLESS_OWNER_BITS;
 }
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The cryptography of SCRAM (RFC 5802 and RFC 7677). A verifier is enough to check a client's
  * proof, but not to create one. Any thread may call these functions. */
-#ifndef ESK_SECURITY_SCRAM_H
-#define ESK_SECURITY_SCRAM_H
+#pragma once
 
 #include "base/bytes.h"
 
@@ -53,5 +52,3 @@ void esk_scram_sign(enum esk_scram_hash hash, const struct esk_scram_verifier *v
 void esk_scram_prove(enum esk_scram_hash hash, struct esk_slice password,
                      struct esk_slice transcript, struct esk_scram_verifier *verifier,
                      uint8_t proof[ESK_SCRAM_DIGEST_BYTES_MAX]);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The client's side of a SCRAM exchange (RFC 5802), without channel binding or SASLprep, as in
  * Kafka. Call the functions in their order here. They do no I/O, and any thread may call them. */
-#ifndef ESK_SECURITY_SCRAM_CLIENT_H
-#define ESK_SECURITY_SCRAM_CLIENT_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -34,5 +33,3 @@ void esk_scram_client_prove(struct esk_scram_client *client, const char *passwor
 enum esk_err esk_scram_client_verify(const struct esk_scram_client *client,
                                      struct esk_slice message, struct esk_error *error);
 void esk_scram_client_fini(struct esk_scram_client *client);
-
-#endif

@@ -2,8 +2,7 @@
 /* The secrets of API keys, which are "esk_" followed by 256 random bits. Only a secret's hash is
  * stored. The bits cannot be guessed, so neither a salt nor a slow hash is needed. Any thread may
  * call these functions. */
-#ifndef ESK_SECURITY_SECRET_H
-#define ESK_SECURITY_SECRET_H
+#pragma once
 
 #include "base/bytes.h"
 #include "model/limits.h"
@@ -25,5 +24,3 @@ bool esk_secret_equal(const uint8_t *a, const uint8_t *b, size_t size);
 bool esk_secret_is_within(struct esk_slice text);
 /* Zeroes the bytes in a way that the compiler cannot optimise away. */
 void esk_secret_wipe(void *bytes, size_t size);
-
-#endif

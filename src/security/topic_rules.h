@@ -2,8 +2,7 @@
 /* A principal's rules for topics in a compact form, which a group's coordinator stores with each
  * member to resolve the member's subscription. A rule is a grant's prefix, or a marker followed by
  * an ACL's name. No marker can occur in a grant. Any thread may call these functions. */
-#ifndef ESK_SECURITY_TOPIC_RULES_H
-#define ESK_SECURITY_TOPIC_RULES_H
+#pragma once
 
 #include "security/acl.h"
 
@@ -16,5 +15,3 @@ struct esk_slice esk_topic_rule_of(const struct esk_acl *acl,
 enum esk_acl_permission esk_topic_rule_match(struct esk_slice rule, struct esk_slice topic);
 /* Returns whether the rule comes from an ACL with a literal name other than "*". */
 bool esk_topic_rule_is_literal(struct esk_slice rule);
-
-#endif

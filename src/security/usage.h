@@ -3,8 +3,7 @@
  * shards' copies of a key share one reference-counted esk_usage, which a registry finds by key id.
  * Any thread may call these functions. A lock is held briefly when a copy of a key is created or
  * freed, but never to count traffic. */
-#ifndef ESK_SECURITY_USAGE_H
-#define ESK_SECURITY_USAGE_H
+#pragma once
 
 #include "security/budget.h"
 
@@ -38,5 +37,3 @@ struct esk_usage *esk_usage_find(struct esk_usage_registry *registry, uint64_t k
 void esk_usage_release(struct esk_usage *usage);
 /* Sets the quota rates. A budget whose rate changes is reset to full. */
 void esk_usage_set_rates(struct esk_usage *usage, uint64_t produce_rate, uint64_t consume_rate);
-
-#endif

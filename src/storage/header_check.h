@@ -4,8 +4,7 @@
  * counting either. The index of such a segment therefore has checksums of the batch headers. These
  * functions apply them where a segment is handled as plain bytes, and keep one more checksum in the
  * segment file in case the index is lost. All functions block. */
-#ifndef ESK_STORAGE_HEADER_CHECK_H
-#define ESK_STORAGE_HEADER_CHECK_H
+#pragma once
 
 #include "storage/segment/segment.h"
 
@@ -36,5 +35,3 @@ enum esk_err esk_header_checksum_store(struct esk_segment *segment, uint64_t byt
  * ESK_ERR_CORRUPT if they differ. */
 enum esk_err esk_header_checksum_verify(struct esk_segment *segment, uint64_t bytes,
                                         const struct esk_index *index, struct esk_error *error);
-
-#endif

@@ -3,8 +3,7 @@
  * replaces the group's folder. The snapshot file in the incoming folder identifies the
  * installation. All calls except esk_incoming_storage block, and may be repeated after a crash at
  * any point. */
-#ifndef ESK_STORAGE_INCOMING_H
-#define ESK_STORAGE_INCOMING_H
+#pragma once
 
 #include "storage/segment/segment.h"
 
@@ -20,5 +19,3 @@ enum esk_err esk_incoming_switch(const struct esk_storage *storage, uint64_t gro
  * discards the folder. */
 enum esk_err esk_incoming_recover(const struct esk_storage *storage, uint64_t group_id,
                                   uint64_t install_index, struct esk_error *error);
-
-#endif

@@ -2,8 +2,7 @@
 /* Finds the files of a Raft group that this node has moved to <data-dir>/lost. Such files may hold
  * records that were never committed, and these functions do not validate them. All calls block and
  * change nothing. */
-#ifndef ESK_STORAGE_SET_ASIDE_SEARCH_H
-#define ESK_STORAGE_SET_ASIDE_SEARCH_H
+#pragma once
 
 #include "base/bytes.h"
 #include "storage/segment/segment.h"
@@ -16,5 +15,3 @@ void esk_set_aside_read(const struct esk_segment *segment, uint64_t position,
 /* Returns a glob pattern for the Raft group's folders in lost/, or NULL if there are none. The
  * caller frees it. */
 char *esk_set_aside_pattern(const struct esk_storage *storage, uint64_t group_id);
-
-#endif

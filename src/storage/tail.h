@@ -2,8 +2,7 @@
 /* The memory tail of a partition holds, in offset order, the applied batches that may not be in
  * segment files yet. Reads at the end of the log are served from the tail without file I/O. Only
  * the partition's loop uses the tail. */
-#ifndef ESK_STORAGE_TAIL_H
-#define ESK_STORAGE_TAIL_H
+#pragma once
 
 #include "base/memory.h"
 
@@ -46,5 +45,3 @@ size_t esk_tail_find(const struct esk_tail *tail, uint64_t offset);
 /* Drops the batches whose end_offset is at most `offset`, and returns their total size. Frees the
  * ring if it becomes empty. */
 uint64_t esk_tail_drop(struct esk_tail *tail, uint64_t offset);
-
-#endif

@@ -6,8 +6,7 @@
  * The load continues even if the reader times out, so a retry makes progress. For a sequential
  * reader, the next range is prefetched at twice the size. A range is pinned until it is read, or
  * for one second. If pinned ranges fill the cache, further loads are queued. */
-#ifndef ESK_TIER_CACHE_H
-#define ESK_TIER_CACHE_H
+#pragma once
 
 #include "base/list.h"
 #include "tier/manifest.h"
@@ -58,5 +57,3 @@ struct esk_tier_cache_lookup {
  * loads are queued. */
 enum esk_err esk_tier_cache_find(struct esk_tier_cache *cache, struct esk_tier_cache_lookup *lookup,
                                  struct esk_error *error);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The cache's internals. cache.c stores and evicts entries, cache_lookup.c selects them, and
  * cache_entry.c loads them. */
-#ifndef ESK_TIER_CACHE_ENTRY_PRIVATE_H
-#define ESK_TIER_CACHE_ENTRY_PRIVATE_H
+#pragma once
 
 #include "base/map.h"
 #include "tier/cache.h"
@@ -99,5 +98,3 @@ void eski_cache_entry_load(struct eski_cache_entry *entry);
  * failure returns false, and the range no longer covers that block. */
 bool eski_range_join(struct eski_cache_entry *range);
 void eski_cache_entry_destroy(struct eski_cache_entry *entry);
-
-#endif

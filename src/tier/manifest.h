@@ -7,8 +7,7 @@
  *        \-> orphaned by the next BEGIN -> delete -> SWEPT -> a day -> delete -> SWEPT
  *
  * These functions do no I/O and are not thread-safe. */
-#ifndef ESK_TIER_MANIFEST_H
-#define ESK_TIER_MANIFEST_H
+#pragma once
 
 #include "model/aborted.h"
 #include "model/offset_gaps.h"
@@ -160,5 +159,3 @@ void esk_uploaded_manifest_encode(struct esk_uploaded_manifest *copy, struct esk
 enum esk_err esk_uploaded_manifest_decode(struct esk_slice bytes,
                                           struct esk_uploaded_manifest *copy,
                                           struct esk_error *error);
-
-#endif

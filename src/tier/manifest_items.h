@@ -2,8 +2,7 @@
 /* A manifest item describes one object, or summarizes all objects of a manifest page in the same
  * struct, so that one search handles both. A manifest page is a separate object that lists many
  * older objects, which keeps the manifest small. No I/O. */
-#ifndef ESK_TIER_MANIFEST_ITEMS_H
-#define ESK_TIER_MANIFEST_ITEMS_H
+#pragma once
 
 #include "base/min_max.h"
 #include "base/serde.h"
@@ -70,5 +69,3 @@ enum esk_err esk_remote_frame_decode(struct esk_slice bytes, uint64_t *serial,
 static inline int64_t esk_tier_later_ms(int64_t one_ms, int64_t other_ms) {
     return ESK_MAX(one_ms, other_ms);
 }
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Builds the names of objects in the object store (docs/internals/tiered-storage.md). No
  * I/O. */
-#ifndef ESK_TIER_NAMES_H
-#define ESK_TIER_NAMES_H
+#pragma once
 
 #include "model/uuid.h"
 #include "platform/store.h"
@@ -46,5 +45,3 @@ void esk_remote_path_append(struct esk_remote_path *path, const char *format, ..
 static inline bool esk_tier_same_uuid(struct esk_uuid one, struct esk_uuid other) {
     return memcmp(one.bytes, other.bytes, ESK_UUID_BYTES) == 0;
 }
-
-#endif

@@ -2,8 +2,7 @@
 /* An object of records has a header, the batches, metadata sections and a table of the sections
  * (docs/internals/tiered-storage.md). A reader needs only the index section, which divides
  * the batches into checksummed blocks. The manifest has the index's checksum. No I/O. */
-#ifndef ESK_TIER_OBJECT_H
-#define ESK_TIER_OBJECT_H
+#pragma once
 
 #include "base/map.h"
 #include "model/record_batch.h"
@@ -50,5 +49,3 @@ void esk_object_add(struct esk_object_builder *builder, const uint8_t *batch,
                     const struct esk_batch_header *header);
 void esk_object_end(struct esk_object_builder *builder, struct esk_slice aborted);
 void esk_object_builder_fini(struct esk_object_builder *builder);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A node's tiered storage state, shared by all shards: the object store, dedicated threads that may
  * block on it, the throttling backoff, the store's clock, and whether this node may write. */
-#ifndef ESK_TIER_TIER_H
-#define ESK_TIER_TIER_H
+#pragma once
 
 #include "base/min_max.h"
 #include "base/time_units.h"
@@ -181,5 +180,3 @@ enum esk_err esk_tier_call(struct esk_tier *tier, struct esk_store_call *call,
 /* Returns whether to read again after `err`, because the bytes may have been damaged on their way.
  * Increments *reads, which starts at 0. */
 bool esk_tier_rereads(enum esk_err err, unsigned *reads);
-
-#endif

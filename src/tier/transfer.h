@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Verified uploads and downloads. All calls block and run on the tier's workers. They return the
  * object store's errors or ESK_ERR_CORRUPT, with the object's name. */
-#ifndef ESK_TIER_TRANSFER_H
-#define ESK_TIER_TRANSFER_H
+#pragma once
 
 #include "storage/segment/segment.h"
 #include "tier/tier.h"
@@ -95,5 +94,3 @@ struct esk_remote_upload {
 /* Uploads the segments as one object and verifies it. Every attempt sends the same bytes. */
 enum esk_err esk_remote_upload(const struct esk_remote_location *location,
                                struct esk_remote_upload *upload, struct esk_error *error);
-
-#endif

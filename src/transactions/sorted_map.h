@@ -5,8 +5,7 @@
  *
  * A look-up is a binary search for the page and a scan of it. A change rewrites that page. One
  * owner, no threads. */
-#ifndef ESK_TRANSACTIONS_SORTED_MAP_H
-#define ESK_TRANSACTIONS_SORTED_MAP_H
+#pragma once
 
 #include "base/memory.h"
 
@@ -40,5 +39,3 @@ size_t
 esk_sorted_map_scan(const struct esk_sorted_map *map, struct esk_slice after, size_t count_max,
                     void (*visit)(void *context, struct esk_slice key, struct esk_slice value),
                     void *context);
-
-#endif

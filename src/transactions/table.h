@@ -2,8 +2,7 @@
 /* The transaction table: the transactional ids of one offset partition, the counterpart of Kafka's
  * __transaction_state. This is replicated state, which only applied entries change. Like a group,
  * an id belongs to the partition that it hashes to. The table is owned by one event loop. */
-#ifndef ESK_TRANSACTIONS_TABLE_H
-#define ESK_TRANSACTIONS_TABLE_H
+#pragma once
 
 #include "base/map.h"
 #include "model/entries.h"
@@ -102,5 +101,3 @@ void esk_transaction_table_snapshot(const struct esk_transaction_table *ids,
  * owns the block. */
 struct esk_block *esk_transaction_table_payload(struct esk_slice id,
                                                 const struct esk_transaction *next);
-
-#endif

@@ -5,8 +5,7 @@
  * An abort that the producer did not request bumps the producer's epoch, so that the producer
  * cannot continue and commit the remaining writes as a transaction. Under KIP-890, every commit and
  * abort bumps the epoch. */
-#ifndef ESK_TRANSACTIONS_TRANSITIONS_H
-#define ESK_TRANSACTIONS_TRANSITIONS_H
+#pragma once
 
 #include "transactions/table.h"
 
@@ -66,5 +65,3 @@ struct esk_transaction_transition
 esk_transaction_decide(const struct esk_transaction *state,
                        const struct esk_transaction_command *command, int64_t fresh_id,
                        int64_t now_ms);
-
-#endif

@@ -4,8 +4,7 @@
  *
  * Life cycle: the cluster is created, each loop opens its transport and later closes it, and the
  * cluster is destroyed once esk_cluster_is_quiet returns true. */
-#ifndef ESK_TRANSPORT_CLUSTER_H
-#define ESK_TRANSPORT_CLUSTER_H
+#pragma once
 
 #include "model/uuid.h"
 #include "observe/log.h"
@@ -131,5 +130,3 @@ struct esk_transport_metrics {
     struct esk_counter sent_bytes, received_bytes, dropped_messages;
 };
 const struct esk_transport_metrics *esk_transport_metrics(const struct esk_transport *transport);
-
-#endif

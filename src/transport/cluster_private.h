@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Each shard has one channel (a connection) to each node that is not dead, for its messages and
  * their replies. Heartbeats have their own channels, so that they never queue after data. */
-#ifndef ESK_TRANSPORT_CLUSTER_PRIVATE_H
-#define ESK_TRANSPORT_CLUSTER_PRIVATE_H
+#pragma once
 
 #include "base/list.h"
 #include "base/map.h"
@@ -233,5 +232,3 @@ void eski_relay_forward(struct esk_transport *transport, struct eski_endpoint *f
                         struct esk_slice bytes);
 void eski_relay_ended(struct esk_transport *transport, struct eski_endpoint *endpoint);
 void eski_relays_close(struct esk_transport *transport);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Encodes and decodes the frames between nodes. docs/internals/protocol-peers.md describes the
  * bytes. The functions are pure. */
-#ifndef ESK_TRANSPORT_FRAMES_PRIVATE_H
-#define ESK_TRANSPORT_FRAMES_PRIVATE_H
+#pragma once
 
 #include "transport/cluster.h"
 
@@ -79,5 +78,3 @@ bool eski_node_frame_decode(struct esk_slice bytes, struct eski_node_frame *fram
 size_t eski_node_frame_send(const struct esk_network *network, struct esk_peer_channel *channel,
                             const struct eski_node_frame *frame,
                             const struct esk_message_body *body);
-
-#endif

@@ -3,8 +3,7 @@
  * them from a temporary port, at which it also answers the requests of other such brokers.
  *
  * One thread calls all these functions. They block, so that thread must not be a loop. */
-#ifndef ESK_TRANSPORT_JOIN_REQUEST_H
-#define ESK_TRANSPORT_JOIN_REQUEST_H
+#pragma once
 
 #include "base/error.h"
 #include "platform/network.h"
@@ -32,5 +31,3 @@ enum esk_err esk_join_port_request(struct esk_join_port *port, const char *addre
                                    struct esk_buffer *response, struct esk_error *error);
 /* Answers requests for this long. */
 void esk_join_port_wait(struct esk_join_port *port, uint32_t duration_ms);
-
-#endif

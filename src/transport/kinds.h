@@ -2,8 +2,7 @@
 /* The kinds of messages between nodes. The numbers are sent on the wire and are never reused. A new
  * kind, or a new layout of a kind, needs a new feature level and is not sent before the cluster has
  * reached that level. */
-#ifndef ESK_TRANSPORT_KINDS_H
-#define ESK_TRANSPORT_KINDS_H
+#pragma once
 
 enum esk_delivery_kind {
     /* A message between the replicas of a Raft group, such as a Raft message. */
@@ -20,5 +19,3 @@ enum esk_delivery_kind {
     ESK_DELIVERY_COUNTER = 6,
     ESK_DELIVERY_STOP = 7, /* The sender is about to exit. The body is empty. */
 };
-
-#endif

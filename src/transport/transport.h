@@ -7,8 +7,7 @@
  * space and are never repeated. A message for ESK_ANY_SHARD, or its reply, is lost only if its
  * channel ends, and the sender is notified of that. A message for a group is also dropped if the
  * group's shard has a large backlog. */
-#ifndef ESK_TRANSPORT_TRANSPORT_H
-#define ESK_TRANSPORT_TRANSPORT_H
+#pragma once
 
 #include "platform/network.h"
 #include "transport/kinds.h"
@@ -93,5 +92,3 @@ struct esk_delivery {
  * notified too. */
 bool esk_transport_reply(struct esk_transport *transport, uint64_t channel,
                          enum esk_delivery_kind kind, const struct esk_message_body *body);
-
-#endif

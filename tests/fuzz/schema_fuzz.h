@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Shared code of the schema fuzzers. The input is up to three texts separated by NUL bytes: a newer
  * schema, an older schema, and a schema that both may reference as "r". */
-#ifndef ESK_TESTS_SCHEMA_FUZZ_H
-#define ESK_TESTS_SCHEMA_FUZZ_H
+#pragma once
 
 #include "fuzz.h"
 
@@ -96,5 +95,3 @@ static inline void check_input(enum esk_schema_type type, const uint8_t *data, s
     ESK_ASSERT(err == ESK_OK || err == ESK_ERR_CONFLICT || err == ESK_ERR_INVALID ||
                (!good && err == ESK_ERR_TOO_LARGE));
 }
-
-#endif

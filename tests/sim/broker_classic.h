@@ -4,8 +4,7 @@
  * - The group never returns to a generation older than one whose assignment was delivered.
  * - While the group is stable in that generation, it keeps every member that received an
  *   assignment, with that assignment, through kills and power losses. */
-#ifndef ESK_SIM_BROKER_CLASSIC_H
-#define ESK_SIM_BROKER_CLASSIC_H
+#pragma once
 
 #include "broker/groups/classic.h"
 
@@ -38,5 +37,3 @@ void classic_step(struct sim_client *client);
 void classic_check(struct broker_sim *broker_sim, struct esk_broker_shard *shard);
 /* Forgets the calls in flight when the broker process has ended. */
 void classic_on_broker_exit(struct broker_sim *broker_sim);
-
-#endif

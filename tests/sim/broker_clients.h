@@ -2,8 +2,7 @@
 /* The clients of a simulated broker. Each client is a timer in one shard's loop that starts
  * operations and checks their results against broker_model.h. The scanner reads everything after
  * each start. */
-#ifndef ESK_SIM_BROKER_CLIENTS_H
-#define ESK_SIM_BROKER_CLIENTS_H
+#pragma once
 
 #include "broker_classic.h"
 #include "broker_kafka_producer.h"
@@ -86,5 +85,3 @@ void sim_client_start(struct sim_client *client);
 /* Checks the batches that were read, and sets *next to the offset after the last record. */
 void broker_sim_check_parts(struct broker_sim *broker_sim, struct model_topic *topic,
                             const struct esk_consume *consume, uint64_t *next);
-
-#endif

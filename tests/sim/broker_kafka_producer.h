@@ -3,8 +3,7 @@
  * batches in flight, and resends batches, acknowledged or not, also after restarts. Each batch must
  * be in the log once, and every response must name the same offset. The client also trims and
  * searches logs. */
-#ifndef ESK_SIM_BROKER_KAFKA_PRODUCER_H
-#define ESK_SIM_BROKER_KAFKA_PRODUCER_H
+#pragma once
 
 #include "broker_model.h"
 
@@ -29,5 +28,3 @@ struct kafka_producer {
 struct sim_client;
 /* Performs one client action. */
 void kafka_producer_step(struct sim_client *client);
-
-#endif

@@ -4,8 +4,7 @@
  * - Generations never decrease.
  * - A member whose join succeeded remains a member, through kills and power losses, until it leaves
  *   or its session expires, or one of its topics is deleted. */
-#ifndef ESK_SIM_BROKER_MEMBERS_H
-#define ESK_SIM_BROKER_MEMBERS_H
+#pragma once
 
 #include "broker_model.h"
 
@@ -39,5 +38,3 @@ struct members_model {
 void members_step(struct sim_client *client);
 /* Updates the members when the broker process has ended. */
 void members_on_broker_exit(struct broker_sim *broker_sim);
-
-#endif

@@ -3,8 +3,7 @@
  * is present once, in order and unmodified. A write that was not acknowledged is either wholly
  * present or absent, and never reappears once it was absent after a restart. Nothing else is
  * present. */
-#ifndef ESK_SIM_BROKER_MODEL_H
-#define ESK_SIM_BROKER_MODEL_H
+#pragma once
 
 #include "run.h"
 
@@ -119,5 +118,3 @@ void model_scanned(struct broker_model *model, struct model_topic *topic, uint32
 /* Resolves the unacknowledged requests of earlier processes. Call it after model_scanned has run
  * for every partition. */
 void model_resolve_pending(struct broker_model *model);
-
-#endif

@@ -6,8 +6,7 @@
  *
  * Some writers send large requests one at a time, repeat each, and sometimes append more records to
  * the repeat. Other producer ids are removed and used again. */
-#ifndef ESK_SIM_BROKER_WRITERS_H
-#define ESK_SIM_BROKER_WRITERS_H
+#pragma once
 
 #include "broker_model.h"
 
@@ -48,5 +47,3 @@ struct sim_client;
 void writer_step(struct sim_client *client, struct idempotent_writer *writer);
 /* Forgets the requests in flight when the broker process has ended. */
 void writers_on_broker_exit(struct idempotent_writer *writers);
-
-#endif

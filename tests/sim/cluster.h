@@ -2,8 +2,7 @@
 /* Shared definitions of the cluster scenarios. A node is a whole broker on a host of the simulated
  * network. An actor performs one operation at a time on any node that is serving. The scenario
  * itself runs outside all worlds, and advances time with cluster_pass_time. */
-#ifndef ESK_SIM_CLUSTER_H
-#define ESK_SIM_CLUSTER_H
+#pragma once
 
 #include "broker/broker.h"
 #include "cluster_model.h"
@@ -180,5 +179,3 @@ void cluster_trim_to(struct cluster *cluster, struct history_log *log, int64_t o
 /* Moves the first log to the nodes 2, 3 and 4, and waits until the move has ended. */
 void cluster_move_to_newest(struct cluster *cluster);
 void cluster_remove_node(struct cluster *cluster, uint32_t id);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The single history of each partition, built from responses to clients and from reads of any
  * replica. A record has one offset and an offset has one record, permanently. */
-#ifndef ESK_SIM_CLUSTER_MODEL_H
-#define ESK_SIM_CLUSTER_MODEL_H
+#pragma once
 
 #include "base/memory.h"
 #include "run.h"
@@ -68,5 +67,3 @@ void history_read_batches(struct history *model, struct history_reading *reading
                           struct esk_slice bytes);
 /* Checks that each key had its newest value. Call it after reading a whole log without writers. */
 void history_read_end(struct history *model, const struct history_reading *reading);
-
-#endif

@@ -2,8 +2,7 @@
 /* One of the three copies of a simulated file's bytes (image.h). Pages are shared copy-on-write,
  * and pages of zeros take no memory, since most of a simulated disk is zeros or equal in all three
  * copies. */
-#ifndef ESK_SIM_COPY_H
-#define ESK_SIM_COPY_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -27,5 +26,3 @@ void sim_copy_clear_from(struct sim_copy *copy, uint64_t position);
 void sim_copy_take_page(struct sim_copy *to, const struct sim_copy *from, size_t page);
 /* Valid until it is written. */
 const uint8_t *sim_copy_page(const struct sim_copy *copy, size_t page);
-
-#endif

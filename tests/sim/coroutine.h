@@ -3,8 +3,7 @@
  * thread without nesting: the scheduler resumes a coroutine, which runs until it yields or returns.
  * An abandoned coroutine is never resumed. Its stack is reused and its allocations leak, which is
  * harmless because each run is a separate process. */
-#ifndef ESK_SIM_COROUTINE_H
-#define ESK_SIM_COROUTINE_H
+#pragma once
 
 #include <setjmp.h>
 #include <stdbool.h>
@@ -35,5 +34,3 @@ void sim_coroutine_yield(void);
 struct sim_coroutine *sim_coroutine_current(void); /* Returns NULL outside of a coroutine. */
 /* Releases a coroutine, finished or not. It must not be the running coroutine. */
 void sim_coroutine_abandon(struct sim_coroutine *coroutine);
-
-#endif

@@ -2,8 +2,7 @@
 /* The replicas of one Raft group, as a minimal caller of consensus/consensus.h that checks Raft's
  * invariants. There is no clock: the scenario chooses which write completes and which message
  * arrives. */
-#ifndef ESK_SIM_GROUP_REPLICA_H
-#define ESK_SIM_GROUP_REPLICA_H
+#pragma once
 
 #include "base/list.h"
 #include "consensus/consensus.h"
@@ -68,5 +67,3 @@ void sim_raft_read_barrier(struct sim_raft_group *all, struct sim_raft_replica *
 void sim_raft_send(struct sim_raft_group *all, struct sim_raft_replica *replica);
 void sim_raft_send_snapshots(struct sim_raft_group *all, struct sim_raft_replica *replica);
 void sim_raft_receive(struct sim_raft_group *all, const struct sim_raft_message *envelope);
-
-#endif

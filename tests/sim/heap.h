@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Puts the heap in huge pages and stops it from returning memory. A run is a short process, in
  * which page faults otherwise take a third of the time. */
-#ifndef ESK_SIM_HEAP_H
-#define ESK_SIM_HEAP_H
+#pragma once
 
 void sim_heap_prepare(void);
-
-#endif

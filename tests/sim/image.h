@@ -11,8 +11,7 @@
  *
  * A folder's entries exist twice: current and durable. A power loss may keep or lose each change
  * that no sync of the folder covered. A file's size becomes durable when the file is synced. */
-#ifndef ESK_SIM_IMAGE_H
-#define ESK_SIM_IMAGE_H
+#pragma once
 
 #include "base/bytes.h"
 #include "base/error.h"
@@ -145,5 +144,3 @@ void sim_disk_power_loss(struct sim_disk *disk);
 /* Overwrites bytes on the device and the media, as damage at rest. The page cache stays intact. */
 void sim_inode_damage(struct sim_inode *inode, uint64_t position, const uint8_t *bytes,
                       size_t size);
-
-#endif

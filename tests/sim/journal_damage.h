@@ -2,8 +2,7 @@
 /* Injects bit rot and misdirected writes into a journal at rest. If a surviving frame proves that
  * the damaged frame was durable, recovery must refuse to start and name the file and position.
  * Later damage is indistinguishable from a torn tail. */
-#ifndef ESK_SIM_JOURNAL_DAMAGE_H
-#define ESK_SIM_JOURNAL_DAMAGE_H
+#pragma once
 
 #include "run.h"
 
@@ -31,5 +30,3 @@ void journal_damage_repair(struct journal_damage *damage);
  * batch reference after its checkpoint, garbles the batch's edge (its bytes in the last, partial
  * block) in the segment below `groups`. */
 void journal_damage_tear_edges(struct sim_run *run, const char *folder, const char *groups);
-
-#endif

@@ -2,8 +2,7 @@
 /* The model of what a journal must recover: the result of some prefix of the appends. The prefix
  * must include every append reported as durable, and every append reported as persisted if only the
  * process died. */
-#ifndef ESK_SIM_JOURNAL_MODEL_H
-#define ESK_SIM_JOURNAL_MODEL_H
+#pragma once
 
 #include "run.h"
 
@@ -66,5 +65,3 @@ void journal_model_payload(uint64_t seed, uint8_t *bytes, uint32_t size);
  * it the new base. */
 bool journal_model_accept(struct sim_run *run, struct journal_model *model,
                           const struct journal_model_state *recovered);
-
-#endif

@@ -7,8 +7,7 @@
  * Frames with tolerates_loss may also be lost, duplicated and reordered. The channels of a killed
  * process break, and new channels to it are refused. A machine without power does not respond at
  * all. */
-#ifndef ESK_SIM_NETWORK_H
-#define ESK_SIM_NETWORK_H
+#pragma once
 
 #include "base/list.h"
 #include "platform/network.h"
@@ -61,5 +60,3 @@ void sim_host_begin(struct sim_host *host, uint32_t loop_count); /* Starts a pro
 void sim_host_end(struct sim_host *host, bool power_loss);
 /* Posts a mail from outside the host's world. */
 void sim_host_post(struct sim_host *host, uint32_t loop, struct esk_mail *mail);
-
-#endif

@@ -2,8 +2,7 @@
 /* The only source of randomness in a simulated run: xoshiro256**, seeded through splitmix64 (public
  * domain algorithms by Blackman and Vigna). Each use has its own stream, so that an additional draw
  * in one stream does not shift the others. */
-#ifndef ESK_SIM_RANDOM_H
-#define ESK_SIM_RANDOM_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -66,5 +65,3 @@ static inline uint64_t sim_scaled(struct sim_random *random, uint64_t last) {
     uint64_t value = ((uint64_t)1 << bits) + sim_below(random, (uint64_t)1 << bits);
     return value > last ? last : value;
 }
-
-#endif

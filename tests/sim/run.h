@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A run consists of a seed, a world, the scenario that drives it, and the result. Each run is a
  * separate process, so it need not clean up and cannot affect the next run. */
-#ifndef ESK_SIM_RUN_H
-#define ESK_SIM_RUN_H
+#pragma once
 
 #include "base/mutation.h"
 #include "journal/journal_options.h"
@@ -69,5 +68,3 @@ void sim_burst_scenario(struct sim_run *run);
 void sim_caching_scenario(struct sim_run *run);
 void sim_cluster_scenario(struct sim_run *run);
 void sim_broker_scenario(struct sim_run *run);
-
-#endif

@@ -2,8 +2,7 @@
 /* Shared definitions of the tiered storage scenario: an object store that injects faults and checks
  * deletions (tier_store.c), one client with a model of the log (tier_client.c), and the broker's
  * restarts (tier_scenario.c). */
-#ifndef SIM_TIER_H
-#define SIM_TIER_H
+#pragma once
 
 #include "base/time_units.h"
 #include "broker/broker.h"
@@ -85,5 +84,3 @@ bool tier_consume(struct tier_client *client, uint64_t *offset, struct esk_error
 enum esk_err tier_operate(struct tier_client *client, struct esk_tier_operation *operation);
 /* Fills *status, checks the only partition's start offset, and returns its stats. */
 struct esk_tier_stats tier_get_stats(struct tier_client *client, struct esk_tier_status *status);
-
-#endif

@@ -3,8 +3,7 @@
  * each response, and a model tracks the outcome of every record. A reader must never see a record
  * whose commit was not requested, nor miss a committed record below the end offset that it
  * received. */
-#ifndef ESK_SIM_TRANSACTIONS_H
-#define ESK_SIM_TRANSACTIONS_H
+#pragma once
 
 #include "broker/broker.h"
 #include "broker/transactions/transactions.h"
@@ -86,5 +85,3 @@ bool tx_audit_log(struct tx *tx, uint32_t log, bool is_kafka);
 /* Checks the group's committed offset, and returns true if no offset is pending. The producer must
  * have no commit in flight. */
 bool tx_audit_offset(const struct tx_producer *producer);
-
-#endif

@@ -9,8 +9,7 @@
  *
  * Call sim_world_init once. Then, for each process, call sim_loop_create and sim_thread_start,
  * sim_world_run, and sim_world_end. */
-#ifndef ESK_SIM_WORLD_H
-#define ESK_SIM_WORLD_H
+#pragma once
 
 #include "image.h"
 #include "platform/platform.h"
@@ -113,5 +112,3 @@ extern bool sim_hashes; /* If false, `hash` is not computed, which saves a tenth
 /* Adds an event to the hash, and prints it when tracing. `text` and `name` must not contain memory
  * addresses. */
 void sim_trace(struct sim_world *world, const char *text, const char *name, uint64_t a, uint64_t b);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Definitions that world.c, executor.c and files.c share. */
-#ifndef ESK_SIM_WORLD_PRIVATE_H
-#define ESK_SIM_WORLD_PRIVATE_H
+#pragma once
 
 #include "base/deadlines.h"
 #include "coroutine.h"
@@ -92,5 +91,3 @@ static inline struct sim_world *simi_world_of(struct esk_platform *platform) {
 void simi_assign(struct sim_world *world, struct sim_inode *folder, const char *name,
                  struct sim_inode *inode);
 extern const struct esk_platform_ops simi_platform_ops;
-
-#endif

@@ -2,8 +2,7 @@
 /* Lists, adds and removes ACLs. A key's grants are listed as ACLs too, and can be removed in the
  * same way. The protocol servers check that the client may manage ACLs before they call these
  * functions, which run in the shard's loop. */
-#ifndef ESK_BROKER_ACCESS_ACLS_H
-#define ESK_BROKER_ACCESS_ACLS_H
+#pragma once
 
 #include "broker/access/authorizer.h"
 #include "broker/access/key_edit.h"
@@ -89,5 +88,3 @@ void esk_broker_acl_change(struct esk_broker_shard *shard, struct esk_acl_change
 enum esk_err esk_broker_caller_for_check(const struct esk_broker_shard *shard,
                                          struct esk_slice user, struct esk_slice groups,
                                          struct esk_caller *caller, struct esk_error *error);
-
-#endif

@@ -11,8 +11,7 @@
  * The node that received a request decides, because only that node knows the principal and the
  * client's address. A forwarded request carries the result. No function blocks. Any thread may call
  * those that take no shard, while the caller's loop keeps the caller alive. */
-#ifndef ESK_BROKER_ACCESS_AUTHORIZER_H
-#define ESK_BROKER_ACCESS_AUTHORIZER_H
+#pragma once
 
 #include "broker/access/caller.h"
 #include "security/acl_table.h"
@@ -157,5 +156,3 @@ bool esk_broker_may_control_group(const struct esk_broker_shard *shard,
 /* Returns whether a list shows a group or transactional id that belongs to `owner` (0 if none). */
 bool esk_caller_sees_owned(const struct esk_caller *caller, enum esk_acl_resource resource,
                            struct esk_slice name, uint64_t owner);
-
-#endif

@@ -8,8 +8,7 @@
  * esk_caller_is_revoked before each frame or request, and again before it sends records that it has
  * read. An operation that may wait for long also registers an esk_key_watch, so that it can end
  * when the key is revoked. A caller whose token has expired counts as revoked in the same way. */
-#ifndef ESK_BROKER_ACCESS_CALLER_H
-#define ESK_BROKER_ACCESS_CALLER_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -111,5 +110,3 @@ static inline bool esk_caller_may(const struct esk_caller *caller, enum esk_acti
                                   struct esk_slice topic) {
     return caller->admin || esk_caller_check(caller, action, topic, NULL) == ESK_OK;
 }
-
-#endif

@@ -3,8 +3,7 @@
  * user and its client id. An API key's own quota (see quotas.h) counts as the quota of its user.
  * Each node enforces a quota for the traffic that it serves (client_throttle.h). All functions run
  * in the shard's loop. */
-#ifndef ESK_BROKER_ACCESS_CLIENT_QUOTAS_H
-#define ESK_BROKER_ACCESS_CLIENT_QUOTAS_H
+#pragma once
 
 #include "broker/access/key_edit.h"
 #include "broker/access/quotas.h"
@@ -40,5 +39,3 @@ void esk_broker_client_quota_change(struct esk_broker_shard *shard,
                                     struct esk_client_quota_change *operation);
 /* Returns a number that is the same for equal entities. */
 uint64_t esk_quota_entity_hash(const struct esk_quota_entity *entity);
-
-#endif

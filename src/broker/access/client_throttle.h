@@ -7,8 +7,7 @@
  * others are refused until that debt is paid. A consumer that has caught up reserves nothing,
  * because its fetch mostly waits. If such a fetch finds records while the quota is deep in debt,
  * they are withheld, as in Kafka, and the consumer's next fetch reserves their size. */
-#ifndef ESK_BROKER_ACCESS_CLIENT_THROTTLE_H
-#define ESK_BROKER_ACCESS_CLIENT_THROTTLE_H
+#pragma once
 
 #include "broker/access/quotas.h"
 #include "security/budget_table.h"
@@ -51,5 +50,3 @@ uint32_t esk_client_quota_reserve(const struct esk_broker_shard *shard,
 bool esk_client_quota_settle(const struct esk_broker_shard *shard, const struct esk_caller *caller,
                              struct esk_slice client_id, struct esk_fetch_throttle *throttle,
                              struct esk_fetch_yield yield, uint32_t *delay_ms);
-
-#endif

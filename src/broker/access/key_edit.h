@@ -2,8 +2,7 @@
 /* Edits an existing API key. This is an asynchronous operation as described in broker.h. When
  * `done` runs, the edit applies to all protocols. Clients of a key that loses a grant, becomes an
  * admin or gets ESK_KEY_SET_PASSWORD must authenticate again. */
-#ifndef ESK_BROKER_ACCESS_KEY_EDIT_H
-#define ESK_BROKER_ACCESS_KEY_EDIT_H
+#pragma once
 
 #include "broker/access/keys.h"
 
@@ -49,5 +48,3 @@ struct esk_key_editing {
  * ESK_ERR_INVALID for an invalid name, and ESK_ERR_CONFLICT if several keys have the name,
  * the limit of keys would be exceeded, or no admin key would remain. */
 void esk_broker_key_edit(struct esk_broker_shard *shard, struct esk_key_editing *editing);
-
-#endif

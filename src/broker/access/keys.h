@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Creates, revokes and lists API keys. The asynchronous operations follow broker.h: the struct must
  * stay valid until `done` has run, in the loop that started the operation. */
-#ifndef ESK_BROKER_ACCESS_KEYS_H
-#define ESK_BROKER_ACCESS_KEYS_H
+#pragma once
 
 #include "broker/access/caller.h"
 #include "broker/metadata/changes.h"
@@ -74,5 +73,3 @@ struct esk_key_list {
 };
 void esk_broker_key_list(struct esk_broker_shard *shard, struct esk_key_list *list);
 void esk_key_list_fini(struct esk_key_list *list);
-
-#endif

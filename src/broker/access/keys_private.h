@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#ifndef ESK_BROKER_ACCESS_KEYS_PRIVATE_H
-#define ESK_BROKER_ACCESS_KEYS_PRIVATE_H
+#pragma once
 
 #include "broker/access/keys.h"
 #include "broker/core/broker_private.h"
@@ -46,5 +45,3 @@ void eski_key_monitor_stop(struct esk_broker_shard *shard);
 
 /* Frees a shard's cache of authenticated tokens (authenticate.c). Accepts NULL. */
 void eski_token_cache_destroy(struct eski_token_cache *cache);
-
-#endif

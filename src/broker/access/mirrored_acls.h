@@ -2,8 +2,7 @@
 /* The ACLs as a mirror of this cluster needs them. A mirror asks for them with a tagged field in
  * DescribeAcls, which Kafka and older releases ignore. The response then has that field too, and
  * so has each ALLOW that must not be copied. */
-#ifndef ESK_BROKER_ACCESS_MIRRORED_ACLS_H
-#define ESK_BROKER_ACCESS_MIRRORED_ACLS_H
+#pragma once
 
 #include "broker/access/acls.h"
 
@@ -14,5 +13,3 @@
  * it is a grant, or if it names a key that does not get its rights. */
 struct esk_acl_rows esk_broker_acls_for_mirror(struct esk_broker_shard *shard,
                                                struct esk_acl_rows rows, struct esk_arena *arena);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What each request of the three protocols needs from the authorizer. definitions/needs.toml is the
  * source of the table, and explains its columns. Any thread may call these functions. */
-#ifndef ESK_BROKER_ACCESS_NEEDS_H
-#define ESK_BROKER_ACCESS_NEEDS_H
+#pragma once
 
 #include "broker/access/authorizer.h"
 
@@ -45,5 +44,3 @@ enum esk_err esk_need_check_login(const struct esk_need *need, const struct esk_
 /* Works like esk_need_check_login for a request that always needs a login. */
 enum esk_err esk_caller_check_login(const struct esk_broker_shard *shard,
                                     const struct esk_caller *caller, struct esk_error *error);
-
-#endif

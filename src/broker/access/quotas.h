@@ -4,8 +4,7 @@
  * second of traffic. A caller without a key shares the budget of the key that has its name. A NULL
  * caller, and every caller while authentication is off, has no quota and is not counted. These
  * functions run in the caller's loop. */
-#ifndef ESK_BROKER_ACCESS_QUOTAS_H
-#define ESK_BROKER_ACCESS_QUOTAS_H
+#pragma once
 
 #include "broker/access/caller.h"
 
@@ -39,5 +38,3 @@ uint64_t esk_quota_charge_wire(const struct esk_caller *caller, enum esk_quota q
                                uint64_t bytes, uint64_t now_ns);
 /* Counts a request that the key's quota has delayed. The caller must have such a quota. */
 void esk_quota_count_delay(const struct esk_caller *caller, enum esk_quota quota);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Records requests that were refused for lack of a key, a grant, quota, memory or disk space.
  * Operators see them as counters, by status and by key, and as at most one log line a second. */
-#ifndef ESK_BROKER_ACCESS_REFUSALS_H
-#define ESK_BROKER_ACCESS_REFUSALS_H
+#pragma once
 
 #include "broker/access/caller.h"
 #include "observe/exposition.h"
@@ -58,5 +57,3 @@ void esk_audit_refusal(struct esk_refusals *refusals, const struct esk_audit_lin
 
 /* Returns the HTTP status, such as "401", of the refusals in counts[index]. */
 const char *esk_refusal_status(size_t index);
-
-#endif

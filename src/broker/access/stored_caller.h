@@ -2,8 +2,7 @@
 /* The stored form of a caller, for work that the broker does later on that caller's behalf. It
  * holds who the caller was and where it connected from, but none of its rights, so each check sees
  * the grants and ACLs of that moment. Call these functions in the shard's loop. */
-#ifndef ESK_BROKER_ACCESS_STORED_CALLER_H
-#define ESK_BROKER_ACCESS_STORED_CALLER_H
+#pragma once
 
 #include "broker/access/caller.h"
 
@@ -18,5 +17,3 @@ void esk_caller_store(const struct esk_caller *caller, struct esk_buffer *out);
  * caller's key acts for it. Returns false if the text is malformed. */
 bool esk_stored_caller_may(const struct esk_broker_shard *shard, struct esk_slice stored,
                            enum esk_action action, struct esk_slice topic);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Serves a client's backup request on any node (docs/guides/backup.md). */
-#ifndef ESK_BROKER_BACKUP_BACKUP_H
-#define ESK_BROKER_BACKUP_BACKUP_H
+#pragma once
 
 #include "backup/backup.h"
 #include "broker/core/shards.h"
@@ -17,5 +16,3 @@ struct esk_backup *esk_broker_backup_create(struct esk_broker_shard *shard, bool
 void esk_broker_backup_init(struct esk_broker_shard *shard);
 void esk_broker_backup_stop(struct esk_broker_shard *shard);
 void esk_broker_backup_fini(struct esk_broker_shard *shard);
-
-#endif

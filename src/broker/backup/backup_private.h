@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Declarations shared by the files of broker/backup. */
-#ifndef ESK_BROKER_BACKUP_BACKUP_PRIVATE_H
-#define ESK_BROKER_BACKUP_BACKUP_PRIVATE_H
+#pragma once
 
 #include "broker/backup/backup.h"
 #include "broker/core/broker_private.h"
@@ -31,5 +30,3 @@ struct esk_backup *eski_folder_backup_create(struct esk_broker_shard *home, bool
 
 struct esk_backup *eski_cluster_backup_create(struct esk_broker_shard *home, bool is_partial,
                                               void (*done)(void *context), void *context);
-
-#endif

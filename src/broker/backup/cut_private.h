@@ -11,8 +11,7 @@
  * As a result, no committed offset is beyond the end of its log, every decided transaction has all
  * its records and offsets in the cut, and the catalogue has every topic, schema and producer that
  * the rest refers to. The cut is retried if a coordinator's leadership changes meanwhile. */
-#ifndef ESK_BROKER_BACKUP_CUT_PRIVATE_H
-#define ESK_BROKER_BACKUP_CUT_PRIVATE_H
+#pragma once
 
 #include "broker/backup/rpc_private.h"
 
@@ -94,5 +93,3 @@ struct esk_rpc_round eski_cut_check_round(void);
 /* Adds the partitions whose source replica is damaged to cut->missing, or sets cut->err. Call it
  * once the replicas to back up from (cut->sources) are final. */
 void eski_cut_judge_sources(struct eski_cut_job *cut);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The two RPCs that the node serving a backup sends to partitions and nodes. A token identifies one
  * attempt to establish the backup cut, the consistent point of a cluster backup (cut_private.h). */
-#ifndef ESK_BROKER_BACKUP_RPC_PRIVATE_H
-#define ESK_BROKER_BACKUP_RPC_PRIVATE_H
+#pragma once
 
 #include "broker/backup/backup_private.h"
 #include "broker/rpc/rpc.h"
@@ -110,5 +109,3 @@ struct eski_backup_shard {
     bool is_part_closing;
     struct esk_timer part_timer;
 };
-
-#endif

@@ -7,8 +7,7 @@
  * amount of work and may find nothing. It returns a cursor from which the next call continues.
  * Across all calls, each matching record that remains in the log is returned exactly once. The
  * broker keeps no state between calls. */
-#ifndef ESK_BROKER_BROWSE_BROWSE_H
-#define ESK_BROKER_BROWSE_BROWSE_H
+#pragma once
 
 #include "broker/consume/walk.h"
 
@@ -75,5 +74,3 @@ void esk_broker_browse(struct esk_broker_shard *shard, struct esk_browse *browse
 /* Makes a running browse treat a partition as unavailable instead of waiting for memory to read it.
  * Call this in the loop that started the browse. */
 void esk_broker_browse_cancel(struct esk_browse *browse);
-
-#endif

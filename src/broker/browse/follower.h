@@ -2,8 +2,7 @@
 /* A follower continues a forward browse beyond the end of its topic, by waiting for new records.
  * A shard's followers that have the same query and cursor share one browse. All functions run in
  * the shard's loop, and none blocks. */
-#ifndef ESK_BROKER_BROWSE_FOLLOWER_H
-#define ESK_BROKER_BROWSE_FOLLOWER_H
+#pragma once
 
 #include "broker/browse/browse.h"
 
@@ -33,5 +32,3 @@ bool esk_follower_withdraw(struct esk_follower *follower);
 bool esk_follower_cancel(struct esk_follower *follower);
 /* Releases the follower's watch. It must not be waiting. */
 void esk_follower_fini(struct esk_follower *follower);
-
-#endif

@@ -7,8 +7,7 @@
  * A backward scan from a timestamp begins below the first record with a later timestamp, which the
  * index finds. Only a scan can find the earlier timestamps from that record on, so the cursor
  * postpones those offsets until all partitions have been read down to their start. */
-#ifndef ESK_BROKER_BROWSE_PARTITION_CURSOR_PRIVATE_H
-#define ESK_BROKER_BROWSE_PARTITION_CURSOR_PRIVATE_H
+#pragma once
 
 #include "base/list.h"
 #include "broker/browse/browse.h"
@@ -94,5 +93,3 @@ void eski_browse_cursor_write(uint64_t query_hash, const struct eski_partition_c
  * written are left unchanged. Returns false if the text is not a valid cursor for this query. */
 bool eski_browse_cursor_read(struct esk_slice text, uint64_t query_hash,
                              struct eski_partition_cursor *cursors, uint32_t count);
-
-#endif

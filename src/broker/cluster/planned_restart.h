@@ -14,8 +14,7 @@
  *
  * No stored data depends on these steps. If an announcement is lost, the stop looks like a crash.
  */
-#ifndef ESK_BROKER_CLUSTER_PLANNED_RESTART_H
-#define ESK_BROKER_CLUSTER_PLANNED_RESTART_H
+#pragma once
 
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -55,5 +54,3 @@ bool eski_is_in_lead_delay(const struct esk_broker *broker);
 void eski_await_stop_delay(const struct esk_broker *broker);
 /* Announces the exit, in shard 0's loop. */
 void eski_announce_stop(const struct esk_broker_shard *shard0);
-
-#endif

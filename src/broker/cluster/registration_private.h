@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* This node's duties as a cluster member, in shard 0's loop: it keeps its row in the catalogue
  * current, measures its heartbeat stats, and runs the balancer while it leads the catalogue. */
-#ifndef ESK_BROKER_CLUSTER_REGISTRATION_PRIVATE_H
-#define ESK_BROKER_CLUSTER_REGISTRATION_PRIVATE_H
+#pragma once
 
 #include "broker/cluster/health/clocks.h"
 #include "broker/cluster/health/stall_detector.h"
@@ -56,5 +55,3 @@ void eski_registration_destroy(struct eski_registration *registration); /* Accep
 void eski_registration_notify(struct esk_broker_shard *shard0);
 
 struct esk_heartbeat_stats eski_own_heartbeat_stats(const struct esk_broker_shard *shard0);
-
-#endif

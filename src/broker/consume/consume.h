@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads one partition, for the HTTP and ES01 protocols; Kafka's Fetch uses fetch.h. This is an
  * asynchronous operation as described in broker.h. */
-#ifndef ESK_BROKER_CONSUME_CONSUME_H
-#define ESK_BROKER_CONSUME_CONSUME_H
+#pragma once
 
 #include "base/bytes.h"
 #include "base/error.h"
@@ -76,5 +75,3 @@ bool esk_consume_end_into(struct esk_consume *consume, struct esk_reservation *o
                           uint64_t total_bytes);
 
 extern const struct esk_rpc_kind esk_consume_rpc;
-
-#endif

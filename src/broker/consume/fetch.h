@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads whole stored batches from many partitions at once, and waits until they total enough bytes.
  * This implements Kafka's Fetch, as an asynchronous operation as described in broker.h. */
-#ifndef ESK_BROKER_CONSUME_FETCH_H
-#define ESK_BROKER_CONSUME_FETCH_H
+#pragma once
 
 #include "partition/span.h"
 
@@ -108,5 +107,3 @@ static inline struct esk_fetch_part *esk_fetch_parts(const struct esk_fetch_item
     *count = item->parts.size / sizeof(struct esk_fetch_part);
     return (void *)item->parts.data;
 }
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One shard's part of a fetch. Shared by fetch.c, which runs in the home shard (where the fetch
  * started), and fetch_shard.c, which runs in the shard that owns the partitions. */
-#ifndef ESK_BROKER_CONSUME_FETCH_PRIVATE_H
-#define ESK_BROKER_CONSUME_FETCH_PRIVATE_H
+#pragma once
 
 #include "broker/consume/fetch.h"
 #include "broker/core/broker_private.h"
@@ -92,5 +91,3 @@ enum esk_err eski_fetch_check_follower(struct esk_fetch_item *item,
 enum esk_err eski_fetch_send_to_leader(struct esk_fetch_item *item, enum esk_err err);
 /* Returns true, and sets the item's preferred node, if a follower should serve the item. */
 bool eski_fetch_send_to_follower(struct esk_fetch_item *item, struct esk_partition *partition);
-
-#endif

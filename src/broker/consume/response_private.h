@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reserves the memory of the batches that a consume has read, and decompresses those of a response.
  * The functions run in the shard that started the consume. */
-#ifndef ESK_BROKER_CONSUME_RESPONSE_PRIVATE_H
-#define ESK_BROKER_CONSUME_RESPONSE_PRIVATE_H
+#pragma once
 
 #include "broker/consume/walk.h"
 
@@ -20,5 +19,3 @@ struct eski_response {
 };
 /* `done` may run inside this call. */
 void eski_response_prepare(struct eski_response *response);
-
-#endif

@@ -7,8 +7,7 @@
  * log version (partition/log_version.h), so a replaced batch is never found again. The partition
  * checks its log start and its transactions for every slice. The cache knows no callers, which are
  * authorized before they read. Unless stated otherwise, functions run in that shard's loop. */
-#ifndef ESK_BROKER_CONSUME_SLICE_CACHE_H
-#define ESK_BROKER_CONSUME_SLICE_CACHE_H
+#pragma once
 
 #include "partition/read.h"
 
@@ -41,5 +40,3 @@ struct esk_slicing {
 /* Caches such batches, and replaces them by slices in the read's parts. A batch stays whole if it
  * is malformed or memory is short. `done` may run inside this call. */
 void esk_slicing_start(struct esk_broker_shard *shard, struct esk_slicing *slicing);
-
-#endif

@@ -2,8 +2,7 @@
 /* Iterates over the records of a successful consume, within its limits. Protocol servers encode
  * their responses from a walk. One thread at a time may use a walk, while the consume's parts
  * remain valid. */
-#ifndef ESK_BROKER_CONSUME_WALK_H
-#define ESK_BROKER_CONSUME_WALK_H
+#pragma once
 
 #include "broker/consume/consume.h"
 #include "model/record_batch.h"
@@ -45,5 +44,3 @@ enum esk_err esk_consume_walk_next(struct esk_consume_walk *walk, bool *found,
 uint64_t esk_consume_bytes(const struct esk_consume *consume);
 /* Returns whether any batch is compressed. An event loop must not walk such a consume. */
 bool esk_consume_is_compressed(const struct esk_consume *consume);
-
-#endif

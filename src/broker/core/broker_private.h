@@ -2,8 +2,7 @@
 /* The state that all folders of the broker share. A broker shard belongs to its event loop. The
  * broker's own fields are set before the loops run and, except for the atomics, are constant
  * afterwards. */
-#ifndef ESK_BROKER_CORE_BROKER_PRIVATE_H
-#define ESK_BROKER_CORE_BROKER_PRIVATE_H
+#pragma once
 
 #include "base/assert.h"
 #include "broker/core/budgets_private.h"
@@ -253,5 +252,3 @@ enum esk_err eski_check_leader(const struct esk_broker_shard *shard,
 enum esk_err eski_no_leader(struct esk_error *error); /* Sets and returns ESK_ERR_UNAVAILABLE. */
 /* Fills *error with a readable text for an error code that came without a text. Returns err. */
 enum esk_err eski_explain(enum esk_err err, struct esk_error *error);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The division of --memory. The budgets are limits and not reservations, and no workload fills them
  * all. Their sum is part of the formula for the peak in docs/guides/production.md. */
-#ifndef ESK_BROKER_CORE_BUDGETS_PRIVATE_H
-#define ESK_BROKER_CORE_BUDGETS_PRIVATE_H
+#pragma once
 
 #include "broker/core/options.h"
 #include "platform/read_memory.h"
@@ -34,5 +33,3 @@ struct eski_budgets {
 
 struct eski_budgets eski_budgets_divide(const struct esk_broker_options *options,
                                         uint32_t journal_count);
-
-#endif

@@ -4,8 +4,7 @@
  * replica leads and has applied all earlier entries, and only after all work of the previous term
  * has ended. Therefore no decision that was made on an old state is submitted to a newer state.
  * Everything runs in the loop of the partition's shard. */
-#ifndef ESK_BROKER_CORE_COORDINATOR_TERM_H
-#define ESK_BROKER_CORE_COORDINATOR_TERM_H
+#pragma once
 
 #include "broker/core/shards.h"
 
@@ -43,5 +42,3 @@ void esk_coordinator_terms_start(struct esk_broker_shard *shard);
  * offset partition changes, or a replica is added or removed. */
 void esk_coordinator_terms_update(struct esk_broker_shard *shard);
 void esk_coordinator_terms_stop(struct esk_broker_shard *shard); /* May be called repeatedly. */
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The clock of delayed jobs (model/delayed_job.h), and the check that every protocol makes before
  * it stores one. Any thread may call the functions, and none blocks. */
-#ifndef ESK_BROKER_CORE_DELAYS_H
-#define ESK_BROKER_CORE_DELAYS_H
+#pragma once
 
 #include "base/error.h"
 
@@ -41,5 +40,3 @@ enum esk_err esk_delays_check(const struct esk_broker_shard *shard, uint64_t top
                               struct esk_error *error);
 /* Makes this node refuse the topic's delayed jobs for a few seconds. Call it in shard 0's loop. */
 void esk_delays_refuse(struct esk_broker *broker, uint64_t topic);
-
-#endif

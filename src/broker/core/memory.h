@@ -9,8 +9,7 @@
  * received cannot starve the parsers that would release them. The first reservation of each kind is
  * always granted, however large, and counts as at most half a share (a body) or a quarter (a
  * parser). One body can therefore always be received and one parsed, which rules out deadlock. */
-#ifndef ESK_BROKER_CORE_MEMORY_H
-#define ESK_BROKER_CORE_MEMORY_H
+#pragma once
 
 #include "base/list.h"
 #include "broker/core/shards.h"
@@ -98,5 +97,3 @@ bool esk_broker_memory_acquire_more(struct esk_broker_shard *shard,
  * zeroed reservation. */
 void esk_broker_memory_unreserve(struct esk_broker_shard *shard,
                                  struct esk_memory_reservation *reservation);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The options with which a broker starts. */
-#ifndef ESK_BROKER_CORE_OPTIONS_H
-#define ESK_BROKER_CORE_OPTIONS_H
+#pragma once
 
 #include "base/error.h"
 #include "journal/journal_options.h"
@@ -147,5 +146,3 @@ struct esk_broker_options {
     void *context;
 };
 void esk_broker_options_init(struct esk_broker_options *options);
-
-#endif

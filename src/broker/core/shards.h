@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Accessors for the broker and for its shards. A shard is the part that one event loop owns. */
-#ifndef ESK_BROKER_CORE_SHARDS_H
-#define ESK_BROKER_CORE_SHARDS_H
+#pragma once
 
 #include "broker/core/options.h"
 #include "model/feature_level.h"
@@ -34,5 +33,3 @@ enum esk_err esk_require_level(const struct esk_broker *broker, enum esk_feature
 /* Returns false while produces are refused because the disk is full. Any thread may call it while
  * the broker is ready. */
 bool esk_broker_has_room(const struct esk_broker *broker);
-
-#endif

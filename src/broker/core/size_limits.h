@@ -2,8 +2,7 @@
 /* The largest records and batches that this node accepts from producers. These limits never apply
  * to what is stored or replicated, so a node with less memory still serves every batch. Any thread
  * may call the first two functions. The others read the catalogue, in the loop of the shard. */
-#ifndef ESK_BROKER_CORE_SIZE_LIMITS_H
-#define ESK_BROKER_CORE_SIZE_LIMITS_H
+#pragma once
 
 #include "broker/core/shards.h"
 #include "model/topic_config.h"
@@ -28,5 +27,3 @@ bool esk_message_size_is_unreachable(const struct esk_broker_shard *shard, int64
 bool esk_topic_size_is_unreachable(const struct esk_broker_shard *shard,
                                    const struct esk_topic_config *config,
                                    struct esk_error *warning);
-
-#endif

@@ -2,8 +2,7 @@
 /* Work that grows with the number of groups or transactional ids must not block a shard's loop.
  * Work that reads the shard's state is done in steps, one per loop iteration. Work on a private
  * copy, such as sorting, goes to a helper thread. */
-#ifndef ESK_BROKER_CORE_STEPS_H
-#define ESK_BROKER_CORE_STEPS_H
+#pragma once
 
 #include "broker/core/shards.h"
 #include "platform/executor.h"
@@ -31,5 +30,3 @@ struct esk_offload {
  * broker waits for it. */
 void esk_offload_run(struct esk_broker_shard *shard, struct esk_offload *offload,
                      size_t entry_count);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Runs a function in the loop of every shard that has a journal, repeatedly until that shard's part
  * is done, and then runs `done` in the home shard. */
-#ifndef ESK_BROKER_CORE_VISITS_PRIVATE_H
-#define ESK_BROKER_CORE_VISITS_PRIVATE_H
+#pragma once
 
 #include "broker/core/broker_private.h"
 
@@ -41,5 +40,3 @@ void eski_visit_resume(struct eski_visits *visits, struct esk_broker_shard *shar
 enum esk_err eski_visit_await_early_batches(struct eski_visits *visits,
                                             struct esk_broker_shard *shard,
                                             struct esk_partition *partition);
-
-#endif

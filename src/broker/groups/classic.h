@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The broker's entry point for JoinGroup, SyncGroup, Heartbeat and LeaveGroup. The state machine is
  * in groups/classic/classic.h. */
-#ifndef ESK_BROKER_GROUPS_CLASSIC_H
-#define ESK_BROKER_GROUPS_CLASSIC_H
+#pragma once
 
 #include "broker/groups/request.h"
 #include "groups/classic/classic.h"
@@ -25,5 +24,3 @@ void esk_broker_classic_call(struct esk_broker_shard *shard,
 /* Cancels the operation: if it is waiting for other members, it fails with ESK_ERR_UNAVAILABLE.
  * Call this at most once, and only before `done`. */
 void esk_broker_classic_cancel(struct esk_classic_operation *operation);
-
-#endif

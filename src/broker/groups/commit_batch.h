@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Changes many committed offsets of one group with a single log entry. */
-#ifndef ESK_BROKER_GROUPS_COMMIT_BATCH_H
-#define ESK_BROKER_GROUPS_COMMIT_BATCH_H
+#pragma once
 
 #include "broker/groups/request.h"
 #include "groups/classic/classic.h"
@@ -74,5 +73,3 @@ struct esk_commit_batch {
  * commits. Existing commits can then still be updated; if a Kafka batch outside a transaction has
  * both kinds, only the new items get that error. */
 void esk_broker_commit_batch(struct esk_broker_shard *shard, struct esk_commit_batch *batch);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Commits a single offset, and fetches a group's committed offsets. The operations follow the
  * conventions of broker.h. */
-#ifndef ESK_BROKER_GROUPS_COMMITS_H
-#define ESK_BROKER_GROUPS_COMMITS_H
+#pragma once
 
 #include "broker/groups/views.h"
 
@@ -40,5 +39,3 @@ struct esk_offset_fetch {
 };
 void esk_broker_offset_fetch(struct esk_broker_shard *shard, struct esk_offset_fetch *fetch);
 void esk_offset_fetch_fini(struct esk_offset_fetch *fetch);
-
-#endif

@@ -3,8 +3,7 @@
  * node is reported only after it has confirmed that it is the coordinator, because the last
  * announced leader of an offset partition may have lost its quorum or may not have loaded the
  * partition yet. The operation follows the conventions of broker.h. */
-#ifndef ESK_BROKER_GROUPS_COORDINATOR_LOOKUP_H
-#define ESK_BROKER_GROUPS_COORDINATOR_LOOKUP_H
+#pragma once
 
 #include "broker/rpc/rpc.h"
 
@@ -25,5 +24,3 @@ void esk_coordinator_lookup_begin(struct esk_broker_shard *home,
  * the lookup's names. Valid once `done` has been called. */
 uint32_t esk_coordinator_lookup_node(const struct esk_coordinator_lookup *lookup,
                                      struct esk_slice name);
-
-#endif

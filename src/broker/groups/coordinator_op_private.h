@@ -5,8 +5,7 @@
  *
  * Ops of an ordered RPC kind, which are the commits, are submitted in the order of their arrival.
  * While one of them waits for anything, the later ones for its group queue behind it. */
-#ifndef ESK_BROKER_GROUPS_COORDINATOR_OP_PRIVATE_H
-#define ESK_BROKER_GROUPS_COORDINATOR_OP_PRIVATE_H
+#pragma once
 
 #include "broker/groups/coordinator_private.h"
 #include "broker/groups/request.h"
@@ -73,5 +72,3 @@ static inline const struct esk_consumer_group_state *
 eski_coordinator_op_group_state(const struct eski_coordinator_op *op) {
     return esk_offsets_group(op->coordinator->owned->offsets[op->partition], op->request->group);
 }
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The parts that the group coordinator (coordinator_private.h) delegates to: memory budgets,
  * rebalances, deletion, classic groups, authorization and expiry. */
-#ifndef ESK_BROKER_GROUPS_COORDINATOR_PARTS_PRIVATE_H
-#define ESK_BROKER_GROUPS_COORDINATOR_PARTS_PRIVATE_H
+#pragma once
 
 #include "broker/groups/membership_private.h"
 #include "observe/limits.h"
@@ -88,5 +87,3 @@ void eski_consumer_group_subscribed_topics(const struct esk_broker_shard *shard,
                                            struct esk_u64_map *topics);
 /* Returns whether the metadata of every member can be read as a subscription (views.c). */
 bool eski_classic_subscriptions_are_valid(const struct esk_classic *classic);
-
-#endif

@@ -38,8 +38,7 @@
  *
  * A classic group of consumers becomes server-assigned when a KIP-848 or HTTP member joins. It
  * reverts to a classic group, in JOINING, once only reconciled classic members remain. */
-#ifndef ESK_BROKER_GROUPS_COORDINATOR_PRIVATE_H
-#define ESK_BROKER_GROUPS_COORDINATOR_PRIVATE_H
+#pragma once
 
 #include "base/time_units.h"
 #include "broker/core/coordinator_term.h"
@@ -235,5 +234,3 @@ void eski_consumer_group_enqueue(struct eski_consumer_group *group, struct eski_
 /* Starts the next queued change after the current change has finished. If the queue is empty, the
  * group may be freed. */
 void eski_consumer_group_run_next(struct eski_consumer_group *group);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The expiry of committed offsets, as far as reports need to know it. */
-#ifndef ESK_BROKER_GROUPS_EXPIRY_H
-#define ESK_BROKER_GROUPS_EXPIRY_H
+#pragma once
 
 #include "groups/offsets/offsets.h"
 
@@ -13,5 +12,3 @@ struct esk_broker_shard;
 bool esk_commit_is_dormant(const struct esk_broker_shard *shard,
                            const struct esk_consumer_group_state *state,
                            const struct esk_committed *commit);
-
-#endif

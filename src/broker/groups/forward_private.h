@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The coordinator ops that can be forwarded to another node. A field that is added to an operation
  * or a view must also be added to its serde function. */
-#ifndef ESK_BROKER_GROUPS_FORWARD_PRIVATE_H
-#define ESK_BROKER_GROUPS_FORWARD_PRIVATE_H
+#pragma once
 
 #include "broker/groups/commit_batch.h"
 #include "broker/groups/coordinator_op_private.h"
@@ -60,5 +59,3 @@ bool eski_consumer_group_scan_step(struct eski_consumer_group_scan *scan);
  * `home`. */
 void eski_listing_end(struct esk_broker_shard *home, struct esk_group_listing *listing,
                       struct esk_buffer views, enum esk_err err);
-
-#endif

@@ -2,8 +2,7 @@
 /* Join, leave, heartbeat and assignment for the HTTP and ES01 members of server-assigned groups,
  * and the deletion of groups. The conventions of broker.h apply: the caller owns the operation, its
  * inputs are borrowed until `done`, and `done` is called once in the calling loop. */
-#ifndef ESK_BROKER_GROUPS_MEMBERSHIP_H
-#define ESK_BROKER_GROUPS_MEMBERSHIP_H
+#pragma once
 
 #include "base/bytes.h"
 #include "base/error.h"
@@ -72,5 +71,3 @@ void esk_member_operation_fini(struct esk_member_operation *operation);
  * it does not exist. */
 void esk_broker_group_delete(struct esk_broker_shard *shard,
                              struct esk_member_operation *operation);
-
-#endif

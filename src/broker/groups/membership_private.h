@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The ownership of groups by API keys, and the jobs in a group's queue of changes. */
-#ifndef ESK_BROKER_GROUPS_MEMBERSHIP_PRIVATE_H
-#define ESK_BROKER_GROUPS_MEMBERSHIP_PRIVATE_H
+#pragma once
 
 #include "broker/core/broker_private.h"
 #include "broker/groups/membership.h"
@@ -93,5 +92,3 @@ struct eski_member_job {
 
 /* Ends the job and completes its op. Call it in the coordinator's loop. */
 void eski_member_answer(struct eski_member_job *job, enum esk_err err);
-
-#endif

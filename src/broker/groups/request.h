@@ -2,8 +2,7 @@
 /* The common first member of all operations on one consumer group. The conventions of broker.h
  * apply. Every such operation may fail with ESK_ERR_GROUP_NAME, or with ESK_ERR_FORBIDDEN if the
  * group belongs to another API key. */
-#ifndef ESK_BROKER_GROUPS_REQUEST_H
-#define ESK_BROKER_GROUPS_REQUEST_H
+#pragma once
 
 #include "base/bytes.h"
 #include "base/error.h"
@@ -30,5 +29,3 @@ bool esk_broker_group_is_foreign(const struct esk_broker_shard *shard,
 /* Returns the node that coordinates the group or transactional id, or 0 if there is none at
  * present. */
 uint32_t esk_broker_coordinator(const struct esk_broker_shard *shard, struct esk_slice name);
-
-#endif

@@ -2,8 +2,7 @@
 /* Heartbeats and descriptions for Kafka's consumer protocol (KIP-848) and streams protocol
  * (KIP-1071). The logic is in groups/server_assigned/rebalance_round.h. These operations are not
  * forwarded: they fail with ESK_ERR_NOT_LEADER if another node coordinates the group. */
-#ifndef ESK_BROKER_GROUPS_SERVER_ASSIGNED_H
-#define ESK_BROKER_GROUPS_SERVER_ASSIGNED_H
+#pragma once
 
 #include "broker/groups/request.h"
 #include "groups/server_assigned/rebalance_round.h"
@@ -34,5 +33,3 @@ void esk_broker_server_assigned_heartbeat(struct esk_broker_shard *shard,
 void esk_broker_server_assigned_describe(struct esk_broker_shard *shard,
                                          struct esk_server_assigned_operation *operation);
 void esk_server_assigned_operation_fini(struct esk_server_assigned_operation *operation);
-
-#endif

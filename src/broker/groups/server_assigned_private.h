@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The parts of the coordinator that handle members of server-assigned groups. All functions run in
  * the coordinator's loop. */
-#ifndef ESK_BROKER_GROUPS_SERVER_ASSIGNED_PRIVATE_H
-#define ESK_BROKER_GROUPS_SERVER_ASSIGNED_PRIVATE_H
+#pragma once
 
 #include "broker/groups/commit_batch.h"
 #include "broker/groups/coordinator_op_private.h"
@@ -93,5 +92,3 @@ uint64_t eski_member_session_timeout_ms(const struct eski_consumer_group *group,
  * of the departed members are dropped. */
 void eski_round_events_add(struct eski_consumer_group *group,
                            const struct esk_rebalance_round *round);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads and changes the settings of a consumer group (catalogue/settings/group_settings.h). */
-#ifndef ESK_BROKER_GROUPS_SETTINGS_H
-#define ESK_BROKER_GROUPS_SETTINGS_H
+#pragma once
 
 #include "broker/access/caller.h"
 #include "broker/groups/request.h"
@@ -44,5 +43,3 @@ bool esk_dead_letter_topic_is_hidden(const struct esk_caller *caller, struct esk
  * has errors.deadletterqueue.group.enable. Returns ESK_ERR_INVALID otherwise. */
 enum esk_err esk_broker_dead_letter_topic_check(const struct esk_broker_shard *shard,
                                                 struct esk_slice topic, struct esk_error *error);
-
-#endif

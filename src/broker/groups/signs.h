@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The parts of a group's view from which the status finds its problems. They come from the memory
  * of the coordinator, so they begin anew when the coordinator moves. */
-#ifndef ESK_BROKER_GROUPS_SIGNS_H
-#define ESK_BROKER_GROUPS_SIGNS_H
+#pragma once
 
 #include "base/serde.h"
 #include "groups/rebalance_history.h"
@@ -66,5 +65,3 @@ void esk_group_activity_serde(struct esk_serde *serde, struct esk_group_view *vi
 void esk_group_given_up_serde(struct esk_serde *serde, struct esk_group_view *view);
 /* The same for the jobs that keep failing, after those of all views. */
 void esk_group_failing_serde(struct esk_serde *serde, struct esk_group_view *view);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Describes one group, or lists the groups of an API key. Every kind of group is presented in the
  * same form, called a view. */
-#ifndef ESK_BROKER_GROUPS_VIEWS_H
-#define ESK_BROKER_GROUPS_VIEWS_H
+#pragma once
 
 #include "broker/groups/request.h"
 #include "broker/groups/signs.h"
@@ -130,5 +129,3 @@ struct esk_group_listing {
 };
 void esk_broker_group_list(struct esk_broker_shard *shard, struct esk_group_listing *listing);
 void esk_group_listing_fini(struct esk_group_listing *listing);
-
-#endif

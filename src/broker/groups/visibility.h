@@ -3,8 +3,7 @@
  * caller's owner id, so they list generously, and the caller's node applies the ACLs afterwards.
  * Both functions run in the caller's loop. `sees_all` says that the caller may list every group
  * that no DENY hides. */
-#ifndef ESK_BROKER_GROUPS_VISIBILITY_H
-#define ESK_BROKER_GROUPS_VISIBILITY_H
+#pragma once
 
 #include "broker/access/authorizer.h"
 #include "broker/groups/views.h"
@@ -16,5 +15,3 @@ void esk_group_listing_prepare(struct esk_group_listing *listing, const struct e
 void esk_group_listing_filter(const struct esk_broker_shard *shard,
                               struct esk_group_listing *listing, const struct esk_caller *caller,
                               bool sees_all);
-
-#endif

@@ -5,8 +5,7 @@
  * operations, and the memory budgets are divided further. The number starts at ESK_JOURNALS_USUAL,
  * and doubles for as long as every resource suffices. A power of two divides the offset partitions
  * evenly, and lets one placement suit nodes with different numbers. */
-#ifndef ESK_BROKER_LIFECYCLE_JOURNAL_COUNT_PRIVATE_H
-#define ESK_BROKER_LIFECYCLE_JOURNAL_COUNT_PRIVATE_H
+#pragma once
 
 #include "broker/core/options.h"
 
@@ -21,5 +20,3 @@ struct eski_journal_choice eski_journal_count_fit(const struct esk_broker_option
 /* Returns the number and logs the reason. The directory `journal` must exist. If all other
  * resources allow more than the usual number, this blocks for 0.1 to 0.3 s to measure the disk. */
 uint32_t eski_journal_count_choose(const struct esk_broker_options *options);
-
-#endif

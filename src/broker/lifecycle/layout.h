@@ -2,8 +2,7 @@
 /* Manages the data directory: its lock, its identity file, the paths of journals and other files,
  * and which layout of journals is current. docs/internals/format-data-folder.md describes the names
  * and bytes. All functions block. */
-#ifndef ESK_BROKER_LIFECYCLE_LAYOUT_H
-#define ESK_BROKER_LIFECYCLE_LAYOUT_H
+#pragma once
 
 #include "base/error.h"
 #include "model/uuid.h"
@@ -52,5 +51,3 @@ enum esk_err eski_layout_clean(struct esk_platform *platform, const char *folder
  * fallocate. */
 enum esk_err eski_layout_hold_space(struct esk_platform *platform, const char *folder,
                                     uint64_t bytes, struct esk_error *error);
-
-#endif

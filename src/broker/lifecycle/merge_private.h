@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Restores a cluster backup by merging the nodes' parts into one data directory. All functions
  * block. */
-#ifndef ESK_BROKER_LIFECYCLE_MERGE_PRIVATE_H
-#define ESK_BROKER_LIFECYCLE_MERGE_PRIVATE_H
+#pragma once
 
 #include "broker/core/broker_private.h"
 #include "broker/lifecycle/layout.h"
@@ -38,5 +37,3 @@ void eski_shard_options(struct esk_broker *broker, uint32_t index, const char *j
  * after the restore (recovery.c). */
 enum esk_err eski_report_lost(struct esk_broker *broker, const struct esk_catalogue *catalogue,
                               uint64_t group_id, const char *text, struct esk_error *error);
-
-#endif

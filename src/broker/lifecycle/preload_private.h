@@ -3,8 +3,7 @@
  * journals. The start then loads one partition after another without waiting for the disk, which
  * would take five or more operations in sequence for each. Only the main thread calls the
  * functions. */
-#ifndef ESK_BROKER_LIFECYCLE_PRELOAD_PRIVATE_H
-#define ESK_BROKER_LIFECYCLE_PRELOAD_PRIVATE_H
+#pragma once
 
 #include "journal/journal.h"
 #include "storage/segment/segment.h"
@@ -23,5 +22,3 @@ void eski_preload_add_journal(struct eski_preload *preload,
                               const struct esk_journal_recovery *journal);
 /* Waits until all reads have ended. */
 void eski_preload_finish(struct eski_preload *preload);
-
-#endif

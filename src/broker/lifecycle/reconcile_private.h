@@ -8,8 +8,7 @@
  * All functions block and run in the thread that starts the broker. That thread reads the state of
  * the partitions directly: until the reconciliation has ended, no coordinator, cleaner or client
  * runs, and the state changes only within eski_steps_run. */
-#ifndef ESK_BROKER_LIFECYCLE_RECONCILE_PRIVATE_H
-#define ESK_BROKER_LIFECYCLE_RECONCILE_PRIVATE_H
+#pragma once
 
 #include "broker/core/broker_private.h"
 #include "groups/offsets/recovered_logs.h"
@@ -116,5 +115,3 @@ enum esk_err eski_reconcile_attach_manifests(struct eski_reconciliation *work,
 
 /* Commits or aborts every transaction that is open in any partition or coordinator. */
 enum esk_err eski_reconcile_transactions(struct eski_reconciliation *work, struct esk_error *error);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The broker's start and stop. */
-#ifndef ESK_BROKER_LIFECYCLE_START_H
-#define ESK_BROKER_LIFECYCLE_START_H
+#pragma once
 
 #include "base/error.h"
 #include "broker/core/options.h"
@@ -25,5 +24,3 @@ void esk_broker_transfer_leaderships(struct esk_broker *broker);
 /* Completes the operations in flight, checkpoints, closes the journals and frees the broker. Blocks
  * like esk_broker_start. No operation may be started after the call. */
 enum esk_err esk_broker_stop(struct esk_broker *broker, struct esk_error *error);
-
-#endif

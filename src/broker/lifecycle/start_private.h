@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The steps of a start, which run in the main thread, mostly before the loops run. */
-#ifndef ESK_BROKER_LIFECYCLE_START_PRIVATE_H
-#define ESK_BROKER_LIFECYCLE_START_PRIVATE_H
+#pragma once
 
 #include "broker/lifecycle/layout.h"
 #include "broker/metadata/changes_private.h"
@@ -95,5 +94,3 @@ extern const struct esk_rpc_kind *const eski_rpc_kinds[ESK_RPC_NUMBER_LIMIT];
 /* Allocates the first file of each recovered journal, if necessary at the cost of the broker's
  * spare files. Blocks. The text of ESK_ERR_NO_SPACE says how much to free. */
 enum esk_err eski_start_room_reserve(const struct esk_broker *broker, struct esk_error *error);
-
-#endif

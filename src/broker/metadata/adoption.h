@@ -6,8 +6,7 @@
  * Such a topic's partitioner is *settled* by one catalogue change: either the adoption, or the one
  * that the first key from an HTTP or ES01 client waits for. The partitioner therefore never changes
  * after the broker has written a key with it. Any shard may call the functions, and none blocks. */
-#ifndef ESK_BROKER_METADATA_ADOPTION_H
-#define ESK_BROKER_METADATA_ADOPTION_H
+#pragma once
 
 #include "base/error.h"
 #include "model/key_routing.h"
@@ -28,5 +27,3 @@ void esk_adoption_settle(struct esk_broker_shard *shard, uint64_t topic_id,
                          void (*done)(void *context, enum esk_err err), void *context);
 
 extern const struct esk_rpc_kind esk_key_evidence_rpc;
-
-#endif

@@ -2,8 +2,7 @@
 /* A read barrier for the catalogue (ReadIndex; Raft thesis, 6.4), usable from any shard of any
  * node. A node that is cut off keeps an old copy, so "exists" or "does not exist" is a definite
  * answer to a change only after this barrier. */
-#ifndef ESK_BROKER_METADATA_CATALOGUE_BARRIER_H
-#define ESK_BROKER_METADATA_CATALOGUE_BARRIER_H
+#pragma once
 
 #include "broker/rpc/rpc.h"
 
@@ -27,5 +26,3 @@ void esk_catalogue_barrier_begin(struct esk_broker_shard *home,
                                  struct esk_catalogue_barrier *barrier);
 
 extern const struct esk_rpc_kind esk_catalogue_barrier_rpc;
-
-#endif

@@ -12,8 +12,7 @@
  * batch [a, b], after which the third deletion fails. A batch's first change is never postponed.
  *
  * Everything runs in shard 0's loop, and a batch lasts for one loop iteration. */
-#ifndef ESK_BROKER_METADATA_CHANGE_BATCH_H
-#define ESK_BROKER_METADATA_CHANGE_BATCH_H
+#pragma once
 
 #include "broker/metadata/changes.h"
 #include "catalogue/placement/plan.h"
@@ -73,5 +72,3 @@ void esk_change_batch_omit(struct esk_change_batch *batch);
 bool esk_change_batch_is_full(const struct esk_change_batch *batch);
 /* Frees the batch. Returns its payload, which the caller owns, or NULL if it has no changes. */
 struct esk_block *esk_change_batch_finish(struct esk_change_batch *batch);
-
-#endif

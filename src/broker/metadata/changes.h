@@ -2,8 +2,7 @@
 /* Changes to the catalogue, from any node. A change waits in a queue in shard 0, is decided against
  * this node's catalogue, and is proposed to the leader of Raft group 0 as the next revision. If
  * another node's change takes that revision, the change is decided again. */
-#ifndef ESK_BROKER_METADATA_CHANGES_H
-#define ESK_BROKER_METADATA_CHANGES_H
+#pragma once
 
 #include "broker/core/shards.h"
 #include "broker/metadata/replica_set.h"
@@ -54,5 +53,3 @@ void esk_change_submit(struct esk_broker_shard *shard, struct esk_change *change
 /* How many changes can share an entry. A request submits no more at a time, so that it delays
  * neither other changes nor a stop. */
 #define ESK_BATCHED_CHANGES_MAX 256u
-
-#endif

@@ -2,8 +2,7 @@
 /* The path of a catalogue change: it is decided in its node's queue (changes.c), submitted by the
  * leader (proposals.c), applied on every node and distributed to the shards (revisions.c), and
  * confirmed by the other nodes (propagation.c). Everything runs in shard 0's loop unless noted. */
-#ifndef ESK_BROKER_METADATA_CHANGES_PRIVATE_H
-#define ESK_BROKER_METADATA_CHANGES_PRIVATE_H
+#pragma once
 
 #include "broker/core/broker_private.h"
 #include "broker/metadata/changes.h"
@@ -92,5 +91,3 @@ void eski_revisions_start(struct eski_changes *changes, const struct eski_effect
 /* Waits until the other nodes have the change, and then calls its `done` (propagation.c). Runs in
  * the loop that submitted the change. */
 void eski_change_await_propagation(struct esk_broker_shard *home, struct esk_change *change);
-
-#endif

@@ -3,8 +3,7 @@
  * and again on each new channel. The announcement with the highest epoch is valid while its node is
  * alive and has not restarted. The table is only a routing hint, and is empty in a standalone
  * broker. All functions run in the shard's loop. */
-#ifndef ESK_BROKER_METADATA_LEADERS_PRIVATE_H
-#define ESK_BROKER_METADATA_LEADERS_PRIVATE_H
+#pragma once
 
 #include "broker/core/broker_private.h"
 #include "broker/metadata/replica_set.h"
@@ -40,5 +39,3 @@ void eski_leader_info_forget(struct esk_broker_shard *shard, uint64_t group_id);
 void eski_leaders_announce_to(struct esk_broker_shard *shard, uint32_t node);
 void eski_leaders_receive(struct esk_broker_shard *shard, const struct esk_delivery *delivery);
 void eski_leader_watches_call(struct esk_broker_shard *shard);
-
-#endif

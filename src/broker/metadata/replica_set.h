@@ -2,8 +2,7 @@
 /* Where a Raft group's replicas are, and which nodes exist. Any shard of any node answers at once
  * from its copy of the catalogue and from leader announcements. An answer may therefore be out of
  * date; only the replica itself can determine whether it leads. */
-#ifndef ESK_BROKER_METADATA_REPLICA_SET_H
-#define ESK_BROKER_METADATA_REPLICA_SET_H
+#pragma once
 
 #include "base/list.h"
 #include "model/limits.h"
@@ -101,5 +100,3 @@ struct esk_leader_watch {
     void (*changed)(struct esk_leader_watch *watch);
 };
 void esk_broker_watch_leaders(struct esk_broker_shard *shard, struct esk_leader_watch *watch);
-
-#endif

@@ -2,8 +2,7 @@
 /* Notices topics in which one key goes to two partitions, because Kafka's clients hash keys
  * themselves and may use another function than the topic's partitioner. Each node judges the
  * batches that it receives or leads. Any shard may call these functions, and none blocks. */
-#ifndef ESK_BROKER_METADATA_SPLIT_KEYS_H
-#define ESK_BROKER_METADATA_SPLIT_KEYS_H
+#pragma once
 
 #include "model/key_routing.h"
 
@@ -27,5 +26,3 @@ bool esk_raft_group_splits_keys(const struct esk_broker_shard *shard, uint64_t g
 const struct esk_topic *esk_split_keys_topic(const struct esk_broker_shard *shard);
 /* Returns the sentence that says how to make the clients agree. */
 const char *esk_split_keys_remedy(enum esk_partitioner partitioner);
-
-#endif

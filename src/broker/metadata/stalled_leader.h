@@ -4,8 +4,7 @@
  * cluster's health count its partition as leaderless. Kafka's Metadata names it, because clients
  * send DeleteRecords only to a leader. Those clients then send it their other requests too, and
  * its refusals must not hold up their other partitions. */
-#ifndef ESK_BROKER_METADATA_STALLED_LEADER_H
-#define ESK_BROKER_METADATA_STALLED_LEADER_H
+#pragma once
 
 #include <stdint.h>
 
@@ -14,5 +13,3 @@ struct esk_broker_shard;
 /* Returns the live node that has announced itself as the group's stalled leader, or 0. Runs in the
  * shard's loop. */
 uint32_t esk_broker_stalled_leader(const struct esk_broker_shard *shard, uint64_t group_id);
-
-#endif

@@ -2,8 +2,7 @@
 /* One step of a mirror's metadata round, such as the copying of ACLs. Steps run one at a time for
  * each mirror, in shard 0 of the catalogue's leader. A step keeps nothing between rounds that it
  * could not rebuild, because the leader can change. */
-#ifndef ESK_BROKER_MIRROR_STEP_H
-#define ESK_BROKER_MIRROR_STEP_H
+#pragma once
 
 #include "base/error.h"
 #include "broker/mirror/warnings.h"
@@ -43,5 +42,3 @@ struct esk_mirror_step {
     void *state; /* For the step's own use. Both members are NULL when a step begins. */
     struct esk_error error;
 };
-
-#endif

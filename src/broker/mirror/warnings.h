@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A mirror's warnings, grouped by kind. Each kind has its own limit, so that many minor warnings
  * cannot hide a serious one. A list belongs to one loop. */
-#ifndef ESK_BROKER_MIRROR_WARNINGS_H
-#define ESK_BROKER_MIRROR_WARNINGS_H
+#pragma once
 
 #include "base/map.h"
 #include "base/memory.h"
@@ -62,5 +61,3 @@ struct esk_encoded_warnings esk_mirror_warnings_encode(const struct esk_mirror_w
 /* Adds the encoded warnings. A text without a known kind becomes ESK_WARN_OTHER. */
 void esk_mirror_warnings_decode(struct esk_mirror_warnings *warnings,
                                 struct esk_encoded_warnings encoded);
-
-#endif

@@ -9,8 +9,7 @@
  * receives them all again, and can miss none. The reported log start is that of the epoch's range,
  * because monitors count the end minus the start as records. A fetch below it is served too, since
  * a consumer that reset to the end would miss commits. No function blocks. */
-#ifndef ESK_BROKER_OFFSETS_OFFSETS_VIEW_H
-#define ESK_BROKER_OFFSETS_OFFSETS_VIEW_H
+#pragma once
 
 #include "broker/offsets/queries.h"
 #include "groups/offsets/commit_log.h"
@@ -44,5 +43,3 @@ const struct esk_commit_log *esk_offsets_view_open(struct esk_broker_shard *shar
 /* Fills in the outputs of a query in the shard that owns its partition. Returns ESK_OK,
  * ESK_ERR_NOT_LEADER. */
 enum esk_err esk_offsets_view_query(struct esk_broker_shard *shard, struct esk_offset_query *query);
-
-#endif

@@ -2,8 +2,7 @@
 /* Queries offsets in many partitions at once: the log start and end, and offsets by timestamp or by
  * leader epoch. trim.h advances log starts with them. The operation follows the conventions of
  * broker.h. The calling protocol server is responsible for authorization. */
-#ifndef ESK_BROKER_OFFSETS_QUERIES_H
-#define ESK_BROKER_OFFSETS_QUERIES_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -102,5 +101,3 @@ enum esk_err esk_offset_query_explain(const struct esk_broker_shard *shard,
 void esk_rpc_serde_gaps(struct esk_serde *serde, struct esk_offset_gaps *gaps);
 
 extern const struct esk_rpc_kind esk_offsets_rpc;
-
-#endif

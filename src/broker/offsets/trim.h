@@ -6,8 +6,7 @@
  *
  * The operation follows the conventions of broker.h. The caller is responsible for authorization.
  */
-#ifndef ESK_BROKER_OFFSETS_TRIM_H
-#define ESK_BROKER_OFFSETS_TRIM_H
+#pragma once
 
 #include "broker/offsets/queries.h"
 
@@ -48,5 +47,3 @@ char *esk_trim_extent_format(const struct esk_offset_query *items, size_t count)
  * ESK_ERR_INVALID. */
 enum esk_err esk_trim_extent_parse(struct esk_slice text, struct esk_slice topic,
                                    struct esk_trim *trim, struct esk_error *error);
-
-#endif

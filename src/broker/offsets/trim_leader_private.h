@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Serves the queries of a trim (trim.h) in the loop of the partition's leader. */
-#ifndef ESK_BROKER_OFFSETS_TRIM_LEADER_PRIVATE_H
-#define ESK_BROKER_OFFSETS_TRIM_LEADER_PRIVATE_H
+#pragma once
 
 #include "broker/offsets/queries.h"
 #include "partition/replicas.h"
@@ -23,5 +22,3 @@ struct eski_served_trim {
 };
 
 void eski_trim_serve(struct eski_served_trim *served, struct esk_partition *partition);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Appends a batch that a Kafka client built. This is an asynchronous operation as described in
  * broker.h. Appends from one connection reach a partition in call order. */
-#ifndef ESK_BROKER_PRODUCE_APPEND_H
-#define ESK_BROKER_PRODUCE_APPEND_H
+#pragma once
 
 #include "partition/replicas.h"
 #include "partition/sequences.h"
@@ -52,5 +51,3 @@ struct esk_append {
     enum esk_err err;
 };
 void esk_broker_append(struct esk_broker_shard *shard, struct esk_append *append);
-
-#endif

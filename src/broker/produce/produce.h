@@ -17,8 +17,7 @@
  *   esk_produce_next_run ..., esk_produce_end (any time before esk_broker_produce, or after done)
  *
  * A produce may move to another thread between these calls, unless a function requires the loop. */
-#ifndef ESK_BROKER_PRODUCE_PRODUCE_H
-#define ESK_BROKER_PRODUCE_PRODUCE_H
+#pragma once
 
 #include "base/bytes.h"
 #include "base/error.h"
@@ -195,5 +194,3 @@ extern const struct esk_rpc_kind esk_conditional_append_rpc;
 extern const struct esk_rpc_kind esk_strict_produce_rpc;
 extern const struct esk_rpc_kind esk_keyed_produce_rpc;
 extern const struct esk_rpc_kind esk_sequence_check_rpc;
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The internal state of a produce: a job with one part (batch) per partition. The home shard is the
  * shard that started the produce; a part's owner is the shard that owns its partition. */
-#ifndef ESK_BROKER_PRODUCE_PRODUCE_PRIVATE_H
-#define ESK_BROKER_PRODUCE_PRODUCE_PRIVATE_H
+#pragma once
 
 #include "base/serde.h"
 #include "broker/core/broker_private.h"
@@ -240,5 +239,3 @@ enum esk_err eski_duplicates_explain(const struct eski_sequenced_write *write, u
 /* Sends each part to its partition's leader, in a cluster or with idempotency keys. Each result is
  * reported through eski_produce_part_written. */
 void eski_produce_forward(struct eski_produce_job *job);
-
-#endif

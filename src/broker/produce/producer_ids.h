@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Allocates numeric ids for Kafka producers, which have no names. No id is ever issued twice. This
  * is an asynchronous operation as described in broker.h. */
-#ifndef ESK_BROKER_PRODUCE_PRODUCER_IDS_H
-#define ESK_BROKER_PRODUCE_PRODUCER_IDS_H
+#pragma once
 
 #include "broker/metadata/changes.h"
 
@@ -16,5 +15,3 @@ struct esk_producer_ids {
     struct esk_broker_shard *shard;
 };
 void esk_broker_take_producer_ids(struct esk_broker_shard *shard, struct esk_producer_ids *ids);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Lists and removes idempotent producers. These are asynchronous operations as described in
  * broker.h. */
-#ifndef ESK_BROKER_PRODUCE_PRODUCERS_H
-#define ESK_BROKER_PRODUCE_PRODUCERS_H
+#pragma once
 
 #include "base/bytes.h"
 #include "base/error.h"
@@ -53,5 +52,3 @@ void esk_broker_producer_remove(struct esk_broker_shard *shard,
                                 struct esk_producer_removal *removal);
 
 extern const struct esk_rpc_kind esk_producers_rpc;
-
-#endif

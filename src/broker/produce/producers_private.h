@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Maps producer names to numeric ids, and tracks when each producer was last used. */
-#ifndef ESK_BROKER_PRODUCE_PRODUCERS_PRIVATE_H
-#define ESK_BROKER_PRODUCE_PRODUCERS_PRIVATE_H
+#pragma once
 
 #include "broker/core/broker_private.h"
 #include "broker/core/visits_private.h"
@@ -68,5 +67,3 @@ void eski_producers_forgotten_elsewhere(struct esk_broker_shard *home, struct es
 /* Removes the sequence windows of ids that are not in the catalogue. Call this before the loops
  * start. */
 void eski_producers_purge(struct esk_broker_shard *shard);
-
-#endif

@@ -5,8 +5,7 @@
  * A small cache keeps positions of closed connections that got records. Once a shard's budget is
  * used up, further positions stay unknown. All functions run in the shard's loop, and none can
  * fail. */
-#ifndef ESK_BROKER_PROGRESS_FETCH_POSITIONS_H
-#define ESK_BROKER_PROGRESS_FETCH_POSITIONS_H
+#pragma once
 
 #include "broker/rpc/rpc.h"
 
@@ -57,5 +56,3 @@ struct esk_fetch_listing {
 void esk_broker_list_fetches(struct esk_broker_shard *shard, struct esk_fetch_listing *listing);
 
 extern const struct esk_rpc_kind esk_fetches_rpc;
-
-#endif

@@ -2,8 +2,7 @@
 /* Computes the lag of groups from their views and from the log bounds of their topics. A partition
  * whose query has failed is counted as unavailable, and adds to no figure. The functions use only
  * their arguments, so a helper thread may call them. */
-#ifndef ESK_BROKER_PROGRESS_LAG_SUMS_PRIVATE_H
-#define ESK_BROKER_PROGRESS_LAG_SUMS_PRIVATE_H
+#pragma once
 
 #include "broker/progress/log_bounds_private.h"
 
@@ -30,5 +29,3 @@ struct esk_commit_lag *eski_lag_of_commits(const struct eski_log_bounds *bounds,
                                            const struct eski_lag_baseline *baseline,
                                            const struct esk_group_view *view,
                                            struct esk_arena *arena);
-
-#endif

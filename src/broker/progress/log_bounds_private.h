@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Queries the start and end offsets of every partition of a set of topics. A topic is queried once,
  * however often it is added. To create an empty set, zero the struct and set `shard`. */
-#ifndef ESK_BROKER_PROGRESS_LOG_BOUNDS_PRIVATE_H
-#define ESK_BROKER_PROGRESS_LOG_BOUNDS_PRIVATE_H
+#pragma once
 
 #include "broker/progress/progress.h"
 
@@ -24,5 +23,3 @@ struct esk_offset_query *eski_log_bounds_find(const struct eski_log_bounds *boun
 void eski_log_bounds_query(struct eski_log_bounds *bounds,
                            void (*done)(struct esk_offset_queries *queries));
 void eski_log_bounds_fini(struct eski_log_bounds *bounds);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Counts the records that retention or a trim deletes before a consumer group has read them. */
-#ifndef ESK_BROKER_PROGRESS_OVERTAKEN_H
-#define ESK_BROKER_PROGRESS_OVERTAKEN_H
+#pragma once
 
 #include "broker/rpc/rpc.h"
 
@@ -10,5 +9,3 @@ void esk_broker_records_removed(void *context, uint64_t group_id, uint64_t first
                                 uint64_t end_offset);
 
 extern const struct esk_rpc_kind esk_removals_rpc;
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Computes how far a group is behind in one partition. Any thread may call the functions. */
-#ifndef ESK_BROKER_PROGRESS_PARTITION_LAG_H
-#define ESK_BROKER_PROGRESS_PARTITION_LAG_H
+#pragma once
 
 #include "broker/offsets/queries.h"
 
@@ -27,5 +26,3 @@ struct esk_lag esk_group_partition_lag(const struct esk_offset_query *bounds, bo
                                        uint64_t committed, double offsets_per_s);
 /* Returns the time until the lag is 0 at the current rates, or -1 if it is not shrinking. */
 int64_t esk_lag_catch_up_ms(const struct esk_lag *lag);
-
-#endif

@@ -5,8 +5,7 @@
  *
  * Commits are read before the logs' end offsets, so a group that keeps up never appears to be ahead
  * of the log. */
-#ifndef ESK_BROKER_PROGRESS_PROGRESS_H
-#define ESK_BROKER_PROGRESS_PROGRESS_H
+#pragma once
 
 #include "broker/groups/commit_batch.h"
 #include "broker/groups/views.h"
@@ -115,5 +114,3 @@ static inline void esk_group_totals_fini(struct esk_group_totals *totals) {
 static inline void esk_group_seek_fini(struct esk_group_seek *seek) {
     esk_arena_fini(&seek->arena);
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the oldest unfinished jobs of the queues, at which a retention that nobody chose stops. */
-#ifndef ESK_BROKER_PROGRESS_RETENTION_HOLDS_H
-#define ESK_BROKER_PROGRESS_RETENTION_HOLDS_H
+#pragma once
 
 #include "partition/passes.h"
 
@@ -10,5 +9,3 @@
 void esk_broker_find_holds(void *context, struct esk_hold_query *query);
 
 extern const struct esk_rpc_kind esk_holds_rpc;
-
-#endif

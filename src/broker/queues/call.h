@@ -2,8 +2,7 @@
 /* The single entry point for reading and changing a share group's windows, which are its delivery
  * state in each partition (queues/window.h), from any shard of any node. A call's changes are
  * durable before it is answered. The operation follows the conventions of broker.h. */
-#ifndef ESK_BROKER_QUEUES_CALL_H
-#define ESK_BROKER_QUEUES_CALL_H
+#pragma once
 
 #include "broker/groups/request.h"
 #include "broker/rpc/rpc.h"
@@ -133,5 +132,3 @@ bool esk_queue_signs_of(const struct esk_broker_shard *shard,
  * times, while the broker stops. */
 void esk_queues_register(struct esk_broker *broker);
 void esk_queues_stop(struct esk_broker_shard *shard);
-
-#endif

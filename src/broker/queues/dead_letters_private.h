@@ -13,8 +13,7 @@
  * A writer stores nothing. After a crash or a change of coordinator, the next writer starts at step
  * 1. If step 3 had committed and step 4 had not, or the outcome of step 3 was unknown, the topic
  * gets a letter twice. A failed step is tried again for as long as the records are archiving. */
-#ifndef ESK_BROKER_QUEUES_DEAD_LETTERS_PRIVATE_H
-#define ESK_BROKER_QUEUES_DEAD_LETTERS_PRIVATE_H
+#pragma once
 
 #include "broker/consume/walk.h"
 #include "broker/produce/produce.h"
@@ -47,5 +46,3 @@ enum esk_err eski_dead_letters_check(const struct esk_broker_shard *shard, struc
 enum esk_err eski_dead_letters_build(struct esk_broker_shard *shard, struct esk_slice group,
                                      struct esk_queue_item *item, const struct esk_consume *source,
                                      struct esk_arena *arena, struct esk_produce *produce);
-
-#endif

@@ -3,8 +3,7 @@
  * coordinator does not see the log, so some acquired offsets may have no record, and other records
  * may not fit into the response. Both cases produce corrections: acknowledgements that mark those
  * offsets as a gap or as unsent. So do delayed jobs that are not due. */
-#ifndef ESK_BROKER_QUEUES_DELIVERY_PRIVATE_H
-#define ESK_BROKER_QUEUES_DELIVERY_PRIVATE_H
+#pragma once
 
 #include "broker/queues/take.h"
 
@@ -48,5 +47,3 @@ void eski_delivery_run(struct eski_delivery *delivery);
 /* Moves the jobs of the current read that are not due from the item's ranges to the corrections
  * (delayed_jobs.c). Returns ESK_ERR_AGAIN, and changes nothing, if that needs a helper thread. */
 enum esk_err eski_delivery_hold_back(struct eski_delivery *delivery, bool is_in_loop);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the workers of HTTP and ES01 have in common. A lease is such a worker's temporary lock on
  * the jobs of one take, and is identified by the take's holder id. Call the functions in a loop. */
-#ifndef ESK_BROKER_QUEUES_LEASE_H
-#define ESK_BROKER_QUEUES_LEASE_H
+#pragma once
 
 #include "broker/queues/take.h"
 
@@ -16,5 +15,3 @@ void esk_lease_prepare(const struct esk_broker_shard *shard, struct esk_queue_ta
 /* Returns ESK_ERR_INVALID if the group allows no renewals. */
 enum esk_err esk_lease_check_renewal(const struct esk_broker_shard *shard, struct esk_slice group,
                                      struct esk_error *error);
-
-#endif

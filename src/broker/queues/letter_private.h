@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The format of a dead letter. It is that of Kafka 4.4 (KIP-1191), with further headers from which
  * a redrive identifies the job and restores it exactly. No function does I/O. */
-#ifndef ESK_BROKER_QUEUES_LETTER_PRIVATE_H
-#define ESK_BROKER_QUEUES_LETTER_PRIVATE_H
+#pragma once
 
 #include "broker/consume/walk.h"
 #include "broker/produce/produce.h"
@@ -52,5 +51,3 @@ static inline struct esk_produce_record eski_record_again(const struct esk_recor
             record->attributes & ESK_RECORD_CAME_EMPTY ? ESK_EMPTY_AS_NULL : ESK_EMPTY_AS_EMPTY,
     };
 }
-
-#endif

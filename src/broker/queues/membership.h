@@ -3,8 +3,7 @@
  * broker.h, and fail with ESK_ERR_NOT_LEADER on any node but the coordinator's. They do not create
  * the group: that is done through call.h, which also describes ESK_ERR_GROUP_KIND and
  * ESK_ERR_NOT_FOUND. */
-#ifndef ESK_BROKER_QUEUES_MEMBERSHIP_H
-#define ESK_BROKER_QUEUES_MEMBERSHIP_H
+#pragma once
 
 #include "base/memory.h"
 #include "broker/groups/request.h"
@@ -42,5 +41,3 @@ struct esk_queue_member_list {
 };
 void esk_broker_queue_members(struct esk_broker_shard *shard,
                               struct esk_queue_member_list *member_list);
-
-#endif

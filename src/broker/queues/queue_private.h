@@ -2,8 +2,7 @@
 /* A share group in its coordinator. Calls are processed in batches: a call batch reads the applied
  * state, serves the waiting calls, writes one entry and then answers the calls. No decoded window
  * outlives its batch, so a failed write or a leader change leaves nothing to undo. */
-#ifndef ESK_BROKER_QUEUES_QUEUE_PRIVATE_H
-#define ESK_BROKER_QUEUES_QUEUE_PRIVATE_H
+#pragma once
 
 #include "broker/groups/coordinator_op_private.h"
 #include "broker/queues/call.h"
@@ -103,5 +102,3 @@ void eski_queue_add_signs(const struct esk_broker_shard *shard,
 /* Serves calls from `waiting` and moves them to `in_batch` (call_batch.c). Returns the entry's
  * payload, or NULL if there is nothing to write. */
 struct esk_block *eski_queue_run_batch(struct eski_queue *queue);
-
-#endif

@@ -2,8 +2,7 @@
 /* Sends a share group's dead jobs back to their topics, with the caller's rights. The operation
  * follows the conventions of broker.h. One call works for a few seconds, and returns a cursor if
  * letters remain. docs/reference/queue-rules.md has the rules. */
-#ifndef ESK_BROKER_QUEUES_REDRIVE_H
-#define ESK_BROKER_QUEUES_REDRIVE_H
+#pragma once
 
 #include "base/error.h"
 #include "base/map.h"
@@ -64,5 +63,3 @@ void esk_broker_redrive(struct esk_broker_shard *shard, struct esk_redrive *redr
 void esk_redrive_fini(struct esk_redrive *redrive);
 
 extern const struct esk_rpc_kind esk_redrive_lock_rpc;
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Counts the dead letters that a group's next redrive would examine, without reading them. The
  * operation follows the conventions of broker.h. The caller is responsible for authorization. */
-#ifndef ESK_BROKER_QUEUES_REDRIVE_BACKLOG_H
-#define ESK_BROKER_QUEUES_REDRIVE_BACKLOG_H
+#pragma once
 
 #include "base/memory.h"
 
@@ -16,5 +15,3 @@ struct esk_redrive_backlog {
 };
 void esk_broker_redrive_backlog(struct esk_broker_shard *shard,
                                 struct esk_redrive_backlog *backlog);
-
-#endif

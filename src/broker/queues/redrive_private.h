@@ -10,8 +10,7 @@
  * Invariant: each offset below the committed progress was sent, was reported, or is in the commit's
  * list of kept letters. Step 3 also runs after an error. A crash between steps 2 and 3, or a
  * produce whose outcome is unknown, makes the next redrive send at most one page again. */
-#ifndef ESK_BROKER_QUEUES_REDRIVE_PRIVATE_H
-#define ESK_BROKER_QUEUES_REDRIVE_PRIVATE_H
+#pragma once
 
 #include "broker/access/authorizer.h"
 #include "broker/consume/walk.h"
@@ -129,5 +128,3 @@ void eski_redrive_lock(struct esk_broker_shard *shard, struct eski_lock_call *ca
                        void (*done)(struct esk_rpc *rpc, enum esk_err err));
 /* Frees the locks of a shard that is stopping. */
 void eski_redrive_locks_stop(struct esk_broker_shard *shard);
-
-#endif

@@ -8,8 +8,7 @@
  *
  * A scheduler stores nothing itself, and a failed step is simply left to a later round. A take
  * checks each job that it reads (delayed_jobs.c), so a late or failed scan makes no job early. */
-#ifndef ESK_BROKER_QUEUES_SCHEDULER_PRIVATE_H
-#define ESK_BROKER_QUEUES_SCHEDULER_PRIVATE_H
+#pragma once
 
 #include "broker/consume/consume.h"
 #include "broker/queues/call.h"
@@ -50,5 +49,3 @@ void eski_scanner_run(struct eski_scanner *scanner);
 /* Makes all nodes refuse delayed jobs for the group's topics, if its schedules are too large. */
 void eski_delay_limit_enforce(struct esk_broker_shard *shard,
                               const struct esk_consumer_group_state *state);
-
-#endif

@@ -2,8 +2,7 @@
 /* Takes records from a share group, which means acquiring and reading them. All protocols use this
  * operation, which follows the conventions of broker.h. The calling protocol server is responsible
  * for authorization and quotas. */
-#ifndef ESK_BROKER_QUEUES_TAKE_H
-#define ESK_BROKER_QUEUES_TAKE_H
+#pragma once
 
 #include "broker/consume/walk.h"
 #include "broker/queues/call.h"
@@ -71,5 +70,3 @@ static inline void esk_queue_take_fini(struct esk_queue_take *take) {
     esk_buffer_fini(&take->records);
     esk_reservation_release(&take->memory);
 }
-
-#endif

@@ -2,8 +2,7 @@
 /* A shard's cache of compiled schemas, and of the sets of them that validation allows. The
  * catalogue drops the whole cache whenever the registry changes, so no entry is ever out of date.
  */
-#ifndef ESK_BROKER_REGISTRY_CODECS_PRIVATE_H
-#define ESK_BROKER_REGISTRY_CODECS_PRIVATE_H
+#pragma once
 
 #include "broker/core/broker_private.h"
 #include "broker/registry/records.h"
@@ -60,5 +59,3 @@ struct eski_allowed_schemas *eski_allowed_schemas_acquire(struct esk_broker_shar
                                                           enum eski_subject_strategy strategy,
                                                           bool is_key);
 void eski_allowed_schemas_release(struct eski_allowed_schemas *allowed); /* Accepts NULL. */
-
-#endif

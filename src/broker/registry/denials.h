@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the subjects that a DENY hides among a schema's direct and indirect references. Call these
  * functions in the shard's loop, with the schema's references as `links`. They do not block. */
-#ifndef ESK_BROKER_REGISTRY_DENIALS_H
-#define ESK_BROKER_REGISTRY_DENIALS_H
+#pragma once
 
 #include "broker/access/caller.h"
 
@@ -14,5 +13,3 @@ enum esk_err esk_broker_schema_check_links(const struct esk_broker_shard *shard,
  * subject itself counts, because a producer may be denied Read on every topic. */
 bool esk_broker_schema_may_use_links(const struct esk_broker_shard *shard,
                                      const struct esk_caller *caller, struct esk_slice links);
-
-#endif

@@ -4,8 +4,7 @@
  * validator or a schema set, which a helper thread then uses. Both keep their schemas alive.
  *
  * The subjects of a topic are TOPIC-value and TOPIC-key. */
-#ifndef ESK_BROKER_REGISTRY_RECORDS_H
-#define ESK_BROKER_REGISTRY_RECORDS_H
+#pragma once
 
 #include "base/map.h"
 #include "platform/platform.h"
@@ -90,5 +89,3 @@ enum esk_err esk_schema_set_decode(struct esk_schema_set *set, struct esk_schema
 enum esk_err esk_schema_set_encode(struct esk_schema_set *set, bool is_key, uint32_t id,
                                    struct esk_slice json, struct esk_slice message,
                                    struct esk_buffer *out, struct esk_error *error);
-
-#endif

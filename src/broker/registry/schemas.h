@@ -2,8 +2,7 @@
 /* The schema registry. Each subject has a series of versions that satisfy its compatibility level.
  * Reads use this shard's copy of the catalogue and run in its loop. Asynchronous operations follow
  * broker.h. */
-#ifndef ESK_BROKER_REGISTRY_SCHEMAS_H
-#define ESK_BROKER_REGISTRY_SCHEMAS_H
+#pragma once
 
 #include "broker/access/caller.h"
 #include "broker/metadata/changes.h"
@@ -200,5 +199,3 @@ static inline void esk_broker_schema_set(struct esk_broker_shard *shard,
     operation->act = ESK_SCHEMA_SET;
     esk_broker_schema_register(shard, operation);
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Internal declarations of the schema registry. */
-#ifndef ESK_BROKER_REGISTRY_SCHEMAS_PRIVATE_H
-#define ESK_BROKER_REGISTRY_SCHEMAS_PRIVATE_H
+#pragma once
 
 #include "broker/core/broker_private.h"
 #include "broker/registry/schemas.h"
@@ -119,5 +118,3 @@ enum esk_err eski_schema_check_references(struct esk_schema_operation *operation
 struct esk_schema_settings eski_schema_settings_for(const struct esk_schema_operation *operation,
                                                     const struct esk_schemas *schemas,
                                                     const struct esk_subject *subject);
-
-#endif

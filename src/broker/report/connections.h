@@ -2,8 +2,7 @@
 /* Lists the client connections of all nodes, the busiest first. The broker does not own the
  * connections, so the connection layer registers a source on each shard. A listing is an operation
  * as described in broker.h. */
-#ifndef ESK_BROKER_REPORT_CONNECTIONS_H
-#define ESK_BROKER_REPORT_CONNECTIONS_H
+#pragma once
 
 #include "broker/rpc/rpc.h"
 
@@ -68,5 +67,3 @@ void esk_broker_list_connections(struct esk_broker_shard *shard,
                                  struct esk_connection_listing *listing);
 
 extern const struct esk_rpc_kind esk_connections_rpc;
-
-#endif

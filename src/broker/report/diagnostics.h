@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Gets a node's report, and gets or sets the log level of nodes. None of this needs a majority. A
  * query is an operation as described in broker.h. */
-#ifndef ESK_BROKER_REPORT_DIAGNOSTICS_H
-#define ESK_BROKER_REPORT_DIAGNOSTICS_H
+#pragma once
 
 #include "broker/rpc/rpc.h"
 
@@ -38,5 +37,3 @@ void esk_broker_query_diagnostics(struct esk_broker_shard *shard,
                                   struct esk_diagnostics_query *query);
 
 extern const struct esk_rpc_kind esk_diagnostics_rpc;
-
-#endif

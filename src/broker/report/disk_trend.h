@@ -3,8 +3,7 @@
  * space in steps, so the prediction compares only the highest free space of the older half with
  * that of the newer half. A disk that returns to the same level is not filling up. The functions
  * are pure. */
-#ifndef ESK_BROKER_REPORT_DISK_TREND_H
-#define ESK_BROKER_REPORT_DISK_TREND_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -23,5 +22,3 @@ struct esk_disk_trend {
 /* Adds a sample, and returns whether the disk fills up. `minute` never decreases. The result is
  * false during the first ten minutes. Once true, it stays so until six hours are left. */
 bool esk_disk_trend_add(struct esk_disk_trend *trend, uint64_t minute, uint64_t free_bytes);
-
-#endif

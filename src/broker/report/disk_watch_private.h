@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Logs a warning while the data directory's disk fills up, before any write is refused, and tells
  * the health when the disk will be full within hours. Runs in the loop of shard 0. */
-#ifndef ESK_BROKER_REPORT_DISK_WATCH_PRIVATE_H
-#define ESK_BROKER_REPORT_DISK_WATCH_PRIVATE_H
+#pragma once
 
 #include "broker/core/broker_private.h"
 #include "broker/report/disk_trend.h"
@@ -19,5 +18,3 @@ struct eski_disk_watch {
 
 void eski_disk_watch_start(struct eski_disk_watch *watch, struct esk_broker_shard *shard);
 void eski_disk_watch_stop(struct eski_disk_watch *watch);
-
-#endif

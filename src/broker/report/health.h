@@ -2,8 +2,7 @@
 /* The cluster's health status and its reasons, from this node's view. GET /cluster/health, GET
  * /status and the metrics all show this result. A standalone broker is evaluated as a cluster of
  * one node. */
-#ifndef ESK_BROKER_REPORT_HEALTH_H
-#define ESK_BROKER_REPORT_HEALTH_H
+#pragma once
 
 #include "broker/cluster/health/overview.h"
 #include "broker/report/health_table.h"
@@ -53,5 +52,3 @@ const char *esk_partition_condition_name(enum esk_partition_condition condition)
 
 /* Computes the health status from an overview that the caller made in this event loop iteration. */
 void esk_health_of(const struct esk_cluster_overview *overview, struct esk_health *health);
-
-#endif

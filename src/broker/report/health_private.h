@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The parts of a health query. They run in the loop of the shard where the query began. */
-#ifndef ESK_BROKER_REPORT_HEALTH_PRIVATE_H
-#define ESK_BROKER_REPORT_HEALTH_PRIVATE_H
+#pragma once
 
 #include "base/map.h"
 #include "broker/report/health_query.h"
@@ -53,5 +52,3 @@ void eski_check_clients(struct eski_checks *checks);      /* client_warnings.c *
 void eski_check_groups(struct eski_checks *checks);       /* group_warnings.c */
 void eski_check_transactions(struct eski_checks *checks); /* transaction_warnings.c */
 void eski_check_nodes(struct eski_checks *checks);        /* node_warnings.c */
-
-#endif

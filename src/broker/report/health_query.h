@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Collects the cluster's health and puts its problems into words. */
-#ifndef ESK_BROKER_REPORT_HEALTH_QUERY_H
-#define ESK_BROKER_REPORT_HEALTH_QUERY_H
+#pragma once
 
 #include "broker/report/problems.h"
 
@@ -34,5 +33,3 @@ static inline void esk_health_query_fini(struct esk_health_query *query) {
     esk_buffer_fini(&query->silences);
     esk_problems_fini(&query->problems);
 }
-
-#endif

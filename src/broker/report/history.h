@@ -2,8 +2,7 @@
 /* The broker's key metrics over the last hour, for users without Prometheus. The history is kept in
  * memory and is empty after each start. Reading it is an operation as described in broker.h, and
  * cannot fail. */
-#ifndef ESK_BROKER_REPORT_HISTORY_H
-#define ESK_BROKER_REPORT_HISTORY_H
+#pragma once
 
 #include "platform/executor.h"
 
@@ -38,5 +37,3 @@ struct esk_history {
     struct esk_mail mail;
 };
 void esk_broker_history(struct esk_broker_shard *shard, struct esk_history *history);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The life cycle of the history recorder. */
-#ifndef ESK_BROKER_REPORT_HISTORY_PRIVATE_H
-#define ESK_BROKER_REPORT_HISTORY_PRIVATE_H
+#pragma once
 
 #include "broker/core/broker_private.h"
 
@@ -11,5 +10,3 @@ void eski_history_start(struct esk_broker_shard *shard0);
 void eski_history_stop(struct esk_broker_shard *shard);
 /* Frees the recorder, once the loops no longer use the broker. */
 void eski_history_destroy(struct esk_broker *broker);
-
-#endif

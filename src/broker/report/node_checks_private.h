@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The warnings that only the affected node can find. */
-#ifndef ESK_BROKER_REPORT_NODE_CHECKS_PRIVATE_H
-#define ESK_BROKER_REPORT_NODE_CHECKS_PRIVATE_H
+#pragma once
 
 #include "broker/report/problems.h"
 
@@ -16,5 +15,3 @@ struct eski_node_checks {
 /* Adds this node's warnings. This is an operation as described in broker.h, and cannot fail. It
  * must begin in shard 0. */
 void eski_node_checks_run(struct esk_broker_shard *shard0, struct eski_node_checks *checks);
-
-#endif

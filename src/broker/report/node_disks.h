@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The disk use of every node of the cluster. Collecting it is an operation as described in
  * broker.h, and cannot fail. */
-#ifndef ESK_BROKER_REPORT_NODE_DISKS_H
-#define ESK_BROKER_REPORT_NODE_DISKS_H
+#pragma once
 
 #include "broker/report/node_stats.h"
 #include "broker/report/topic_stats.h"
@@ -29,5 +28,3 @@ struct esk_node_disks {
     struct esk_mail mail;
 };
 void esk_broker_collect_node_disks(struct esk_broker_shard *shard, struct esk_node_disks *disks);
-
-#endif

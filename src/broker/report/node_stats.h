@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* This node's current disk, memory and process stats. Collecting them is an operation as described
  * in broker.h, and cannot fail. Values that cannot be measured are 0. */
-#ifndef ESK_BROKER_REPORT_NODE_STATS_H
-#define ESK_BROKER_REPORT_NODE_STATS_H
+#pragma once
 
 #include "platform/executor.h"
 #include "platform/probe.h"
@@ -40,5 +39,3 @@ struct esk_node_stats {
 };
 void esk_broker_collect_node_stats(struct esk_broker_shard *shard,
                                    struct esk_node_stats *node_stats);
-
-#endif

@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The RPC by which the status gets the warnings of each node. */
-#ifndef ESK_BROKER_REPORT_NODE_WARNINGS_H
-#define ESK_BROKER_REPORT_NODE_WARNINGS_H
+#pragma once
 
 #include "broker/rpc/rpc.h"
 
 extern const struct esk_rpc_kind esk_node_warnings_rpc;
-
-#endif

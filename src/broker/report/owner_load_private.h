@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Detects that the shards with a journal limit the broker, while other shards have time left. */
-#ifndef ESK_BROKER_REPORT_OWNER_LOAD_PRIVATE_H
-#define ESK_BROKER_REPORT_OWNER_LOAD_PRIVATE_H
+#pragma once
 
 #include "broker/core/options.h"
 
@@ -14,5 +13,3 @@ struct eski_owner_load {
  * the previous one. It does not block. */
 bool eski_owner_load_sample(struct eski_owner_load *load, const struct esk_broker_options *options,
                             uint32_t journal_count, uint64_t now_ns);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A problem is one cause with its effect and its remedy, in the sentences of
  * definitions/health.toml. Any thread may call these functions. */
-#ifndef ESK_BROKER_REPORT_PROBLEMS_H
-#define ESK_BROKER_REPORT_PROBLEMS_H
+#pragma once
 
 #include "broker/report/health.h"
 #include "catalogue/settings/silences.h"
@@ -80,5 +79,3 @@ struct esk_time_in_words {
 };
 /* Rounds down to one unit, as in "4 minutes". */
 struct esk_time_in_words esk_time_in_words(uint64_t ms);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The metrics of share groups, which a scrape collects in the groups' coordinators. */
-#ifndef ESK_BROKER_REPORT_QUEUE_METRICS_PRIVATE_H
-#define ESK_BROKER_REPORT_QUEUE_METRICS_PRIVATE_H
+#pragma once
 
 #include "broker/access/caller.h"
 #include "broker/core/broker_private.h"
@@ -32,5 +31,3 @@ struct eski_queue_backlog eski_queue_backlog_of(const struct esk_broker_shard *s
 /* Returns the age of `lag`, without jobs that are not due and finished jobs behind them. */
 uint64_t eski_backlog_age_ns(const struct eski_queue_backlog *backlog,
                              const struct esk_offset_query *bounds, const struct esk_lag *lag);
-
-#endif

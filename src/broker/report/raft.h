@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reports the state of the Raft groups. */
-#ifndef ESK_BROKER_REPORT_RAFT_H
-#define ESK_BROKER_REPORT_RAFT_H
+#pragma once
 
 #include "broker/metadata/replica_set.h"
 #include "consensus/consensus.h"
@@ -34,5 +33,3 @@ struct esk_raft_listing {
 /* Collects the states of all Raft groups from their shards, a bounded number per loop iteration. */
 void esk_broker_list_raft_groups(struct esk_broker_shard *shard, struct esk_raft_listing *listing);
 void esk_raft_listing_fini(struct esk_raft_listing *listing);
-
-#endif

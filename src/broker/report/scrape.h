@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The broker's metrics. */
-#ifndef ESK_BROKER_REPORT_SCRAPE_H
-#define ESK_BROKER_REPORT_SCRAPE_H
+#pragma once
 
 #include "base/memory.h"
 
@@ -21,5 +20,3 @@ struct esk_metrics_scrape {
     void *internal;
 };
 void esk_broker_metrics(struct esk_broker_shard *shard, struct esk_metrics_scrape *scrape);
-
-#endif

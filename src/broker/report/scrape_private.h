@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#ifndef ESK_BROKER_REPORT_SCRAPE_PRIVATE_H
-#define ESK_BROKER_REPORT_SCRAPE_PRIVATE_H
+#pragma once
 
 #include "broker/cluster/health/overview.h"
 #include "broker/core/broker_private.h"
@@ -33,5 +32,3 @@ void eski_limits_measure_catalogue(const struct esk_broker_shard *shard,
 void eski_limits_measure_group(const struct esk_broker_shard *shard,
                                const struct esk_consumer_group_state *state,
                                struct esk_limit_usage *usage);
-
-#endif

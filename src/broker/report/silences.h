@@ -2,8 +2,7 @@
 /* Changes the silences, with which operators hide warnings about groups, topics and clients.
  * catalogue/settings/silences.h stores them, and definitions/health.toml says which warnings they
  * can hide. */
-#ifndef ESK_BROKER_REPORT_SILENCES_H
-#define ESK_BROKER_REPORT_SILENCES_H
+#pragma once
 
 #include "broker/metadata/changes.h"
 
@@ -19,5 +18,3 @@ struct esk_silence_change {
 /* Creates, replaces or deletes a silence. Fails with ESK_ERR_INVALID for an invalid value or too
  * many silences, and with ESK_ERR_NOT_FOUND if there is none to delete. */
 void esk_broker_change_silence(struct esk_broker_shard *shard, struct esk_silence_change *change);
-
-#endif

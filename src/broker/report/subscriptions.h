@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Client metrics subscriptions (KIP-714): which Kafka clients should push which metrics.
  * catalogue/settings/subscriptions.h stores them. */
-#ifndef ESK_BROKER_REPORT_SUBSCRIPTIONS_H
-#define ESK_BROKER_REPORT_SUBSCRIPTIONS_H
+#pragma once
 
 #include "broker/metadata/changes.h"
 
@@ -36,5 +35,3 @@ struct esk_subscription_change {
 /* Creates or changes a subscription. Fails with ESK_ERR_INVALID if the name or a value is invalid,
  * or if there are too many subscriptions. */
 void esk_broker_subscribe(struct esk_broker_shard *shard, struct esk_subscription_change *change);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Partition stats, with totals for each topic. Collecting them is an operation as described in
  * broker.h, and cannot fail. A partition that is deleted meanwhile reports zeros. */
-#ifndef ESK_BROKER_REPORT_TOPIC_STATS_H
-#define ESK_BROKER_REPORT_TOPIC_STATS_H
+#pragma once
 
 #include "broker/cluster/health/partition_condition.h"
 #include "model/topic_config.h"
@@ -60,5 +59,3 @@ uint64_t esk_broker_topic_stats_bytes(struct esk_broker_shard *shard,
                                       const struct esk_topic_stats *topic_stats);
 /* Frees the output. Accepts a zeroed struct. */
 void esk_topic_stats_fini(struct esk_topic_stats *topic_stats);
-
-#endif

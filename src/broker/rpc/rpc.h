@@ -7,8 +7,7 @@
  * node that does not lead refuses, and the caller retries until its deadline. The server's
  * catalogue is at least as new as the caller's was. An RPC is an operation as described in
  * broker.h. A broker without a cluster leads every group, and uses RPCs in the same way. */
-#ifndef ESK_BROKER_RPC_RPC_H
-#define ESK_BROKER_RPC_RPC_H
+#pragma once
 
 #include "base/list.h"
 #include "base/serde.h"
@@ -197,5 +196,3 @@ void esk_rpc_channel_ended(struct esk_broker_shard *shard, uint32_t node);
 /* Expedites all RPCs to and from other nodes. May be called repeatedly. */
 void esk_rpc_shard_stop(struct esk_broker_shard *shard);
 void esk_rpc_shard_fini(struct esk_broker_shard *shard);
-
-#endif

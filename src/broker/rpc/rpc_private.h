@@ -5,8 +5,7 @@
  *   request    kind, Raft group, target, catalogue revision, the kind's fields
  *   expedite   nothing
  *   response   error, error text, whether it was served, and if so the kind's fields */
-#ifndef ESK_BROKER_RPC_RPC_PRIVATE_H
-#define ESK_BROKER_RPC_RPC_PRIVATE_H
+#pragma once
 
 #include "broker/core/broker_private.h"
 #include "broker/rpc/rpc.h"
@@ -73,5 +72,3 @@ void eski_rpc_inbound_receive(struct esk_broker_shard *shard, const struct esk_d
                               uint64_t id, struct esk_serde *request);
 void eski_rpc_inbound_expedite(struct esk_broker_shard *shard, uint64_t channel, uint64_t id);
 void eski_rpc_inbound_expedite_all(struct esk_broker_shard *shard);
-
-#endif

@@ -3,8 +3,7 @@
  * records, so they divide a third of the whole node's request memory, and their use is charged to
  * all shards equally. Like a large request, an excess is not charged, so clients are still served.
  * Functions run in the shard's loop. */
-#ifndef ESK_BROKER_SOURCE_BUDGET_H
-#define ESK_BROKER_SOURCE_BUDGET_H
+#pragma once
 
 #include "broker/core/shards.h"
 
@@ -16,5 +15,3 @@ bool esk_source_budget_has_room(const struct esk_broker_shard *shard);
 /* A negative number releases memory. Only records use up the room, because the holders of other
  * responses may be waiting for records. */
 void esk_source_budget_add(struct esk_broker_shard *shard, int64_t bytes, bool are_records);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A file of --mirror-credentials, which holds librdkafka's properties as NAME=VALUE lines. */
-#ifndef ESK_BROKER_SOURCE_CREDENTIALS_H
-#define ESK_BROKER_SOURCE_CREDENTIALS_H
+#pragma once
 
 #include "base/memory.h"
 #include "broker/core/options.h"
@@ -42,5 +41,3 @@ enum esk_err esk_source_credentials_load(const struct esk_broker_options *option
                                          struct esk_source_credentials *credentials,
                                          struct esk_error *error);
 void esk_source_credentials_fini(struct esk_source_credentials *credentials); /* Wipes secrets. */
-
-#endif

@@ -7,8 +7,7 @@
  * asks for the cluster's id. It then sends its calls one at a time and in order, and pauses for the
  * throttle time of each response. A connection that fails ends all its calls, and the next call
  * reconnects after a pause of up to a second, so a caller may retry at once. */
-#ifndef ESK_BROKER_SOURCE_SOURCE_H
-#define ESK_BROKER_SOURCE_SOURCE_H
+#pragma once
 
 #include "base/list.h"
 #include "base/memory.h"
@@ -109,5 +108,3 @@ struct esk_source_refusal {
 struct esk_source_refusal esk_source_refusal(int16_t code);
 /* Copies untrusted text for a message. Cuts it to fit, and replaces all but printable ASCII. */
 void esk_source_copy_text(struct esk_slice text, char *copy, size_t copy_bytes);
-
-#endif

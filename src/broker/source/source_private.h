@@ -2,8 +2,7 @@
 /* The parts of the client: the brokers' addresses (source.c), a connection and its queue of calls
  * (connection.c), the encoding of one call (frames.c), and the calls that prepare a new connection
  * (handshake.c and sasl.c). */
-#ifndef ESK_BROKER_SOURCE_SOURCE_PRIVATE_H
-#define ESK_BROKER_SOURCE_SOURCE_PRIVATE_H
+#pragma once
 
 #include "broker/core/broker_private.h"
 #include "broker/source/credentials.h"
@@ -129,5 +128,3 @@ void eski_source_sasl_begin(struct eski_source_sasl *sasl, struct esk_platform *
 enum esk_err eski_source_sasl_verify(const struct eski_source_sasl *sasl, struct esk_slice message,
                                      struct esk_error *error);
 void eski_source_sasl_fini(struct eski_source_sasl *sasl);
-
-#endif

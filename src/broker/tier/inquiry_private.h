@@ -16,8 +16,7 @@
  * once.
  *
  * All functions block, and run in the tier manager's `worker`. */
-#ifndef ESK_BROKER_TIER_INQUIRY_PRIVATE_H
-#define ESK_BROKER_TIER_INQUIRY_PRIVATE_H
+#pragma once
 
 #include "broker/tier/tier_manager_private.h"
 
@@ -85,5 +84,3 @@ void eski_objection_heed(struct eski_tier_manager *tier_manager,
 /* Prepares `esk tier claim`. */
 enum esk_err eski_objection_dismiss(struct eski_tier_manager *tier_manager,
                                     const struct eski_claims_listing *own, struct esk_error *error);
-
-#endif

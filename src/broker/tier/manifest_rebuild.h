@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Rebuilds a partition from the copy of its manifest in the object store. Both `esk tier restore`
  * and the first start after another kind of recovery use these functions, on any thread. */
-#ifndef ESK_BROKER_TIER_MANIFEST_REBUILD_H
-#define ESK_BROKER_TIER_MANIFEST_REBUILD_H
+#pragma once
 
 #include "catalogue/tier_state.h"
 #include "groups/offsets/recovered_logs.h"
@@ -24,5 +23,3 @@ void esk_manifest_describe(const struct esk_uploaded_manifest *copy, struct esk_
 enum esk_err esk_manifest_entries(struct esk_uploaded_manifest copy,
                                   enum esk_err (*submit)(void *context, struct esk_block *payload),
                                   void *context, struct esk_error *error);
-
-#endif

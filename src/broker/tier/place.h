@@ -2,8 +2,7 @@
 /* The file `tier.place` records where a data directory was when it last claimed the object store. A
  * directory that is still there is the original, and any other may be a copy. The functions block.
  */
-#ifndef ESK_BROKER_TIER_PLACE_H
-#define ESK_BROKER_TIER_PLACE_H
+#pragma once
 
 #include "tier/tier.h"
 
@@ -28,5 +27,3 @@ void esk_tier_place_record_move(struct esk_platform *platform, const char *folde
 static inline uint64_t eski_tier_place_moved(struct esk_tier_place place) {
     return place.on_host - 1;
 }
-
-#endif

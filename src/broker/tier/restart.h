@@ -2,8 +2,7 @@
 /* Restarts a partition that has no replica on a live node. It keeps the records that it had
  * uploaded to tiered storage, and continues after a gap in its offsets, as after other recoveries.
  * This is an operation as described in broker.h, and works on any node of a cluster. */
-#ifndef ESK_BROKER_TIER_RESTART_H
-#define ESK_BROKER_TIER_RESTART_H
+#pragma once
 
 #include "broker/cluster/integrity/accept_loss.h"
 
@@ -12,5 +11,3 @@
  * failed can be requested again. */
 void esk_broker_restart_empty(struct esk_broker_shard *shard,
                               struct esk_loss_acceptance *acceptance);
-
-#endif

@@ -2,8 +2,7 @@
 /* The state of a restore from tiered storage. restore.c runs the steps, restore_source.c reads
  * the catalogue of the lost cluster, which is called the source, and restore_partition.c restores
  * one partition. */
-#ifndef ESK_BROKER_TIER_RESTORE_PRIVATE_H
-#define ESK_BROKER_TIER_RESTORE_PRIVATE_H
+#pragma once
 
 #include "broker/tier/manifest_rebuild.h"
 #include "broker/tier/tier_manager_private.h"
@@ -78,5 +77,3 @@ enum esk_err eski_restore_count_unlisted(struct eski_restore *restore,
                                          const struct esk_remote_owner *owner, uint64_t end_offset);
 /* Returns ESK_ERR_CONFLICT if the source's manifests list records that were not restored. */
 enum esk_err eski_restore_check_manifests(struct eski_restore *restore);
-
-#endif

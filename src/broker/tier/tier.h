@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Administrative operations on tiered storage, which any node serves. They follow the conventions
  * for operations in broker.h. */
-#ifndef ESK_BROKER_TIER_TIER_H
-#define ESK_BROKER_TIER_TIER_H
+#pragma once
 
 #include "broker/rpc/rpc.h"
 #include "catalogue/tier_state.h"
@@ -127,5 +126,3 @@ void esk_broker_tier_warn_if_off(struct esk_broker_shard *shard);
  * happens when the kernel blocks on a folder store. */
 enum esk_err esk_broker_tier_check_stop(struct esk_broker *broker, struct esk_error *error);
 void esk_broker_tier_destroy(struct esk_broker *broker);
-
-#endif

@@ -4,8 +4,7 @@
  * of calls to the object store and to Raft groups. They are therefore written as blocking code on
  * dedicated threads, which reach the broker through shard 0's loop (loop_calls.c). Functions here
  * block unless noted. */
-#ifndef ESK_BROKER_TIER_TIER_MANAGER_PRIVATE_H
-#define ESK_BROKER_TIER_TIER_MANAGER_PRIVATE_H
+#pragma once
 
 #include "broker/core/broker_private.h"
 #include "broker/tier/tier.h"
@@ -203,5 +202,3 @@ enum esk_err eski_tier_verify_restorable(struct eski_tier_manager *tier_manager,
 enum esk_err eski_tier_find_abandoned(struct eski_tier_manager *tier_manager,
                                       struct esk_tier_operation *operation,
                                       const struct esk_remote_owner *owner, uint64_t group_id);
-
-#endif

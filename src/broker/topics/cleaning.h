@@ -2,8 +2,7 @@
 /* Runs retention or compaction on all partitions on demand. The background passes are not affected;
  * a request that arrives during a pass waits for a pass that begins afterwards. In a cluster, every
  * responding node runs a pass, and the results are summed. */
-#ifndef ESK_BROKER_TOPICS_CLEANING_H
-#define ESK_BROKER_TOPICS_CLEANING_H
+#pragma once
 
 #include <stdint.h>
 
@@ -25,5 +24,3 @@ void esk_broker_run_retention(struct esk_broker_shard *shard, struct esk_cleanin
 void esk_broker_run_compaction(struct esk_broker_shard *shard, struct esk_cleaning *cleaning);
 
 extern const struct esk_rpc_kind esk_cleaning_rpc;
-
-#endif

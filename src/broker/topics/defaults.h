@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads and changes the dynamic broker configs: the cluster's defaults for topic settings, and the
  * replication throttles. The change is an operation as described in broker.h. */
-#ifndef ESK_BROKER_TOPICS_DEFAULTS_H
-#define ESK_BROKER_TOPICS_DEFAULTS_H
+#pragma once
 
 #include "broker/metadata/changes.h"
 
@@ -44,5 +43,3 @@ void esk_option_defaults_note(const struct esk_broker_shard *shard0, uint64_t gi
 void esk_leftover_defaults_each(const struct esk_broker_shard *shard0,
                                 void (*visit)(void *context, const char *name, const char *value),
                                 void *context);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Advances an erasure (partition/erasure.h) on every node, including the nodes without a replica,
  * which may have had one. This is an operation as described in broker.h. */
-#ifndef ESK_BROKER_TOPICS_ERASURE_H
-#define ESK_BROKER_TOPICS_ERASURE_H
+#pragma once
 
 #include "broker/rpc/rpc.h"
 #include "partition/erasure.h"
@@ -24,5 +23,3 @@ struct esk_erasure {
 void esk_broker_run_erasure(struct esk_broker_shard *shard, struct esk_erasure *erasure);
 
 extern const struct esk_rpc_kind esk_erasure_rpc;
-
-#endif

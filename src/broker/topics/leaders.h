@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The RPC that elects a preferred leader. It is an operation as described in broker.h. */
-#ifndef ESK_BROKER_TOPICS_LEADERS_H
-#define ESK_BROKER_TOPICS_LEADERS_H
+#pragma once
 
 #include "broker/rpc/rpc.h"
 #include "partition/replicas.h"
@@ -9,5 +8,3 @@
 /* An RPC without fields that transfers leadership to the preferred replica. ESK_OK means that this
  * replica leads. */
 extern const struct esk_rpc_kind esk_election_rpc;
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The rules for changes to mirrored topics: until a topic is promoted, only its mirror may change
  * its partition count and the settings that are copied. */
-#ifndef ESK_BROKER_TOPICS_MIRRORED_H
-#define ESK_BROKER_TOPICS_MIRRORED_H
+#pragma once
 
 #include "broker/topics/topics.h"
 #include "catalogue/catalogue.h"
@@ -43,5 +42,3 @@ void esk_mirrored_schema_report(const struct esk_schema *schema,
                                 char text[ESK_SCHEMA_REPORT_BYTES]);
 /* Returns whether another cluster's report is about the same text or the same canonical form. */
 bool esk_mirrored_schema_matches(const struct esk_schema *schema, struct esk_slice report);
-
-#endif

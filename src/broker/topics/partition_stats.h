@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Collects the stats of any number of Raft groups in one round over the shards that own them. This
  * is an operation as described in broker.h. */
-#ifndef ESK_BROKER_TOPICS_PARTITION_STATS_H
-#define ESK_BROKER_TOPICS_PARTITION_STATS_H
+#pragma once
 
 #include "broker/cluster/health/partition_condition.h"
 #include "partition/partition.h"
@@ -30,5 +29,3 @@ void esk_broker_collect_stats(struct esk_broker_shard *shard, struct esk_stats_q
 void esk_broker_collect_leader_stats(struct esk_broker_shard *shard, struct esk_stats_query *query);
 
 extern const struct esk_rpc_kind esk_stats_rpc;
-
-#endif

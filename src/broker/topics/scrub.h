@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Runs a scrub on demand: every node verifies all of its files and repairs the damaged ones. */
-#ifndef ESK_BROKER_TOPICS_SCRUB_H
-#define ESK_BROKER_TOPICS_SCRUB_H
+#pragma once
 
 #include "partition/shard.h"
 
@@ -18,5 +17,3 @@ struct esk_scrub {
 void esk_broker_run_scrub(struct esk_broker_shard *shard, struct esk_scrub *scrub);
 
 extern const struct esk_rpc_kind esk_scrub_rpc;
-
-#endif

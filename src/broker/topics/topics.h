@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Topics: lookups in the catalogue, changes, and partition stats. The asynchronous calls are
  * operations as described in broker.h. */
-#ifndef ESK_BROKER_TOPICS_TOPICS_H
-#define ESK_BROKER_TOPICS_TOPICS_H
+#pragma once
 
 #include "base/bytes.h"
 #include "base/error.h"
@@ -132,5 +131,3 @@ struct esk_offset_reset {
 void esk_broker_offset_reset(struct esk_broker_shard *shard, struct esk_offset_reset *reset);
 
 extern const struct esk_rpc_kind esk_reset_rpc;
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Internal topic work: cleanup after a deletion, the cluster's uuid, and background cleaning. */
-#ifndef ESK_BROKER_TOPICS_TOPICS_PRIVATE_H
-#define ESK_BROKER_TOPICS_TOPICS_PRIVATE_H
+#pragma once
 
 #include "broker/core/broker_private.h"
 #include "broker/metadata/changes_private.h"
@@ -28,5 +27,3 @@ void eski_cleaning_stop(struct esk_broker_shard *shard);
 bool eski_topic_warn_of_size(const struct esk_broker_shard *shard, const struct esk_topic *topic);
 /* Logs that warning for the first few such topics. */
 void eski_topics_warn_of_sizes(const struct esk_broker_shard *shard);
-
-#endif

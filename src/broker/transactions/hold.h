@@ -5,8 +5,7 @@
  * During a hold, the coordinator submits no new state for any transactional id, and requests wait
  * as they do for a slow disk. A hold ends by itself after ESK_HOLD_MS, or when the partition's
  * leadership ends. All calls are made in the loop of the offset partition's shard. */
-#ifndef ESK_BROKER_TRANSACTIONS_HOLD_H
-#define ESK_BROKER_TRANSACTIONS_HOLD_H
+#pragma once
 
 #include "broker/core/shards.h"
 
@@ -21,5 +20,3 @@ enum esk_err esk_decisions_hold(struct esk_broker_shard *shard, uint32_t partiti
 /* Lets the transaction decisions that this token delayed continue. Returns false if the hold had
  * already ended, by its timeout or a leader change. */
 bool esk_decisions_release(struct esk_broker_shard *shard, uint32_t partition, uint64_t token);
-
-#endif

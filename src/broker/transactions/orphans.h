@@ -7,8 +7,7 @@
  * Each shard regularly compares the open transactions of the partitions that it leads with those of
  * all coordinators. A transaction is an orphan only if no offset partition lists it after a read
  * barrier. An orphan is aborted once it is older than --max-transaction-timeout. */
-#ifndef ESK_BROKER_TRANSACTIONS_ORPHANS_H
-#define ESK_BROKER_TRANSACTIONS_ORPHANS_H
+#pragma once
 
 #include "broker/rpc/rpc.h"
 
@@ -37,5 +36,3 @@ struct esk_orphan_listing {
     size_t count;
 };
 void esk_broker_list_orphans(struct esk_broker_shard *shard, struct esk_orphan_listing *listing);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A shard's periodic check for orphaned transactions (orphans.h). It runs in the shard's loop. */
-#ifndef ESK_BROKER_TRANSACTIONS_ORPHANS_PRIVATE_H
-#define ESK_BROKER_TRANSACTIONS_ORPHANS_PRIVATE_H
+#pragma once
 
 #include "broker/core/broker_private.h"
 #include "broker/transactions/orphans.h"
@@ -51,5 +50,3 @@ struct eski_known_rpc {
 };
 extern const struct esk_rpc_kind eski_transactions_known_rpc;
 extern const struct esk_rpc_kind eski_orphan_listing_rpc;
-
-#endif

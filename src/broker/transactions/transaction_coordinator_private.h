@@ -3,8 +3,7 @@
  * to the replicated transaction table (transactions/table.h). There is one driver for each
  * transactional id that has an open transaction or a request. Everything runs in the loop of the
  * offset partition's shard. */
-#ifndef ESK_BROKER_TRANSACTIONS_TRANSACTION_COORDINATOR_PRIVATE_H
-#define ESK_BROKER_TRANSACTIONS_TRANSACTION_COORDINATOR_PRIVATE_H
+#pragma once
 
 #include "broker/core/broker_private.h"
 #include "broker/transactions/transactions.h"
@@ -124,5 +123,3 @@ void eski_transaction_coordinator_refresh_metrics(struct esk_broker_shard *shard
 
 /* Carries a client's request to the coordinator (transaction_coordinator.c). */
 extern const struct esk_rpc_kind eski_transaction_rpc;
-
-#endif

@@ -2,8 +2,7 @@
 /* Requests to the transaction coordinator of a transactional id, on whichever node it runs. The
  * operations follow the conventions of broker.h. In an embedded RPC, the caller sets only `done`
  * and reads `error`. Every operation may also fail with the errors of an RPC. */
-#ifndef ESK_BROKER_TRANSACTIONS_TRANSACTIONS_H
-#define ESK_BROKER_TRANSACTIONS_TRANSACTIONS_H
+#pragma once
 
 #include "broker/core/steps.h"
 #include "broker/rpc/rpc.h"
@@ -111,5 +110,3 @@ struct esk_transaction_topics {
 struct esk_transaction_topics esk_broker_transaction_topics(const struct esk_broker_shard *shard,
                                                             const struct esk_transaction *state,
                                                             struct esk_arena *arena);
-
-#endif

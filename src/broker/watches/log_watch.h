@@ -14,8 +14,7 @@
  * unless it has seen that no job is left.
  *
  * All functions run in the shard's loop, and none blocks. */
-#ifndef ESK_BROKER_WATCHES_LOG_WATCH_H
-#define ESK_BROKER_WATCHES_LOG_WATCH_H
+#pragma once
 
 #include "base/list.h"
 #include "base/map.h"
@@ -75,5 +74,3 @@ void esk_log_watches_stop(struct esk_broker_shard *shard); /* May be called repe
 void esk_log_watches_fini(struct esk_broker_shard *shard);
 
 extern const struct esk_rpc_kind esk_probe_rpc;
-
-#endif

@@ -3,8 +3,7 @@
  * of the watch, of which the serving shard *covers* those that it leads. The *mark* is a hash of
  * all that the shard covers, and the probe returns when that differs from the mark which it has
  * brought. The serving shard therefore keeps no state between two probes, and misses no change. */
-#ifndef ESK_BROKER_WATCHES_PROBE_PRIVATE_H
-#define ESK_BROKER_WATCHES_PROBE_PRIVATE_H
+#pragma once
 
 #include "broker/core/broker_private.h"
 #include "broker/rpc/rpc_private.h"
@@ -54,5 +53,3 @@ static inline uint32_t eski_queue_partition(const struct esk_broker_shard *shard
                                             struct esk_slice queue) {
     return esk_offsets_partition(queue, shard->broker->options.offset_partitions);
 }
-
-#endif

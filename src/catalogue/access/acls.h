@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* ACLs: the part of the catalogue that the entries acls_added and acls_removed build. */
-#ifndef ESK_CATALOGUE_ACLS_H
-#define ESK_CATALOGUE_ACLS_H
+#pragma once
 
 #include "model/entries.h"
 #include "security/acl_table.h"
@@ -30,5 +29,3 @@ void esk_acls_install_snapshot_end(struct esk_acls *acls);
 /* Emits the payloads that recreate the ACLs, in the order of esk_acl_compare. */
 void esk_acls_snapshot(const struct esk_acls *acls,
                        void (*emit)(void *context, struct esk_slice payload), void *context);
-
-#endif

@@ -2,8 +2,7 @@
 /* The byte-rate quotas of Kafka's quota entities: the part of the catalogue that client_quota
  * entries build. The quotas of an API key are stored with the key instead. Each copy is used by one
  * thread only. */
-#ifndef ESK_CATALOGUE_CLIENT_QUOTAS_H
-#define ESK_CATALOGUE_CLIENT_QUOTAS_H
+#pragma once
 
 #include "base/map.h"
 #include "model/entries.h"
@@ -71,5 +70,3 @@ enum esk_err esk_client_quotas_apply(struct esk_client_quotas *quotas,
 void esk_client_quotas_snapshot(const struct esk_client_quotas *quotas,
                                 void (*emit)(void *context, struct esk_slice payload),
                                 void *context);
-
-#endif

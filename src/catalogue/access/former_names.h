@@ -6,8 +6,7 @@
  * replaced key. That key may be revoked later, so a snapshot stores the result in key_former_names
  * entries. In both cases the names are staged in struct esk_keys until the key_created entry is
  * applied. */
-#ifndef ESK_CATALOGUE_FORMER_NAMES_H
-#define ESK_CATALOGUE_FORMER_NAMES_H
+#pragma once
 
 #include "catalogue/access/keys.h"
 
@@ -23,5 +22,3 @@ void esk_former_names_drop_staged(struct esk_keys *keys);
 void esk_former_names_snapshot(const struct esk_keys *keys,
                                void (*emit)(void *context, struct esk_slice payload),
                                void *context);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* API keys: the part of the catalogue that the key_* entries build. Each copy is used by one thread
  * only, but the copies share the keys' usage counters (security/usage.h). */
-#ifndef ESK_CATALOGUE_KEYS_H
-#define ESK_CATALOGUE_KEYS_H
+#pragma once
 
 #include "base/map.h"
 #include "base/memory.h"
@@ -78,5 +77,3 @@ void esk_keys_install_snapshot_end(struct esk_keys *keys);
 /* Emits the payloads that recreate the keys, in id order. */
 void esk_keys_snapshot(const struct esk_keys *keys,
                        void (*emit)(void *context, struct esk_slice payload), void *context);
-
-#endif

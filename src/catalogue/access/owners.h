@@ -2,8 +2,7 @@
 /* The owners of consumer groups: the part of the catalogue that group_owned and group_released
  * entries build. A group without a row belongs to the anonymous owner, so nothing is written here
  * while auth is off. Each copy is used by one thread only. */
-#ifndef ESK_CATALOGUE_OWNERS_H
-#define ESK_CATALOGUE_OWNERS_H
+#pragma once
 
 #include "base/map.h"
 #include "base/memory.h"
@@ -40,5 +39,3 @@ enum esk_err esk_owners_apply_released(struct esk_owners *owners, struct esk_sli
 /* Emits the payloads that recreate the rows, in the order of the group names. */
 void esk_owners_snapshot(const struct esk_owners *owners,
                          void (*emit)(void *context, struct esk_slice payload), void *context);
-
-#endif

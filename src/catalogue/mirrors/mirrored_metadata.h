@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Which ACLs and schema versions a mirror has written. A mirror removes only those, and they become
  * local when the mirror is deleted. */
-#ifndef ESK_CATALOGUE_MIRRORED_METADATA_H
-#define ESK_CATALOGUE_MIRRORED_METADATA_H
+#pragma once
 
 #include "catalogue/catalogue.h"
 
@@ -50,5 +49,3 @@ enum esk_err esk_mirrored_metadata_apply(struct esk_catalogue *catalogue,
 void esk_mirrored_metadata_snapshot(const struct esk_catalogue *catalogue,
                                     void (*emit)(void *context, struct esk_slice payload),
                                     void *context);
-
-#endif

@@ -2,8 +2,7 @@
 /* The catalogue's mirrors, and which topics they have taken. A topic's own part is in struct
  * esk_topic, and its phase is in its configuration, where its partitions see it. Pointers and
  * slices are borrowed until the next entry is applied. */
-#ifndef ESK_CATALOGUE_MIRRORS_H
-#define ESK_CATALOGUE_MIRRORS_H
+#pragma once
 
 #include "base/map.h"
 #include "model/entries.h"
@@ -51,5 +50,3 @@ enum esk_err esk_mirrors_apply(struct esk_catalogue *catalogue,
 /* Emits the entries that recreate the mirrors. They must follow those of the topics. */
 void esk_mirrors_snapshot(const struct esk_catalogue *catalogue,
                           void (*emit)(void *context, struct esk_slice payload), void *context);
-
-#endif

@@ -2,8 +2,7 @@
 /* The list of a node's client listeners, as the catalogue stores it. An example is
  * "inside=kafka://node-1:9092 outside=kafka://localhost:19092". Any thread may call these
  * functions. */
-#ifndef ESK_CATALOGUE_NODE_LISTENERS_H
-#define ESK_CATALOGUE_NODE_LISTENERS_H
+#pragma once
 
 #include "base/memory.h"
 
@@ -19,5 +18,3 @@ void esk_node_listeners_add(struct esk_buffer *list, const char *name, const cha
 /* Reads the listener at *rest and advances *rest. The result borrows from the list. Returns false
  * at the end of the list, and at a malformed item. */
 bool esk_node_listeners_next(const char **rest, struct esk_node_listener *listener);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The security settings that each node records in the catalogue, as a text that begins with
  * "auth=required" or "auth=off". A dead node's settings count until the node is removed. */
-#ifndef ESK_CATALOGUE_NODE_SECURITY_H
-#define ESK_CATALOGUE_NODE_SECURITY_H
+#pragma once
 
 #include "catalogue/nodes/nodes.h"
 
@@ -15,5 +14,3 @@ bool esk_node_requires_auth(const struct esk_node *node);
 /* Returns whether the node's settings differ from those that most nodes have. In a tie, settings
  * that require authentication count as the usual ones, and then those of the lowest id. */
 bool esk_node_security_differs(const struct esk_nodes *nodes, const struct esk_node *node);
-
-#endif

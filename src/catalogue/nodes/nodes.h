@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The cluster's members in the catalogue. The list is empty in a broker that never ran with
  * --cluster-bind. Each copy is used by one thread only. */
-#ifndef ESK_CATALOGUE_NODES_H
-#define ESK_CATALOGUE_NODES_H
+#pragma once
 
 #include "model/entries.h"
 #include "model/limits.h"
@@ -68,5 +67,3 @@ enum esk_err esk_nodes_apply(struct esk_nodes *nodes, const struct esk_catalogue
 
 /* Returns the highest level that all members have recorded as supported, up to this program's. */
 uint32_t esk_nodes_common_level(const struct esk_nodes *nodes);
-
-#endif

@@ -5,8 +5,7 @@
  *
  * A move adds replicas and marks others as leaving. When the membership matches, the leader
  * completes the move, and only then are the leaving replicas deleted. */
-#ifndef ESK_CATALOGUE_PLACEMENT_H
-#define ESK_CATALOGUE_PLACEMENT_H
+#pragma once
 
 #include "base/memory.h"
 #include "catalogue/nodes/nodes.h"
@@ -106,5 +105,3 @@ struct esk_placement esk_placement_replace_replica(const struct esk_placement *p
 void esk_placement_write(const struct esk_placement *placement, struct esk_buffer *out);
 /* Reads the next placement. Returns false at the end of the input, or if the reader fails. */
 bool esk_placement_read(struct esk_reader *reader, struct esk_placement *placement);
-
-#endif

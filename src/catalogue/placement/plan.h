@@ -11,8 +11,7 @@
  * Before any balancing, replicas leave the nodes whose disk use is above a threshold. No move that
  * is merely an improvement takes a node above that threshold. A move for balance stops an eighth
  * below it, and returns a partition to a node that it has left only if the node accepts returns. */
-#ifndef ESK_CATALOGUE_PLAN_H
-#define ESK_CATALOGUE_PLAN_H
+#pragma once
 
 #include "catalogue/catalogue.h"
 
@@ -113,5 +112,3 @@ void esk_plan_rebalance(struct esk_plan *plan);
  * size_bytes. Returns whether it proposed a move, adopted or not. */
 bool esk_plan_relieve(struct esk_plan *plan);
 bool esk_plan_is_above_threshold(const struct esk_plan *plan, const struct esk_plan_node *node);
-
-#endif

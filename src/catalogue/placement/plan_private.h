@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What plan.c, plan_disks.c and plan_spread.c share. */
-#ifndef ESK_CATALOGUE_PLAN_PRIVATE_H
-#define ESK_CATALOGUE_PLAN_PRIVATE_H
+#pragma once
 
 #include "catalogue/placement/plan.h"
 
@@ -51,5 +50,3 @@ struct eski_plan_row {
  * and leaders, and no row loses a rack. */
 void eski_plan_spread(struct esk_plan *plan, const struct esk_topic_groups *groups, uint32_t from,
                       struct eski_plan_row *rows);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The part of the catalogue's state machine that covers Raft groups and the cluster. */
-#ifndef ESK_CATALOGUE_RAFT_GROUPS_PRIVATE_H
-#define ESK_CATALOGUE_RAFT_GROUPS_PRIVATE_H
+#pragma once
 
 #include "catalogue/catalogue.h"
 
@@ -22,5 +21,3 @@ enum esk_err eski_placements_apply(struct esk_catalogue *catalogue, struct esk_s
 void eski_cluster_dissolve(struct esk_catalogue *catalogue);
 void eski_cluster_snapshot(const struct esk_catalogue *catalogue,
                            void (*emit)(void *context, struct esk_slice payload), void *context);
-
-#endif

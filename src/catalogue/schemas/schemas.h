@@ -3,8 +3,7 @@
  * schema's text never changes. Permanently deleted data stays in memory until there are no readers
  * (struct esk_schemas_readers), so helper threads and responses may use a schema while the loop
  * continues. Everything else is used only by the thread that owns the catalogue. */
-#ifndef ESK_CATALOGUE_SCHEMAS_H
-#define ESK_CATALOGUE_SCHEMAS_H
+#pragma once
 
 #include "base/list.h"
 #include "base/map.h"
@@ -215,5 +214,3 @@ enum esk_err esk_schemas_apply(struct esk_schemas *schemas,
 void esk_schemas_snapshot(
     const struct esk_schemas *schemas, void (*emit)(void *context, struct esk_slice payload),
     void (*share)(void *context, struct esk_slice head, struct esk_block *rest), void *context);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Changes to the indexes of the schema registry's ids (schemas_ids.c). */
-#ifndef ESK_CATALOGUE_SCHEMAS_PRIVATE_H
-#define ESK_CATALOGUE_SCHEMAS_PRIVATE_H
+#pragma once
 
 #include "catalogue/schemas/schemas.h"
 
@@ -19,5 +18,3 @@ void eski_schemas_remove_guid(struct esk_schemas *schemas, struct esk_schema *sc
 void eski_schemas_add_edges(struct esk_schemas *schemas, struct esk_schema *schema);
 void eski_schemas_remove_edges(struct esk_schemas *schemas, struct esk_schema *schema);
 void eski_schemas_clear_edges(struct esk_schemas *schemas);
-
-#endif

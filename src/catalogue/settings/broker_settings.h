@@ -2,8 +2,7 @@
 /* Kafka's dynamic broker configs: the cluster's defaults for topic settings, and the replication
  * throttles of the cluster and of single nodes. This is the part of the catalogue that
  * broker_settings entries build. Each copy is used by one thread only. */
-#ifndef ESK_CATALOGUE_BROKER_SETTINGS_H
-#define ESK_CATALOGUE_BROKER_SETTINGS_H
+#pragma once
 
 #include "base/memory.h"
 #include "model/entries.h"
@@ -72,5 +71,3 @@ void esk_broker_settings_remove_node(struct esk_broker_settings *settings, uint3
 void esk_broker_settings_snapshot(const struct esk_broker_settings *settings,
                                   void (*emit)(void *context, struct esk_slice payload),
                                   void *context);
-
-#endif

@@ -2,8 +2,7 @@
 /* Consumer group settings, which Kafka calls group configs: the part of the catalogue that
  * group_settings entries build. Settings are keyed by group name, so they may be set before a group
  * exists, and outlive it. Each copy is used by one thread only. */
-#ifndef ESK_CATALOGUE_GROUP_SETTINGS_H
-#define ESK_CATALOGUE_GROUP_SETTINGS_H
+#pragma once
 
 #include "base/map.h"
 #include "base/memory.h"
@@ -108,5 +107,3 @@ enum esk_err esk_group_settings_apply(struct esk_group_settings *settings,
 void esk_group_settings_snapshot(const struct esk_group_settings *settings,
                                  void (*emit)(void *context, struct esk_slice payload),
                                  void *context);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The silences of warnings, by name: the part of the catalogue that silence_set entries build. Each
  * copy is used by one thread only. */
-#ifndef ESK_CATALOGUE_SILENCES_H
-#define ESK_CATALOGUE_SILENCES_H
+#pragma once
 
 #include "base/memory.h"
 #include "model/entries.h"
@@ -41,5 +40,3 @@ enum esk_err esk_silences_apply(struct esk_silences *silences,
                                 const struct esk_catalogue_change *change, struct esk_error *error);
 void esk_silences_snapshot(const struct esk_silences *silences,
                            void (*emit)(void *context, struct esk_slice payload), void *context);
-
-#endif

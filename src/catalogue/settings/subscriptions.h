@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Client metrics subscriptions, by name: the part of the catalogue that metrics_subscribed entries
  * build. Each copy is used by one thread only. */
-#ifndef ESK_CATALOGUE_SUBSCRIPTIONS_H
-#define ESK_CATALOGUE_SUBSCRIPTIONS_H
+#pragma once
 
 #include "base/memory.h"
 #include "model/entries.h"
@@ -30,5 +29,3 @@ enum esk_err esk_subscriptions_apply(struct esk_subscriptions *subscriptions,
 void esk_subscriptions_snapshot(const struct esk_subscriptions *subscriptions,
                                 void (*emit)(void *context, struct esk_slice payload),
                                 void *context);
-
-#endif

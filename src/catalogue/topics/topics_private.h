@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The part of the catalogue's state machine that covers topics. */
-#ifndef ESK_CATALOGUE_TOPICS_PRIVATE_H
-#define ESK_CATALOGUE_TOPICS_PRIVATE_H
+#pragma once
 
 #include "catalogue/catalogue.h"
 
@@ -21,5 +20,3 @@ struct esk_catalogue_change eski_topic_entry_upgrade(const struct esk_catalogue 
 
 /* Tells the topic's mirror, if it has one, that the topic is being deleted. */
 void eski_mirrors_remove_topic(struct esk_mirrors *mirrors, const struct esk_topic *topic);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The non-blocking TCP sockets of libesker and of the command-line tools. Only resolving blocks. */
-#ifndef ESK_CLIENT_SOCKET_SOCKET_H
-#define ESK_CLIENT_SOCKET_SOCKET_H
+#pragma once
 
 #include "client/tls/session.h"
 
@@ -21,5 +20,3 @@ ssize_t esk_socket_receive(int fd, struct esk_tls_client *tls, void *memory, siz
 uint64_t esk_socket_quiet_ms(int fd);
 /* Returns whether the peer's host has yet to acknowledge bytes that were written. */
 bool esk_socket_has_unacknowledged(int fd);
-
-#endif

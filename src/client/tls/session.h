@@ -5,8 +5,7 @@
  * GnuTLS's output is buffered until esk_tls_client_flush sends it. A partly sent record would be
  * lost or duplicated if the server requested a key update meanwhile, which it may do at any time.
  */
-#ifndef ESK_CLIENT_TLS_SESSION_H
-#define ESK_CLIENT_TLS_SESSION_H
+#pragma once
 
 #include "base/memory.h"
 
@@ -48,5 +47,3 @@ int esk_tls_client_encrypt(struct esk_tls_client *tls, struct esk_slice bytes);
 int esk_tls_client_flush(struct esk_tls_client *tls);
 /* Describes a GnuTLS error. For a rejected certificate, the text says what is wrong with it. */
 void esk_tls_client_describe(const struct esk_tls_client *tls, int result, char *text, size_t size);
-
-#endif

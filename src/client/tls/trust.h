@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The certificate authorities that a client trusts by default. */
-#ifndef ESK_CLIENT_TLS_TRUST_H
-#define ESK_CLIENT_TLS_TRUST_H
+#pragma once
 
 #include "base/authorities.h"
 
@@ -14,5 +13,3 @@ static inline void esk_tls_trust_system(gnutls_certificate_credentials_t credent
         (void)gnutls_certificate_set_x509_trust_file(credentials, fallback, GNUTLS_X509_FMT_PEM);
     }
 }
-
-#endif

@@ -3,8 +3,7 @@
  *
  * GnuTLS tries one path only. If an authority gets a new key and keeps its name, and both are
  * trusted, it may pick the wrong one. This file only lists the other paths; GnuTLS judges each. */
-#ifndef ESK_CLIENT_X509_PATHS_H
-#define ESK_CLIENT_X509_PATHS_H
+#pragma once
 
 #include <gnutls/gnutls.h>
 
@@ -12,5 +11,3 @@
  * that GnuTLS chose. `demand` is the host name or the purpose that the certificate must have, or
  * NULL. Call it from the session's verify function. It does no I/O, and its work is bounded. */
 unsigned esk_x509_verify_peer(gnutls_session_t session, gnutls_typed_vdata_st *demand);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Parses esk's command line using the table generated from definitions/esk.toml. Does no I/O.
  * Strings are borrowed from argv and the table. */
-#ifndef ESK_ESK_CLI_ARGUMENTS_H
-#define ESK_ESK_CLI_ARGUMENTS_H
+#pragma once
 
 #include "base/bytes.h"
 #include "base/error.h"
@@ -63,5 +62,3 @@ const struct esk_tool_command *esk_command_find(const char *first, const char *s
 /* Parses digits with an optional unit that suits `type`. Returns false if the text is malformed or
  * the value exceeds 64 bits. */
 bool esk_number_read(const char *text, enum esk_tool_type type, uint64_t *number);
-
-#endif

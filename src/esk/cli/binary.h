@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Configures libesker for the commands that take --binary (the ES01 protocol). */
-#ifndef ESK_ESK_CLI_BINARY_H
-#define ESK_ESK_CLI_BINARY_H
+#pragma once
 
 #include "esk/cli/session.h"
 
@@ -27,5 +26,3 @@ struct esk_client *esk_binary_open(const struct esk_session *session);
 
 /* Prints a libesker error and returns ESK_EXIT_FAILED. */
 int esk_binary_print_error(const struct esk_session *session, const struct esk_client_error *error);
-
-#endif

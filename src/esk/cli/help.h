@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Generates esk's help texts from the command table. */
-#ifndef ESK_ESK_CLI_HELP_H
-#define ESK_ESK_CLI_HELP_H
+#pragma once
 
 #include "base/memory.h"
 #include "esk/command_table.h"
@@ -13,5 +12,3 @@ void esk_help_short(const struct esk_tool_command *command, struct esk_buffer *o
 /* Appends a list of the commands whose first word is `word`. Returns false and appends nothing if
  * there are none. */
 bool esk_help_group(const char *word, struct esk_buffer *out);
-
-#endif

@@ -3,8 +3,7 @@
  * first signal lets the command finish its request and report. After a second signal or five
  * seconds, the process prints a prepared message and ends. In every case the process dies by the
  * signal, as shells expect. Supports one command on one thread. */
-#ifndef ESK_ESK_CLI_INTERRUPT_H
-#define ESK_ESK_CLI_INTERRUPT_H
+#pragma once
 
 #include <poll.h>
 #include <stdbool.h>
@@ -24,5 +23,3 @@ void esk_interrupt_end(void);
 
 /* Ends the process by the signal, even if the signal is handled, ignored or blocked. */
 void esk_exit_by_signal(int number) __attribute__((noreturn));
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Paths into a JSON value in jq's syntax, such as .user.id, .items[0] or ."a.b". Does no I/O. */
-#ifndef ESK_ESK_CLI_JSON_PATH_H
-#define ESK_ESK_CLI_JSON_PATH_H
+#pragma once
 
 #include "base/memory.h"
 #include "wire/json/document.h"
@@ -13,5 +12,3 @@ bool esk_json_path_is_valid(const char *path);
 enum esk_err esk_json_path_text(const char *path, struct esk_slice source,
                                 const struct esk_json_value *root, struct esk_arena *arena,
                                 struct esk_slice *text, struct esk_error *error);
-
-#endif

@@ -6,8 +6,7 @@
  * the mark and the CRs are removed. UTF-16 and lines that end in a lone CR are errors, since the
  * whole file would become one record. keeps_bytes disables all of this. The reader has a single
  * owner. */
-#ifndef ESK_ESK_CLI_LINES_H
-#define ESK_ESK_CLI_LINES_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -74,5 +73,3 @@ uint64_t esk_lines_size(const struct esk_lines *lines);
 
 /* Returns the display name of the last line's file. */
 const char *esk_lines_name(const struct esk_lines *lines);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Notices that a name has been deleted from DNS, even if it was then created again with another
  * address. Only a name server's answer counts, so a failure of DNS looks like no change. */
-#ifndef ESK_ESK_CLI_NAME_WATCH_H
-#define ESK_ESK_CLI_NAME_WATCH_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -18,5 +17,3 @@ struct esk_name_watch {
 /* Returns whether the name does not exist (NXDOMAIN), or no longer has its first address. It looks
  * the name up at most once a second, and then blocks for as long as the resolver does. */
 bool esk_name_watch_has_ended(struct esk_name_watch *watch);
-
-#endif

@@ -2,8 +2,7 @@
 /* Translates between the ids and the names of a cluster's nodes. The first use reads GET /cluster
  * over a connection of its own, so the session's last response stays valid. If that fails, nodes
  * are shown by their ids alone. */
-#ifndef ESK_ESK_CLI_NODES_H
-#define ESK_ESK_CLI_NODES_H
+#pragma once
 
 #include "esk/cli/session.h"
 #include "model/node_label.h"
@@ -20,5 +19,3 @@ void esk_session_note_missed_nodes(struct esk_session *session, const struct esk
 /* Reads an argument that is a node's id, name or address. A number is always an id. Prints its own
  * errors, and returns an enum esk_exit. */
 int esk_session_find_node(struct esk_session *session, const char *text, uint64_t *node);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Asks for a password on a terminal. */
-#ifndef ESK_ESK_CLI_PASSWORD_H
-#define ESK_ESK_CLI_PASSWORD_H
+#pragma once
 
 #include "base/memory.h"
 
@@ -10,5 +9,3 @@
 /* Writes the prompt to stderr, and reads one line from the terminal `fd` into the empty buffer
  * `line`, without echo. Blocks. A signal ends the process after the echo is on again. */
 void esk_password_ask(int fd, const char *prompt, struct esk_buffer *line);
-
-#endif

@@ -8,8 +8,7 @@
  *
  * The whole file is validated, because a malformed line that was skipped could be the line that
  * names the broker. */
-#ifndef ESK_ESK_CLI_PROFILE_H
-#define ESK_ESK_CLI_PROFILE_H
+#pragma once
 
 #include "base/error.h"
 
@@ -49,5 +48,3 @@ void esk_profile_fini(struct esk_profile *profile);
 bool esk_binary_server_valid(const char *address);
 /* Parses a timeout. Returns false unless it is between 1ms and 1h. */
 bool esk_timeout_read(const char *text, uint64_t *timeout_ms);
-
-#endif

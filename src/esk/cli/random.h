@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Random numbers for ids. arc4random would need glibc 2.36, and the packages run on 2.34. */
-#ifndef ESK_ESK_CLI_RANDOM_H
-#define ESK_ESK_CLI_RANDOM_H
+#pragma once
 
 #include "base/assert.h"
 
@@ -14,5 +13,3 @@ static inline uint64_t esk_random_id(void) {
     ESK_ASSERT(!failed);
     return id;
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The context of an esk command: its arguments, its HTTP connection and its output. */
-#ifndef ESK_ESK_CLI_SESSION_H
-#define ESK_ESK_CLI_SESSION_H
+#pragma once
 
 #include "esk/cli/arguments.h"
 #include "esk/cli/settings.h"
@@ -111,5 +110,3 @@ char *esk_path(const char *before, const char *name, const char *after);
 /* Refuses a --key that was probably meant as a record's key, and returns an enum esk_exit. May send
  * a request. `purpose` completes the words "and does not". */
 int esk_check_key_option(struct esk_session *session, const char *purpose);
-
-#endif

@@ -6,8 +6,7 @@
  *
  * If a source names a server, its key, certificates and binary server apply only to that server. A
  * key is therefore never sent to a broker that it was not meant for. */
-#ifndef ESK_ESK_CLI_SETTINGS_H
-#define ESK_ESK_CLI_SETTINGS_H
+#pragma once
 
 #include "esk/cli/arguments.h"
 #include "esk/cli/profile.h"
@@ -38,5 +37,3 @@ struct esk_settings {
 enum esk_err esk_settings_init(struct esk_settings *settings, const struct esk_arguments *arguments,
                                struct esk_error *error);
 void esk_settings_fini(struct esk_settings *settings);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Recognizes the spellings of rpk, kcat and Kafka's scripts on esk's command line, and says on
  * standard error what to write instead. The advice comes from definitions/esk_spellings.toml. */
-#ifndef ESK_ESK_CLI_SPELLINGS_H
-#define ESK_ESK_CLI_SPELLINGS_H
+#pragma once
 
 #include "esk/cli/arguments.h"
 
@@ -27,5 +26,3 @@ extern const struct esk_spelling esk_spellings[];
  * run, so that the caller should exit with ESK_EXIT_USAGE without a message of its own. */
 bool esk_spellings_advise(const struct esk_arguments *arguments, bool is_parsed, int argc,
                           char *const *argv);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Detects unsupported encodings in files saved by editors and spreadsheets. Does no I/O. */
-#ifndef ESK_ESK_CLI_TEXT_H
-#define ESK_ESK_CLI_TEXT_H
+#pragma once
 
 #include "base/memory.h"
 #include "base/text_file.h"
@@ -19,5 +18,3 @@ const char *esk_text_foreign_encoding(struct esk_slice beginning);
 /* Removes a byte order mark and converts all line endings to LF, in place. Use it only where a CR
  * can only be a line ending. */
 void esk_text_clean(struct esk_buffer *text);
-
-#endif

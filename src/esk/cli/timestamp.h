@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Parses and formats human-readable times, and reads the wall and monotonic clocks. */
-#ifndef ESK_ESK_CLI_TIMESTAMP_H
-#define ESK_ESK_CLI_TIMESTAMP_H
+#pragma once
 
 #include "base/memory.h"
 #include "base/time_units.h"
@@ -28,5 +27,3 @@ const char *esk_offset_keyword(const char *text);
 /* Formats a local time as 2026-12-24T08:00:00.000, which esk_timestamp_read accepts. Returns
  * `text`. */
 const char *esk_timestamp_text(int64_t ms, char text[ESK_TIMESTAMP_TEXT_BYTES]);
-
-#endif

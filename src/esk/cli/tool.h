@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Runs esk: parses the command line and executes the command. */
-#ifndef ESK_ESK_CLI_TOOL_H
-#define ESK_ESK_CLI_TOOL_H
+#pragma once
 
 /* Blocks until the command is done and returns an enum esk_exit. */
 int esk_tool_run(int argc, char **argv);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What other commands show of the accounts of clients. */
-#ifndef ESK_ESK_COMMANDS_CLIENT_H
-#define ESK_ESK_COMMANDS_CLIENT_H
+#pragma once
 
 #include "esk/cli/session.h"
 
@@ -11,5 +10,3 @@
 int esk_print_refused_clients(struct esk_session *session, const char *kind, const char *name);
 /* Appends the `remarks` of a description after an empty line, if it has any. */
 void esk_append_remark_lines(struct esk_buffer *out, const struct esk_json_value *object);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The commands of esk. Each runs once and returns an enum esk_exit. */
-#ifndef ESK_ESK_COMMANDS_COMMANDS_H
-#define ESK_ESK_COMMANDS_COMMANDS_H
+#pragma once
 
 #include "esk/cli/session.h"
 
@@ -143,5 +142,3 @@ bool esk_warn_of_partitions(const struct esk_json_value *topic);
 /* Returns the value of --key-separator, with `\t` translated to a tab, or NULL if it was not
  * given. */
 const char *esk_separator(const struct esk_arguments *arguments);
-
-#endif

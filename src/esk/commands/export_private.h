@@ -3,8 +3,7 @@
  * describes the topic and the last counts the records between them. Both may carry schemas, so that
  * a schema id in a record keeps its meaning. Functions that return int print their errors and
  * return an enum esk_exit. */
-#ifndef ESK_ESK_COMMANDS_EXPORT_PRIVATE_H
-#define ESK_ESK_COMMANDS_EXPORT_PRIVATE_H
+#pragma once
 
 #include "esk/schemas/list.h"
 
@@ -117,5 +116,3 @@ static inline const char *eski_subject_suffix(const char *subject, const char *t
                ? hyphen + 1
                : NULL;
 }
-
-#endif

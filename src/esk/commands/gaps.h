@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads the gaps that recoveries have left in a partition. */
-#ifndef ESK_ESK_COMMANDS_GAPS_H
-#define ESK_ESK_COMMANDS_GAPS_H
+#pragma once
 
 #include "esk/cli/session.h"
 #include "model/offset_gaps.h"
@@ -18,5 +17,3 @@ static inline struct esk_offset_gaps esk_gaps_read(const struct esk_json_value *
     }
     return gaps;
 }
-
-#endif

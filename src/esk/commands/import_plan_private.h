@@ -3,8 +3,7 @@
  * so that a refusal leaves the registry as it was. Everything is allocated in the arena of struct
  * eski_import_schemas. Functions that return int block, print errors and return an enum esk_exit.
  */
-#ifndef ESK_ESK_COMMANDS_IMPORT_PLAN_PRIVATE_H
-#define ESK_ESK_COMMANDS_IMPORT_PLAN_PRIVATE_H
+#pragma once
 
 #include "esk/commands/export_private.h"
 
@@ -64,5 +63,3 @@ static inline bool eski_import_is_named(const struct eski_import_schemas *schema
     return eski_import_is_named_in(schemas, schema, false) ||
            eski_import_is_named_in(schemas, schema, true);
 }
-
-#endif

@@ -2,8 +2,7 @@
 /* A read_committed reader stops at the last stable offset, where a partition's oldest open
  * transaction begins. Commands that read to the end use these functions to wait for it, or to warn
  * and name it. */
-#ifndef ESK_ESK_COMMANDS_OPEN_TRANSACTIONS_H
-#define ESK_ESK_COMMANDS_OPEN_TRANSACTIONS_H
+#pragma once
 
 #include "esk/http/retry.h"
 
@@ -29,5 +28,3 @@ int esk_blocked_partitions_await(struct esk_retry *retry, const char *topic, uin
  * response. */
 uint64_t esk_blocked_partitions_warn(struct esk_session *session, const char *topic,
                                      const struct esk_buffer *blocked, const char *done);
-
-#endif

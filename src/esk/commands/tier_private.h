@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the commands of tiered storage share. */
-#ifndef ESK_ESK_COMMANDS_TIER_PRIVATE_H
-#define ESK_ESK_COMMANDS_TIER_PRIVATE_H
+#pragma once
 
 #include "esk/cli/timestamp.h"
 #include "esk/commands/commands.h"
@@ -21,5 +20,3 @@ static inline const char *eski_timestamp_of(const struct esk_json_value *root, c
                                             char text[ESK_TIMESTAMP_TEXT_BYTES]) {
     return esk_timestamp_text((int64_t)esk_json_field_number(root, field), text);
 }
-
-#endif

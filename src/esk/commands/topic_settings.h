@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Converts topic settings given as KEY=VALUE into a JSON object for the broker. Does no I/O. */
-#ifndef ESK_ESK_COMMANDS_TOPIC_SETTINGS_H
-#define ESK_ESK_COMMANDS_TOPIC_SETTINGS_H
+#pragma once
 
 #include "base/error.h"
 #include "model/topic_config.h"
@@ -20,5 +19,3 @@ bool esk_topic_settings_find(struct esk_slice name, enum esk_setting_id *id);
  * says which settings it lists. */
 void esk_topic_settings_print(struct esk_buffer *out, const struct esk_json_value *config,
                               const struct esk_json_value *changed);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Converts between the cells of CSV and JSON values. Does no I/O. */
-#ifndef ESK_ESK_CSV_CELLS_H
-#define ESK_ESK_CSV_CELLS_H
+#pragma once
 
 #include "schema/columns.h"
 #include "wire/json/writer.h"
@@ -39,5 +38,3 @@ bool esk_csv_reads_as_json(const struct esk_schema_column *column, struct esk_sl
 void esk_csv_append_text(struct esk_buffer *out, struct esk_slice text, bool guards);
 /* Returns whether the text is a JSON number, which needs neither quotes nor an apostrophe. */
 bool esk_csv_is_number(struct esk_slice text);
-
-#endif

@@ -2,8 +2,7 @@
 /* Reads one CSV file as spreadsheets save it, from pieces of any size: in UTF-8 or UTF-16, with any
  * usual delimiter and line ending, and with titles, blank rows and empty columns. Does no I/O, and
  * has a single owner. docs/reference/file-formats.md has the rules. */
-#ifndef ESK_ESK_CSV_READER_H
-#define ESK_ESK_CSV_READER_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -55,5 +54,3 @@ enum esk_csv_event esk_csv_reader_next(struct esk_csv_reader *reader, struct esk
                                        struct esk_error *error);
 /* The dialect is known after ESK_CSV_HEADER. */
 struct esk_csv_dialect esk_csv_reader_dialect(const struct esk_csv_reader *reader);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Splits CSV (RFC 4180) into rows and cells, and finds a file's delimiter and header. Lines may end
  * in LF, CR LF or CR. Does no I/O. */
-#ifndef ESK_ESK_CSV_SYNTAX_PRIVATE_H
-#define ESK_ESK_CSV_SYNTAX_PRIVATE_H
+#pragma once
 
 #include "esk/csv/reader.h"
 
@@ -46,5 +45,3 @@ struct eski_csv_layout {
  * ESK_ERR_AGAIN if it needs more text, and ESK_ERR_INVALID if the file is ambiguous. */
 enum esk_err eski_csv_detect(struct esk_slice text, bool is_whole, struct esk_csv_options *options,
                              struct eski_csv_layout *layout, struct esk_error *error);
-
-#endif

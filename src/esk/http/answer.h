@@ -2,8 +2,7 @@
 /* A strict parser of HTTP/1.1 responses: a status line, headers, and a body that has a
  * Content-Length, is chunked, or ends with the connection. Interim (1xx) responses are skipped. The
  * parser does no I/O and has a single owner. After a parse error the connection must be closed. */
-#ifndef ESK_ESK_HTTP_ANSWER_H
-#define ESK_ESK_HTTP_ANSWER_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -62,5 +61,3 @@ enum esk_err esk_http_answer_feed(struct esk_http_answer *answer, struct esk_sli
 /* Handles the end of the connection. Returns ESK_OK if that completes the response, and otherwise
  * ESK_ERR_UNAVAILABLE. */
 enum esk_err esk_http_answer_end(struct esk_http_answer *answer, struct esk_error *error);
-
-#endif

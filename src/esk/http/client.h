@@ -7,8 +7,7 @@
  * libcurl also repeats a POST when a reused connection ends, and with GnuTLS it refuses a server
  * while two trusted authorities have the same name. A client on libcurl is hardly shorter than this
  * one. */
-#ifndef ESK_ESK_HTTP_CLIENT_H
-#define ESK_ESK_HTTP_CLIENT_H
+#pragma once
 
 #include "esk/http/answer.h"
 #include "esk/http/login.h"
@@ -98,5 +97,3 @@ enum esk_err esk_http_client_receive(struct esk_http_client *client, uint32_t ex
  * response is complete. */
 enum esk_err esk_http_client_pull(struct esk_http_client *client, uint32_t timeout_ms,
                                   struct esk_error *error);
-
-#endif

@@ -4,8 +4,7 @@
  * session.
  *
  * A login with the cluster key works in the same way, but computes its token from a challenge. */
-#ifndef ESK_ESK_HTTP_LOGIN_H
-#define ESK_ESK_HTTP_LOGIN_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -32,5 +31,3 @@ void esk_http_login_fini(struct esk_http_login *login); /* Accepts a zeroed logi
 enum esk_err esk_http_login_open(struct esk_http_client *client, struct esk_error *error);
 /* Replaces a session that has ended, and puts the new token into the client's last request. */
 enum esk_err esk_http_login_renew(struct esk_http_client *client, struct esk_error *error);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads the fields of an error response on which esk bases decisions. No other code looks at the
  * words of a message in order to decide. */
-#ifndef ESK_ESK_HTTP_REFUSAL_H
-#define ESK_ESK_HTTP_REFUSAL_H
+#pragma once
 
 #include "esk/cli/session.h"
 #include "model/refused_record.h"
@@ -30,5 +29,3 @@ static inline bool esk_http_was_refused(struct esk_session *session, enum esk_er
     const struct esk_http_refusal refusal = esk_http_refusal_of(session);
     return refusal.error.code == code && refusal.resource == resource;
 }
-
-#endif

@@ -2,8 +2,7 @@
 /* Retries requests while the broker is unreachable, busy (503, 504), throttling (429) or out of
  * disk space (507). If the broker has never responded, a request is retried only with an explicit
  * --retries, because the address is more likely wrong. */
-#ifndef ESK_ESK_HTTP_RETRY_H
-#define ESK_ESK_HTTP_RETRY_H
+#pragma once
 
 #include "esk/cli/session.h"
 
@@ -33,5 +32,3 @@ int esk_retry_exchange(struct esk_retry *retry, const char *method, const char *
                        struct esk_slice body);
 int esk_retry_call(struct esk_retry *retry, const char *method, const char *path,
                    struct esk_slice body, struct esk_json_value *root);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The transport under HTTP: a non-blocking socket, with TLS for https. Sending and receiving return
  * what send(2) and recv(2) would, including errno EAGAIN. A stream has a single owner. */
-#ifndef ESK_ESK_HTTP_STREAM_H
-#define ESK_ESK_HTTP_STREAM_H
+#pragma once
 
 #include "base/error.h"
 
@@ -44,5 +43,3 @@ void esk_http_stream_close(struct esk_http_stream *stream);
 /* Sends bytes. After EAGAIN, the next call must begin with the same bytes. */
 ssize_t esk_http_stream_send(struct esk_http_stream *stream, const void *bytes, size_t size);
 ssize_t esk_http_stream_receive(struct esk_http_stream *stream, void *memory, size_t size);
-
-#endif

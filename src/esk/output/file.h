@@ -2,8 +2,7 @@
 /* An output file that gets its final name only when it is complete and synced. Until then it is
  * NAME.part, and locked. Standard output (-), pipes and devices are written directly. The functions
  * print their own errors and return an enum esk_exit. */
-#ifndef ESK_ESK_OUTPUT_FILE_H
-#define ESK_ESK_OUTPUT_FILE_H
+#pragma once
 
 #include "esk/cli/session.h"
 
@@ -25,5 +24,3 @@ int esk_output_file_finish(struct esk_output_file *file);
 int esk_output_file_report(const struct esk_output_file *file, struct esk_session *session);
 /* Closes the file, and deletes an unfinished NAME.part unless keeps_part is set. */
 void esk_output_file_close(struct esk_output_file *file, bool keeps_part);
-
-#endif

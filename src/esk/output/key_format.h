@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Converts between a record key's bytes and the forms of --key-format. Does no I/O. */
-#ifndef ESK_ESK_OUTPUT_KEY_FORMAT_H
-#define ESK_ESK_OUTPUT_KEY_FORMAT_H
+#pragma once
 
 #include "base/memory.h"
 
@@ -26,5 +25,3 @@ bool esk_key_format_fits(enum esk_key_format format, struct esk_slice key);
 /* Appends a key that fits the format. */
 void esk_key_format_append(enum esk_key_format format, struct esk_slice key,
                            struct esk_buffer *out);
-
-#endif

@@ -2,8 +2,7 @@
 /* Prints responses in the way common to most commands: a list as a table and anything else as
  * lines. With --json the response is printed unchanged. Functions that return int return an enum
  * esk_exit. */
-#ifndef ESK_ESK_OUTPUT_LISTING_H
-#define ESK_ESK_OUTPUT_LISTING_H
+#pragma once
 
 #include "esk/cli/session.h"
 
@@ -50,5 +49,3 @@ int esk_listing_delete_each(struct esk_session *session, const char *before, con
 
 /* Prints the response's fields as "name value" lines, or the unchanged response with --json. */
 int esk_listing_fields(struct esk_session *session, const struct esk_json_value *root);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A one-line progress display on a terminal for long commands. Only one can be shown at a time. */
-#ifndef ESK_ESK_OUTPUT_PROGRESS_H
-#define ESK_ESK_OUTPUT_PROGRESS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -22,5 +21,3 @@ void esk_progress_show(struct esk_progress *progress, uint64_t done, uint64_t re
                        uint64_t bytes);
 /* Erases the progress line, if one is shown. */
 void esk_progress_clear(void);
-
-#endif

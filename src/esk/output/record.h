@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* esk's representation of a record, and its JSON form, which the HTTP API, `esk consume --json` and
  * exports share. Does no I/O. */
-#ifndef ESK_ESK_OUTPUT_RECORD_H
-#define ESK_ESK_OUTPUT_RECORD_H
+#pragma once
 
 #include "esk/output/key_format.h"
 #include "model/record_batch.h"
@@ -61,5 +60,3 @@ void esk_tool_record_write_json(const struct esk_tool_record *record,
 /* Appends the whole record as a JSON line that esk_tool_record_read accepts. */
 void esk_tool_record_line(const struct esk_tool_record *record, bool is_base64,
                           struct esk_buffer *out);
-
-#endif

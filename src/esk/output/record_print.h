@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Prints records according to --json, --format, --encoding and --key-separator. */
-#ifndef ESK_ESK_OUTPUT_RECORD_PRINT_H
-#define ESK_ESK_OUTPUT_RECORD_PRINT_H
+#pragma once
 
 #include "esk/cli/session.h"
 #include "esk/output/record.h"
@@ -45,5 +44,3 @@ void esk_printer_put(const struct esk_printer *printer, const struct esk_tool_re
  * is_base64 says that the request asked for base64 instead of the printer's encoding. */
 int esk_printer_read(struct esk_printer *printer, const struct esk_json_value *object,
                      struct esk_slice source, bool is_base64, struct esk_tool_record *record);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Escapes untrusted text for a terminal, so that it cannot send control sequences or change the
  * text direction. Does no I/O. */
-#ifndef ESK_ESK_OUTPUT_SANITIZE_H
-#define ESK_ESK_OUTPUT_SANITIZE_H
+#pragma once
 
 #include "base/memory.h"
 
@@ -16,5 +15,3 @@ enum esk_sanitize {
  * and four hex digits, so JSON keeps its meaning. Invalid UTF-8 bytes become \x and two hex
  * digits. */
 void esk_sanitize_append(struct esk_buffer *out, struct esk_slice text, enum esk_sanitize how);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Formats text tables. Columns are as wide as their longest cell and two spaces apart, and numbers
  * are right-aligned. */
-#ifndef ESK_ESK_OUTPUT_TABLE_H
-#define ESK_ESK_OUTPUT_TABLE_H
+#pragma once
 
 #include "base/memory.h"
 
@@ -27,5 +26,3 @@ void esk_table_text(struct esk_table *table, struct esk_slice text);
 void esk_table_number(struct esk_table *table, uint64_t number);
 
 void esk_table_print(const struct esk_table *table, struct esk_buffer *out);
-
-#endif

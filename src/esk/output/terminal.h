@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Terminal-specific output: colours, width, rounded sizes and durations, and confirmation
  * prompts. */
-#ifndef ESK_ESK_OUTPUT_TERMINAL_H
-#define ESK_ESK_OUTPUT_TERMINAL_H
+#pragma once
 
 #include "esk/cli/session.h"
 
@@ -27,5 +26,3 @@ struct esk_formatted esk_formatted_duration(uint64_t ms); /* 42s, 3m 20s, 2d 5h 
 /* Asks for confirmation if stdin and stderr are terminals and --yes is not given. Unless the reply
  * is yes, prints a message and returns ESK_EXIT_FAILED. */
 int esk_confirm(const struct esk_session *session, const char *question);
-
-#endif

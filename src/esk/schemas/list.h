@@ -2,8 +2,7 @@
 /* Versions of schemas with their references, read from a broker's registry or from an export. A
  * list has one owner. Functions that return int block on requests, print their errors and return an
  * enum esk_exit. They leave session->document intact unless a request fails or is retried. */
-#ifndef ESK_ESK_SCHEMAS_LIST_H
-#define ESK_ESK_SCHEMAS_LIST_H
+#pragma once
 
 #include "base/hash.h"
 #include "base/map.h"
@@ -116,5 +115,3 @@ struct esk_tool_versions {
 };
 int esk_schema_list_fetch_subject(struct esk_schema_list *list, const char *subject,
                                   bool with_deleted, struct esk_tool_versions *versions);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Translates the configuration of a Kafka broker into Esker's options, for --kafka-config and
  * --kafka-env. The rest of the program sees only those options. For the main thread. */
-#ifndef ESK_ESKER_KAFKA_CONFIG_H
-#define ESK_ESKER_KAFKA_CONFIG_H
+#pragma once
 
 #include "esker/options.h"
 #include "observe/log.h"
@@ -38,5 +37,3 @@ void esk_kafka_config_warn(const struct esk_kafka_config *config, char *const *e
 /* Logs, at any level, the words of Kafka's log for which Testcontainers and scripts wait. Does
  * nothing outside the image that replaces Kafka's. Call it when the broker is ready. */
 void esk_kafka_announce(const struct esk_log *log);
-
-#endif

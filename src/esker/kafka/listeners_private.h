@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Kafka's listeners for clients, on their way to --listener. */
-#ifndef ESK_ESKER_KAFKA_LISTENERS_PRIVATE_H
-#define ESK_ESKER_KAFKA_LISTENERS_PRIVATE_H
+#pragma once
 
 #include "esker/kafka/settings_private.h"
 
@@ -30,5 +29,3 @@ void eski_kafka_check_listeners(struct esk_kafka_config *config,
                                 const struct eski_kafka_listener *all);
 void eski_kafka_apply_tls(struct esk_kafka_config *config, struct eski_kafka_listener *listener);
 void eski_kafka_apply_sasl(struct esk_kafka_config *config, struct eski_kafka_listener *listener);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Kafka's settings and what became of each. No step of the translation fails: it marks a setting as
  * refused and goes on, so that one start reports every problem. All texts are in the arena. */
-#ifndef ESK_ESKER_KAFKA_SETTINGS_PRIVATE_H
-#define ESK_ESKER_KAFKA_SETTINGS_PRIVATE_H
+#pragma once
 
 #include "esker/kafka/config.h"
 
@@ -86,5 +85,3 @@ void eski_kafka_apply_values(struct esk_kafka_config *config);
 void eski_kafka_apply_data(struct esk_kafka_config *config);
 void eski_kafka_apply_listeners(struct esk_kafka_config *config);
 void eski_kafka_check_single(struct esk_kafka_config *config);
-
-#endif

@@ -8,8 +8,7 @@
  *
  * An assignment, or a static member's new id in a stable group, is sent only after metadata that
  * contains it is durable. All members share a protocol. Every call is answered exactly once. */
-#ifndef ESK_GROUPS_CLASSIC_CLASSIC_H
-#define ESK_GROUPS_CLASSIC_CLASSIC_H
+#pragma once
 
 #include "base/list.h"
 #include "base/map.h"
@@ -208,5 +207,3 @@ static inline struct esk_classic_member *esk_classic_next(const struct esk_class
 #define ESK_CLASSIC_EACH(member, group)                                                            \
     for (struct esk_classic_member * (member) = esk_classic_next(group, NULL); (member) != NULL;   \
          (member) = esk_classic_next(group, member))
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Internals of a classic group. classic.c handles calls using phases.c, which uses members.c. */
-#ifndef ESK_GROUPS_CLASSIC_CLASSIC_PRIVATE_H
-#define ESK_GROUPS_CLASSIC_CLASSIC_PRIVATE_H
+#pragma once
 
 #include "base/min_max.h"
 #include "groups/classic/classic.h"
@@ -59,5 +58,3 @@ void eski_classic_extend_initial_delay(struct esk_classic *group);
 void eski_classic_evict(struct esk_classic *group, struct esk_classic_member *member);
 /* Ends the JOINING phase if no further member is awaited. */
 void eski_classic_advance(struct esk_classic *group);
-
-#endif

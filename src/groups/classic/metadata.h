@@ -3,8 +3,7 @@
  * assignments, the leader first. The bytes, a header followed by the members, are the field
  * `roster` of the entry classic_stored (docs/internals/format-groups.md). Decoded values borrow
  * from the bytes. The functions are pure. */
-#ifndef ESK_GROUPS_CLASSIC_METADATA_H
-#define ESK_GROUPS_CLASSIC_METADATA_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -52,5 +51,3 @@ esk_classic_metadata_protocol(const struct esk_classic_member_metadata *member,
 /* Validates encoded metadata. Returns ESK_ERR_CORRUPT for a wrong length, an exceeded limit, a
  * duplicate id, or a member that does not support the group's protocol. */
 enum esk_err esk_classic_metadata_check(struct esk_slice bytes, struct esk_error *error);
-
-#endif

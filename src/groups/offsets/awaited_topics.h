@@ -5,8 +5,7 @@
  * An offset partition does not know which id a name has. A name therefore stays in the list when
  * the group starts in the new topic, and has no effect from then on. No function blocks or fails.
  */
-#ifndef ESK_GROUPS_OFFSETS_AWAITED_TOPICS_H
-#define ESK_GROUPS_OFFSETS_AWAITED_TOPICS_H
+#pragma once
 
 #include "groups/member_state.h"
 #include "groups/offsets/offsets.h"
@@ -29,5 +28,3 @@ void esk_awaited_topics_set(struct esk_consumer_group_state *group, struct esk_s
 void esk_awaited_topics_snapshot(const struct esk_consumer_group_state *group,
                                  void (*emit)(void *context, struct esk_slice payload),
                                  void *context);
-
-#endif

@@ -2,8 +2,7 @@
 /* A compacted log in memory whose records have the format of Kafka's __consumer_offsets. It holds
  * the newest record of each key, and its last offset always has a record. One event loop owns a
  * log, and no function blocks or fails. */
-#ifndef ESK_GROUPS_OFFSETS_COMMIT_LOG_H
-#define ESK_GROUPS_OFFSETS_COMMIT_LOG_H
+#pragma once
 
 #include "base/map.h"
 #include "groups/offsets/commits.h"
@@ -45,5 +44,3 @@ struct esk_block *esk_commit_log_read(const struct esk_commit_log *log, uint64_t
  * Returns false and changes nothing if there is none. */
 bool esk_commit_log_find_time(const struct esk_commit_log *log, int64_t *time_ms, uint64_t *offset);
 int64_t esk_commit_log_largest_time_ms(const struct esk_commit_log *log);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Holds one group's committed offsets in a sorted array, and encodes changes to it as the field
  * `commits` of the entry offsets_committed (docs/internals/format-groups.md). Not thread-safe. */
-#ifndef ESK_GROUPS_OFFSETS_COMMITS_H
-#define ESK_GROUPS_OFFSETS_COMMITS_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -96,5 +95,3 @@ void esk_commits_encode(const struct esk_committed *changes, size_t count, struc
  * is wrong. */
 enum esk_err esk_commits_decode(struct esk_slice bytes, struct esk_committed **changes,
                                 size_t *count, struct esk_error *error);
-
-#endif

@@ -2,8 +2,7 @@
 /* What a group's coordinator has observed in each of the group's partitions. Notes are neither
  * replicated nor stored, and nothing but reports, rates and the choice of batches depends on them.
  * They belong to the offset partition's event loop. */
-#ifndef ESK_GROUPS_OFFSETS_NOTES_H
-#define ESK_GROUPS_OFFSETS_NOTES_H
+#pragma once
 
 #include "groups/offsets/offsets.h"
 #include "queues/window.h"
@@ -53,5 +52,3 @@ void esk_consumer_group_note_committer(struct esk_consumer_group_state *group, u
  * jumps over out of its rate. */
 void esk_consumer_group_advance(struct esk_consumer_group_state *group,
                                 const struct esk_committed *changes, size_t count);
-
-#endif

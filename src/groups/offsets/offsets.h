@@ -6,8 +6,7 @@
  * A group belongs to the partition that its name hashes to (FNV-1a), and that partition's leader is
  * the group's coordinator. Topics are identified by id, so a recreated topic inherits no offset.
  * The state is owned by one event loop. */
-#ifndef ESK_GROUPS_OFFSETS_OFFSETS_H
-#define ESK_GROUPS_OFFSETS_OFFSETS_H
+#pragma once
 
 #include "base/map.h"
 #include "base/sorted_names.h"
@@ -162,5 +161,3 @@ struct esk_block *esk_offsets_expired_payload(struct esk_slice group,
                                               const struct esk_committed *commits, size_t count);
 
 struct esk_block *esk_offsets_reset_payload(uint64_t topic, const uint64_t *starts, uint32_t count);
-
-#endif

@@ -5,8 +5,7 @@
  * and the metadata is the rest of the window (queues/window.h). The start, or an
  * earlier delayed job (queue_schedules.h), is also the group's ordinary committed offset, so lag
  * queries, seeks and deletions need no special case for share groups. */
-#ifndef ESK_GROUPS_OFFSETS_QUEUE_ROWS_H
-#define ESK_GROUPS_OFFSETS_QUEUE_ROWS_H
+#pragma once
 
 #include "groups/offsets/commits.h"
 #include "queues/window.h"
@@ -62,5 +61,3 @@ struct esk_block *esk_queue_patches_payload(struct esk_slice group, struct esk_s
  * The caller owns the block. */
 struct esk_block *esk_queue_totals_payload(struct esk_slice group, struct esk_slice patches,
                                            struct esk_slice totals);
-
-#endif

@@ -5,8 +5,7 @@
  * Invariant: the group's committed offset is its first unfinished job, whether that is in the
  * window or in the schedule. A partition with a schedule therefore keeps its window's start here.
  */
-#ifndef ESK_GROUPS_OFFSETS_QUEUE_SCHEDULES_H
-#define ESK_GROUPS_OFFSETS_QUEUE_SCHEDULES_H
+#pragma once
 
 #include "groups/offsets/commits.h"
 #include "queues/schedule.h"
@@ -53,5 +52,3 @@ struct esk_block *esk_queue_schedules_payload(struct esk_slice group, struct esk
 void esk_stored_schedules_snapshot(const struct esk_consumer_group_state *group,
                                    void (*emit)(void *context, struct esk_slice payload),
                                    void *context);
-
-#endif

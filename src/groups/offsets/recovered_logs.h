@@ -5,8 +5,7 @@
  * Example: a log has kept offsets 0 to 9, and a group has committed 25. With a gap, the log resumes
  * at 25 + 2^32. Without a gap, it resumes at 10. In both cases the commit is set to the offset at
  * which the log resumes, so that the group receives every new record. */
-#ifndef ESK_GROUPS_OFFSETS_RECOVERED_LOGS_H
-#define ESK_GROUPS_OFFSETS_RECOVERED_LOGS_H
+#pragma once
 
 #include "groups/offsets/commits.h"
 
@@ -37,5 +36,3 @@ void esk_recovered_log_choose_resume(struct esk_recovered_log *log, bool has_gap
 /* Moves a commit that refers to lost records to resume_offset. Returns whether it changed. */
 bool esk_recovered_log_fit_commit(const struct esk_recovered_log *log,
                                   struct esk_committed *commit);
-
-#endif

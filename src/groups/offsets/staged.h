@@ -2,8 +2,7 @@
 /* Transactional offset commits (TxnOffsetCommit) that wait for their transaction to end, in one
  * offset partition. This is replicated state, which only applied entries change. Staged commits are
  * kept separately from the groups, so they survive if their group expires meanwhile. */
-#ifndef ESK_GROUPS_OFFSETS_STAGED_H
-#define ESK_GROUPS_OFFSETS_STAGED_H
+#pragma once
 
 #include "groups/offsets/commits.h"
 #include "model/entries.h"
@@ -61,5 +60,3 @@ struct esk_block *esk_staged_payload(uint64_t producer_id, uint64_t serial, stru
                                      const struct esk_committed *changes, size_t count,
                                      bool is_in_order);
 struct esk_block *esk_staged_marker_payload(const struct esk_marker *marker, int64_t time_ms);
-
-#endif

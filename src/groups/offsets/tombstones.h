@@ -3,8 +3,7 @@
  * partition's state, so that a reader of __consumer_offsets learns of a deletion even if the leader
  * restarts or changes first. A tombstone stays when its group or commit is created again. One event
  * loop owns the tombstones, and no function blocks or fails. */
-#ifndef ESK_GROUPS_OFFSETS_TOMBSTONES_H
-#define ESK_GROUPS_OFFSETS_TOMBSTONES_H
+#pragma once
 
 #include "base/list.h"
 #include "base/map.h"
@@ -39,5 +38,3 @@ void esk_tombstones_each(const struct esk_tombstones *tombstones,
 /* Emits one payload for each tombstone. */
 void esk_tombstones_snapshot(const struct esk_tombstones *tombstones,
                              void (*emit)(void *context, struct esk_slice payload), void *context);
-
-#endif

@@ -13,8 +13,7 @@
  * - A partition is assigned only while no other member has it as assigned or revoking.
  * - A member keeps the partitions that remain in its target throughout a rebalance.
  * - A Kafka Streams process never has the same task twice. */
-#ifndef ESK_GROUPS_SERVER_ASSIGNED_REBALANCE_ROUND_H
-#define ESK_GROUPS_SERVER_ASSIGNED_REBALANCE_ROUND_H
+#pragma once
 
 #include "groups/classic/classic.h"
 #include "groups/edit.h"
@@ -122,5 +121,3 @@ static inline bool esk_member_state_is_reconciled(const struct esk_member_state 
 /* Returns whether a classic group can be converted to a server-assigned group. Its members must be
  * consumers whose assignments have no assignor user data, except with cooperative-sticky. */
 bool esk_server_assigned_can_convert(const struct esk_classic *group);
-
-#endif

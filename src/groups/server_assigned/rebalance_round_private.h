@@ -5,8 +5,7 @@
  * 3. The calling members are reconciled towards the target (reconciliation.c).
  * 4. The differences are encoded as an entry (rebalance_round.c).
  * A short round (short_round.c) has drafts only of its callers, and skips the second stage. */
-#ifndef ESK_GROUPS_SERVER_ASSIGNED_REBALANCE_ROUND_PRIVATE_H
-#define ESK_GROUPS_SERVER_ASSIGNED_REBALANCE_ROUND_PRIVATE_H
+#pragma once
 
 #include "groups/server_assigned/rebalance_round.h"
 
@@ -110,5 +109,3 @@ void eski_spread_active_tasks(struct eski_round_context *work, struct esk_member
 
 /* --- reconciliation.c --- */
 void eski_reconcile(struct eski_round_context *work);
-
-#endif

@@ -2,8 +2,7 @@
 /* A streams member's report of the task state on its disk (TaskOffsets in KIP-1071). A report is a
  * byte string of rows in ascending order, each with a task and the sum of its changelog offsets.
  * Reports only guide the assignor, and are never stored. The functions are pure. */
-#ifndef ESK_GROUPS_SERVER_ASSIGNED_TASK_OFFSETS_H
-#define ESK_GROUPS_SERVER_ASSIGNED_TASK_OFFSETS_H
+#pragma once
 
 #include "groups/partition_set.h"
 
@@ -27,5 +26,3 @@ int64_t esk_task_offsets_find(struct esk_slice report, uint64_t task);
  * `assigned`, because a member need not report a task that it runs. */
 struct esk_slice esk_task_offsets_update(struct esk_slice before, struct esk_slice report,
                                          struct esk_slice assigned, struct esk_arena *arena);
-
-#endif

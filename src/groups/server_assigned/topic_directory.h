@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A snapshot of the topic list for helper threads, which must not read the catalogue. A directory
  * is immutable once it has been filled, so any thread may retain and read it. */
-#ifndef ESK_GROUPS_SERVER_ASSIGNED_TOPIC_DIRECTORY_H
-#define ESK_GROUPS_SERVER_ASSIGNED_TOPIC_DIRECTORY_H
+#pragma once
 
 #include "catalogue/catalogue.h"
 
@@ -42,5 +41,3 @@ void esk_topic_directory_refresh(struct esk_topic_directory **directory,
 struct esk_slice esk_topic_directory_assignment(const struct esk_topic_directory *directory,
                                                 struct esk_slice partition_set,
                                                 struct esk_arena *arena);
-
-#endif

@@ -3,8 +3,7 @@
  * tasks, followed by a row for each topic that it uses. The layout is the same table with the task
  * counts and the required internal topics derived from the existing topics. The functions are pure
  * and may run on any thread. */
-#ifndef ESK_GROUPS_SERVER_ASSIGNED_TOPOLOGY_H
-#define ESK_GROUPS_SERVER_ASSIGNED_TOPOLOGY_H
+#pragma once
 
 #include "groups/member_state.h"
 #include "groups/server_assigned/topic_directory.h"
@@ -56,5 +55,3 @@ void esk_topology_lay_out(struct esk_group_metadata *group_metadata,
 struct esk_slice esk_topology_inputs(struct esk_slice layout, struct esk_slice tasks, uint64_t role,
                                      const struct esk_topic_directory *directory,
                                      struct esk_arena *arena);
-
-#endif

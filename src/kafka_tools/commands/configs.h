@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The settings of topics, for kafka-configs and kafka-topics. */
-#ifndef ESK_KAFKA_TOOLS_COMMANDS_CONFIGS_H
-#define ESK_KAFKA_TOOLS_COMMANDS_CONFIGS_H
+#pragma once
 
 #include "kafka_tools/client.h"
 
@@ -19,5 +18,3 @@ struct esk_config_pair {
 };
 /* Splits NAME=VALUE, and drops the blanks around both parts and the brackets around the value. */
 struct esk_config_pair esk_config_pair(const char *text);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Prints records as Kafka's default formatter does. */
-#ifndef ESK_KAFKA_TOOLS_COMMANDS_FORMATTER_H
-#define ESK_KAFKA_TOOLS_COMMANDS_FORMATTER_H
+#pragma once
 
 #include "model/record_batch.h"
 
@@ -15,5 +14,3 @@ struct esk_formatter {
 struct esk_formatter esk_formatter_read(void); /* Reads the flags and properties. */
 void esk_formatter_print(const struct esk_formatter *formatter, int32_t partition,
                          const struct esk_batch_header *header, struct esk_record *record);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the actions of kafka-consumer-groups share. As in Kafka, an action that the broker refuses
  * for one group prints an error and goes on, and the command still exits with 0. */
-#ifndef ESK_KAFKA_TOOLS_COMMANDS_GROUPS_H
-#define ESK_KAFKA_TOOLS_COMMANDS_GROUPS_H
+#pragma once
 
 #include "kafka_tools/partitions.h"
 
@@ -34,5 +33,3 @@ const char *esk_table_number(int64_t number); /* A negative number is shown as m
 
 void esk_groups_reset_offsets(void);
 void esk_groups_delete_offsets(void);
-
-#endif

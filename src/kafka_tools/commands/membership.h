@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The membership of kafka-console-consumer in a group, with the classic protocol and the range
  * assignor, so that it can share a group with Kafka's own consumers. */
-#ifndef ESK_KAFKA_TOOLS_COMMANDS_MEMBERSHIP_H
-#define ESK_KAFKA_TOOLS_COMMANDS_MEMBERSHIP_H
+#pragma once
 
 #include "kafka_tools/partitions.h"
 
@@ -22,5 +21,3 @@ struct esk_partitions esk_membership_join(struct esk_membership *member);
 /* Returns false if the member must rejoin, also because its topics have changed. */
 bool esk_membership_heartbeat(const struct esk_membership *member);
 void esk_membership_leave(struct esk_membership *member);
-
-#endif

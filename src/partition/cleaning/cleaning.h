@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Retention and compaction of a shard's partitions, which run as passes in the shard's event
  * loop. */
-#ifndef ESK_PARTITION_CLEANING_CLEANING_H
-#define ESK_PARTITION_CLEANING_CLEANING_H
+#pragma once
 
 #include "partition/log/log.h"
 #include "storage/compaction/compaction.h"
@@ -49,5 +48,3 @@ bool eski_segment_is_checkpointed(const struct esk_partition *partition,
                                   const struct eski_segment *segment);
 /* Returns whether the active segment is old enough to be sealed. */
 bool eski_open_segment_is_due(const struct esk_partition *partition);
-
-#endif

@@ -2,8 +2,7 @@
 /* The state of a compaction pass over a shard. compact.c and compact_round.c make the decisions in
  * the shard's loop, and compact_job.c does the I/O on the compaction thread. One job runs at a
  * time, and meanwhile the loop changes nothing that the job uses except `progress`. */
-#ifndef ESK_PARTITION_CLEANING_COMPACT_PRIVATE_H
-#define ESK_PARTITION_CLEANING_COMPACT_PRIVATE_H
+#pragma once
 
 #include "partition/cleaning/pass_private.h"
 #include "storage/compaction/cleaned_history.h"
@@ -117,5 +116,3 @@ void eski_compact_remove_later(struct eski_compaction *compaction, struct eski_c
 bool eski_compact_is_turn_to_report(struct esk_partition *partition);
 /* Returns false if the pass skips the partition because its last compaction failed. */
 bool eski_compact_is_turn_to_work(struct esk_partition *partition);
-
-#endif

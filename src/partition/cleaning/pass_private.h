@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The framework that retention and compaction share for a pass over a shard's partitions. A request
  * that arrives during a pass is served by the next pass. A pass is inside the gate (log/job.h). */
-#ifndef ESK_PARTITION_CLEANING_PASS_PRIVATE_H
-#define ESK_PARTITION_CLEANING_PASS_PRIVATE_H
+#pragma once
 
 #include "partition/cleaning/cleaning.h"
 
@@ -56,5 +55,3 @@ void eski_retention_stop(struct esk_log_shard *shard);
 /* Makes the running pass end soon, without waiting for it. */
 void eski_compaction_stop(struct esk_log_shard *shard);
 void eski_compaction_on_checkpoint(struct esk_partition *partition);
-
-#endif

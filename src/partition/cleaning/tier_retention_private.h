@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Retention decisions for a partition with tiered storage. These functions do not change the
  * partition. */
-#ifndef ESK_PARTITION_CLEANING_TIER_RETENTION_PRIVATE_H
-#define ESK_PARTITION_CLEANING_TIER_RETENTION_PRIVATE_H
+#pragma once
 
 #include "partition/log/tier.h"
 
@@ -21,5 +20,3 @@ uint64_t eski_local_retention_offset(const struct esk_partition *partition);
 static inline bool eski_rest_reaches(uint64_t rest_bytes, int64_t limit_bytes) {
     return limit_bytes >= 0 && rest_bytes >= (uint64_t)limit_bytes;
 }
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Keeps a partition's `active-index` file (storage/index/active_index.h) nearly complete. The
  * functions run in the shard's loop, and do nothing before the start. */
-#ifndef ESK_PARTITION_LOG_ACTIVE_INDEX_H
-#define ESK_PARTITION_LOG_ACTIVE_INDEX_H
+#pragma once
 
 struct esk_partition;
 
@@ -14,5 +13,3 @@ void eski_active_index_follow_direct_writes(struct esk_partition *partition);
 /* Removes the file, because the checkpoint's segment is damaged. The next start then scans that
  * segment, and finds the intact batches between a damaged header and the next index entry. */
 void eski_active_index_discard(struct esk_partition *partition);
-
-#endif

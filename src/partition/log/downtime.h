@@ -2,8 +2,7 @@
 /* A partition's clock in a cluster, where downtime counts only as far as a majority of the nodes
  * confirms it. Downtime is "open" while more of it may still be added to the clock. A mark is a
  * stored clock reading (clock.c). Functions run in the shard's loop or in the recovery thread. */
-#ifndef ESK_PARTITION_LOG_DOWNTIME_H
-#define ESK_PARTITION_LOG_DOWNTIME_H
+#pragma once
 
 #include "model/cluster_time.h"
 #include "model/raft_group_state.h"
@@ -63,5 +62,3 @@ void eski_downtime_set_wall_time(const struct esk_partition *partition,
 /* Returns whether the stored clock reading `mark` is old or no longer agrees with the clocks. */
 bool eski_downtime_mark_is_stale(const struct esk_partition *partition,
                                  const struct esk_raft_group_clock *mark);
-
-#endif

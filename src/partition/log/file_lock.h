@@ -10,8 +10,7 @@
  * Reads need no lock, because they hold their file open, and check afterwards that its segment
  * still exists. Jobs of the shard's writer thread run in order, so they need none among themselves.
  */
-#ifndef ESK_PARTITION_LOG_FILE_LOCK_H
-#define ESK_PARTITION_LOG_FILE_LOCK_H
+#pragma once
 
 #include "base/list.h"
 #include "platform/executor.h"
@@ -67,5 +66,3 @@ bool eski_file_lock_take(struct eski_file_waiter *waiter);
 void eski_file_lock_cancel(struct eski_file_waiter *waiter);
 /* Schedules the `retry` of each waiter. */
 void eski_file_lock_wake(struct esk_partition *partition);
-
-#endif

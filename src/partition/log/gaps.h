@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the offsets that recoveries have skipped. No list of them is stored, because the segments
  * and the manifest show them on every replica. Call the functions in the shard's loop. */
-#ifndef ESK_PARTITION_LOG_GAPS_H
-#define ESK_PARTITION_LOG_GAPS_H
+#pragma once
 
 #include "partition/log/segment_state.h"
 #include "partition/partition.h"
@@ -18,5 +17,3 @@ static inline bool eski_segment_is_gap(const struct eski_segment *segment) {
 
 /* Fills the empty list `gaps`. */
 void eski_gaps_find(const struct esk_partition *partition, struct esk_offset_gaps *gaps);
-
-#endif

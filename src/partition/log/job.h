@@ -10,8 +10,7 @@
  * the second function has returned, the job is inside the gate and retains its partition. Only an
  * operation that also waits for something else, such as a timer or another node, enters the gate by
  * itself. */
-#ifndef ESK_PARTITION_LOG_JOB_H
-#define ESK_PARTITION_LOG_JOB_H
+#pragma once
 
 #include "platform/executor.h"
 
@@ -45,5 +44,3 @@ void eski_job_defer(struct eski_job *job, eski_job_step *done);
 void eski_gate_enter(struct esk_log_shard *shard);
 /* Lets a stop continue, which may begin to close the journal before this function returns. */
 void eski_gate_leave(struct esk_log_shard *shard);
-
-#endif

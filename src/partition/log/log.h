@@ -27,8 +27,7 @@
  *     CHECKPOINTED  the segment is synced and a checkpoint is durable,   flush/segment_writer.c
  *                so the journal no longer needs the entry
  */
-#ifndef ESK_PARTITION_LOG_LOG_H
-#define ESK_PARTITION_LOG_LOG_H
+#pragma once
 
 #include "base/assert.h"
 #include "partition/log/flush/tail_flush.h"
@@ -212,5 +211,3 @@ static inline void eski_shard_advance(struct esk_log_shard *shard) {
 static inline void eski_shard_step_stop(struct esk_log_shard *shard) {
     shard->supervisor->step_stop(shard);
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Names a Raft group in users' terms, for log lines and errors. Call it in the shard's loop. */
-#ifndef ESK_PARTITION_LOG_NAME_H
-#define ESK_PARTITION_LOG_NAME_H
+#pragma once
 
 #include "partition/log/log.h"
 
@@ -31,5 +30,3 @@ static inline const char *eski_node_name(const struct esk_log_shard *shard, uint
                ? shard->options.node_name_of(shard->options.peers_context, node)
                : "";
 }
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The callbacks through which the log, cleaning and replication reach repair (partition/repair),
  * which is a higher layer. They run in the shard's event loop. */
-#ifndef ESK_PARTITION_LOG_REPAIRER_H
-#define ESK_PARTITION_LOG_REPAIRER_H
+#pragma once
 
 #include "partition/partition.h"
 
@@ -27,5 +26,3 @@ static inline bool eski_is_damage(enum esk_err err) {
     return err == ESK_ERR_CORRUPT || err == ESK_ERR_VERSION || err == ESK_ERR_NOT_FOUND ||
            err == ESK_ERR_IO;
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The in-memory state of one segment of a partition's log. */
-#ifndef ESK_PARTITION_LOG_SEGMENT_STATE_H
-#define ESK_PARTITION_LOG_SEGMENT_STATE_H
+#pragma once
 
 #include "base/list.h"
 #include "storage/segment/segment.h"
@@ -54,5 +53,3 @@ struct eski_segment {
     struct esk_segment *file; /* The open file, or NULL. */
     struct esk_link recent;   /* The link in the shard's list of open files. */
 };
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The in-memory state of a shard and its partitions. It belongs to the shard's event loop or,
  * before the start, to the recovery thread. */
-#ifndef ESK_PARTITION_LOG_STATE_H
-#define ESK_PARTITION_LOG_STATE_H
+#pragma once
 
 #include "base/map.h"
 #include "partition/log/downtime.h"
@@ -247,5 +246,3 @@ struct esk_log_shard {
     size_t gate_count; /* The operations inside the gate (job.h), which a stop waits for. */
     struct esk_mail mail;
 };
-
-#endif

@@ -5,8 +5,7 @@
  *   log start       local start      released     remote end      end
  *   |-- object store only --|-- object store and files --|-- files --|
  */
-#ifndef ESK_PARTITION_LOG_TIER_H
-#define ESK_PARTITION_LOG_TIER_H
+#pragma once
 
 #include "partition/log/log.h"
 #include "partition/replicas.h"
@@ -49,5 +48,3 @@ void eski_remote_epochs(const struct esk_partition *partition, const struct esk_
 /* Performs one step of a read from tiered storage. Returns true if the read can continue now. */
 bool eski_read_remote(struct esk_read *read);
 void eski_remote_wake(struct esk_tier_cache_waiters *waiters);
-
-#endif

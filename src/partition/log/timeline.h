@@ -2,8 +2,7 @@
 /* Keeps a partition's timeline (model/timeline.h). Each replica builds its own from the batches
  * that it applies, and saves it in a file. Offsets that it has not seen being applied, as after a
  * snapshot installation or the loss of that file, get the coarser times of their segments. */
-#ifndef ESK_PARTITION_LOG_TIMELINE_H
-#define ESK_PARTITION_LOG_TIMELINE_H
+#pragma once
 
 #include "base/list.h"
 #include "model/timeline.h"
@@ -31,5 +30,3 @@ void eski_timeline_compacted(struct esk_partition *partition, uint64_t end_offse
 void eski_timeline_load(struct esk_partition *partition);
 /* Starts to replace the file if the timeline has changed. */
 void eski_timeline_save(struct esk_partition *partition);
-
-#endif

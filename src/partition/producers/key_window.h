@@ -5,8 +5,7 @@
  *
  * Keys are numbered in the order of their offsets, and leave in that order. The numbers
  * [first, applied_end) are applied, and [applied_end, end) are in flight on the leader. */
-#ifndef ESK_PARTITION_PRODUCERS_KEY_WINDOW_H
-#define ESK_PARTITION_PRODUCERS_KEY_WINDOW_H
+#pragma once
 
 #include "partition/idempotency.h"
 #include "partition/producers/windows.h"
@@ -100,5 +99,3 @@ void eski_keys_begin_snapshot(struct eski_producers *producers);
 bool eski_keys_encode(struct eski_producers *producers, struct esk_buffer *buffer, size_t size);
 enum esk_err eski_keys_decode(struct eski_producers *producers, struct esk_slice part,
                               struct esk_error *error);
-
-#endif

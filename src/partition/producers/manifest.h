@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The manifest of tiered storage is stored, and sent to followers, in the same snapshot as the
  * producer state. */
-#ifndef ESK_PARTITION_PRODUCERS_MANIFEST_H
-#define ESK_PARTITION_PRODUCERS_MANIFEST_H
+#pragma once
 
 #include "partition/producers/windows.h"
 
@@ -13,5 +12,3 @@
 void eski_manifest_encode(const struct eski_producers *producers, struct esk_buffer *buffer);
 enum esk_err eski_manifest_decode(struct eski_producers *producers, struct esk_slice part,
                                   struct esk_error *error);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The replicated state of a mirrored partition, which is stored with its producer state. The
  * source's producer ids may equal local ones, so its producers get no sequences and no serials. */
-#ifndef ESK_PARTITION_PRODUCERS_MIRRORED_STATE_H
-#define ESK_PARTITION_PRODUCERS_MIRRORED_STATE_H
+#pragma once
 
 #include "model/entry.h"
 #include "model/mirrored_state.h"
@@ -42,5 +41,3 @@ enum esk_err eski_mirrored_apply_state(struct eski_producers *producers,
 void eski_mirrored_encode(const struct eski_mirrored *copy, struct esk_buffer *buffer);
 enum esk_err eski_mirrored_decode(struct eski_producers *producers, struct esk_slice part,
                                   struct esk_error *error);
-
-#endif

@@ -8,8 +8,7 @@
  * resets it, so a replay builds the same state whether or not the shard had evicted it.
  *
  * Functions run in the shard's event loop or, before the start, in the recovery thread. */
-#ifndef ESK_PARTITION_PRODUCERS_PRODUCER_STATE_H
-#define ESK_PARTITION_PRODUCERS_PRODUCER_STATE_H
+#pragma once
 
 #include "model/record_batch.h"
 #include "observe/limits.h"
@@ -136,5 +135,3 @@ bool eski_producer_state_encode(struct eski_producers *producers, struct esk_buf
                                 size_t size);
 enum esk_err eski_producer_state_decode(struct eski_producers *producers, struct esk_slice bytes,
                                         struct esk_error *error);
-
-#endif

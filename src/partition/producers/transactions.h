@@ -2,8 +2,7 @@
 /* The open and aborted transactions of a record partition. They are derived from its
  * ESK_ENTRY_IDEMPOTENT_BATCH entries and stored with its producer state, but are never evicted to
  * save memory. */
-#ifndef ESK_PARTITION_PRODUCERS_TRANSACTIONS_H
-#define ESK_PARTITION_PRODUCERS_TRANSACTIONS_H
+#pragma once
 
 #include "model/aborted.h"
 #include "model/participants.h"
@@ -51,5 +50,3 @@ void eski_transactions_encode(const struct eski_transactions *transactions,
                               struct esk_buffer *buffer);
 enum esk_err eski_transactions_decode(struct eski_transactions *transactions,
                                       struct esk_slice bytes, struct esk_error *error);
-
-#endif

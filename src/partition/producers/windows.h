@@ -2,8 +2,7 @@
 /* A partition's producers. A window maps a named producer's most recent sequences in one partition
  * to their offsets. Functions run in the shard's event loop or, before the start, in the recovery
  * thread. */
-#ifndef ESK_PARTITION_PRODUCERS_WINDOWS_H
-#define ESK_PARTITION_PRODUCERS_WINDOWS_H
+#pragma once
 
 #include "base/bytes.h"
 #include "base/map.h"
@@ -212,5 +211,3 @@ bool eski_producers_encode(struct eski_producers *producers, struct esk_buffer *
 /* Loads a snapshot's payload into a partition without producers. */
 enum esk_err eski_producers_decode(struct eski_producers *producers, struct esk_slice payload,
                                    struct esk_error *error);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Recovers a shard's partitions from their files and the journal. All functions block, and run
  * before the shard starts. */
-#ifndef ESK_PARTITION_RECOVERY_RECOVERY_H
-#define ESK_PARTITION_RECOVERY_RECOVERY_H
+#pragma once
 
 #include "model/record_batch.h"
 #include "partition/log/raft/raft.h"
@@ -122,5 +121,3 @@ void eski_direct_write_keep(struct esk_partition *partition, uint64_t bytes, uin
  * no file, except that a partition with is_padded has such files padded instead. */
 enum esk_err eski_direct_write_verify(const struct esk_partition *partition,
                                       struct esk_error *error);
-
-#endif

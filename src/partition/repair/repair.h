@@ -2,8 +2,7 @@
 /* Finds and repairs damaged files of a shard's partitions (docs/reference/failures.md). The shard
  * uses this interface, while the log, cleaning and replication use log/repairer.h. Call all
  * functions in the shard's loop. */
-#ifndef ESK_PARTITION_REPAIR_REPAIR_H
-#define ESK_PARTITION_REPAIR_REPAIR_H
+#pragma once
 
 #include "partition/log/log.h"
 
@@ -14,5 +13,3 @@ void eski_repairs_start(struct esk_log_shard *shard);
 /* Stops repairs when the shard stops or has failed. No new work starts, and running work ends soon.
  * May be called repeatedly. */
 void eski_repairs_stop(struct esk_log_shard *shard);
-
-#endif

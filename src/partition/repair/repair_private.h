@@ -4,8 +4,7 @@
  * new revision (rewrite.c), or from memory (snapshot.c). Intact batches come from repair reads
  * (repair_read.c), which other replicas answer (serve.c). Only jobs run outside the shard's
  * loop. */
-#ifndef ESK_PARTITION_REPAIR_REPAIR_PRIVATE_H
-#define ESK_PARTITION_REPAIR_REPAIR_PRIVATE_H
+#pragma once
 
 #include "partition/cleaning/pass_private.h"
 #include "partition/log/read/segment_read_private.h"
@@ -204,5 +203,3 @@ void eski_scrub_stop(struct esk_log_shard *shard);
 /* Reports the outcome of the attempt that eski_damage_await requested. */
 void eski_scrub_record_outcome(struct esk_log_shard *shard, const struct eski_damage *damage,
                                enum eski_repair_outcome outcome);
-
-#endif

@@ -10,8 +10,7 @@
  * lost.
  *
  * All functions run in the loop of the flow's shard. */
-#ifndef ESK_PARTITION_REPLICATION_FLOW_PRIVATE_H
-#define ESK_PARTITION_REPLICATION_FLOW_PRIVATE_H
+#pragma once
 
 #include "partition/replication/link_window.h"
 #include "partition/replication/replication.h"
@@ -51,5 +50,3 @@ struct eski_link_window eski_flow_window(const struct eski_flow *flow);
 bool eski_flow_begin_piece(struct eski_flow *flow, uint64_t bytes, uint64_t end);
 /* Records that the pieces up to `end` (inclusive) are written. See link_window.h for is_paced. */
 void eski_flow_acknowledge(struct eski_flow *flow, uint64_t end, bool is_paced);
-
-#endif

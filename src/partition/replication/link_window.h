@@ -7,8 +7,7 @@
  * the goal: if it took 90 ms with 900 kB in flight, and the goal is 45 ms, that is 450 kB. The
  * window follows the best piece of each round trip, so that one slow partition does not shrink it.
  * The functions are pure. */
-#ifndef ESK_PARTITION_REPLICATION_LINK_WINDOW_H
-#define ESK_PARTITION_REPLICATION_LINK_WINDOW_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -43,5 +42,3 @@ uint64_t eski_link_window_piece_bytes(const struct eski_link_window *window);
 /* Records that a piece is written. is_paced is false if no client's latency needs protection. */
 void eski_link_window_record(struct eski_link_window *window, const struct eski_piece *piece,
                              uint64_t now_ns, bool is_paced);
-
-#endif

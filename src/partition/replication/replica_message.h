@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Encodes the messages between a partition's replicas (docs/internals/protocol-peers.md).
  * The functions are pure. */
-#ifndef ESK_PARTITION_REPLICATION_REPLICA_MESSAGE_H
-#define ESK_PARTITION_REPLICATION_REPLICA_MESSAGE_H
+#pragma once
 
 #include "base/memory.h"
 #include "consensus/consensus.h"
@@ -126,5 +125,3 @@ bool eski_snapshot_description_read(struct esk_slice bytes,
                                     struct eski_partition_snapshot *snapshot);
 /* Returns the total size of the batches that follow the description. */
 uint64_t eski_snapshot_batch_bytes(const struct eski_partition_snapshot *snapshot);
-
-#endif

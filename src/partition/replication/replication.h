@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The replication calls that a shard uses to start and stop. partition/replicas.h has the rest. */
-#ifndef ESK_PARTITION_REPLICATION_REPLICATION_H
-#define ESK_PARTITION_REPLICATION_REPLICATION_H
+#pragma once
 
 #include "partition/log/raft/raft.h"
 
@@ -16,5 +15,3 @@ void eski_replication_bootstrap(struct esk_partition *partition, bool campaigns_
 void eski_replication_end(struct esk_partition *partition);
 /* Ends replication for a stopping shard, which then sends and accepts no more messages. */
 void eski_replication_stop(struct esk_log_shard *shard);
-
-#endif

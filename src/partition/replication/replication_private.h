@@ -3,8 +3,7 @@
  * functions run at the end of an event loop iteration in which the partition was marked ready. The
  * tick functions run from a timer while the replica is awake, and return false if they need no
  * further ticks. A caller that passes a partition must hold a reference to it. */
-#ifndef ESK_PARTITION_REPLICATION_REPLICATION_PRIVATE_H
-#define ESK_PARTITION_REPLICATION_REPLICATION_PRIVATE_H
+#pragma once
 
 #include "partition/replication/replica_message.h"
 #include "partition/replication/replication.h"
@@ -231,5 +230,3 @@ bool eski_trimmed_records_follow(const struct esk_partition *partition, uint64_t
  * releases uploaded segments. If the follower has no room for the batches before that entry, it
  * needs a snapshot that replaces its files. */
 bool eski_follower_may_lack_release(const struct esk_partition *partition, uint64_t index);
-
-#endif

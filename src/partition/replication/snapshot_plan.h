@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Chooses the segments of a snapshot, so that a follower gets only what it lacks where that is
  * safe. The functions run in the leader's loop. */
-#ifndef ESK_PARTITION_REPLICATION_SNAPSHOT_PLAN_H
-#define ESK_PARTITION_REPLICATION_SNAPSHOT_PLAN_H
+#pragma once
 
 #include "partition/replication/replication_private.h"
 
@@ -32,5 +31,3 @@ void eski_snapshot_plan_rest(uint64_t offset, uint64_t position,
 static inline uint64_t eski_limit_after(uint64_t limit_bytes, uint64_t bytes) {
     return limit_bytes > bytes ? limit_bytes - bytes : 1;
 }
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Requests a snapshot's bytes from the leader, as fast as the link's window and the replication
  * throttle allow, and collects them in order. All functions run in the shard's loop. */
-#ifndef ESK_PARTITION_REPLICATION_SNAPSHOT_PULLER_PRIVATE_H
-#define ESK_PARTITION_REPLICATION_SNAPSHOT_PULLER_PRIVATE_H
+#pragma once
 
 #include "partition/replication/flow_private.h"
 #include "partition/replication/replication_private.h"
@@ -50,5 +49,3 @@ void eski_puller_advance(struct eski_snapshot_puller *puller, uint64_t bytes);
 void eski_puller_finish(struct eski_snapshot_puller *puller);
 /* Ends all requests. May be called repeatedly. The owner frees `arrived`. */
 void eski_puller_stop(struct eski_snapshot_puller *puller);
-
-#endif

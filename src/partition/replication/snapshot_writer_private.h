@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes a received snapshot to a follower's files, and then loads it into the partition. */
-#ifndef ESK_PARTITION_REPLICATION_SNAPSHOT_WRITER_PRIVATE_H
-#define ESK_PARTITION_REPLICATION_SNAPSHOT_WRITER_PRIVATE_H
+#pragma once
 
 #include "model/batch_cursor.h"
 #include "partition/replication/replication_private.h"
@@ -82,5 +81,3 @@ bool eski_own_records_collect(struct eski_snapshot_writer *writer,
 enum esk_err eski_own_records_set_aside(struct eski_snapshot_writer *writer,
                                         struct esk_error *error);
 void eski_own_records_fini(struct eski_snapshot_writer *writer);
-
-#endif

@@ -2,8 +2,7 @@
 /* A running search is a series of steps in the shard's loop. Each step starts a read, starts work
  * in a helper, or completes the search. Segments may be deleted or rewritten between steps, so each
  * step finds its position by offset. */
-#ifndef ESK_PARTITION_SEARCH_JOB_PRIVATE_H
-#define ESK_PARTITION_SEARCH_JOB_PRIVATE_H
+#pragma once
 
 #include "partition/log/log.h"
 #include "partition/search.h"
@@ -50,5 +49,3 @@ bool eski_read_walk_next(struct eski_read_walk *walk, const struct esk_read *rea
 void eski_search_by_time(struct esk_partition *partition, struct esk_search *search);
 void eski_search_local_start(struct esk_partition *partition, struct esk_search *search);
 void eski_search_by_epoch(struct esk_partition *partition, struct esk_search *search);
-
-#endif

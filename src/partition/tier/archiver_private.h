@@ -4,8 +4,7 @@
  * stopped, and an archiver's state can be lost at any time. An archiver does not retain its
  * partition during object store requests, so the partition may be removed or lose leadership
  * meanwhile. */
-#ifndef ESK_PARTITION_TIER_ARCHIVER_PRIVATE_H
-#define ESK_PARTITION_TIER_ARCHIVER_PRIVATE_H
+#pragma once
 
 #include "partition/log/tier.h"
 
@@ -103,5 +102,3 @@ bool eski_archiver_must_check_store(const struct eski_archiver *archiver);
 
 /* Frees the first `count` pending uploads. */
 void eski_pending_uploads_drop(struct eski_archiver *archiver, size_t count);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Represents an Avro schema as a graph. References by name become pointers, so the graph may have
  * cycles. */
-#ifndef ESK_SCHEMA_AVRO_AVRO_PRIVATE_H
-#define ESK_SCHEMA_AVRO_AVRO_PRIVATE_H
+#pragma once
 
 #include "base/map.h"
 #include "schema/schema_private.h"
@@ -89,5 +88,3 @@ size_t eski_avro_last_part(struct esk_slice full_name);
  * parsed. */
 enum esk_err eski_avro_check_defaults(const struct eski_avro_schema *schema,
                                       struct esk_error *error);
-
-#endif

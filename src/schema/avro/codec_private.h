@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The parts of the Avro record codec. The conventions are those of schema/codec_private.h. */
-#ifndef ESK_SCHEMA_AVRO_CODEC_PRIVATE_H
-#define ESK_SCHEMA_AVRO_CODEC_PRIVATE_H
+#pragma once
 
 #include "schema/avro/avro_private.h"
 #include "schema/codec_private.h"
@@ -53,5 +52,3 @@ bool eski_avro_append_decimal(struct eski_conversion *conversion, const struct e
 /* Appends the JSON of the value at the start of `bytes` (decode.c). */
 bool eski_avro_decode_value(struct eski_conversion *conversion, const struct eski_avro *type,
                             struct esk_slice bytes);
-
-#endif

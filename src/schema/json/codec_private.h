@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The parts of the JSON Schema validator. A schema is compiled to a graph with one node for each
  * subschema. The conventions are those of schema/codec_private.h. */
-#ifndef ESK_SCHEMA_JSON_CODEC_PRIVATE_H
-#define ESK_SCHEMA_JSON_CODEC_PRIVATE_H
+#pragma once
 
 #include "schema/codec_private.h"
 #include "schema/json/schema_private.h"
@@ -115,5 +114,3 @@ void eski_json_patterns_destroy(struct eski_json_pattern *first);
 /* Returns whether the pattern occurs in the text. Only a failure that aborts is reported. */
 bool eski_json_pattern_matches(struct eski_conversion *conversion,
                                const struct eski_json_pattern *pattern, struct esk_slice text);
-
-#endif

@@ -3,8 +3,7 @@
  * every value that the older schema accepts. Each side of a comparison is a list of subschemas that
  * all apply to one value. Flattening a list adds the targets of references and the members of
  * allOf. */
-#ifndef ESK_SCHEMA_JSON_COMPARE_PRIVATE_H
-#define ESK_SCHEMA_JSON_COMPARE_PRIVATE_H
+#pragma once
 
 #include "schema/json/schema_private.h"
 
@@ -196,5 +195,3 @@ enum esk_err eski_json_check_unchanged(const struct eski_json_check *check,
 enum esk_err eski_json_check_values(struct eski_json_check *check);
 enum esk_err eski_json_check_arrays(struct eski_json_check *check);
 enum esk_err eski_json_check_objects(struct eski_json_check *check);
-
-#endif

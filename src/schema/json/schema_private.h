@@ -2,8 +2,7 @@
 /* Represents a JSON Schema with its referenced documents and the target of each reference. A struct
  * esk_json_value is copied freely, so a JSON object is identified by its position in the parsed
  * document. */
-#ifndef ESK_SCHEMA_JSON_SCHEMA_PRIVATE_H
-#define ESK_SCHEMA_JSON_SCHEMA_PRIVATE_H
+#pragma once
 
 #include "base/map.h"
 #include "schema/schema_private.h"
@@ -128,5 +127,3 @@ struct esk_slice eski_uri_resolve(uint8_t bytes[ESKI_URI_ROOM], struct esk_slice
 /* These return the part before the '#' and the part after it. */
 struct esk_slice eski_uri_document(struct esk_slice uri);
 struct esk_slice eski_uri_fragment(struct esk_slice uri);
-
-#endif

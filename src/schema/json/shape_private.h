@@ -2,8 +2,7 @@
 /* JSON Schemas as the compatibility rules of Confluent's registry see them. Each schema has one
  * kind, and a schema with keywords of several kinds is the allOf of its parts. For example,
  * {"type": ["string", "null"], "enum": ["a", null]} is allOf(enum, anyOf(string, null)). */
-#ifndef ESK_SCHEMA_JSON_SHAPE_PRIVATE_H
-#define ESK_SCHEMA_JSON_SHAPE_PRIVATE_H
+#pragma once
 
 #include "schema/json/schema_private.h"
 
@@ -49,5 +48,3 @@ void eski_shapes_fini(struct eski_shapes *shapes);
 /* Returns the shape of a subschema, after following its references. It lives as long as the
  * schema. */
 struct eski_shape *eski_shape_of(struct eski_shapes *shapes, const struct esk_json_value *value);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Declares the functions that build the model of .proto files, for the parsers and the passes that
  * follow them. */
-#ifndef ESK_SCHEMA_PROTOBUF_BUILD_PRIVATE_H
-#define ESK_SCHEMA_PROTOBUF_BUILD_PRIVATE_H
+#pragma once
 
 #include "schema/protobuf/protobuf_private.h"
 
@@ -133,5 +132,3 @@ void eski_proto_write_shifted(const struct eski_proto_message *scope, struct esk
 const struct eski_proto_field *eski_proto_extension_called(const struct eski_proto_set *set,
                                                            const struct eski_proto_message *scope,
                                                            struct esk_slice name);
-
-#endif

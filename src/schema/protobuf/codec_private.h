@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The parts of the Protobuf record codec. The conventions are those of schema/codec_private.h. */
-#ifndef ESK_SCHEMA_PROTOBUF_CODEC_PRIVATE_H
-#define ESK_SCHEMA_PROTOBUF_CODEC_PRIVATE_H
+#pragma once
 
 #include "schema/codec_private.h"
 #include "schema/protobuf/build_private.h"
@@ -104,5 +103,3 @@ bool eski_proto_scan_init(struct eski_proto_scan *scan, struct eski_conversion *
 void eski_proto_scan_fini(struct eski_proto_scan *scan);
 /* Reads a varint or a fixed-size number. */
 uint64_t eski_proto_read_bits(struct esk_reader *reader, enum eski_proto_wire wire);
-
-#endif

@@ -3,8 +3,7 @@
  * has the fields of an options message, such as FieldOptions, in protobuf's wire format. The
  * conversion needs the option's definition. Without it, a text's option is carried through a
  * descriptor as an UninterpretedOption, and a descriptor's option stays encoded. */
-#ifndef ESK_SCHEMA_PROTOBUF_OPTIONS_PRIVATE_H
-#define ESK_SCHEMA_PROTOBUF_OPTIONS_PRIVATE_H
+#pragma once
 
 #include "schema/protobuf/codec_private.h"
 #include "schema/protobuf/tokens_private.h"
@@ -81,5 +80,3 @@ void eski_proto_print_field_name(struct esk_buffer *out, const struct eski_proto
 /* Works like eski_proto_quote, but leaves UTF-8 as it is. Java's parser takes each escaped byte for
  * a character, so it would print another string. */
 void eski_proto_quote_text(struct esk_buffer *out, struct esk_slice text);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The in-memory model of .proto files, which is the same for text and for descriptors: messages,
  * fields, enums, services, options and reserved ranges. A set is a file with its imports. */
-#ifndef ESK_SCHEMA_PROTOBUF_PROTOBUF_PRIVATE_H
-#define ESK_SCHEMA_PROTOBUF_PROTOBUF_PRIVATE_H
+#pragma once
 
 #include "base/map.h"
 #include "schema/schema_private.h"
@@ -206,5 +205,3 @@ const struct eski_proto_field *eski_proto_extension(const struct eski_proto_set 
                                                     struct esk_slice full_name, uint32_t number);
 /* Appends the canonical form of one file. */
 void eski_proto_write(const struct eski_proto_file *file, struct esk_buffer *out);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The tokenizer for .proto files. After each reading function, the current token is the first token
  * that the function did not consume. */
-#ifndef ESK_SCHEMA_PROTOBUF_TOKENS_PRIVATE_H
-#define ESK_SCHEMA_PROTOBUF_TOKENS_PRIVATE_H
+#pragma once
 
 #include "schema/protobuf/build_private.h"
 
@@ -56,5 +55,3 @@ enum esk_err eski_token_take_options(struct eski_proto_parser *parser,
  * one string for each. Only the last value stays, and the field's type decides on its quotes. */
 enum esk_err eski_proto_unify_pseudo_options(struct eski_proto_file *file,
                                              struct eski_proto_field *field);
-
-#endif

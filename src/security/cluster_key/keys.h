@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The file of --cluster-key: one or two lines of 64 hex digits. A node connects with the first key
  * and accepts both. */
-#ifndef ESK_SECURITY_CLUSTER_KEY_KEYS_H
-#define ESK_SECURITY_CLUSTER_KEY_KEYS_H
+#pragma once
 
 #include "base/bytes.h"
 #include "base/error.h"
@@ -24,5 +23,3 @@ struct esk_cluster_keys {
  * contents. */
 enum esk_err esk_cluster_keys_parse(struct esk_slice text, struct esk_cluster_keys *keys,
                                     struct esk_error *error);
-
-#endif

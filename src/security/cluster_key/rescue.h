@@ -7,8 +7,7 @@
  * label. That token works on one node and for a minute too, but for any number of requests.
  *
  * Any thread may call these functions. */
-#ifndef ESK_SECURITY_CLUSTER_KEY_RESCUE_H
-#define ESK_SECURITY_CLUSTER_KEY_RESCUE_H
+#pragma once
 
 #include "security/cluster_key/keys.h"
 
@@ -42,5 +41,3 @@ void esk_cluster_token_make(const struct esk_cluster_key *key, struct esk_slice 
 bool esk_cluster_token_has_shape(struct esk_slice secret);
 bool esk_cluster_token_is_valid(const struct esk_rescue *rescue, struct esk_slice token,
                                 uint64_t now_s);
-
-#endif

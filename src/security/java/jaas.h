@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads the users of Kafka's PlainLoginModule, or a client's login, from a JAAS configuration. */
-#ifndef ESK_SECURITY_JAVA_JAAS_H
-#define ESK_SECURITY_JAVA_JAAS_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -18,5 +17,3 @@ enum esk_err esk_jaas_read_options(const char *text, const char *section,
 /* Returns the JAAS file that a JVM's options, such as those of KAFKA_OPTS, name, or NULL. */
 const char *esk_jaas_file_named(struct esk_arena *arena, const char *java_options);
 void esk_jaas_add_user(struct esk_buffer *users, const char *name, const char *password);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads the format of java.util.Properties. Like Kafka, it drops the blanks around a value. All
  * results are in the arena, and all errors are ESK_ERR_INVALID. */
-#ifndef ESK_SECURITY_JAVA_PROPERTIES_H
-#define ESK_SECURITY_JAVA_PROPERTIES_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -26,5 +25,3 @@ enum esk_err esk_properties_load(struct esk_arena *arena, const char *path,
 char *esk_property_decode(struct esk_arena *arena, const char *text);
 /* Appends a name or a value, with the escapes that it needs. */
 void esk_property_encode(struct esk_buffer *out, const char *text);
-
-#endif

@@ -2,8 +2,7 @@
 /* What a protocol server counts in the account of a connection's client (broker/report/clients/
  * table.h). The client is the one that description.h last described. These functions run in the
  * connection's loop, also after the connection has closed. */
-#ifndef ESK_SERVER_CONNECTION_ACCOUNT_H
-#define ESK_SERVER_CONNECTION_ACCOUNT_H
+#pragma once
 
 #include "broker/report/clients/table.h"
 
@@ -24,5 +23,3 @@ void esk_connection_count_error(struct esk_connection *connection,
 /* Fills in an error of the broker's own kinds. The caller adds the topic and the group. */
 struct esk_clients_error esk_clients_error_of(enum esk_err err, const char *operation,
                                               const char *text);
-
-#endif

@@ -2,8 +2,7 @@
 /* Counts the connections of each client address, for protocol servers that limit them. All shards
  * share one table. Its lock is taken only when a connection opens or closes, never for a
  * request. */
-#ifndef ESK_SERVER_CONNECTION_ADDRESSES_H
-#define ESK_SERVER_CONNECTION_ADDRESSES_H
+#pragma once
 
 #include "server/connection/connection.h"
 
@@ -21,5 +20,3 @@ void esk_addresses_destroy(struct esk_addresses *addresses);
 bool esk_addresses_enter(struct esk_addresses *addresses, const struct esk_peer *peer);
 /* Stops counting a connection that esk_addresses_enter accepted. Any thread may call it. */
 void esk_addresses_leave(struct esk_addresses *addresses, const struct esk_peer *peer);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a client's certificate says about the user of a connection. */
-#ifndef ESK_SERVER_CONNECTION_CLIENT_CERTIFICATE_H
-#define ESK_SERVER_CONNECTION_CLIENT_CERTIFICATE_H
+#pragma once
 
 #include "security/certificates.h"
 
@@ -14,5 +13,3 @@ esk_connection_certificate(const struct esk_connection *connection);
 /* Makes the connection end with the TLS alert access_denied, for a protocol that has no response
  * for a refused certificate. Does nothing without TLS. */
 void esk_connection_deny_certificate(struct esk_connection *connection);
-
-#endif

@@ -10,8 +10,7 @@
  *
  * After `closed`, nothing can be sent. A protocol server with work in flight takes a reference
  * (esk_connection_retain), which keeps the struct allocated until the last release. */
-#ifndef ESK_SERVER_CONNECTION_CONNECTION_H
-#define ESK_SERVER_CONNECTION_CONNECTION_H
+#pragma once
 
 #include "base/list.h"
 #include "base/memory.h"
@@ -202,5 +201,3 @@ bool esk_connection_stopping(const struct esk_connection *connection);
 
 void esk_connection_retain(struct esk_connection *connection);
 void esk_connection_release(struct esk_connection *connection);
-
-#endif

@@ -3,8 +3,7 @@
  * edge-triggered. An event or a call by a protocol server puts the connection on the shard's ready
  * list. The list is processed until the iteration's time is used up; the shard then mails itself to
  * continue. */
-#ifndef ESK_SERVER_CONNECTION_PRIVATE_H
-#define ESK_SERVER_CONNECTION_PRIVATE_H
+#pragma once
 
 #include "server/connection/state_private.h"
 
@@ -116,5 +115,3 @@ ssize_t eski_socket_write_file(struct esk_connection *connection,
                                const struct esk_file_bytes *bytes, size_t size);
 /* Shuts down the sending side. Returns 0, or -1 with errno (EAGAIN if the socket is full). */
 int eski_socket_finish(struct esk_connection *connection);
-
-#endif

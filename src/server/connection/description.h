@@ -2,8 +2,7 @@
 /* What a protocol server tells the connection layer about a client, for the list of connections.
  * These functions run in the connection's loop. They copy a text only when it has changed, and
  * shorten a very long one. */
-#ifndef ESK_SERVER_CONNECTION_DESCRIPTION_H
-#define ESK_SERVER_CONNECTION_DESCRIPTION_H
+#pragma once
 
 #include "base/bytes.h"
 
@@ -21,5 +20,3 @@ bool esk_connection_change_login(struct esk_connection *connection, uint64_t id)
 void esk_connection_set_client_id(struct esk_connection *connection, struct esk_slice id);
 /* Sets the client's software, such as "librdkafka/2.3.0". */
 void esk_connection_set_software(struct esk_connection *connection, struct esk_slice software);
-
-#endif

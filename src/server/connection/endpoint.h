@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Resolves and binds addresses in the forms that server.h describes, for client listeners and for
  * connections between nodes. Resolving a host name blocks. */
-#ifndef ESK_SERVER_CONNECTION_ENDPOINT_H
-#define ESK_SERVER_CONNECTION_ENDPOINT_H
+#pragma once
 
 #include "server/connection/server.h"
 
@@ -23,5 +22,3 @@ struct esk_sockets {
 enum esk_err esk_endpoint_listen(const char *where, struct esk_server_addresses *addresses,
                                  struct esk_sockets *sockets, struct esk_error *error);
 void esk_sockets_close(struct esk_sockets *sockets);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A listener as the protocol servers see it: the settings that apply to every connection that it
  * accepts. They never change, so any thread may read them. */
-#ifndef ESK_SERVER_CONNECTION_LISTENER_H
-#define ESK_SERVER_CONNECTION_LISTENER_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -43,5 +42,3 @@ struct esk_listener {
 
 /* Returns the listener that accepted the connection. It outlives the connection. */
 const struct esk_listener *esk_connection_listener(const struct esk_connection *connection);
-
-#endif

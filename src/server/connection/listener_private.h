@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Listening sockets. Shard 0 owns all of them. */
-#ifndef ESK_SERVER_CONNECTION_LISTENER_PRIVATE_H
-#define ESK_SERVER_CONNECTION_LISTENER_PRIVATE_H
+#pragma once
 
 #include "server/connection/connection_private.h"
 #include "server/connection/endpoint.h"
@@ -26,5 +25,3 @@ void eski_listener_resume_all(struct esk_server *server);
 void eski_listener_close_all(struct esk_server *server);
 /* Records that a client socket was closed, and resumes paused listeners. Any loop may call it. */
 void eski_listener_descriptor_freed(struct esk_server *server);
-
-#endif

@@ -2,8 +2,7 @@
 /* Counts a connection's traffic and estimates its recent rates, without a timer. Time is divided
  * into periods from the connection's start. A rate is the average over the previous period and the
  * part of the current period that has passed. */
-#ifndef ESK_SERVER_CONNECTION_METER_PRIVATE_H
-#define ESK_SERVER_CONNECTION_METER_PRIVATE_H
+#pragma once
 
 #include "broker/report/connections.h"
 
@@ -24,5 +23,3 @@ void eski_meter_add(struct eski_meter *meter, enum esk_traffic traffic, uint64_t
                     uint64_t now_ns);
 /* Fills the row's times, totals and rates. */
 void eski_meter_read(struct eski_meter *meter, uint64_t now_ns, struct esk_connection_row *row);
-
-#endif

@@ -2,8 +2,7 @@
 /* Recognises the header of the PROXY protocol, which a load balancer may send before a client's
  * bytes. No listener accepts it, and without its name the refusal would look like a client's fault.
  */
-#ifndef ESK_SERVER_CONNECTION_PROXY_HEADER_H
-#define ESK_SERVER_CONNECTION_PROXY_HEADER_H
+#pragma once
 
 #include "server/connection/connection.h"
 
@@ -13,5 +12,3 @@ bool esk_is_proxy_header(struct esk_slice head);
 /* If a connection's first bytes are such a header, logs that and counts it in the client's account.
  * The caller still refuses the bytes. Runs in the connection's loop. */
 void esk_connection_report_proxy_header(struct esk_connection *connection, struct esk_slice head);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Resolves host names without ever blocking its caller. Any thread may use it. */
-#ifndef ESK_SERVER_CONNECTION_RESOLVER_H
-#define ESK_SERVER_CONNECTION_RESOLVER_H
+#pragma once
 
 #include "base/error.h"
 
@@ -36,5 +35,3 @@ void esk_resolver_release(struct esk_resolver *resolver);
  * address is returned at once. */
 bool esk_resolver_poll(struct esk_resolver *resolver, const char *address, uint64_t *lookup_id,
                        bool takes_stale, struct esk_host_addresses *found);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Limits how many requests of one kind run at the same time in one loop. The other requests wait
  * without blocking the loop, and get their permits in order of arrival. */
-#ifndef ESK_SERVER_CONNECTION_SEMAPHORE_H
-#define ESK_SERVER_CONNECTION_SEMAPHORE_H
+#pragma once
 
 #include "base/list.h"
 #include "platform/executor.h"
@@ -28,5 +27,3 @@ bool esk_semaphore_acquire(struct esk_semaphore *semaphore, struct esk_permit *p
 bool esk_permit_cancel(struct esk_permit *permit);
 /* Releases a granted permit. Does nothing for a zeroed or already released permit. */
 void esk_permit_release(struct esk_permit *permit);
-
-#endif

@@ -4,8 +4,7 @@
  *
  * Life cycle: create, listen once for each listener, stop. Call these functions from the
  * main thread while the loops run. Each may block. */
-#ifndef ESK_SERVER_CONNECTION_SERVER_H
-#define ESK_SERVER_CONNECTION_SERVER_H
+#pragma once
 
 #include "broker/broker.h"
 #include "server/connection/listener.h"
@@ -81,5 +80,3 @@ void esk_server_replace_certificates(struct esk_server *server, const struct esk
  * the server. It waits without a time limit for requests that are still in the broker, so the
  * broker must still be running. */
 void esk_server_stop(struct esk_server *server);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The state of the connection layer: the server, its shards and their connections.
  * connection_private.h describes how they are processed. */
-#ifndef ESK_SERVER_CONNECTION_STATE_PRIVATE_H
-#define ESK_SERVER_CONNECTION_STATE_PRIVATE_H
+#pragma once
 
 #include "base/list.h"
 #include "broker/report/clients/table.h"
@@ -199,5 +198,3 @@ struct esk_connection {
     size_t output_bytes_max;
     struct eski_slice slices_inline[ESKI_SLICES_INLINE];
 };
-
-#endif

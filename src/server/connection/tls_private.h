@@ -2,8 +2,7 @@
 /* The TLS state of one connection, on GnuTLS. Each handshake step runs on a helper thread, because
  * a signature can take several milliseconds; the helper owns the session during the step. After the
  * handshake, only the connection's loop uses the session. */
-#ifndef ESK_SERVER_CONNECTION_TLS_PRIVATE_H
-#define ESK_SERVER_CONNECTION_TLS_PRIVATE_H
+#pragma once
 
 #include "server/connection/connection_private.h"
 
@@ -77,5 +76,3 @@ ssize_t eski_tls_read(struct esk_connection *connection, void *bytes, size_t siz
 ssize_t eski_tls_write(struct esk_connection *connection, const struct iovec *pieces, int count);
 /* Sends the close_notify alert. Returns 0, or -1 with errno (EAGAIN if the socket is full). */
 int eski_tls_close_notify(struct esk_connection *connection);
-
-#endif

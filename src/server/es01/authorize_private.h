@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Asks the authorizer for what each opcode needs (definitions/needs.toml). The functions run in the
  * client's loop. */
-#ifndef ESK_SERVER_ES01_AUTHORIZE_PRIVATE_H
-#define ESK_SERVER_ES01_AUTHORIZE_PRIVATE_H
+#pragma once
 
 #include "broker/access/needs.h"
 
@@ -17,5 +16,3 @@ struct esk_group_access eski_es01_group_access(struct eski_es01_client *client, 
                                                struct esk_slice group, struct esk_error *error);
 /* Writes the audit line for a request that failed with ESK_ERR_FORBIDDEN. */
 void eski_es01_audit_refusal(struct eski_es01_client *client, uint8_t opcode);
-
-#endif

@@ -4,8 +4,7 @@
  *
  * The main thread creates the server, passes esk_es01_server to esk_server_listen, and destroys the
  * server after esk_server_stop. */
-#ifndef ESK_SERVER_ES01_ES01_H
-#define ESK_SERVER_ES01_ES01_H
+#pragma once
 
 #include "broker/broker.h"
 #include "observe/exposition.h"
@@ -32,5 +31,3 @@ void esk_es01_destroy(struct esk_es01 *es01);
 struct esk_protocol_server *esk_es01_server(struct esk_es01 *es01);
 /* Returns one shard's ES01 metrics, borrowed. */
 const struct esk_metrics *esk_es01_metrics(const struct esk_es01 *es01, uint32_t shard);
-
-#endif

@@ -9,8 +9,7 @@
  *
  * All state belongs to the connection's loop, except that the helper thread owns a request from
  * when it is mailed there until it is mailed back. */
-#ifndef ESK_SERVER_ES01_PRIVATE_H
-#define ESK_SERVER_ES01_PRIVATE_H
+#pragma once
 
 #include "server/es01/authorize_private.h"
 #include "server/es01/state_private.h"
@@ -201,5 +200,3 @@ uint8_t *eski_es01_encode(struct eski_es01_request *request, uint8_t *at, uint8_
 void eski_es01_write_borrowed_records(struct eski_es01_request *request, struct esk_block *block);
 /* Walks all records of the consume to compute the response's header and size. */
 enum esk_err eski_es01_measure(struct eski_es01_request *request, struct esk_error *error);
-
-#endif

@@ -2,8 +2,7 @@
 /* Queries are the requests that carry no records. query.c parses and validates all of them. A
  * function for each opcode then starts the broker's operation, writes the reply to request->text
  * and ends the query. */
-#ifndef ESK_SERVER_ES01_QUERY_PRIVATE_H
-#define ESK_SERVER_ES01_QUERY_PRIVATE_H
+#pragma once
 
 #include "broker/groups/commit_batch.h"
 #include "broker/groups/commits.h"
@@ -64,5 +63,3 @@ void eski_es01_offsets(struct eski_es01_query *query);
 void eski_es01_join(struct eski_es01_query *query);
 void eski_es01_heartbeat(struct eski_es01_query *query);
 void eski_es01_leave(struct eski_es01_query *query);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The state of the ES01 server: shards, clients, requests and merges. es01_private.h explains these
  * terms. */
-#ifndef ESK_SERVER_ES01_STATE_PRIVATE_H
-#define ESK_SERVER_ES01_STATE_PRIVATE_H
+#pragma once
 
 #include "base/list.h"
 #include "broker/access/refusals.h"
@@ -207,5 +206,3 @@ struct esk_es01 {
     struct esk_addresses *addresses;
     struct eski_es01_shard *shards;
 };
-
-#endif

@@ -8,8 +8,7 @@
  *
  * Life cycle, in the client's loop: create, set each partition, start. `done` is called once,
  * asynchronously, and the wait is freed after it returns. */
-#ifndef ESK_SERVER_ES01_WAIT_PRIVATE_H
-#define ESK_SERVER_ES01_WAIT_PRIVATE_H
+#pragma once
 
 #include "server/es01/es01_private.h"
 
@@ -68,5 +67,3 @@ void eski_es01_wait_start(struct eski_es01_wait *wait, uint32_t wait_ms, eski_es
 bool eski_es01_is_leaving(const struct eski_es01_client *client);
 /* Ends the client's waits for records and for read memory if its connection is about to end. */
 void eski_es01_waits_cancel_if_closing(struct eski_es01_client *client);
-
-#endif

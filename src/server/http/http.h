@@ -5,11 +5,8 @@
  *
  * The main thread creates the server, passes esk_http_server_of to esk_server_listen, and destroys
  * the server after esk_server_stop. */
-#ifndef ESK_SERVER_HTTP_HTTP_H
-#define ESK_SERVER_HTTP_HTTP_H
+#pragma once
 
 #include "server/http/protocol/server.h"
 
 struct esk_http *esk_http_create(const struct esk_http_options *options);
-
-#endif

@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The table of Kafka APIs that Esker serves, to be passed as esk_kafka_options.apis. */
-#ifndef ESK_SERVER_KAFKA_APIS_H
-#define ESK_SERVER_KAFKA_APIS_H
+#pragma once
 
 #include "server/kafka/protocol/server.h"
 
 extern const struct esk_kafka_api esk_kafka_apis[];
-
-#endif

@@ -3,8 +3,7 @@
  * line counts the repeats when the period ends. If a period has too many different lines, further
  * logins are counted by address alone, and finally all together. Each outcome has its own periods,
  * so failures cannot hide a success. Any thread may call these functions, which hold a lock. */
-#ifndef ESK_SERVER_LOGIN_AUDIT_PRIVATE_H
-#define ESK_SERVER_LOGIN_AUDIT_PRIVATE_H
+#pragma once
 
 #include "base/map.h"
 #include "observe/log.h"
@@ -35,5 +34,3 @@ void eski_login_audit_record(struct eski_login_audit *audit, const struct esk_lo
                              enum esk_err err, uint64_t now_ns);
 /* Ends the periods that are over at the monotonic time now_ns. */
 void eski_login_audit_flush(struct eski_login_audit *audit, uint64_t now_ns);
-
-#endif

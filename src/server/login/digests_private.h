@@ -2,8 +2,7 @@
 /* A bounded set that remembers pairs of byte strings without storing them. It keeps only digests
  * under a random key, so clients can neither predict digests nor cause collisions. A full set
  * forgets everything. Any thread may call these functions, which hold a lock briefly. */
-#ifndef ESK_SERVER_LOGIN_DIGESTS_PRIVATE_H
-#define ESK_SERVER_LOGIN_DIGESTS_PRIVATE_H
+#pragma once
 
 #include "base/map.h"
 #include "security/secret.h"
@@ -26,5 +25,3 @@ struct eski_digest eski_digest_of(const struct eski_digests *set, struct esk_sli
                                   struct esk_slice second);
 bool eski_digests_have(struct eski_digests *set, const struct eski_digest *digest);
 void eski_digests_add(struct eski_digests *set, const struct eski_digest *digest);
-
-#endif

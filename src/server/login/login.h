@@ -12,8 +12,7 @@
  *
  * A wrong secret is refused, and never falls back to the certificate. Logins are written to the
  * audit trail, and failures are throttled by address. */
-#ifndef ESK_SERVER_LOGIN_LOGIN_H
-#define ESK_SERVER_LOGIN_LOGIN_H
+#pragma once
 
 #include "broker/access/caller.h"
 
@@ -69,5 +68,3 @@ enum esk_err esk_login_conclude(const struct esk_login *login, enum esk_err err)
 bool esk_login_has_certificate(const struct esk_connection *connection);
 /* Returns whether the client may do without a secret, by its certificate or by its listener. */
 bool esk_login_needs_no_secret(const struct esk_connection *connection);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The state that logins share, and the steps of a login. */
-#ifndef ESK_SERVER_LOGIN_LOGIN_PRIVATE_H
-#define ESK_SERVER_LOGIN_LOGIN_PRIVATE_H
+#pragma once
 
 #include "platform/platform.h"
 #include "security/cluster_key/keys.h"
@@ -45,5 +44,3 @@ enum esk_err eski_login_throttled_error(const struct esk_login *login);
 enum esk_err eski_login_finish(const struct esk_login *login, enum esk_err err);
 /* Like eski_login_finish, but always passes the result to `done`. */
 void eski_login_complete(const struct esk_login *login, enum esk_err err);
-
-#endif

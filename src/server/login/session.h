@@ -3,8 +3,7 @@
  * holds a key's id and an expiry time, and a signature that also covers the key's passwords. No
  * node stores it. The cluster key signs it, so every node accepts it, and a backup is not enough to
  * forge one. A single broker signs with a random key, so its sessions end when it stops. */
-#ifndef ESK_SERVER_LOGIN_SESSION_H
-#define ESK_SERVER_LOGIN_SESSION_H
+#pragma once
 
 #include "security/cluster_key/keys.h"
 #include "server/login/login.h"
@@ -23,5 +22,3 @@ void esk_logins_share_sessions(struct esk_logins *logins, const struct esk_clust
 struct esk_session_token esk_logins_open_session(const struct esk_logins *logins,
                                                  const struct esk_connection *connection,
                                                  const struct esk_caller *caller);
-
-#endif

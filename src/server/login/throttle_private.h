@@ -11,8 +11,7 @@
  *
  * The buckets are fixed arrays, indexed by keyed digests. Clients that collide share a bucket, and
  * nothing is ever evicted. Any thread may call these functions. Times are monotonic. */
-#ifndef ESK_SERVER_LOGIN_THROTTLE_PRIVATE_H
-#define ESK_SERVER_LOGIN_THROTTLE_PRIVATE_H
+#pragma once
 
 #include "security/principal.h"
 #include "server/login/digests_private.h"
@@ -42,5 +41,3 @@ bool eski_throttle_admits(struct eski_throttle *throttle, const struct eski_logi
 /* Records the result of an attempt that was admitted. */
 void eski_throttle_record(struct eski_throttle *throttle, const struct eski_login_source *source,
                           bool is_success, uint64_t now_ns);
-
-#endif

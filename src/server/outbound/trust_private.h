@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The certificates and the key of one outgoing TLS connection. */
-#ifndef ESK_SERVER_OUTBOUND_TRUST_PRIVATE_H
-#define ESK_SERVER_OUTBOUND_TRUST_PRIVATE_H
+#pragma once
 
 #include "client/tls/session.h"
 #include "platform/stream.h"
@@ -16,5 +15,3 @@ int eski_trust_begin(struct esk_stream_tls *tls, int fd, const char *host,
                      struct esk_tls_client **session);
 /* Frees the authorities after the handshake. Those of the system take megabytes. */
 void eski_trust_shrink(struct esk_stream_tls *tls);
-
-#endif

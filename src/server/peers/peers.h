@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements platform/network.h with TCP and TLS 1.3, using the cluster's key.
  * docs/internals/protocol-peers.md describes the bytes. */
-#ifndef ESK_SERVER_PEERS_PEERS_H
-#define ESK_SERVER_PEERS_PEERS_H
+#pragma once
 
 #include "platform/network.h"
 #include "platform/platform.h"
@@ -26,5 +25,3 @@ const char *esk_peers_address(const struct esk_network *network);
 void esk_peers_destroy(struct esk_network *network);
 /* Returns the cluster keys, which live as long as the network. */
 const struct esk_cluster_keys *esk_peers_keys(const struct esk_network *network);
-
-#endif

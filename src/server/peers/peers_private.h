@@ -2,8 +2,7 @@
 /* The parts of the peer network, from the bottom up: cipher.c converts between frames and TLS
  * records, connection.c moves the records through a socket, connect.c dials and accepts, and
  * peers.c implements the ports. */
-#ifndef ESK_SERVER_PEERS_PEERS_PRIVATE_H
-#define ESK_SERVER_PEERS_PEERS_PRIVATE_H
+#pragma once
 
 #include "base/list.h"
 #include "runtime/poll.h"
@@ -137,5 +136,3 @@ struct eski_peer_connection *eski_peer_connection_dial(struct eski_peer_port *po
                                                        const char *address, uint32_t port_index);
 void eski_peers_start_accepting(struct eski_peer_network *peers);
 void eski_peers_stop_accepting(struct eski_peer_network *peers);
-
-#endif

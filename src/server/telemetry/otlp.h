@@ -2,8 +2,7 @@
 /* Converts the OpenTelemetry MetricsData protobuf that Kafka clients push (KIP-714) to Prometheus
  * samples. It supports gauges and sums, which are all that the Java client and librdkafka send. The
  * functions have no shared state, and any thread may call them. */
-#ifndef ESK_SERVER_TELEMETRY_OTLP_H
-#define ESK_SERVER_TELEMETRY_OTLP_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -35,5 +34,3 @@ enum esk_err esk_otlp_read(struct esk_slice bytes, struct esk_otlp_visitor *visi
 /* Appends a quoted label value, cut at 255 bytes or at the first invalid UTF-8. Control characters
  * become spaces. */
 void esk_otlp_quote(struct esk_buffer *out, struct esk_slice value);
-
-#endif

@@ -2,8 +2,7 @@
 /* Keeps the latest metrics that each Kafka client pushed to this node (KIP-714), for /metrics. They
  * are held in memory, with a limit for each client and a total limit. Any thread may call these
  * functions. There is one lock, which is not held while a push is parsed. */
-#ifndef ESK_SERVER_TELEMETRY_TELEMETRY_H
-#define ESK_SERVER_TELEMETRY_TELEMETRY_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -36,5 +35,3 @@ enum esk_err esk_telemetry_put(struct esk_telemetry *telemetry,
 /* Appends, in Prometheus text format, the series of each client that pushed within the last three
  * intervals or the last minute. */
 void esk_telemetry_write(struct esk_telemetry *telemetry, uint64_t now_ms, struct esk_buffer *out);
-
-#endif

@@ -2,8 +2,7 @@
 /* Makes the excerpt of a decoded Kafka message that a trace shows: a copy of bounded size and
  * without secrets, which is still a valid message of the same layout. The codec's tables drive it,
  * so it covers every API. There is no shared state. */
-#ifndef ESK_SERVER_TRACE_EXCERPT_H
-#define ESK_SERVER_TRACE_EXCERPT_H
+#pragma once
 
 #include "wire/kafka/codec.h"
 
@@ -36,5 +35,3 @@ void esk_excerpt_explain(const struct esk_excerpt *excerpt, char *text, size_t s
  * the topic has no id. */
 bool esk_message_names_topic(const struct esk_kafka_layout *layout, const void *body,
                              struct esk_slice name, const uint8_t *uuid);
-
-#endif

@@ -3,8 +3,7 @@
  * reader opens a tap, which is a filtered queue, and drains it periodically. The server never waits
  * for a reader: messages beyond a tap's rate or capacity are counted and dropped. Any thread may
  * call these functions. There is one lock, which the server takes only while a tap is open. */
-#ifndef ESK_SERVER_TRACE_TRACE_H
-#define ESK_SERVER_TRACE_TRACE_H
+#pragma once
 
 #include "base/list.h"
 #include "base/memory.h"
@@ -65,5 +64,3 @@ bool esk_trace_admit(struct esk_trace *trace, uint64_t tap, uint64_t now_ns);
 /* Queues a copy of the event, which shares the event's frame. Does nothing if the tap was
  * closed. */
 void esk_trace_put(struct esk_trace *trace, uint64_t tap, const struct esk_trace_event *event);
-
-#endif

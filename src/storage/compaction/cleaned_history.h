@@ -4,8 +4,7 @@
  *
  * The delete horizon in a batch does not suffice, because followers and mirrors copy it while they
  * still have the deleted values. The functions do no I/O. */
-#ifndef ESK_STORAGE_COMPACTION_CLEANED_HISTORY_H
-#define ESK_STORAGE_COMPACTION_CLEANED_HISTORY_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -30,5 +29,3 @@ void esk_cleaned_history_add(struct esk_cleaned_history *history, struct esk_cle
 /* Returns the offset below which all replicas have been compacted for at least retention_ms. */
 uint64_t esk_cleaned_history_expired(const struct esk_cleaned_history *history, int64_t now_ms,
                                      int64_t retention_ms);
-
-#endif

@@ -21,8 +21,7 @@
  *   older snapshot.
  *
  * All calls block, and one worker runs them. */
-#ifndef ESK_STORAGE_COMPACTION_COMPACTION_H
-#define ESK_STORAGE_COMPACTION_COMPACTION_H
+#pragma once
 
 #include "model/aborted.h"
 #include "storage/compaction/key_map.h"
@@ -138,5 +137,3 @@ enum esk_err esk_rewriter_commit(struct esk_rewriter *rewriter,
                                  struct esk_compaction_result *result, struct esk_error *error);
 /* Removes the new file unless it was committed. NULL is allowed. */
 void esk_rewriter_destroy(struct esk_rewriter *rewriter);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads segments batch by batch, for both building the key map and rewriting. */
-#ifndef ESK_STORAGE_COMPACTION_COMPACTION_PRIVATE_H
-#define ESK_STORAGE_COMPACTION_COMPACTION_PRIVATE_H
+#pragma once
 
 #include "model/batch_cursor.h"
 #include "model/limits.h"
@@ -80,5 +79,3 @@ enum esk_err eski_compaction_open_batch(struct esk_slice batch,
                                         struct esk_error *error);
 /* Ends the turn. Call it after each eski_compaction_open_batch, before any file I/O. */
 void eski_compaction_close_batch(struct esk_buffer *inflated);
-
-#endif

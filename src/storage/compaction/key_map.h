@@ -4,8 +4,7 @@
  * offset reached. Keys are compared by hash alone. An entry holds 96 bits of the hash, and the
  * other 32 bits choose the slot. With a random seed, the chance of a false match in 10^9 lookups is
  * below 10^-18. Not thread-safe. */
-#ifndef ESK_STORAGE_COMPACTION_KEY_MAP_H
-#define ESK_STORAGE_COMPACTION_KEY_MAP_H
+#pragma once
 
 #include "base/bytes.h"
 #include "base/hash.h"
@@ -44,5 +43,3 @@ struct esk_hash128 esk_key_map_hash(const struct esk_key_map *map, struct esk_sl
 bool esk_key_map_put(struct esk_key_map *map, struct esk_hash128 hash, uint64_t offset);
 /* Returns whether the map has an offset above `offset` for this key. */
 bool esk_key_map_has_newer(const struct esk_key_map *map, struct esk_hash128 hash, uint64_t offset);
-
-#endif

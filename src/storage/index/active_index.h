@@ -8,8 +8,7 @@
  * continues that of the block before, and a block has the checksum of its last batch's header. If
  * the segment has that header, with its offset and leader epoch, it also has all earlier batches
  * (Log Matching; Raft thesis, 3.5). esk_index_resume verifies that. */
-#ifndef ESK_STORAGE_INDEX_ACTIVE_INDEX_H
-#define ESK_STORAGE_INDEX_ACTIVE_INDEX_H
+#pragma once
 
 #include "storage/segment/segment.h"
 
@@ -38,5 +37,3 @@ void esk_active_index_remove(const struct esk_storage *storage, uint64_t group_i
 /* Reads and parses the file, but does not compare it with the segment. */
 void esk_active_index_load(const struct esk_segment *segment, uint64_t bytes_end,
                            struct esk_index *index);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The sparse index of a segment maps offsets to positions and timestamps to offsets. */
-#ifndef ESK_STORAGE_INDEX_INDEX_H
-#define ESK_STORAGE_INDEX_INDEX_H
+#pragma once
 
 #include "base/error.h"
 
@@ -97,5 +96,3 @@ enum esk_err esk_index_resume(struct esk_segment *segment, uint64_t end_offset, 
  * batches or the segment is damaged. */
 bool esk_index_try_resume(struct esk_segment *segment, uint64_t end_offset,
                           uint64_t written_position, uint64_t bytes_end, struct esk_index *index);
-
-#endif

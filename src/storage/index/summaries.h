@@ -3,8 +3,7 @@
  * that a start need not read these files. It only saves work: it is never synced, may lack segments
  * or name removed ones, and loads as empty if it is damaged. A summary is valid for as long as the
  * segment file with its base offset and revision exists. All calls but the codec's block. */
-#ifndef ESK_STORAGE_INDEX_SUMMARIES_H
-#define ESK_STORAGE_INDEX_SUMMARIES_H
+#pragma once
 
 #include "storage/segment/segment.h"
 
@@ -28,5 +27,3 @@ struct esk_summaries esk_summaries_load(const struct esk_storage *storage, uint6
 /* Removes the file durably. A missing file is not an error. */
 enum esk_err esk_summaries_remove(const struct esk_storage *storage, uint64_t group_id,
                                   struct esk_error *error);
-
-#endif

@@ -2,8 +2,7 @@
 /* The file `timeline` of a Raft group keeps the write times of its records across a restart. Only
  * reports of lag depend on it, so it is never synced, and loads as empty if it is missing or
  * damaged. Both calls block. */
-#ifndef ESK_STORAGE_INDEX_TIMELINE_FILE_H
-#define ESK_STORAGE_INDEX_TIMELINE_FILE_H
+#pragma once
 
 #include "model/timeline.h"
 #include "storage/segment/segment.h"
@@ -12,5 +11,3 @@
 void esk_timeline_file_store(const struct esk_storage *storage, uint64_t group_id,
                              struct esk_slice bytes);
 struct esk_timeline esk_timeline_file_load(const struct esk_storage *storage, uint64_t group_id);
-
-#endif

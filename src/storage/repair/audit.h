@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the intact batches in the segment files of a replica that does not run, and edits such
  * files. These calls block, and use only `platform`, `folder` and `is_incoming` of the storage. */
-#ifndef ESK_STORAGE_REPAIR_AUDIT_H
-#define ESK_STORAGE_REPAIR_AUDIT_H
+#pragma once
 
 #include "model/record_batch.h"
 #include "platform/file.h"
@@ -70,5 +69,3 @@ enum esk_err esk_run_file_mend(const struct esk_storage *storage, uint64_t group
 /* Atomically and durably writes a segment file that has these batches into `folder`. */
 enum esk_err esk_batches_store(struct esk_platform *platform, const char *folder, uint64_t group_id,
                                struct esk_slice batches, struct esk_error *error);
-
-#endif

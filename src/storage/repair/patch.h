@@ -3,8 +3,7 @@
  * torn block. All calls block, and their results are durable on return. ESK_ERR_IO means a failed
  * sync and is fatal to the broker. A failed write returns ESK_ERR_CORRUPT. No direct write to the
  * segment may be in progress. */
-#ifndef ESK_STORAGE_REPAIR_PATCH_H
-#define ESK_STORAGE_REPAIR_PATCH_H
+#pragma once
 
 #include "storage/segment/segment.h"
 
@@ -43,5 +42,3 @@ enum esk_err esk_segment_reindex(struct esk_segment *segment,
  * of its contents. */
 bool esk_segment_file_holds(const struct esk_storage *storage, uint64_t group_id,
                             uint64_t base_offset, uint32_t revision, uint64_t bytes);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Startup recovery of segment files that are damaged or whose contents the journal no longer
  * describes. All calls block and return the errors of segment.h. */
-#ifndef ESK_STORAGE_REPAIR_SALVAGE_H
-#define ESK_STORAGE_REPAIR_SALVAGE_H
+#pragma once
 
 #include "model/record_batch.h"
 #include "storage/segment/segment.h"
@@ -29,5 +28,3 @@ enum esk_err esk_segment_visit_batches(
 enum esk_err esk_segment_set_aside(const struct esk_storage *storage, uint64_t group_id,
                                    const struct esk_segment_file *file, int64_t time_ms,
                                    struct esk_error *error);
-
-#endif

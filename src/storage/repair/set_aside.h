@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Copies segments into <data-dir>/lost, where repairs find them (storage/set_aside_search.h). */
-#ifndef ESK_STORAGE_REPAIR_SET_ASIDE_H
-#define ESK_STORAGE_REPAIR_SET_ASIDE_H
+#pragma once
 
 #include "base/bytes.h"
 #include "storage/segment/segment.h"
@@ -20,5 +19,3 @@ struct esk_segment_copy {
 enum esk_err esk_segment_files_set_aside(const struct esk_storage *storage, uint64_t group_id,
                                          const struct esk_segment_copy *copies, size_t count,
                                          struct esk_error *error);
-
-#endif

@@ -2,8 +2,7 @@
 /* Treats a file that cannot be opened as damaged. This applies to ESK_ERR_IO, which
  * stands for EISDIR, ELOOP, EIO, EUCLEAN and the like. A lack of descriptors, memory or permission
  * has another error code, and says nothing about the file. */
-#ifndef ESK_STORAGE_REPAIR_UNOPENABLE_H
-#define ESK_STORAGE_REPAIR_UNOPENABLE_H
+#pragma once
 
 #include "storage/segment/segment.h"
 
@@ -35,5 +34,3 @@ enum esk_err eski_unopenable_index_set_aside(const struct esk_storage *storage, 
                                              uint64_t base_offset, struct esk_error *error);
 enum esk_err esk_unopenable_snapshot_set_aside(const struct esk_storage *storage, uint64_t group_id,
                                                uint64_t index, struct esk_error *error);
-
-#endif

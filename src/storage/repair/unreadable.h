@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Gets past a block of a segment that fails to read with an I/O error. Linux reads a block before
  * it changes a part of it, so only a write of the whole block can replace such a block. */
-#ifndef ESK_STORAGE_REPAIR_UNREADABLE_H
-#define ESK_STORAGE_REPAIR_UNREADABLE_H
+#pragma once
 
 #include "storage/segment/segment.h"
 
@@ -12,5 +11,3 @@
  * without a change if keeps_io_errors is set. Blocks. */
 enum esk_err eski_unreadable_block_clear(const struct esk_storage *storage, struct esk_file *file,
                                          uint64_t position, struct esk_error *error);
-
-#endif

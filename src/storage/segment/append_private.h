@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The append code shared by tail flushes (segment.c) and direct writes (range.c). */
-#ifndef ESK_STORAGE_SEGMENT_APPEND_PRIVATE_H
-#define ESK_STORAGE_SEGMENT_APPEND_PRIVATE_H
+#pragma once
 
 #include "platform/disk_scheduler.h"
 #include "storage/segment/segment.h"
@@ -24,5 +23,3 @@ enum esk_err eski_segment_write_range_uncached(struct esk_segment *segment, uint
                                                const struct esk_slice *slices, size_t count,
                                                uint8_t *stage, bool sync, enum esk_disk_work work,
                                                struct esk_error *error);
-
-#endif

@@ -7,8 +7,7 @@
  * such pages in place, so lent bytes are never truncated or overwritten:
  * - The pool truncates or reuses a file only if this process has created it and has never lent it.
  * - The caller lends only bytes that a recovery would keep. */
-#ifndef ESK_STORAGE_SEGMENT_LOAN_H
-#define ESK_STORAGE_SEGMENT_LOAN_H
+#pragma once
 
 #include "storage/segment/segment.h"
 
@@ -16,5 +15,3 @@
  * currently closed or too many descriptors are lent. */
 int esk_segment_lend(struct esk_segment *segment);
 void esk_segment_return(struct esk_segment *segment);
-
-#endif

@@ -2,8 +2,7 @@
 /* A range is the run of batches of one direct write. It becomes durable in its segment before the
  * journal references it, and the journal holds no copy. In the file, these batches look like any
  * others. All calls block, and use the positions and errors of segment.h. */
-#ifndef ESK_STORAGE_SEGMENT_RANGE_H
-#define ESK_STORAGE_SEGMENT_RANGE_H
+#pragma once
 
 #include "storage/segment/segment.h"
 
@@ -31,5 +30,3 @@ enum esk_err esk_segment_check_range_end(struct esk_segment *segment, uint64_t b
  * differs. */
 enum esk_err esk_segment_repair_range_end(struct esk_segment *segment, uint64_t bytes,
                                           struct esk_slice edge, struct esk_error *error);
-
-#endif

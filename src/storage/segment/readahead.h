@@ -21,8 +21,7 @@
  * A chunk belongs to one segment handle, and holds only bytes below the end that a reader named.
  * Those never change, except by a repair. A load that fails is dropped, and the reader's own read
  * then finds the error. No function here blocks, except the destruction. */
-#ifndef ESK_STORAGE_SEGMENT_READAHEAD_H
-#define ESK_STORAGE_SEGMENT_READAHEAD_H
+#pragma once
 
 #include "storage/segment/segment.h"
 
@@ -56,5 +55,3 @@ bool esk_readahead_is_direct(const struct esk_storage *storage, uint64_t group_i
 void esk_readahead_expect(struct esk_segment *segment, uint64_t start, uint64_t end);
 /* Drops the segment's chunks. */
 void esk_readahead_forget(struct esk_segment *segment);
-
-#endif

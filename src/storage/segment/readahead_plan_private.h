@@ -2,8 +2,7 @@
 /* The decisions of the readahead (readahead.h): when it starts, which chunk is loaded next, whether
  * that chunk gets a buffer, and when a chunk is dropped. The functions change only memory: they
  * read no clock, take no lock, use no file and never wait. */
-#ifndef ESK_STORAGE_SEGMENT_READAHEAD_PLAN_PRIVATE_H
-#define ESK_STORAGE_SEGMENT_READAHEAD_PLAN_PRIVATE_H
+#pragma once
 
 #include "storage/segment/readahead.h"
 #include "storage/segment/segment_private.h"
@@ -85,5 +84,3 @@ void eski_readahead_plan_drop_segment(struct eski_readahead_plan *plan,
 void eski_readahead_plan_drop_all(struct eski_readahead_plan *plan);
 /* Drops the chunks of readers that have stopped, and frees the buffers that are left over. */
 void eski_readahead_plan_trim(struct eski_readahead_plan *plan);
-
-#endif

@@ -13,8 +13,7 @@
  * (storage/space/disk_full.h). ESK_ERR_NO_SPACE means that all this failed, and the call may be
  * repeated later. Any failed sync returns ESK_ERR_IO, whatever its errno, and is fatal to the
  * broker. */
-#ifndef ESK_STORAGE_SEGMENT_SEGMENT_H
-#define ESK_STORAGE_SEGMENT_SEGMENT_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -209,5 +208,3 @@ struct esk_kept_snapshots {
 /* Removes all of the group's snapshot files except the kept ones. */
 enum esk_err esk_snapshot_prune(const struct esk_storage *storage, uint64_t group_id,
                                 struct esk_kept_snapshots kept, struct esk_error *error);
-
-#endif

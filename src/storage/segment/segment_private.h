@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Storage internals: the segment handle, the codecs of the three file formats (without I/O, so that
  * they can be fuzzed), paths, and shared disk operations. */
-#ifndef ESK_STORAGE_SEGMENT_SEGMENT_PRIVATE_H
-#define ESK_STORAGE_SEGMENT_SEGMENT_PRIVATE_H
+#pragma once
 
 #include "base/list.h"
 #include "base/map.h"
@@ -230,5 +229,3 @@ enum esk_err eski_index_load(const struct esk_storage *storage, uint64_t group_i
 enum esk_err eski_index_restore(const struct esk_storage *storage, uint64_t group_id,
                                 uint64_t base_offset, struct esk_segment_summary *summary,
                                 struct esk_index *index, struct esk_error *error);
-
-#endif

@@ -7,8 +7,7 @@
  *
  * Loops decide by the last measurement, which workers renew. The account cannot foresee other
  * programs, nor see a quota that statvfs does not report. The ballast (ballast.h) covers those. */
-#ifndef ESK_STORAGE_SPACE_ACCOUNT_H
-#define ESK_STORAGE_SPACE_ACCOUNT_H
+#pragma once
 
 #include "platform/probe.h"
 #include "storage/segment/segment.h"
@@ -71,5 +70,3 @@ enum esk_err esk_account_update(const struct esk_storage *storage, uint64_t batc
 /* Claims the bytes for a copy of files, and returns 0. If they do not fit above the watermark even
  * without the pool, it claims nothing and returns how many are lacking. */
 uint64_t esk_account_claim_copy(const struct esk_storage *storage, uint64_t bytes);
-
-#endif

@@ -5,8 +5,7 @@
  * ballast. Produce requests take bytes from an atomic counter on any loop, and writers give them
  * back. The file starts at 16 MiB, grows in steps up to 512 MiB, and shrinks when idle. On a full
  * disk the pool is emptied first, and then esk_ballast_spend frees the ballast. */
-#ifndef ESK_STORAGE_SPACE_BALLAST_H
-#define ESK_STORAGE_SPACE_BALLAST_H
+#pragma once
 
 #include "base/error.h"
 #include "platform/platform.h"
@@ -72,5 +71,3 @@ enum esk_err esk_ballast_spend(struct esk_ballast *ballast, struct esk_error *er
 /* Shrinks an idle ballast to one step, or to the steps that admitted bytes need. Runs on a
  * worker. */
 enum esk_err esk_ballast_shrink(struct esk_ballast *ballast, struct esk_error *error);
-
-#endif

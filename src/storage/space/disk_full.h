@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Frees space when a write finds the disk full: first the pool is emptied, then the ballast is
  * spent, and then the write is tried a last time. All storage writes use this sequence. */
-#ifndef ESK_STORAGE_SPACE_DISK_FULL_H
-#define ESK_STORAGE_SPACE_DISK_FULL_H
+#pragma once
 
 #include "storage/segment/segment.h"
 
@@ -19,5 +18,3 @@ uint64_t esk_storage_writable_bytes(const struct esk_storage *storage);
  * retries, so that pooled files never cause produce requests to be rejected. */
 enum esk_err esk_storage_grow_ballast(const struct esk_storage *storage, uint64_t more,
                                       struct esk_error *error);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The last step of an erasure (partition/erasure.h). It empties the pool, and searches the data
  * directory for other files that may still hold the records that compaction has removed. */
-#ifndef ESK_STORAGE_SPACE_ERASURE_H
-#define ESK_STORAGE_SPACE_ERASURE_H
+#pragma once
 
 #include "storage/segment/segment.h"
 
@@ -27,5 +26,3 @@ struct esk_erased_partition {
 enum esk_remaining_file esk_storage_erase(const struct esk_storage *storage,
                                           const struct esk_erased_partition *partitions,
                                           size_t count, uint64_t *pool_number_end, char **path);
-
-#endif

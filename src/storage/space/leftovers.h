@@ -9,8 +9,7 @@
  * Raft group is remembered, and the partition decides which of its files are obsolete.
  *
  * Nothing is stored, because a start finds the same files. Any thread may call the functions. */
-#ifndef ESK_STORAGE_SPACE_LEFTOVERS_H
-#define ESK_STORAGE_SPACE_LEFTOVERS_H
+#pragma once
 
 #include "base/error.h"
 #include "platform/platform.h"
@@ -43,5 +42,3 @@ enum esk_err esk_leftovers_remove(struct esk_leftovers *leftovers, struct esk_er
 void esk_leftovers_add_group(struct esk_leftovers *leftovers, uint64_t group_id);
 /* Forgets the group, and returns whether it was remembered. */
 bool esk_leftovers_take_group(struct esk_leftovers *leftovers, uint64_t group_id);
-
-#endif

@@ -10,8 +10,7 @@
  * Before a file is reused, its header is durably marked as pooled, and both its segment name and
  * its pool name are durably removed. After a crash, no file is therefore both a segment and free,
  * whichever renames survived. Startup unlinks pool files without the mark. */
-#ifndef ESK_STORAGE_SPACE_POOL_H
-#define ESK_STORAGE_SPACE_POOL_H
+#pragma once
 
 #include "base/error.h"
 #include "platform/platform.h"
@@ -55,5 +54,3 @@ uint64_t esk_pool_free_bytes(struct esk_pool *pool);
 bool esk_pool_close_files(struct esk_pool *pool);
 /* Deletes all free pooled files, as needed after ENOSPC. Returns the bytes freed. */
 uint64_t esk_pool_empty(struct esk_pool *pool);
-
-#endif

@@ -2,8 +2,7 @@
 /* Remembers the segment files that came from the pool and are not trimmed yet. Such a file ends in
  * the records of its earlier use, perhaps of another topic, so an erasure must wait for it. Nothing
  * is stored, because a start trims or removes these files. Any thread may call the functions. */
-#ifndef ESK_STORAGE_SPACE_REUSED_FILES_H
-#define ESK_STORAGE_SPACE_REUSED_FILES_H
+#pragma once
 
 #include "base/map.h"
 #include "base/memory.h"
@@ -35,5 +34,3 @@ void eski_reused_files_list_paths(struct esk_reused_files *files, uint64_t numbe
                                   struct esk_buffer *paths);
 /* Appends each file's group_id as a uint64_t. */
 void esk_reused_files_list_groups(struct esk_reused_files *files, struct esk_buffer *group_ids);
-
-#endif

@@ -7,8 +7,7 @@
  * A grant is a small share of the node's room. One batch may exceed it, so that a batch of any size
  * gets its turn, but only if the node can store that batch whole. Any thread may call these
  * functions. */
-#ifndef ESK_STORAGE_SPACE_ROOM_GRANTS_H
-#define ESK_STORAGE_SPACE_ROOM_GRANTS_H
+#pragma once
 
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -64,5 +63,3 @@ static inline void esk_room_grants_close(struct esk_room_grants *grants, uint32_
     atomic_fetch_add(&grant->closed_bytes, bytes);
     atomic_fetch_sub(&grant->open_bytes, bytes);
 }
-
-#endif

@@ -2,8 +2,7 @@
 /* Unlinked files for responses that wait for slow clients. They are never synced, so most of them
  * never leave the page cache. Together they take at most a quarter of the free space above the
  * watermark, and a quarter of the descriptors for segments. All functions block. */
-#ifndef ESK_STORAGE_SPACE_SPILL_FILE_H
-#define ESK_STORAGE_SPACE_SPILL_FILE_H
+#pragma once
 
 #include "storage/segment/segment.h"
 
@@ -17,5 +16,3 @@ struct esk_spill_file {
 /* Returns false, with the size unchanged, if space or descriptors are short or the disk fails. */
 bool esk_spill_file_append(struct esk_spill_file *spill, struct esk_slice bytes);
 void esk_spill_file_close(struct esk_spill_file *spill);
-
-#endif

@@ -2,8 +2,7 @@
 /* The shards whose writes wait for room. The ballast, the limit on proposals and the grants of
  * other nodes belong to the whole node, so one shard may free what another waits for. Any thread
  * may call these functions. */
-#ifndef ESK_STORAGE_SPACE_WAITERS_H
-#define ESK_STORAGE_SPACE_WAITERS_H
+#pragma once
 
 #include "base/list.h"
 #include "platform/executor.h"
@@ -32,5 +31,3 @@ void esk_waiters_add(struct esk_waiters *waiters, struct esk_waiter *waiter);
 bool esk_waiters_remove(struct esk_waiters *waiters, struct esk_waiter *waiter);
 /* Call it after room was freed. It costs one atomic load if nobody waits. */
 void esk_waiters_wake(struct esk_waiters *waiters);
-
-#endif

@@ -2,8 +2,7 @@
 /* Obtains a bucket's keys and renews temporary keys. The source is chosen once, at startup, from
  * the options, the environment and files. No error and no log line quotes a key, a
  * token or the output of a provider. */
-#ifndef ESK_TIER_STORE_CREDENTIALS_PRIVATE_H
-#define ESK_TIER_STORE_CREDENTIALS_PRIVATE_H
+#pragma once
 
 #include "tier/store/curl_private.h"
 #include "tier/store/store_private.h"
@@ -179,5 +178,3 @@ enum esk_err eski_credentials_get(struct eski_credentials *credentials, struct e
  * available. */
 bool eski_credentials_replace(struct eski_credentials *credentials,
                               const struct eski_keys *refused);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The options of libcurl that all requests to an object store and for its credentials share. */
-#ifndef ESK_TIER_STORE_CURL_PRIVATE_H
-#define ESK_TIER_STORE_CURL_PRIVATE_H
+#pragma once
 
 #include "platform/curl.h"
 #include "tier/store/store_private.h"
@@ -38,5 +37,3 @@ int eski_proxy_status(const struct esk_curl *curl, CURL *handle, int status);
  * `err`. */
 enum esk_err eski_proxy_refusal(const char *url, int status, enum esk_err err,
                                 struct esk_error *error);
-
-#endif

@@ -2,8 +2,7 @@
 /* The object store implementations: a local folder, and buckets of S3-compatible services, Azure
  * and Google Cloud. libcurl is loaded only when a bucket is opened, so other brokers avoid the cost
  * of it and its thirty dependencies. */
-#ifndef ESK_TIER_STORE_STORE_H
-#define ESK_TIER_STORE_STORE_H
+#pragma once
 
 #include "observe/log.h"
 #include "platform/platform.h"
@@ -46,5 +45,3 @@ const char *esk_store_bucket_option(const struct esk_store_options *options);
  * startup. */
 enum esk_err esk_store_open(const struct esk_store_options *options, struct esk_store **store,
                             struct esk_error *error);
-
-#endif

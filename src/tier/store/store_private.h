@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The constructors of the stores, and the parts of a bucket's client that need no network. An Azure
  * container counts as a bucket here. */
-#ifndef ESK_TIER_STORE_STORE_PRIVATE_H
-#define ESK_TIER_STORE_STORE_PRIVATE_H
+#pragma once
 
 #include "base/memory.h"
 #include "platform/curl.h"
@@ -208,5 +207,3 @@ enum esk_err eski_listing_read(struct esk_slice body, const struct eski_address 
  * none. */
 #define ESKI_XML_CODE_BYTES 64
 void eski_xml_error_code(struct esk_slice body, char code[ESKI_XML_CODE_BYTES]);
-
-#endif

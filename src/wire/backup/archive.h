@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads and writes a backup file (docs/reference/file-formats.md). The file consists of frames,
  * each with a checksum over itself and all earlier frames. The functions do no I/O. */
-#ifndef ESK_WIRE_BACKUP_ARCHIVE_H
-#define ESK_WIRE_BACKUP_ARCHIVE_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -75,5 +74,3 @@ enum esk_err esk_archive_feed(struct esk_archive_reader *reader, struct esk_slic
                               struct esk_error *error);
 /* Ends the input. Returns ESK_ERR_CORRUPT if the END frame has not been read. */
 enum esk_err esk_archive_finish(const struct esk_archive_reader *reader, struct esk_error *error);
-
-#endif

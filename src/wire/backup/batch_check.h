@@ -5,8 +5,7 @@
  * A segment's batches may be followed by stale bytes. A bad batch is therefore damage only if the
  * segment's index counts its bytes, or if an intact batch follows it. The functions do no I/O, and
  * keep no batch in memory. */
-#ifndef ESK_WIRE_BACKUP_BATCH_CHECK_H
-#define ESK_WIRE_BACKUP_BATCH_CHECK_H
+#pragma once
 
 #include "model/record_batch.h"
 #include "wire/backup/archive.h"
@@ -33,5 +32,3 @@ struct esk_batch_check {
 
 void esk_batch_check_frame(struct esk_batch_check *check, const struct esk_archive_frame *frame);
 void esk_batch_check_fini(struct esk_batch_check *check);
-
-#endif

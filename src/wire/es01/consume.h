@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Encodes and decodes the payloads of ES01 consume and fetch requests and responses. To read the
  * topic from an incomplete request, use esk_es01_topic_parse in produce.h. */
-#ifndef ESK_WIRE_ES01_CONSUME_H
-#define ESK_WIRE_ES01_CONSUME_H
+#pragma once
 
 #include "wire/es01/produce.h"
 
@@ -101,5 +100,3 @@ static inline void esk_es01_fetched_record_head(uint8_t *at,
 }
 /* Writes the whole record and returns the position after it. */
 uint8_t *esk_es01_fetched_record_write(uint8_t *at, const struct esk_es01_fetched_record *record);
-
-#endif

@@ -5,8 +5,7 @@
  * Decompression is incremental. A broker can therefore read the topic, authorize the request,
  * continue later or on another thread, and stop a decompression bomb at the size limit. An inflater
  * or deflater has one owner at a time. */
-#ifndef ESK_WIRE_ES01_GZIP_H
-#define ESK_WIRE_ES01_GZIP_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -38,5 +37,3 @@ void esk_es01_deflate(struct esk_es01_deflater *deflater, struct esk_slice input
 void esk_es01_deflate_begin(struct esk_es01_deflater *deflater);
 void esk_es01_deflate_more(struct esk_es01_deflater *deflater, struct esk_slice piece, bool is_last,
                            struct esk_buffer *output);
-
-#endif

@@ -2,8 +2,7 @@
 /* Encodes and decodes the record headers that follow each record in an ES01 append request or fetch
  * response: a 32-bit length, then the headers. They have the same encoding as in a stored batch, so
  * the broker can send them without conversion. */
-#ifndef ESK_WIRE_ES01_HEADERS_H
-#define ESK_WIRE_ES01_HEADERS_H
+#pragma once
 
 #include "base/bytes.h"
 
@@ -29,5 +28,3 @@ bool esk_es01_headers_valid(struct esk_slice headers);
 size_t esk_es01_header_bytes(const struct esk_es01_header *header);
 /* Writes esk_es01_header_bytes(header) bytes and returns the position after them. */
 uint8_t *esk_es01_header_write(uint8_t *at, const struct esk_es01_header *header);
-
-#endif

@@ -5,8 +5,7 @@
  * further, then the rest of the header, then each record from one reader. Every size is checked
  * against the payload, so the record count is safe to use for an allocation: the payload has at
  * least ESK_ES01_RECORD_BYTES_MIN bytes for each record. */
-#ifndef ESK_WIRE_ES01_PRODUCE_H
-#define ESK_WIRE_ES01_PRODUCE_H
+#pragma once
 
 #include "wire/es01/protocol.h"
 
@@ -136,5 +135,3 @@ void esk_es01_condition_write(uint8_t *at, const struct esk_es01_condition *cond
  * Any other response has the layout of a produce response. */
 bool esk_es01_mismatch_parse(struct esk_slice payload, uint64_t *end_offset);
 void esk_es01_mismatch_write(uint8_t *at, uint64_t end_offset);
-
-#endif

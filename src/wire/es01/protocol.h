@@ -6,8 +6,7 @@
  * Integers are big-endian. These functions do no I/O, keep no state and may run on any thread.
  * Parsers return slices that point into their input. Writers fill memory that the caller has
  * sized. */
-#ifndef ESK_WIRE_ES01_PROTOCOL_H
-#define ESK_WIRE_ES01_PROTOCOL_H
+#pragma once
 
 #include "base/bytes.h"
 #include "base/error.h"
@@ -169,5 +168,3 @@ enum esk_es01_written {
 };
 /* Returns what a failed write has stored, by the fixed phrases in the text of its error frame. */
 enum esk_es01_written esk_es01_error_written(struct esk_slice text);
-
-#endif

@@ -3,8 +3,7 @@
  * a describe or a commit. All share one layout, header fields
  * followed by an optional list of rows, and a table selects the fields of each opcode. Field values
  * are not validated here. */
-#ifndef ESK_WIRE_ES01_QUERY_H
-#define ESK_WIRE_ES01_QUERY_H
+#pragma once
 
 #include "base/memory.h"
 #include "wire/es01/protocol.h"
@@ -81,5 +80,3 @@ struct esk_es01_row esk_es01_query_row(const struct esk_es01_query *query, uint3
  * 65,535 bytes. */
 void esk_es01_query_write(const struct esk_es01_query *query, struct esk_buffer *out);
 void esk_es01_row_write(uint8_t opcode, const struct esk_es01_row *row, struct esk_buffer *out);
-
-#endif

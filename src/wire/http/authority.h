@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Parses the host and port in Host and Origin headers so that equivalent spellings compare equal.
  * Letter case, an explicit default port and a trailing dot make no difference. Does no I/O. */
-#ifndef ESK_WIRE_HTTP_AUTHORITY_H
-#define ESK_WIRE_HTTP_AUTHORITY_H
+#pragma once
 
 #include "base/bytes.h"
 
@@ -29,5 +28,3 @@ bool esk_http_name_equal(struct esk_slice a, struct esk_slice b);
 /* Returns whether the name resolves without DNS: an IP address, "localhost", or a subdomain of
  * "localhost" (RFC 6761, 6.3). Also returns true for an empty name. */
 bool esk_http_name_is_fixed(struct esk_slice name);
-
-#endif

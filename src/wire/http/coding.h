@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Decodes the content codings of a request body (RFC 9110, 8.4). Does no I/O and may run on any
  * thread. */
-#ifndef ESK_WIRE_HTTP_CODING_H
-#define ESK_WIRE_HTTP_CODING_H
+#pragma once
 
 #include "wire/http/head.h"
 
@@ -28,5 +27,3 @@ bool esk_http_accepts_gzip(const struct esk_http_head *head);
 enum esk_err esk_http_inflate(enum esk_http_coding coding, struct esk_slice input,
                               size_t limit_bytes, struct esk_buffer *output,
                               struct esk_error *error);
-
-#endif

@@ -3,8 +3,7 @@
  * than by llhttp, and chunked bodies. Does no I/O, reads no clock and may run on any thread; each
  * object has one owner. After a request is rejected the connection must be closed, because the
  * start of the next request is unknown. */
-#ifndef ESK_WIRE_HTTP_HEAD_H
-#define ESK_WIRE_HTTP_HEAD_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -85,5 +84,3 @@ void esk_http_chunks_destroy(struct esk_http_chunks *chunks);
 enum esk_err esk_http_chunks_feed(struct esk_http_chunks *chunks, struct esk_slice input,
                                   size_t body_bytes_max, struct esk_buffer *body, size_t *consumed,
                                   struct esk_error *error);
-
-#endif

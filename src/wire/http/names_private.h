@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Compares header names quickly, ignoring case. This runs for every header of every request. */
-#ifndef ESK_WIRE_HTTP_NAMES_PRIVATE_H
-#define ESK_WIRE_HTTP_NAMES_PRIVATE_H
+#pragma once
 
 #include "base/bytes.h"
 
@@ -31,5 +30,3 @@ static inline bool eski_name_is_short(const uint8_t *bytes, const char *lower_ca
     return (((first | (uint32_t)ESKI_LOWER_CASE) ^ wanted_first) |
             ((last | (uint32_t)ESKI_LOWER_CASE) ^ wanted_last)) == 0;
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Formats HTTP response heads and chunk framing. Does no I/O. */
-#ifndef ESK_WIRE_HTTP_RESPONSE_H
-#define ESK_WIRE_HTTP_RESPONSE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -61,5 +60,3 @@ void esk_http_date(int64_t seconds, char text[ESK_HTTP_DATE_BYTES]);
 /* Returns the reason phrase, such as "Not Found", or "Unknown" for a status that Esker never
  * sends. */
 const char *esk_http_reason(int status);
-
-#endif

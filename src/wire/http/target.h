@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Decodes the percent-encoded parts and query parameters of a request target. Does no I/O. */
-#ifndef ESK_WIRE_HTTP_TARGET_H
-#define ESK_WIRE_HTTP_TARGET_H
+#pragma once
 
 #include "base/memory.h"
 
@@ -18,5 +17,3 @@ bool esk_http_query_next(struct esk_slice *query, struct esk_slice *name, struct
 /* Works like esk_http_percent_decode, and also decodes "+" as a space. */
 bool esk_http_query_decode(struct esk_slice encoded, struct esk_arena *arena,
                            struct esk_slice *decoded);
-
-#endif

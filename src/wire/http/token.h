@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Extracts a request's API key from "Authorization: Bearer KEY" or "X-Es-Key: KEY". Does no I/O and
  * may run on any thread. */
-#ifndef ESK_WIRE_HTTP_TOKEN_H
-#define ESK_WIRE_HTTP_TOKEN_H
+#pragma once
 
 #include "wire/http/head.h"
 
@@ -11,5 +10,3 @@
  * proxy, is ignored. Returns ESK_ERR_UNAUTHENTICATED if two keys differ. */
 enum esk_err esk_http_token_find(const struct esk_http_head *head, struct esk_slice *token,
                                  struct esk_error *error);
-
-#endif

@@ -5,8 +5,7 @@
  *
  * nettle's base64 would slow HTTP produces and consumes down. For 1 KiB on x86-64, it takes 2.8 us
  * to decode and 0.37 us to encode, and this code takes 0.20 us and 0.08 us. */
-#ifndef ESK_WIRE_JSON_BASE64_H
-#define ESK_WIRE_JSON_BASE64_H
+#pragma once
 
 #include "base/bytes.h"
 
@@ -27,5 +26,3 @@ static inline size_t esk_base64_decoded_max(size_t size) {
  * *size. `bytes` may be the text's own memory. Returns false, leaving the output undefined, if the
  * text is not base64. */
 bool esk_base64_decode(struct esk_slice text, uint8_t *bytes, size_t *size);
-
-#endif

@@ -2,8 +2,7 @@
 /* Serializes a parsed JSON value without white space. A whole number that was written with a
  * fraction or an exponent is written as an integer. Does no I/O. The parser's depth limit bounds
  * the recursion. */
-#ifndef ESK_WIRE_JSON_COPY_H
-#define ESK_WIRE_JSON_COPY_H
+#pragma once
 
 #include "wire/json/document.h"
 #include "wire/json/writer.h"
@@ -15,5 +14,3 @@ enum esk_json_order {
 
 void esk_json_copy(struct esk_json_writer *writer, const struct esk_json_value *value,
                    enum esk_json_order order);
-
-#endif

@@ -7,8 +7,7 @@
  * and are valid until the next parse or its destruction. The input text is not needed after
  * parsing. A document has one owner and is not thread-safe. Parse texts larger than
  * ESK_JSON_LOOP_BYTES_MAX on a helper thread, not on an event loop. */
-#ifndef ESK_WIRE_JSON_DOCUMENT_H
-#define ESK_WIRE_JSON_DOCUMENT_H
+#pragma once
 
 #include "base/bytes.h"
 #include "base/error.h"
@@ -100,6 +99,4 @@ const char *esk_json_type_name(enum esk_json_type type);
 
 #ifdef __cplusplus
 }
-#endif
-
 #endif

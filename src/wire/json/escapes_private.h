@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the bytes that a JSON string cannot contain as they are. */
-#ifndef ESK_WIRE_JSON_ESCAPES_PRIVATE_H
-#define ESK_WIRE_JSON_ESCAPES_PRIVATE_H
+#pragma once
 
 #include "base/byte_vector.h"
 
@@ -9,5 +8,3 @@
 static inline uint32_t eski_json_escape_bits(esk_byte_vector bytes) {
     return ESK_VECTOR_HITS((bytes < ' ') | (bytes == '"') | (bytes == '\\'));
 }
-
-#endif

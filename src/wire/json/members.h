@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Each function adds one member, a key and its value, to the writer's open object. The key must
  * need no escaping. */
-#ifndef ESK_WIRE_JSON_MEMBERS_H
-#define ESK_WIRE_JSON_MEMBERS_H
+#pragma once
 
 #include "wire/json/writer.h"
 
@@ -61,5 +60,3 @@ static inline void esk_json_add_text_or_null(struct esk_json_writer *writer, con
                                              const char *text) {
     esk_json_add_text(writer, key, text != NULL && text[0] != '\0' ? text : NULL);
 }
-
-#endif

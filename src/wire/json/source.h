@@ -2,8 +2,7 @@
 /* Extracts the source text of JSON values, which keeps every digit of numbers that the parser would
  * round. Every input must be JSON that the parser has accepted, or a value within such JSON. Does
  * no I/O. */
-#ifndef ESK_WIRE_JSON_SOURCE_H
-#define ESK_WIRE_JSON_SOURCE_H
+#pragma once
 
 #include "base/bytes.h"
 
@@ -21,5 +20,3 @@ struct esk_slice esk_json_source_field(struct esk_slice source, const struct esk
 size_t esk_json_source_compact(struct esk_slice value, uint8_t *out);
 /* Returns how many arrays and objects are nested at the deepest point of a value. */
 int esk_json_source_depth(struct esk_slice value);
-
-#endif

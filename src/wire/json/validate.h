@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Locates the first error in a JSON text. The rules are those of document.h, except that duplicate
  * keys are not detected. Unlike that parser, it needs neither memory nor padding. */
-#ifndef ESK_WIRE_JSON_VALIDATE_H
-#define ESK_WIRE_JSON_VALIDATE_H
+#pragma once
 
 #include "base/bytes.h"
 #include "base/text_file.h"
@@ -33,6 +32,4 @@ size_t esk_json_string_position(struct esk_slice text, size_t number);
 
 #ifdef __cplusplus
 }
-#endif
-
 #endif

@@ -5,8 +5,7 @@
  *
  * Strings may hold any bytes: each byte that is not part of valid UTF-8 becomes U+FFFD. A caller
  * that must not lose such bytes checks with esk_utf8_valid, and refuses them or writes base64. */
-#ifndef ESK_WIRE_JSON_WRITER_H
-#define ESK_WIRE_JSON_WRITER_H
+#pragma once
 
 #include "base/memory.h"
 
@@ -50,5 +49,3 @@ size_t esk_json_escape_utf8(struct esk_slice text, uint8_t **at, const uint8_t *
 
 /* Writes a value that is already encoded as JSON. */
 void esk_json_write_raw(struct esk_json_writer *writer, struct esk_slice json);
-
-#endif

@@ -6,8 +6,7 @@
  * and 1, lengths below -1 for null, overlong varints, unordered or repeated tags, and wrong sizes
  * of known tags. Strings, bytes and records are neither copied nor validated. These functions do no
  * I/O and may run on any thread. */
-#ifndef ESK_WIRE_KAFKA_CODEC_H
-#define ESK_WIRE_KAFKA_CODEC_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -63,5 +62,3 @@ enum esk_err esk_kafka_encode_pieces(const struct esk_kafka_layout *layout, cons
 /* Returns whether a member of `body`, tagged or not, has its default value. */
 bool esk_kafka_is_default(const struct esk_kafka_op *op, const struct esk_kafka_layout *owner,
                           const void *body);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Converts between record batches and message sets (magic 0 and 1), Kafka's record format before
  * 0.11. Does no I/O and may run on any thread, but blocks while it decompresses. */
-#ifndef ESK_WIRE_KAFKA_MESSAGE_SET_H
-#define ESK_WIRE_KAFKA_MESSAGE_SET_H
+#pragma once
 
 #include "model/record_batch.h"
 
@@ -35,5 +34,3 @@ enum esk_err esk_message_set_add(struct esk_message_set_writer *writer, struct e
  * that wrote magic 0 wrongly included the frame's magic number in that checksum. Kafka therefore
  * ignores the checksum, but the LZ4 library verifies it. */
 struct esk_slice esk_message_fix_lz4(struct esk_slice frame, struct esk_buffer *copy);
-
-#endif

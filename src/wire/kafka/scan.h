@@ -6,8 +6,7 @@
  *
  * Callers typically scan once to validate, for which the visitor may be NULL, and again to print.
  * Does no I/O and may run on any thread. */
-#ifndef ESK_WIRE_KAFKA_SCAN_H
-#define ESK_WIRE_KAFKA_SCAN_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -146,5 +145,3 @@ void esk_kafka_path(const struct esk_kafka_scan_node *parent, const struct esk_k
  * of the failure in `error`. */
 enum esk_err eski_scan_explain(const struct esk_kafka_layout *layout, struct esk_slice bytes,
                                struct esk_error *error);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Declares the functions that the scanner's source files share. */
-#ifndef ESK_WIRE_KAFKA_SCAN_PRIVATE_H
-#define ESK_WIRE_KAFKA_SCAN_PRIVATE_H
+#pragma once
 
 #include "wire/kafka/scan.h"
 
@@ -75,5 +74,3 @@ bool eski_scan_inflate(struct esk_kafka_scan *scan, const struct esk_kafka_scan_
  * compressed bytes. */
 bool eski_scan_inner_failed(struct esk_kafka_scan *scan, const struct esk_kafka_scan *inner,
                             size_t position);
-
-#endif

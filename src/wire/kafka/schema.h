@@ -2,8 +2,7 @@
 /* Declares the codec's tables, which are generated from definitions/kafka. They describe each
  * message and field, and give each version a layout: the exact list of its fields on the wire. All
  * tables are constant, so any thread may read them. */
-#ifndef ESK_WIRE_KAFKA_SCHEMA_H
-#define ESK_WIRE_KAFKA_SCHEMA_H
+#pragma once
 
 #include "wire/kafka/types.h"
 
@@ -166,5 +165,3 @@ const struct esk_kafka_release *esk_kafka_releases(size_t *count);
 const struct esk_kafka_error *esk_kafka_errors(size_t *count);
 /* Returns NULL for an unknown code. */
 const struct esk_kafka_error *esk_kafka_error_of(int16_t code);
-
-#endif

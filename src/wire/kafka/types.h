@@ -2,8 +2,7 @@
 /* Defines the value types used in the generated message structs (wire/kafka/messages.h). Strings,
  * bytes and records are borrowed slices. A slice whose `data` is NULL is null, which differs from
  * empty. */
-#ifndef ESK_WIRE_KAFKA_TYPES_H
-#define ESK_WIRE_KAFKA_TYPES_H
+#pragma once
 
 #include "base/bytes.h"
 
@@ -23,5 +22,3 @@ struct esk_kafka_array {
     const void *items;
     int32_t count; /* -1 for a null array. */
 };
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Wraps bytes in a compression codec's framing without compressing them, so that any decoder of
  * that codec returns the original bytes. Does no I/O and may run on any thread. */
-#ifndef ESK_WIRE_KAFKA_UNCOMPRESSED_H
-#define ESK_WIRE_KAFKA_UNCOMPRESSED_H
+#pragma once
 
 #include "base/memory.h"
 #include "model/codec.h"
@@ -12,5 +11,3 @@
  * unchanged. */
 void esk_kafka_wrap_uncompressed(enum esk_codec codec, struct esk_slice bytes,
                                  struct esk_buffer *output);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads and writes unsigned varints as Kafka does: a varint has at most five bytes, and bits beyond
  * 32 are dropped. */
-#ifndef ESK_WIRE_KAFKA_VARINT_PRIVATE_H
-#define ESK_WIRE_KAFKA_VARINT_PRIVATE_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -43,5 +42,3 @@ static inline uint8_t *eski_uvarint_write(uint8_t *at, uint32_t value) {
     *at++ = (uint8_t)value;
     return at;
 }
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A shard on the fake platform whose dialer plays the source of a mirror. The source sends the
  * bytes of `script`, but only after a request. It assumes that one stream is in use at a time. */
-#ifndef ESK_SUPPORT_BROKER_FAKE_SOURCE_H
-#define ESK_SUPPORT_BROKER_FAKE_SOURCE_H
+#pragma once
 
 #include "broker/core/broker_private.h"
 #include "broker/source/source.h"
@@ -32,5 +31,3 @@ struct fake_source {
 void fake_source_init(struct fake_source *source, struct esk_slice credentials);
 /* Destroys the client, and asserts that no memory and no operation is left. */
 void fake_source_fini(struct fake_source *source);
-
-#endif

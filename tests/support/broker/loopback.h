@@ -3,8 +3,7 @@
  * loopback. It has no dialer, object store, credentials folder or peers, so no request can make it
  * use an address or a path of the request's choosing. The process aborts if the broker fails, or
  * writes a log line that is not valid JSON. */
-#ifndef ESK_SUPPORT_BROKER_LOOPBACK_H
-#define ESK_SUPPORT_BROKER_LOOPBACK_H
+#pragma once
 
 #include "base/memory.h"
 
@@ -31,5 +30,3 @@ void loopback_exchange(enum loopback_protocol protocol, struct esk_buffer *bytes
  * separator from *rest. */
 struct esk_slice loopback_take(struct esk_slice *rest, const char *separator);
 bool loopback_contains(struct esk_slice bytes, const char *text);
-
-#endif

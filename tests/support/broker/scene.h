@@ -2,8 +2,7 @@
 /* A broker on the test platform. All shards share one loop, which runs whenever the main thread
  * pauses; tests/sim covers several threads. A test may change scene->options and the platform's
  * operations before it starts the broker. */
-#ifndef ESK_SUPPORT_BROKER_SCENE_H
-#define ESK_SUPPORT_BROKER_SCENE_H
+#pragma once
 
 #include "support/partition/shard_fixture.h"
 
@@ -35,5 +34,3 @@ void stop(struct scene *scene);
 int teardown(void **state);
 
 struct esk_broker_shard *shard(struct scene *scene, uint32_t i);
-
-#endif

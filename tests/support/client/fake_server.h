@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A fake broker for tests: a thread that accepts one connection at a time and passes each to a
  * function of the test. */
-#ifndef ESK_SUPPORT_CLIENT_FAKE_SERVER_H
-#define ESK_SUPPORT_CLIENT_FAKE_SERVER_H
+#pragma once
 
 #include "base/memory.h"
 #include "wire/es01/consume.h"
@@ -58,5 +57,3 @@ fake_serve fake_serve_well; /* Responds to every frame with fake_answer_well. */
 
 /* Returns client options for the fake broker, with short backoffs. */
 struct esk_client_options fake_options(const struct fake_broker *broker);
-
-#endif

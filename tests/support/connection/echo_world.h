@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Test fixture: a server on real loops and sockets. Its protocol server echoes all input, and
  * finishes the connection when the client's input ends. */
-#ifndef ESK_SUPPORT_CONNECTION_ECHO_WORLD_H
-#define ESK_SUPPORT_CONNECTION_ECHO_WORLD_H
+#pragma once
 
 #include "runtime/loop.h"
 #include "runtime/platform.h"
@@ -161,5 +160,3 @@ static inline size_t receive_all(int fd, void *bytes, size_t size, int *result) 
     *result = count < 0 ? errno : 0;
     return have;
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Test fixture: a TLS client on a blocking socket, and the certificate files of its server. */
-#ifndef ESK_SUPPORT_CONNECTION_TLS_CLIENT_H
-#define ESK_SUPPORT_CONNECTION_TLS_CLIENT_H
+#pragma once
 
 #include "security/certificates.h"
 #include "support/connection/echo_world.h"
@@ -176,5 +175,3 @@ static inline void client_exchange(struct client *client, size_t size) {
     free(sent);
     free(got);
 }
-
-#endif

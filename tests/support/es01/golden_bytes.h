@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Gives the tests of this folder access to the golden bytes in tests/golden/es01-v1.txt. */
-#ifndef ESK_SUPPORT_ES01_GOLDEN_BYTES_H
-#define ESK_SUPPORT_ES01_GOLDEN_BYTES_H
+#pragma once
 
 #include "base/bytes.h"
 
@@ -39,5 +38,3 @@ static inline struct esk_slice golden(const char *name) {
 
 #define assert_text(slice, text) assert_true(esk_slice_equal((slice), esk_slice_text(text)))
 #define assert_golden(slice, name) assert_true(esk_slice_equal((slice), golden(name)))
-
-#endif

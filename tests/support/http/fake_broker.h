@@ -2,8 +2,7 @@
 /* Test fixture: an in-memory broker with one topic, "orders", of two partitions. It completes
  * operations by mail, as the real broker does, and fails or waits when a test configures it to.
  * Include it in only one source file of a program. */
-#ifndef ESK_SUPPORT_HTTP_FAKE_BROKER_H
-#define ESK_SUPPORT_HTTP_FAKE_BROKER_H
+#pragma once
 
 #include "base/list.h"
 #include "broker/broker.h"
@@ -156,5 +155,3 @@ void esk_broker_memory_unreserve(struct esk_broker_shard *shard,
     }
     pthread_mutex_unlock(&fake.mutex);
 }
-
-#endif

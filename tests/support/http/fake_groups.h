@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The fake broker's consumer groups. Every caller is the only member and is assigned partition 0 of
  * "orders". Include it in only one source file of a program. */
-#ifndef ESK_SUPPORT_HTTP_FAKE_GROUPS_H
-#define ESK_SUPPORT_HTTP_FAKE_GROUPS_H
+#pragma once
 
 #include "broker/core/delays.h"
 #include "broker/groups/membership.h"
@@ -163,5 +162,3 @@ void esk_broker_offset_reset(struct esk_broker_shard *shard, struct esk_offset_r
     reset->groups = 0;
     answer_later(shard, reset, ESK_OK, reset_done);
 }
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The fake broker's API keys and ACLs. There are none, and authentication is off. Include it in
  * only one source file of a program. */
-#ifndef ESK_SUPPORT_HTTP_FAKE_KEYS_H
-#define ESK_SUPPORT_HTTP_FAKE_KEYS_H
+#pragma once
 
 #include "broker/access/acls.h"
 #include "broker/access/client_quotas.h"
@@ -127,5 +126,3 @@ enum esk_err esk_broker_caller_for_check(const struct esk_broker_shard *shard,
     *caller = (struct esk_caller){.admin = true};
     return esk_principal_name_check(user, error);
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The fake broker is always ready, and has no node whose stop could be checked. */
-#ifndef ESK_SUPPORT_HTTP_FAKE_MAINTENANCE_H
-#define ESK_SUPPORT_HTTP_FAKE_MAINTENANCE_H
+#pragma once
 
 #include "broker/cluster/health/readiness.h"
 #include "broker/cluster/health/stop_check.h"
@@ -18,5 +17,3 @@ bool esk_broker_check_stop(struct esk_broker_shard *shard, struct esk_stop_check
     (void)shard, (void)check;
     return false;
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The fake broker has no mirrors. */
-#ifndef ESK_SUPPORT_HTTP_FAKE_MIRRORS_H
-#define ESK_SUPPORT_HTTP_FAKE_MIRRORS_H
+#pragma once
 
 #include "broker/mirror/control/mirrors.h"
 
@@ -17,5 +16,3 @@ void esk_broker_mirror(struct esk_broker_shard *shard, struct esk_mirror_operati
                         ? ESK_OK
                         : esk_fail(&operation->error, ESK_ERR_NOT_FOUND, "no such mirror"));
 }
-
-#endif

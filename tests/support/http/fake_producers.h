@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The fake broker's idempotent producers, of which there are none. Include it in only one source
  * file of a program. */
-#ifndef ESK_SUPPORT_HTTP_FAKE_PRODUCERS_H
-#define ESK_SUPPORT_HTTP_FAKE_PRODUCERS_H
+#pragma once
 
 #include "broker/offsets/trim.h"
 #include "broker/produce/producers.h"
@@ -90,5 +89,3 @@ enum esk_err esk_trim_explain(const struct esk_broker_shard *shard,
                               const struct esk_offset_query *item, struct esk_error *error) {
     return esk_offset_query_explain(shard, item, error);
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The fake broker's records, offset commits and metrics. */
-#ifndef ESK_SUPPORT_HTTP_FAKE_RECORDS_H
-#define ESK_SUPPORT_HTTP_FAKE_RECORDS_H
+#pragma once
 
 #include "broker/consume/walk.h"
 #include "support/http/fake_broker.h"
@@ -152,5 +151,3 @@ void esk_broker_metrics(struct esk_broker_shard *shard, struct esk_metrics_scrap
     esk_buffer_append_text(&scrape->text, "esker_topics 1\n");
     answer_later(shard, scrape, ESK_OK, scrape_done);
 }
-
-#endif

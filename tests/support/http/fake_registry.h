@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The fake broker's schema registry, with one large schema, and its one Raft group. Include it in
  * only one source file of a program. */
-#ifndef ESK_SUPPORT_HTTP_FAKE_REGISTRY_H
-#define ESK_SUPPORT_HTTP_FAKE_REGISTRY_H
+#pragma once
 
 #include "broker/registry/schemas.h"
 #include "broker/report/raft.h"
@@ -118,5 +117,3 @@ void esk_broker_list_raft_groups(struct esk_broker_shard *shard, struct esk_raft
 void esk_raft_listing_fini(struct esk_raft_listing *listing) {
     free(listing->groups);
 }
-
-#endif

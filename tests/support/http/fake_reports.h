@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The fake broker's reports. Its disk has room, and there are no statistics or records to
  * browse. */
-#ifndef ESK_SUPPORT_HTTP_FAKE_REPORTS_H
-#define ESK_SUPPORT_HTTP_FAKE_REPORTS_H
+#pragma once
 
 #include "broker/backup/backup.h"
 #include "broker/browse/follower.h"
@@ -264,5 +263,3 @@ static inline void tier_done(void *context, enum esk_err err) {
 void esk_broker_tier(struct esk_broker_shard *shard, struct esk_tier_operation *operation) {
     answer_later(shard, operation, ESK_OK, tier_done);
 }
-
-#endif

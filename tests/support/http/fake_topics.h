@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The fake broker's topic lookups and operations. Only "orders" exists. Include it in only one
  * source file of a program. */
-#ifndef ESK_SUPPORT_HTTP_FAKE_TOPICS_H
-#define ESK_SUPPORT_HTTP_FAKE_TOPICS_H
+#pragma once
 
 #include "support/http/fake_broker.h"
 
@@ -83,5 +82,3 @@ void esk_broker_topic_describe(struct esk_broker_shard *shard,
     esk_topic_config_init(&description->config);
     answer_later(shard, description, ESK_OK, describe_done);
 }
-
-#endif

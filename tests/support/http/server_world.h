@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Test fixture: the HTTP server on real loops and sockets over the fake broker, and a client that
  * sends raw bytes. */
-#ifndef ESK_SUPPORT_HTTP_SERVER_WORLD_H
-#define ESK_SUPPORT_HTTP_SERVER_WORLD_H
+#pragma once
 
 #include "model/option_defaults.h"
 #include "runtime/loop.h"
@@ -207,5 +206,3 @@ static inline void wait_for_poll(void) {
     }
     pthread_mutex_unlock(&fake.mutex);
 }
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The fixture for the journal's tests: a journal on the fake platform, appends that record their
  * callbacks, and a recovery that renders the replayed entries as text. */
-#ifndef ESK_SUPPORT_JOURNAL_JOURNAL_FIXTURE_H
-#define ESK_SUPPORT_JOURNAL_JOURNAL_FIXTURE_H
+#pragma once
 
 #include "base/hash.h"
 #include "base/list.h"
@@ -110,5 +109,3 @@ void flip(struct fake_node *file, size_t position);
 
 /* Returns the position of the last frame that has records, or 0 if there is none. */
 size_t last_frame_with_records(const struct fake_node *file);
-
-#endif

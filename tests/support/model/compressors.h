@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Compressors that imitate various Kafka clients, for tests only. The broker uses esk_compress. */
-#ifndef ESK_SUPPORT_MODEL_COMPRESSORS_H
-#define ESK_SUPPORT_MODEL_COMPRESSORS_H
+#pragma once
 
 #include "base/assert.h"
 #include "model/codec.h"
@@ -87,5 +86,3 @@ static inline void deflate_any(enum esk_codec codec, struct esk_slice input,
         esk_buffer_append(output, input.data, input.size);
     }
 }
-
-#endif

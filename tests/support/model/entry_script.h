@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Helps to test every kind of entry of a state machine: its golden bytes, and its snapshots. */
-#ifndef ESK_TESTS_SUPPORT_MODEL_ENTRY_SCRIPT_H
-#define ESK_TESTS_SUPPORT_MODEL_ENTRY_SCRIPT_H
+#pragma once
 
 #include "model/entries.h"
 #include "partition/partition.h"
@@ -28,5 +27,3 @@ void entry_script_prepare(struct entry_script *script, struct esk_slice payload)
 void entry_script_run(struct entry_script *script, struct esk_slice payload);
 /* Fails the test unless every kind has been applied. */
 void entry_script_end(const struct entry_script *script);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Compares Esker's own readers of gzip, LZ4 and zstd with the libraries. Each check aborts on a
  * difference. */
-#ifndef ESK_TEST_SUPPORT_MODEL_INFLATE_ORACLE_H
-#define ESK_TEST_SUPPORT_MODEL_INFLATE_ORACLE_H
+#pragma once
 
 #include "base/assert.h"
 #include "model/codec_private.h"
@@ -84,5 +83,3 @@ static inline void check_zstd_against_streaming(struct esk_slice input, size_t l
     esk_block_release(frame);
     esk_buffer_fini(&whole);
 }
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Fills, damages, compacts and scrubs the replicas of replicas_fixture.h. A segment holds eight
  * records here. */
-#ifndef ESK_SUPPORT_PARTITION_DAMAGE_FIXTURE_H
-#define ESK_SUPPORT_PARTITION_DAMAGE_FIXTURE_H
+#pragma once
 
 #include "support/partition/replicas_fixture.h"
 
@@ -146,5 +145,3 @@ static inline void compact(uint32_t node) {
     pass_ms(300);
     assert_null(pass.done);
 }
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A test cluster of three nodes with one shard each, whose replica messages the test delivers.
  * Partition 0 belongs to a state machine. */
-#ifndef ESK_SUPPORT_PARTITION_REPLICAS_FIXTURE_H
-#define ESK_SUPPORT_PARTITION_REPLICAS_FIXTURE_H
+#pragma once
 
 #include "support/partition/sequences_fixture.h"
 
@@ -105,5 +104,3 @@ void write_numbers(uint64_t from, uint64_t to);
 void expect_everywhere(uint64_t from, uint64_t to);
 
 void trim_to(uint64_t offset);
-
-#endif

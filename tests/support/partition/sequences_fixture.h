@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Test helpers that produce records with sequence numbers. */
-#ifndef ESK_SUPPORT_PARTITION_SEQUENCES_FIXTURE_H
-#define ESK_SUPPORT_PARTITION_SEQUENCES_FIXTURE_H
+#pragma once
 
 #include "support/partition/shard_fixture.h"
 
@@ -47,5 +46,3 @@ void expect_verdict(struct world *world, uint64_t producer, int64_t sequence,
 int setup_world(void **state);
 
 int teardown_world(void **state);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One shard on the test platform. A crash simulates a killed process and keeps everything written;
  * tests/sim covers power loss. */
-#ifndef ESK_SUPPORT_PARTITION_SHARD_FIXTURE_H
-#define ESK_SUPPORT_PARTITION_SHARD_FIXTURE_H
+#pragma once
 
 #include "base/time_units.h"
 #include "model/record_batch.h"
@@ -123,5 +122,3 @@ size_t read_numbers(struct reading *reading, uint64_t *numbers);
 
 /* Asserts that the partition has exactly the numbers from .. to - 1. */
 void expect_numbers(struct world *world, unsigned partition, uint64_t from, uint64_t to);
-
-#endif

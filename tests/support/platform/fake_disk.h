@@ -4,8 +4,7 @@
  * so real threads may share the disk. Paths are compared as text.
  *
  * A test that also needs loops, workers or a moving clock uses fake_platform.h. */
-#ifndef ESK_SUPPORT_PLATFORM_FAKE_DISK_H
-#define ESK_SUPPORT_PLATFORM_FAKE_DISK_H
+#pragma once
 
 #include "base/assert.h"
 #include "base/memory.h"
@@ -116,5 +115,3 @@ void fake_forget(struct fake_disk *disk, struct fake_node *node);
 
 /* Truncates the file, or extends it with zeros. */
 void fake_resize(struct fake_disk *disk, struct fake_node *node, uint64_t size);
-
-#endif

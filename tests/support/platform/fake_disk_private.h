@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the fake disk's paths (fake_disk.c) and its open files (fake_file.c) share. */
-#ifndef ESK_SUPPORT_PLATFORM_FAKE_DISK_PRIVATE_H
-#define ESK_SUPPORT_PLATFORM_FAKE_DISK_PRIVATE_H
+#pragma once
 
 #include "support/platform/fake_disk.h"
 
@@ -16,5 +15,3 @@ struct esk_file *fake_file_create(struct fake_disk *disk, struct fake_node *node
 
 /* Replaces the file's cached contents with its device contents. */
 void fake_revert(struct fake_disk *disk, struct fake_node *node);
-
-#endif

@@ -2,8 +2,7 @@
 /* The platform for unit tests: the fake disk, one loop, workers and a virtual clock. Everything
  * runs on the test's thread. A mail runs only when the test steps its executor, and time passes
  * only when the test advances it. A test may have several platforms, one for each node. */
-#ifndef ESK_SUPPORT_PLATFORM_FAKE_PLATFORM_H
-#define ESK_SUPPORT_PLATFORM_FAKE_PLATFORM_H
+#pragma once
 
 #include "support/platform/fake_disk.h"
 
@@ -53,5 +52,3 @@ void fake_run_all(struct fake_platform *fake);
 
 /* Advances the clock. All mails run first, and again after each timer that becomes due. */
 void fake_advance(struct fake_platform *fake, uint64_t ns);
-
-#endif

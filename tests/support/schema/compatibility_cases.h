@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Test support for tables of older and newer schemas with their expected compatibility results. */
-#ifndef ESK_SUPPORT_SCHEMA_COMPATIBILITY_CASES_H
-#define ESK_SUPPORT_SCHEMA_COMPATIBILITY_CASES_H
+#pragma once
 
 #include "schema/schema.h"
 
@@ -135,5 +134,3 @@ static inline void check_refused_with(enum esk_schema_type type, const char *nam
     assert_string_equal(error.text, reason);
     esk_buffer_fini(&canonical);
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Generates keys and certificates for tests, and writes them as PEM files to a temporary folder. */
-#ifndef ESK_SUPPORT_SECURITY_CERTIFICATE_FILES_H
-#define ESK_SUPPORT_SECURITY_CERTIFICATE_FILES_H
+#pragma once
 
 #include "base/memory.h"
 
@@ -142,5 +141,3 @@ static inline void test_put_key(const char *name, const struct test_certificate 
     test_put(name, pem.data, pem.size);
     gnutls_free(pem.data);
 }
-
-#endif

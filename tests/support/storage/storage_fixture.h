@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The fixture for the storage tests: a storage with a ballast and a pool on the fake disk. */
-#ifndef ESK_SUPPORT_STORAGE_STORAGE_FIXTURE_H
-#define ESK_SUPPORT_STORAGE_STORAGE_FIXTURE_H
+#pragma once
 
 #include "model/record_batch.h"
 #include "storage/segment/segment_private.h"
@@ -29,5 +28,3 @@ void fixture_destroy(struct fixture *fixture);
  * Returns its size. */
 size_t fake_batch(uint8_t *at, uint64_t offset, uint32_t records, size_t fill,
                   int64_t timestamp_ms);
-
-#endif

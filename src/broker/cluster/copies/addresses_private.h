@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Decides whether a node may contact the addresses in its catalogue. In a copy of a cluster, these
  * are the addresses of the original's nodes, which would take the copy for a restarted member. */
-#ifndef ESK_BROKER_CLUSTER_ADDRESSES_PRIVATE_H
-#define ESK_BROKER_CLUSTER_ADDRESSES_PRIVATE_H
+#pragma once
 
 #include "broker/core/broker_private.h"
 #include "transport/cluster.h"
@@ -19,5 +18,3 @@ void eski_addresses_apply_move(struct esk_broker_shard *shard0, struct esk_clust
 
 /* Answers a message of copy_message.h on a running node. Returns false for any other message. */
 bool eski_copy_request_receive(struct esk_broker_shard *shard, const struct esk_delivery *delivery);
-
-#endif

@@ -2,8 +2,7 @@
 /* The codecs of the audits that a donor sends, and of the list of records that a restore has not
  * taken over. The collector sends that list, and the donor stores it as the file `uncollected`.
  * docs/internals/copies.md has its bytes. The functions are pure. */
-#ifndef ESK_BROKER_CLUSTER_AUDIT_MESSAGE_H
-#define ESK_BROKER_CLUSTER_AUDIT_MESSAGE_H
+#pragma once
 
 #include "base/serde.h"
 #include "partition/audit.h"
@@ -33,5 +32,3 @@ void eski_uncollected_encode(struct eski_uncollected *uncollected, struct esk_bu
 /* Returns false if the bytes are damaged or have an unknown version. The arena has no limit. */
 bool eski_uncollected_decode(struct esk_slice bytes, struct esk_arena *arena,
                              struct eski_uncollected *uncollected);
-
-#endif

@@ -3,8 +3,7 @@
  * They travel like join requests, but begin with bytes that are invalid in those. An empty broker
  * therefore refuses them with a join response, which names its cluster. The functions are pure, and
  * the values of the enums are sent between nodes. */
-#ifndef ESK_BROKER_CLUSTER_COPY_MESSAGE_H
-#define ESK_BROKER_CLUSTER_COPY_MESSAGE_H
+#pragma once
 
 #include "base/serde.h"
 #include "broker/cluster/copies/declarations.h"
@@ -69,5 +68,3 @@ static inline bool eski_copy_can_audit(const struct eski_copy_response *response
 /* Each encodes or decodes a message, and returns false if a decoded message is invalid. */
 bool eski_copy_request_serde(struct esk_serde *serde, struct eski_copy_request *request);
 bool eski_copy_response_serde(struct esk_serde *serde, struct eski_copy_response *response);
-
-#endif

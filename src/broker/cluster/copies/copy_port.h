@@ -2,8 +2,7 @@
 /* The temporary port through which a node talks to other nodes while its data directory
  * may be a copy. The port carries no Raft messages. The starting
  * thread calls all these functions, and they block. */
-#ifndef ESK_BROKER_CLUSTER_COPY_PORT_H
-#define ESK_BROKER_CLUSTER_COPY_PORT_H
+#pragma once
 
 #include "broker/cluster/copies/copy_message.h"
 #include "broker/core/options.h"
@@ -47,5 +46,3 @@ bool eski_copy_port_has_doubtful_asker(const struct eski_copy_port *port);
 /* Answers requests until the next attempt is due. Logs why the node waits if that has changed, and
  * otherwise every ten seconds. */
 void eski_copy_port_wait(struct eski_copy_port *port, const struct esk_error *reason);
-
-#endif

@@ -2,8 +2,7 @@
 /* The file `declarations` records the values of --declare-copy that a data directory has carried
  * out, so that none acts twice, and how far an unfinished restore has come.
  * docs/internals/copies.md has the design and the bytes. The functions that take a folder block. */
-#ifndef ESK_BROKER_CLUSTER_DECLARATIONS_H
-#define ESK_BROKER_CLUSTER_DECLARATIONS_H
+#pragma once
 
 #include "base/error.h"
 #include "model/limits.h"
@@ -57,5 +56,3 @@ enum esk_err eski_declarations_load(struct esk_platform *platform, const char *f
 enum esk_err eski_declarations_store(struct esk_platform *platform, const char *folder,
                                      const struct eski_declarations *declarations,
                                      struct esk_error *error);
-
-#endif

@@ -2,8 +2,7 @@
 /* An inventory describes the data directory of a stopped node: how far each replica's log reaches,
  * and which files hold it. A restore chooses its replicas from the inventories of all nodes. Pure.
  */
-#ifndef ESK_BROKER_CLUSTER_INVENTORY_H
-#define ESK_BROKER_CLUSTER_INVENTORY_H
+#pragma once
 
 #include "base/serde.h"
 
@@ -48,5 +47,3 @@ bool eski_volume_replica_is_better(const struct eski_volume_replica *one,
 bool eski_salvaged_replica_is_needed(const struct eski_volume_replica *salvaged,
                                      uint32_t salvaged_count,
                                      const struct eski_volume_replica *intact);
-
-#endif

@@ -11,8 +11,7 @@
  *     stale       1 1 1 1 1           is superseded from offset 3 on
  *
  * The functions are pure. */
-#ifndef ESK_BROKER_CLUSTER_RESTORE_PLAN_H
-#define ESK_BROKER_CLUSTER_RESTORE_PLAN_H
+#pragma once
 
 #include "broker/cluster/copies/audit_message.h"
 #include "model/limits.h"
@@ -55,5 +54,3 @@ void eski_restore_plan_list_left(const struct eski_restore_plan *plan, size_t re
 /* Returns the base that leaves the fewest records. That is `preferred`, the best replica by term
  * and index, unless another one leaves fewer. Overwrites the results of the last build. */
 size_t eski_restore_plan_choose(struct eski_restore_plan *plan, size_t preferred);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Compares the wall clocks of a cluster's nodes, which arrive with the heartbeat responses. */
-#ifndef ESK_BROKER_CLUSTER_CLOCKS_H
-#define ESK_BROKER_CLUSTER_CLOCKS_H
+#pragma once
 
 #include "model/cluster_time.h"
 
@@ -39,5 +38,3 @@ uint64_t esk_broker_clock_skew_ms(const struct esk_broker *broker);
 /* Returns whether the skew has exceeded ESK_CLOCK_TOLERANCE_MS for a second. Any thread may call
  * it. */
 bool esk_broker_clock_is_off(const struct esk_broker *broker);
-
-#endif

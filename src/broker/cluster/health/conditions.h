@@ -5,8 +5,7 @@
  *
  * To add one: give it a bit here, test for it in conditions.c or call esk_broker_set_condition, and
  * add a row to definitions/health.toml. */
-#ifndef ESK_BROKER_CLUSTER_CONDITIONS_H
-#define ESK_BROKER_CLUSTER_CONDITIONS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -62,5 +61,3 @@ void esk_broker_set_condition(struct esk_broker *broker, enum esk_node_condition
  */
 void esk_broker_set_certificate_end(struct esk_broker *broker, int64_t until_ms,
                                     int64_t authority_until_ms);
-
-#endif

@@ -8,8 +8,7 @@
  *   peers. It remains a follower, and transfers its leaderships itself.
  *
  * The function here is pure. stall_detector.c supplies the measurements. */
-#ifndef ESK_BROKER_CLUSTER_IMPAIRMENT_H
-#define ESK_BROKER_CLUSTER_IMPAIRMENT_H
+#pragma once
 
 #include "broker/cluster/health/conditions.h"
 #include "platform/disk_timer.h"
@@ -43,5 +42,3 @@ struct eski_impairment {
 /* Takes a measurement, and returns the bits of ESK_CONDITIONS_IMPAIRED that now hold. */
 uint32_t eski_impairment_update(struct eski_impairment *impairment,
                                 const struct eski_node_delays *delays);
-
-#endif

@@ -2,8 +2,7 @@
 /* Makes a group's leader prove that a majority still follows it. A leader relies on node liveness,
  * so it does not detect by itself that replicas on live nodes are lost. A leader that fails the
  * check steps down, and the group is then reported as leaderless. */
-#ifndef ESK_BROKER_CLUSTER_MAJORITY_CHECK_H
-#define ESK_BROKER_CLUSTER_MAJORITY_CHECK_H
+#pragma once
 
 #include "base/map.h"
 #include "broker/rpc/rpc.h"
@@ -25,5 +24,3 @@ void eski_majority_check_forget(struct eski_majority_checks *checks, uint64_t gr
 void eski_majority_checks_fini(struct eski_majority_checks *checks);
 
 extern const struct esk_rpc_kind eski_majority_check_rpc;
-
-#endif

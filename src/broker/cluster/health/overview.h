@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A summary of the cluster from one shard's local state, without any RPC. */
-#ifndef ESK_BROKER_CLUSTER_OVERVIEW_H
-#define ESK_BROKER_CLUSTER_OVERVIEW_H
+#pragma once
 
 #include "broker/cluster/health/partition_condition.h"
 #include "broker/cluster/placement/disk_use.h"
@@ -97,5 +96,3 @@ uint32_t esk_broker_moves_due(const struct esk_broker_shard *shard, uint32_t *he
 /* Finds out why each node stays above the threshold of disk use, in the order of the overview. */
 void esk_broker_disk_blockers(const struct esk_broker_shard *shard,
                               enum esk_plan_blocker blockers[ESK_NODES_MAX]);
-
-#endif

@@ -5,8 +5,7 @@
  * - unwritable: the condition is worse than under-replicated, so the partition refuses writes.
  * - unconfirmed: a replica serves reads without a majority; see esk_broker_is_unconfirmed.
  * - unreadable: no replica has responded to the request. */
-#ifndef ESK_BROKER_CLUSTER_HEALTH_PARTITION_CONDITION_H
-#define ESK_BROKER_CLUSTER_HEALTH_PARTITION_CONDITION_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -42,5 +41,3 @@ struct esk_partition_faults esk_broker_partition_faults(const struct esk_broker_
 /* Returns the worst fault. A group that has been deleted has none. */
 enum esk_partition_condition esk_broker_partition_condition(const struct esk_broker_shard *shard,
                                                             uint64_t group_id);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The RPC by which a Raft group's leader describes the group's replicas. */
-#ifndef ESK_BROKER_CLUSTER_QUORUM_H
-#define ESK_BROKER_CLUSTER_QUORUM_H
+#pragma once
 
 #include "broker/rpc/rpc.h"
 #include "partition/replicas.h"
@@ -18,5 +17,3 @@ struct esk_quorum {
     struct esk_replica_progress replicas[ESK_REPLICAS_MAX];
 };
 extern const struct esk_rpc_kind esk_quorum_rpc;
-
-#endif

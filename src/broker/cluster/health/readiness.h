@@ -4,8 +4,7 @@
  * nodes. No timeout makes a node ready. A standalone broker is always ready.
  *
  * The functions do not block. Any loop may call those that take the broker. */
-#ifndef ESK_BROKER_CLUSTER_READINESS_H
-#define ESK_BROKER_CLUSTER_READINESS_H
+#pragma once
 
 #include "broker/cluster/health/overview.h"
 
@@ -22,5 +21,3 @@ struct eski_readiness *eski_readiness_create(struct esk_broker_shard *shard0);
 void eski_readiness_destroy(struct eski_readiness *readiness);
 /* Starts the next check if it is due. Called periodically in shard 0's loop. */
 void eski_readiness_tick(struct eski_readiness *readiness);
-
-#endif

@@ -6,8 +6,7 @@
  * Reporting that node as stalled would move its leaderships and give every node more work. So a
  * shard with an old write is pinged by mail, and only time in which it responds promptly counts
  * against the disk. */
-#ifndef ESK_BROKER_CLUSTER_STALL_DETECTOR_H
-#define ESK_BROKER_CLUSTER_STALL_DETECTOR_H
+#pragma once
 
 #include "broker/cluster/health/impairment.h"
 #include "broker/core/shards.h"
@@ -44,5 +43,3 @@ void eski_disk_wait_count(struct eski_disk_wait *wait, uint64_t now_ns);
 /* Returns how long a journal write that began at write_ns counts as having waited for the disk.
  * write_ns is 0 if no write is unfinished. */
 uint64_t eski_disk_wait_ns(const struct eski_disk_wait *wait, uint64_t write_ns, uint64_t now_ns);
-
-#endif

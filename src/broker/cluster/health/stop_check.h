@@ -2,8 +2,7 @@
 /* Answers whether a node may stop now: whether every Raft group in which it votes would keep its
  * majority and its min.insync.replicas. The answer comes from the leaders' announcements, so it
  * needs no RPC, and it reserves nothing (see stop_reservation.h). */
-#ifndef ESK_BROKER_CLUSTER_STOP_CHECK_H
-#define ESK_BROKER_CLUSTER_STOP_CHECK_H
+#pragma once
 
 #include "broker/cluster/health/overview.h"
 #include "platform/executor.h"
@@ -36,5 +35,3 @@ struct esk_stop_check {
 /* Starts the check in the shard's loop, where `done` runs later. Returns false, and starts nothing,
  * if the node is not a member. */
 bool esk_broker_check_stop(struct esk_broker_shard *shard, struct esk_stop_check *check);
-
-#endif

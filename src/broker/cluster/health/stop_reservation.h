@@ -6,8 +6,7 @@
  *
  * The minute is measured with the nodes' wall clocks. If these are further apart, a reservation
  * has no effect; it never lasts for more than two minutes. */
-#ifndef ESK_BROKER_CLUSTER_STOP_RESERVATION_H
-#define ESK_BROKER_CLUSTER_STOP_RESERVATION_H
+#pragma once
 
 #include "broker/metadata/changes.h"
 
@@ -34,5 +33,3 @@ bool esk_broker_is_stop_check_overridden(const struct esk_broker *broker);
  * *entry then ends the reservation. It runs in shard 0's loop. */
 bool eski_stop_reservation_next_entry(const struct esk_broker_shard *shard0,
                                       struct esk_catalogue_change *entry);
-
-#endif

@@ -2,8 +2,7 @@
 /* Lets an operator recover a partition that has no majority of intact replicas. The partition
  * continues from the longest log among its replicas on live nodes. This is an operation as
  * described in broker.h, and works on any node. */
-#ifndef ESK_BROKER_CLUSTER_ACCEPT_LOSS_H
-#define ESK_BROKER_CLUSTER_ACCEPT_LOSS_H
+#pragma once
 
 #include "broker/rpc/rpc.h"
 
@@ -29,5 +28,3 @@ struct esk_loss_acceptance {
 void esk_broker_accept_loss(struct esk_broker_shard *shard, struct esk_loss_acceptance *acceptance);
 
 extern const struct esk_rpc_kind esk_replica_inspection_rpc;
-
-#endif

@@ -2,8 +2,7 @@
 /* Encodes and decodes the message in which nodes exchange their node counters, which reveal a node
  * that was started from an older copy of its data directory (node_state.h, counters.c). The
  * functions are pure. */
-#ifndef ESK_BROKER_CLUSTER_COUNTER_MESSAGE_H
-#define ESK_BROKER_CLUSTER_COUNTER_MESSAGE_H
+#pragma once
 
 #include "base/memory.h"
 #include "broker/cluster/integrity/node_state.h"
@@ -23,5 +22,3 @@ void eski_counter_message_encode(struct eski_counter_message message, struct esk
 /* Decodes a message, or returns false if it is malformed. Bytes after the known fields are
  * ignored. */
 bool eski_counter_message_decode(struct esk_slice bytes, struct eski_counter_message *message);
-
-#endif

@@ -8,8 +8,7 @@
  *
  * Unless noted, everything belongs to shard 0's loop, or to the starting thread before the loops
  * run. Only a node of a cluster has this state. */
-#ifndef ESK_BROKER_CLUSTER_INTEGRITY_PRIVATE_H
-#define ESK_BROKER_CLUSTER_INTEGRITY_PRIVATE_H
+#pragma once
 
 #include "broker/cluster/copies/declarations.h"
 #include "broker/cluster/integrity/node_state.h"
@@ -140,5 +139,3 @@ enum eski_replacement_step {
 enum eski_replacement_step eski_replacement_advance(struct esk_broker_shard *shard,
                                                     struct esk_partition *partition,
                                                     const struct esk_placement *placement);
-
-#endif

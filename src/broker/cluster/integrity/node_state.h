@@ -6,8 +6,7 @@
  * before it announces it, and its peers remember the value. A node that hears of a value which its
  * own file does not account for was started from an older copy of its folder.
  * docs/internals/format-data-folder.md has the bytes. Pure, except for the last three functions. */
-#ifndef ESK_BROKER_CLUSTER_NODE_STATE_H
-#define ESK_BROKER_CLUSTER_NODE_STATE_H
+#pragma once
 
 #include "base/error.h"
 #include "model/limits.h"
@@ -77,5 +76,3 @@ enum esk_err eski_node_state_store(struct esk_platform *platform, const char *fo
                                    const struct eski_node_state *before, struct esk_error *error);
 enum esk_err eski_node_state_remove(struct esk_platform *platform, const char *folder,
                                     struct esk_error *error);
-
-#endif

@@ -2,8 +2,7 @@
 /* Summarises the live replicas of a Raft group, to decide whether an operator may accept a loss and
  * which replica continues. A sound replica is one that is not marked as lost. The functions are
  * pure. */
-#ifndef ESK_BROKER_CLUSTER_REPLICA_INVENTORY_H
-#define ESK_BROKER_CLUSTER_REPLICA_INVENTORY_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -26,5 +25,3 @@ struct eski_replica_inventory {
 void eski_replica_inventory_add(struct eski_replica_inventory *inventory, uint32_t node,
                                 struct eski_inventoried_replica replica);
 bool eski_replica_inventory_has_sound_majority(const struct eski_replica_inventory *inventory);
-
-#endif

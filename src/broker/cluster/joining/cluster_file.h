@@ -2,8 +2,7 @@
 /* Small files in the data directory, each of which names a cluster other than the one in
  * esker.meta. docs/internals/format-data-folder.md has the bytes. The functions that take a folder
  * block. */
-#ifndef ESK_BROKER_CLUSTER_CLUSTER_FILE_H
-#define ESK_BROKER_CLUSTER_CLUSTER_FILE_H
+#pragma once
 
 #include "base/error.h"
 #include "model/uuid.h"
@@ -38,5 +37,3 @@ enum esk_err eski_cluster_file_store(struct esk_platform *platform, const char *
 /* Removes the file if it exists. The removal is durable once the folder has been synced. */
 enum esk_err eski_cluster_file_remove(struct esk_platform *platform, const char *folder,
                                       const char *name, struct esk_error *error);
-
-#endif

@@ -22,8 +22,7 @@
  *   their folders.
  *
  * The starting thread calls these functions. Those that return an error may block. */
-#ifndef ESK_BROKER_CLUSTER_FOUNDING_H
-#define ESK_BROKER_CLUSTER_FOUNDING_H
+#pragma once
 
 #include "broker/cluster/joining/cluster_file.h"
 #include "broker/cluster/joining/join_message.h"
@@ -55,5 +54,3 @@ enum esk_err eski_founding_answer(struct eski_founding *founding,
 /* Returns ESK_ERR_CONFLICT if a folder with the promise `promised` must not join `cluster`. */
 enum esk_err eski_promise_check(struct esk_uuid promised, struct esk_uuid cluster,
                                 struct esk_error *error);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The join request and its response. The release fc3bc13 ignores the fields that were appended
  * since, and its own messages decode with those fields empty. The functions are pure. */
-#ifndef ESK_BROKER_CLUSTER_JOIN_MESSAGE_H
-#define ESK_BROKER_CLUSTER_JOIN_MESSAGE_H
+#pragma once
 
 #include "base/serde.h"
 #include "model/uuid.h"
@@ -44,5 +43,3 @@ struct eski_join_response {
 /* Each encodes or decodes a message, and returns false if a decoded message is invalid. */
 bool eski_join_params_serde(struct esk_serde *serde, struct eski_join_params *params);
 bool eski_join_response_serde(struct esk_serde *serde, struct eski_join_response *response);
-
-#endif

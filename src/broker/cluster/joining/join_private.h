@@ -2,8 +2,7 @@
 /* How a broker with an empty folder becomes a node. The broker sends a join request to any member.
  * That member proposes one change, which assigns the next node id and places a replica of the
  * catalogue on the new node. The other nodes then connect to the new node. */
-#ifndef ESK_BROKER_CLUSTER_JOIN_PRIVATE_H
-#define ESK_BROKER_CLUSTER_JOIN_PRIVATE_H
+#pragma once
 
 #include "broker/cluster/joining/join_message.h"
 #include "broker/core/broker_private.h"
@@ -31,5 +30,3 @@ enum esk_err eski_join_admission_decide(struct esk_change *change,
  * cluster (founding.h). Blocks, for up to a minute if this broker is absent from the list. */
 enum esk_err eski_join_cluster(struct esk_broker *broker, struct esk_error *error);
 void eski_join_receive(struct esk_broker_shard *shard, const struct esk_delivery *delivery);
-
-#endif

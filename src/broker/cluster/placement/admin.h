@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Cluster administration, on any node. These are operations as described in broker.h. `done` is
  * called when the catalogue has recorded the command; replicas move afterwards. */
-#ifndef ESK_BROKER_CLUSTER_ADMIN_H
-#define ESK_BROKER_CLUSTER_ADMIN_H
+#pragma once
 
 #include "broker/metadata/changes.h"
 
@@ -48,5 +47,3 @@ struct esk_move {
  * - ESK_ERR_CONFLICT: a target node is dead or lacks disk space.
  * - ESK_ERR_UNAVAILABLE: the partition has no leader. */
 void esk_broker_move(struct esk_broker_shard *shard, struct esk_move *move);
-
-#endif

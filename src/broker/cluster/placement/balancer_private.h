@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The balancer: runs the placement plan of catalogue/placement/plan.h with a shard's view of the
  * nodes. */
-#ifndef ESK_BROKER_CLUSTER_BALANCER_PRIVATE_H
-#define ESK_BROKER_CLUSTER_BALANCER_PRIVATE_H
+#pragma once
 
 #include "broker/core/broker_private.h"
 #include "catalogue/placement/plan.h"
@@ -18,5 +17,3 @@ bool eski_balancer_decide(struct esk_broker_shard *shard0, struct esk_catalogue_
 /* Returns whether this node runs the balancer, and will correct even a small imbalance. Any shard
  * may call it in its loop. */
 bool eski_balances_exactly(const struct esk_broker_shard *shard);
-
-#endif

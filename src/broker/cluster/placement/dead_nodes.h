@@ -11,8 +11,7 @@
  *
  * All functions run in shard 0's loop, except for eski_rebuild_after_ms, which any shard may
  * call. */
-#ifndef ESK_BROKER_CLUSTER_DEAD_NODES_H
-#define ESK_BROKER_CLUSTER_DEAD_NODES_H
+#pragma once
 
 #include "broker/core/broker_private.h"
 
@@ -41,5 +40,3 @@ void eski_dead_nodes_decide_removal(const struct esk_broker_shard *shard0,
 uint64_t eski_rebuild_after_ms(const struct esk_broker_shard *shard);
 /* Updates the observations. Returns true if a node has become overdue. */
 bool eski_dead_nodes_tick(const struct esk_broker_shard *shard0, struct eski_dead_nodes *dead);
-
-#endif

@@ -9,8 +9,7 @@
  * Partitions do not return to a node until its disk has stayed below the threshold for a while.
  * That wait grows each time the disk passes the threshold again, so that a file which comes and
  * goes does not keep the replicas moving. */
-#ifndef ESK_BROKER_CLUSTER_DISK_USE_H
-#define ESK_BROKER_CLUSTER_DISK_USE_H
+#pragma once
 
 #include "catalogue/placement/plan.h"
 
@@ -62,5 +61,3 @@ void eski_disk_table_end_pass(struct esk_broker_shard *shard0, const struct esk_
 struct esk_disk_use esk_broker_disk_use(const struct esk_broker *broker, uint32_t node);
 /* Gives the plan the threshold, and the disk use of its nodes. */
 void eski_plan_set_disks(struct esk_plan *plan, const struct esk_broker *broker);
-
-#endif

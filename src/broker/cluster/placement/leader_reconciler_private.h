@@ -3,8 +3,7 @@
  * their membership to match their placements, completes finished moves, and transfers leadership
  * back to preferred leaders. It runs in the shard's loop. The calls do nothing before the start,
  * after the stop, and in a standalone broker. */
-#ifndef ESK_BROKER_CLUSTER_LEADER_RECONCILER_PRIVATE_H
-#define ESK_BROKER_CLUSTER_LEADER_RECONCILER_PRIVATE_H
+#pragma once
 
 #include "broker/core/broker_private.h"
 #include "partition/replicas.h"
@@ -22,5 +21,3 @@ void eski_leader_reconciler_mark_all(struct esk_broker_shard *shard);
 
 /* The callbacks for esk_log_shard_options. Their context is the struct esk_broker_shard. */
 extern const struct esk_peer_ops eski_peer_ops;
-
-#endif

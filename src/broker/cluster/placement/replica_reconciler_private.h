@@ -3,8 +3,7 @@
  * on this node, with their topics' settings. After any event it compares groups with the catalogue
  * and corrects them, a bounded number per loop iteration. The catalogue never goes back, so a group
  * that is missing from it was deleted. Everything runs in the shard's loop. */
-#ifndef ESK_BROKER_CLUSTER_REPLICA_RECONCILER_PRIVATE_H
-#define ESK_BROKER_CLUSTER_REPLICA_RECONCILER_PRIVATE_H
+#pragma once
 
 #include "broker/metadata/changes_private.h"
 
@@ -29,5 +28,3 @@ void eski_replica_reconcile(struct esk_broker_shard *shard, uint64_t group_id);
 
 /* Returns whether the files of all replicas that had to be removed are gone. */
 bool eski_replica_removals_done(const struct esk_broker_shard *shard);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The state and the steps of the collector of a restore; collector.c has their order. They block.
  */
-#ifndef ESK_BROKER_LIFECYCLE_COLLECTOR_PRIVATE_H
-#define ESK_BROKER_LIFECYCLE_COLLECTOR_PRIVATE_H
+#pragma once
 
 #include "base/map.h"
 #include "broker/cluster/copies/restore_plan.h"
@@ -108,5 +107,3 @@ enum esk_err eski_copies_verify(struct eski_collector *collector);
 enum esk_err eski_copies_patch(struct eski_collector *collector);
 /* Stores the pieces that extend the logs, and fills in each source's `left`. */
 enum esk_err eski_copies_complete(struct eski_collector *collector);
-
-#endif

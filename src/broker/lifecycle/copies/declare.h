@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Carries out --declare-copy, by which an operator says that the nodes' data directories were moved
  * or come from snapshots. docs/internals/copies.md has the design. */
-#ifndef ESK_BROKER_LIFECYCLE_DECLARE_H
-#define ESK_BROKER_LIFECYCLE_DECLARE_H
+#pragma once
 
 #include "broker/core/options.h"
 
@@ -21,5 +20,3 @@ enum esk_err esk_copy_declaration_check(const char *declaration, struct esk_erro
  * and the next call then continues. */
 enum esk_err esk_copy_declare(const struct esk_broker_options *options, const char *declaration,
                               struct esk_copy_outcome *outcome, struct esk_error *error);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The steps of --declare-copy. They block, and run in the starting thread, which holds the lock of
  * the data directory. ESK_ERR_AGAIN means that a step waits for the other nodes or the operator. */
-#ifndef ESK_BROKER_LIFECYCLE_DECLARE_PRIVATE_H
-#define ESK_BROKER_LIFECYCLE_DECLARE_PRIVATE_H
+#pragma once
 
 #include "broker/cluster/copies/audit_message.h"
 #include "broker/cluster/copies/copy_port.h"
@@ -91,5 +90,3 @@ enum esk_err eski_volume_set_aside(struct eski_declaring *declaring, const char 
 
 /* Fetches the replicas that are better than this node's, and releases the donors (collector.c). */
 enum esk_err eski_collector_run(struct eski_declaring *declaring, struct esk_error *error);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The RPCs with which a mirror writes committed offsets at a coordinator, and finds them again. */
-#ifndef ESK_BROKER_MIRROR_CONTROL_COMMITS_RPC_H
-#define ESK_BROKER_MIRROR_CONTROL_COMMITS_RPC_H
+#pragma once
 
 #include "broker/rpc/rpc.h"
 
@@ -46,5 +45,3 @@ struct esk_mirror_groups_call {
     struct esk_arena arena; /* For the caller's use. */
 };
 extern const struct esk_rpc_kind esk_mirror_groups_rpc;
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One running struct esk_mirror_operation, in the loop of the shard that began it. */
-#ifndef ESK_BROKER_MIRROR_CONTROL_JOB_PRIVATE_H
-#define ESK_BROKER_MIRROR_CONTROL_JOB_PRIVATE_H
+#pragma once
 
 #include "broker/metadata/catalogue_barrier.h"
 #include "broker/mirror/control/leader.h"
@@ -37,5 +36,3 @@ void eski_mirror_list(struct eski_mirror_job *job);
 void eski_mirror_promote(struct eski_mirror_job *job);
 void eski_mirror_fail_over(struct eski_mirror_job *job);
 void eski_mirror_verify(struct eski_mirror_job *job);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The part of mirroring that runs in shard 0 of the catalogue's leader: the metadata rounds, which
  * include promotions. The functions that take a shard do nothing in other shards. */
-#ifndef ESK_BROKER_MIRROR_CONTROL_LEADER_H
-#define ESK_BROKER_MIRROR_CONTROL_LEADER_H
+#pragma once
 
 #include "broker/mirror/control/mirrors.h"
 
@@ -51,5 +50,3 @@ struct esk_mirror_control_call {
     uint64_t arrived_ns;
 };
 extern const struct esk_rpc_kind esk_mirror_control_rpc;
-
-#endif

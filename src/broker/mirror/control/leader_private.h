@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the catalogue's leader holds for each mirror. None of it is replicated. */
-#ifndef ESK_BROKER_MIRROR_CONTROL_LEADER_PRIVATE_H
-#define ESK_BROKER_MIRROR_CONTROL_LEADER_PRIVATE_H
+#pragma once
 
 #include "broker/mirror/control/leader.h"
 #include "broker/mirror/control/round_private.h"
@@ -43,5 +42,3 @@ void eski_mirror_report_clear(struct eski_mirror_report *report);
 static inline bool eski_mirror_report_has_failure(const struct eski_mirror_report *report) {
     return report->failed_count + report->warnings.groups[ESK_WARN_FAILED].count > 0;
 }
-
-#endif

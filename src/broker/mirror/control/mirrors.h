@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The administration of mirrors, from any shard of any node. esk_broker_mirror is an operation as
  * described in broker.h. */
-#ifndef ESK_BROKER_MIRROR_CONTROL_MIRRORS_H
-#define ESK_BROKER_MIRROR_CONTROL_MIRRORS_H
+#pragma once
 
 #include "broker/mirror/records/records.h"
 #include "broker/mirror/warnings.h"
@@ -109,5 +108,3 @@ const struct esk_mirrors *esk_broker_mirrors(const struct esk_broker_shard *shar
 static inline bool esk_mirror_list_next(struct esk_slice *list, struct esk_slice *item) {
     return list->size > 0 && esk_setting_split(list, '\n', item);
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A mirror's patterns of topics or groups, each of which must match a whole name. */
-#ifndef ESK_BROKER_MIRROR_CONTROL_PATTERNS_H
-#define ESK_BROKER_MIRROR_CONTROL_PATTERNS_H
+#pragma once
 
 #include "base/regex.h"
 
@@ -34,5 +33,3 @@ bool esk_mirror_patterns_exclude(struct esk_mirror_patterns *patterns, struct es
 
 /* Takes the next including or excluding pattern from a stored list, or returns false. */
 bool esk_mirror_patterns_next(struct esk_slice *list, bool excludes, struct esk_slice *pattern);
-
-#endif

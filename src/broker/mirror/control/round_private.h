@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A metadata round of one mirror, in shard 0 of the catalogue's leader. round.c lists its steps. A
  * promotion is a round with further steps, which ends at its first error. */
-#ifndef ESK_BROKER_MIRROR_CONTROL_ROUND_PRIVATE_H
-#define ESK_BROKER_MIRROR_CONTROL_ROUND_PRIVATE_H
+#pragma once
 
 #include "broker/mirror/control/patterns.h"
 #include "broker/mirror/control/table_private.h"
@@ -118,5 +117,3 @@ void eski_round_translate_settings(
     struct eski_round *round,
     const struct esk_kafka_describe_configs_response_describe_configs_result *described,
     struct esk_slice own_lines, struct esk_topic_config_change *change);
-
-#endif

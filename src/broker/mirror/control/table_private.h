@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A list of a mirror's partitions with the status that their leaders report, and the catalogue
  * change that switches them. Each belongs to one shard's loop. */
-#ifndef ESK_BROKER_MIRROR_CONTROL_TABLE_PRIVATE_H
-#define ESK_BROKER_MIRROR_CONTROL_TABLE_PRIVATE_H
+#pragma once
 
 #include "broker/core/broker_private.h"
 #include "broker/metadata/changes.h"
@@ -50,5 +49,3 @@ struct eski_mirror_switch {
 void eski_mirror_switch_submit(struct eski_mirror_switch *request);
 
 enum esk_err eski_mirror_deleted(struct esk_error *error); /* Returns ESK_ERR_NOT_FOUND. */
-
-#endif

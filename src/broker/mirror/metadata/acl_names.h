@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A set of names, in which those that an ACL matches are found by binary search. */
-#ifndef ESK_BROKER_MIRROR_METADATA_ACL_NAMES_H
-#define ESK_BROKER_MIRROR_METADATA_ACL_NAMES_H
+#pragma once
 
 #include "security/acl.h"
 
@@ -28,5 +27,3 @@ static inline bool esk_stored_acl_decode(struct esk_slice stored, struct esk_acl
     struct esk_reader reader = esk_reader(stored);
     return esk_acl_decode(&reader, acl);
 }
-
-#endif

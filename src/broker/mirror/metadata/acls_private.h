@@ -2,8 +2,7 @@
 /* The step that mirrors ACLs: acl_reading.c chooses those that keep their meaning here,
  * acl_denials.c reduces them for a mirror without `acls`, acl_freezing.c keeps them away from
  * promoted topics, and acls.c writes the differences. */
-#ifndef ESK_BROKER_MIRROR_METADATA_ACLS_PRIVATE_H
-#define ESK_BROKER_MIRROR_METADATA_ACLS_PRIVATE_H
+#pragma once
 
 #include "broker/core/broker_private.h"
 #include "broker/mirror/metadata/acl_names.h"
@@ -50,5 +49,3 @@ struct eski_acl_text {
     char text[300];
 };
 struct eski_acl_text eski_acl_text(const struct esk_acl *acl);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads a source's schema registry through Confluent's HTTP API. All functions block, so a worker
  * runs them. They send only GET requests, and do not trust the responses. */
-#ifndef ESK_BROKER_MIRROR_METADATA_REGISTRY_H
-#define ESK_BROKER_MIRROR_METADATA_REGISTRY_H
+#pragma once
 
 #include "broker/source/credentials.h"
 #include "catalogue/schemas/schemas.h"
@@ -77,5 +76,3 @@ struct esk_registry_version *esk_registry_reading_version(struct esk_registry_re
 enum esk_err esk_registry_read(struct esk_registry_client *client,
                                struct esk_registry_reading *reading, struct esk_error *error);
 void esk_registry_reading_fini(struct esk_registry_reading *reading);
-
-#endif

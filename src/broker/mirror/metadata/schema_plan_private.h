@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Compares what was read from a source's registry with the catalogue. A plan fills *entry
  * with the next change, or leaves it zeroed if none is needed. */
-#ifndef ESK_BROKER_MIRROR_METADATA_SCHEMA_PLAN_PRIVATE_H
-#define ESK_BROKER_MIRROR_METADATA_SCHEMA_PLAN_PRIVATE_H
+#pragma once
 
 #include "broker/mirror/metadata/registry.h"
 #include "catalogue/mirrors/mirrored_metadata.h"
@@ -32,5 +31,3 @@ void eski_schema_plan_settings(const struct eski_schema_plan *plan,
 /* Returns whether the subject is named after a topic that the mirror has promoted. */
 bool eski_subject_is_promoted(const struct esk_catalogue *catalogue, uint64_t mirror_id,
                               struct esk_slice subject);
-
-#endif

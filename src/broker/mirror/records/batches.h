@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads the batches of a source's Fetch response, and compares them with a copy. The functions do
  * no I/O, but they decompress, so they run on helper threads. */
-#ifndef ESK_BROKER_MIRROR_RECORDS_BATCHES_H
-#define ESK_BROKER_MIRROR_RECORDS_BATCHES_H
+#pragma once
 
 #include "base/map.h"
 #include "model/mirrored_state.h"
@@ -59,5 +58,3 @@ void esk_mirror_compare(const struct esk_mirror_batches *source,
                         struct esk_mirror_comparison *comparison);
 /* Adds the faults of the keys that are still open at the end of the copy. */
 void esk_mirror_compare_end(struct esk_mirror_comparison *comparison);
-
-#endif

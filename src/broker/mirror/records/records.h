@@ -2,8 +2,7 @@
 /* Copies the records of mirrored topics. Each shard fetches for the partitions that it leads, and
  * ends their copies once the catalogue has promoted their topics. Functions run in the shard's
  * loop. docs/internals/mirrors.md describes the design. */
-#ifndef ESK_BROKER_MIRROR_RECORDS_RECORDS_H
-#define ESK_BROKER_MIRROR_RECORDS_RECORDS_H
+#pragma once
 
 #include "broker/rpc/rpc.h"
 
@@ -55,5 +54,3 @@ struct esk_mirror_verify_call {
     struct esk_link link;                                 /* Internal. */
 };
 extern const struct esk_rpc_kind esk_mirror_verify_rpc;
-
-#endif

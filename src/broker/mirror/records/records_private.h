@@ -4,8 +4,7 @@
  * A *feed* copies one partition that the shard leads. A *fetcher* serves all feeds that read from
  * one broker of a source. An *upstream* holds the client and the fetchers of one mirror. Fetchers
  * name feeds by Raft group id, so a feed may disappear at any time, except during its write. */
-#ifndef ESK_BROKER_MIRROR_RECORDS_RECORDS_PRIVATE_H
-#define ESK_BROKER_MIRROR_RECORDS_RECORDS_PRIVATE_H
+#pragma once
 
 #include "base/time_units.h"
 #include "broker/core/broker_private.h"
@@ -237,5 +236,3 @@ void eski_scan_destroy(struct eski_scan *scan); /* Does nothing for NULL. */
 bool eski_scan_advance(struct eski_scan *scan, struct esk_mirror_comparison *comparison,
                        uint64_t copied_offset);
 void eski_scans_expire(struct eski_mirror_records *records);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Judges clients' errors, and puts them into words. Any thread may call these functions. */
-#ifndef ESK_BROKER_REPORT_CLIENTS_ADVICE_H
-#define ESK_BROKER_REPORT_CLIENTS_ADVICE_H
+#pragma once
 
 #include "broker/report/clients/rows.h"
 
@@ -35,5 +34,3 @@ void esk_clients_advise_on_error(struct esk_buffer *out, const struct esk_client
 void esk_clients_explain_throttling(struct esk_buffer *out, const struct esk_clients_row *row);
 /* Appends one sentence on what the error means for the client. */
 void esk_clients_describe_effect(struct esk_buffer *out, const struct esk_clients_error_row *error);
-
-#endif

@@ -1,12 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What advice.c and remedies.c share. A list of kinds has a space before and after every name. */
-#ifndef ESK_BROKER_REPORT_CLIENTS_ADVICE_PRIVATE_H
-#define ESK_BROKER_REPORT_CLIENTS_ADVICE_PRIVATE_H
+#pragma once
 
 #include <stdbool.h>
 
 #define ESKI_LOGIN_KINDS " UNAUTHENTICATED SASL_AUTHENTICATION_FAILED "
 
 bool eski_kind_is_among(const char *kinds, const char *kind);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Lists the clients of all nodes. A listing is an operation as described in broker.h, and cannot
  * fail. It shows every user, topic and group, so only admins may see the result. */
-#ifndef ESK_BROKER_REPORT_CLIENTS_LISTING_H
-#define ESK_BROKER_REPORT_CLIENTS_LISTING_H
+#pragma once
 
 #include "broker/report/clients/unreached.h"
 
@@ -25,5 +24,3 @@ struct esk_clients_listing {
 void esk_broker_list_clients(struct esk_broker_shard *shard, struct esk_clients_listing *listing);
 
 extern const struct esk_rpc_kind esk_clients_rpc;
-
-#endif

@@ -7,8 +7,7 @@
  * A client is a listener, a host and the stem of a client id. Evidence expires after
  * ESK_CLIENTS_WINDOW_MS. The table is bounded, and a full one can hide a fault but not add one. Any
  * thread may call these functions; they hold a lock briefly. */
-#ifndef ESK_BROKER_REPORT_CLIENTS_REFERRALS_H
-#define ESK_BROKER_REPORT_CLIENTS_REFERRALS_H
+#pragma once
 
 #include "base/serde.h"
 
@@ -74,5 +73,3 @@ void esk_referrals_arrive(struct esk_referrals *referrals, const struct esk_refe
 struct esk_referral_report esk_referrals_report(struct esk_referrals *referrals, uint64_t uptime_ms,
                                                 uint64_t now_ms, struct esk_arena *arena);
 void esk_referral_report_serde(struct esk_serde *serde, struct esk_referral_report *report);
-
-#endif

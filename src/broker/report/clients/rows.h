@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Copies of clients' accounts, which can be sent between nodes and added up. Times are ages, so the
  * nodes' clocks need not agree. All texts are valid UTF-8, and are empty if they are unknown. */
-#ifndef ESK_BROKER_REPORT_CLIENTS_ROWS_H
-#define ESK_BROKER_REPORT_CLIENTS_ROWS_H
+#pragma once
 
 #include "broker/report/clients/table.h"
 
@@ -87,5 +86,3 @@ void esk_clients_attempts_serde(struct esk_serde *serde, struct esk_clients_rows
 uint64_t esk_clients_rate(const struct esk_clients_row *row, struct esk_clients_amount amount);
 /* Returns for how many percent of its current streak's last minute the client was throttled. */
 uint64_t esk_clients_throttled_percent(const struct esk_clients_row *row);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A quantity for each of the last minutes. A zeroed struct is empty. Times are monotonic. */
-#ifndef ESK_BROKER_REPORT_CLIENTS_SERIES_PRIVATE_H
-#define ESK_BROKER_REPORT_CLIENTS_SERIES_PRIVATE_H
+#pragma once
 
 #include "base/min_max.h"
 #include "base/time_units.h"
@@ -55,5 +54,3 @@ static inline uint64_t eski_series_recent(const struct eski_series *series, uint
     }
     return eski_series_at(series, 0, now_ns) + previous;
 }
-
-#endif

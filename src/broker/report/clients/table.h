@@ -8,8 +8,7 @@
  * full table, new clients share one account whose names are all "*", until others have been idle
  * for two minutes. Clients that fail before their first request have an eighth of the budget, and
  * cannot use the rest. Only the shard's loop may call these functions, none of which can fail. */
-#ifndef ESK_BROKER_REPORT_CLIENTS_TABLE_H
-#define ESK_BROKER_REPORT_CLIENTS_TABLE_H
+#pragma once
 
 #include "broker/report/connections.h"
 
@@ -80,5 +79,3 @@ struct esk_clients_error {
 /* `client_id` is the whole id. Logs the error once it has lasted. */
 void esk_clients_count_error(struct esk_client_account *account, const char *client_id,
                              const struct esk_clients_error *error, uint64_t now_ns);
-
-#endif

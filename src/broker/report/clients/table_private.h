@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The contents of the table of clients, which table.c and errors.c write and rows.c reads. */
-#ifndef ESK_BROKER_REPORT_CLIENTS_TABLE_PRIVATE_H
-#define ESK_BROKER_REPORT_CLIENTS_TABLE_PRIVATE_H
+#pragma once
 
 #include "base/map.h"
 #include "broker/report/clients/series_private.h"
@@ -74,5 +73,3 @@ void eski_client_keep_text(char *kept, size_t kept_bytes, struct esk_slice text)
 void eski_client_errors_expire(struct esk_client_account *account, uint64_t oldest_ns);
 /* Moves the part of the current wait that has passed into throttle->waited_ms. */
 void eski_client_throttle_advance(struct eski_client_throttle *throttle, uint64_t now_ns);
-
-#endif

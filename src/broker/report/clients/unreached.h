@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the Kafka clients that were given a node's address and have not arrived there. Any thread
  * may call these functions. */
-#ifndef ESK_BROKER_REPORT_CLIENTS_UNREACHED_H
-#define ESK_BROKER_REPORT_CLIENTS_UNREACHED_H
+#pragma once
 
 #include "broker/report/clients/referrals.h"
 #include "broker/report/clients/rows.h"
@@ -32,5 +31,3 @@ struct esk_unreached_list esk_unreached_of_row(struct esk_unreached_list all,
                                                const struct esk_clients_row *row);
 /* Appends a remark in whole sentences. */
 void esk_unreached_explain(struct esk_buffer *out, const struct esk_unreached *unreached);
-
-#endif

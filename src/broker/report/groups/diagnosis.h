@@ -2,8 +2,7 @@
 /* Judges one group from its subscriptions, members, commits, rebalances and fetches. The functions
  * are pure: they read no clock and allocate nothing. A partition whose lag is unknown leads to no
  * finding. */
-#ifndef ESK_BROKER_REPORT_GROUPS_DIAGNOSIS_H
-#define ESK_BROKER_REPORT_GROUPS_DIAGNOSIS_H
+#pragma once
 
 #include "broker/progress/fetch_positions.h"
 #include "broker/progress/progress.h"
@@ -86,5 +85,3 @@ bool esk_group_has_warnings(const struct esk_group_diagnosis *diagnosis);
 enum esk_reason esk_finding_reason(const struct esk_group_view *view, enum esk_finding_kind kind);
 /* Returns whether fetches could change the diagnosis. For most healthy groups they cannot. */
 bool esk_group_needs_fetches(const struct esk_group_facts *facts);
-
-#endif

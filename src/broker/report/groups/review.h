@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Gathers the fetches of groups whose lag is known, diagnoses the groups, and puts the result into
  * words. A review is an operation as described in broker.h, and cannot fail. */
-#ifndef ESK_BROKER_REPORT_GROUPS_REVIEW_H
-#define ESK_BROKER_REPORT_GROUPS_REVIEW_H
+#pragma once
 
 #include "broker/progress/progress.h"
 #include "broker/report/problems.h"
@@ -28,5 +27,3 @@ struct esk_group_review {
     void (*done)(struct esk_group_review *review);
 };
 void esk_broker_review_groups(struct esk_broker_shard *shard, struct esk_group_review *review);
-
-#endif

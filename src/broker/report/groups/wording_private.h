@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Puts the diagnoses of groups into words. Any thread may call these functions. */
-#ifndef ESK_BROKER_REPORT_GROUPS_WORDING_PRIVATE_H
-#define ESK_BROKER_REPORT_GROUPS_WORDING_PRIVATE_H
+#pragma once
 
 #include "broker/report/groups/diagnosis.h"
 #include "broker/report/problems.h"
@@ -27,5 +26,3 @@ void eski_group_wording_add(struct eski_group_wording *wording, const struct esk
                             const struct esk_group_diagnosis *diagnosis);
 /* Adds the warning about the groups without members. */
 void eski_group_wording_end(struct eski_group_wording *wording);
-
-#endif

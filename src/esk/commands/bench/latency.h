@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A histogram of durations from 1 ns to 584 years, with a relative error of at most 1/128. Each
  * thread keeps its own histogram, and the histograms are merged afterwards. */
-#ifndef ESK_ESK_COMMANDS_BENCH_LATENCY_H
-#define ESK_ESK_COMMANDS_BENCH_LATENCY_H
+#pragma once
 
 #include <stdint.h>
 
@@ -21,5 +20,3 @@ void esk_latency_merge(struct esk_latency *into, const struct esk_latency *from)
 /* Returns the quantile `share` (0 to 1) in nanoseconds: the upper bound of its bucket, capped at
  * the maximum. Returns 0 for an empty histogram. */
 uint64_t esk_latency_quantile(const struct esk_latency *latency, double share);
-
-#endif

@@ -5,8 +5,7 @@
  * In a closed loop, a connection sends its next request when the previous response arrives, and
  * latency is measured from the send. In an open loop, requests fall due on a fixed schedule and
  * wait for a free connection, and latency is measured from the due time. */
-#ifndef ESK_ESK_COMMANDS_BENCH_LOAD_H
-#define ESK_ESK_COMMANDS_BENCH_LOAD_H
+#pragma once
 
 #include "esk/commands/bench/latency.h"
 #include "esk/http/client.h"
@@ -69,5 +68,3 @@ struct esk_load_result {
 /* Runs the load. Returns ESK_ERR_UNAVAILABLE, and ends the run, if a connection cannot be made. */
 enum esk_err esk_load_run(struct esk_load *load, struct esk_load_result *result,
                           struct esk_error *error);
-
-#endif

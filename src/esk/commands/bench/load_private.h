@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The state of one load generator thread and its connections. */
-#ifndef ESK_ESK_COMMANDS_BENCH_LOAD_PRIVATE_H
-#define ESK_ESK_COMMANDS_BENCH_LOAD_PRIVATE_H
+#pragma once
 
 #include "esk/commands/bench/load.h"
 
@@ -87,5 +86,3 @@ void eski_load_count_error(struct eski_load_thread *thread, const char *text, in
 enum esk_err eski_load_binary_open(struct eski_load_thread *thread);
 void eski_load_binary_close(struct eski_load_thread *thread);
 void eski_load_binary_loop(struct eski_load_thread *thread);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The state of `esk consume`: a cursor for each partition, and how records are printed. Functions
  * here that return int return an enum esk_exit or ESKI_CONSUME_OUTDATED. */
-#ifndef ESK_ESK_COMMANDS_CONSUME_CONSUME_PRIVATE_H
-#define ESK_ESK_COMMANDS_CONSUME_CONSUME_PRIVATE_H
+#pragma once
 
 #include "esk/commands/consume/member_private.h"
 #include "esk/commands/gaps.h"
@@ -123,5 +122,3 @@ int eski_csv_output_begin(struct eski_consume_state *consumer);
 int eski_csv_output_put(struct eski_csv_output *csv, const struct esk_tool_record *record);
 /* Prints the header if there was no record, frees `csv`, and returns `code`. Accepts NULL. */
 int eski_csv_output_end(struct eski_csv_output *csv, int code);
-
-#endif

@@ -2,8 +2,7 @@
 /* A consumer group member for `esk consume`. A separate thread sends heartbeats, because printing
  * can block indefinitely on a slow reader; everything else runs on the command's thread. The member
  * is "outdated" from the heartbeat that reports a rebalance until its next join. */
-#ifndef ESK_ESK_COMMANDS_CONSUME_MEMBER_PRIVATE_H
-#define ESK_ESK_COMMANDS_CONSUME_MEMBER_PRIVATE_H
+#pragma once
 
 #include "esk/http/retry.h"
 
@@ -28,5 +27,3 @@ bool eski_member_is_outdated(const struct eski_member *member);
 bool eski_member_confirm(struct eski_member *member);
 /* Returns a pollfd that is readable from the report of a rebalance until the member rejoins. */
 struct pollfd eski_member_poller(const struct eski_member *member);
-
-#endif

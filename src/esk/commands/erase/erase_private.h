@@ -4,8 +4,7 @@
  * An erasure is defined by its cutoffs: the ends of the partitions when its first run began. A key
  * gets a tombstone only where its newest record is a value below the cutoff. A resumed run has the
  * same cutoffs, so it never deletes a value that has arrived after an earlier run's tombstone. */
-#ifndef ESK_ESK_COMMANDS_ERASE_ERASE_PRIVATE_H
-#define ESK_ESK_COMMANDS_ERASE_ERASE_PRIVATE_H
+#pragma once
 
 #include "base/map.h"
 #include "esk/http/retry.h"
@@ -80,5 +79,3 @@ void eski_erase_warn_of_keys(const struct eski_erase *erase);
 /* Prints what would be erased or, without compaction, when it expires. */
 int eski_erase_print_plan(const struct eski_erase *erase);
 int eski_erase_print_result(const struct eski_erase *erase);
-
-#endif

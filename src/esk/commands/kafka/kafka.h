@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements `esk kafka`: a reference of Kafka's wire format and a command-line codec. */
-#ifndef ESK_ESK_COMMANDS_KAFKA_KAFKA_H
-#define ESK_ESK_COMMANDS_KAFKA_KAFKA_H
+#pragma once
 
 /* Runs the subcommand; argv[0] is "kafka". Prints results to stdout and errors to stderr. Returns 0
  * on success, 1 for damaged input or an I/O error, and 2 for a usage error. */
 int esk_kafka_command(int argc, char **argv);
-
-#endif

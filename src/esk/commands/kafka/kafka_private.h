@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The subcommands of `esk kafka` and their shared functions. */
-#ifndef ESK_ESK_COMMANDS_KAFKA_KAFKA_PRIVATE_H
-#define ESK_ESK_COMMANDS_KAFKA_KAFKA_PRIVATE_H
+#pragma once
 
 #include "base/memory.h"
 
@@ -39,5 +38,3 @@ void eski_kafka_input_close(struct eski_kafka_input *input);
 /* Returns the name of the compression format, such as "gzip", whose magic number the bytes begin
  * with, or NULL. */
 const char *eski_kafka_compression(struct esk_slice bytes);
-
-#endif

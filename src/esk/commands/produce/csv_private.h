@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Turns the input of `esk produce --csv` into one JSON object for each row. Functions that return
  * int print their errors and return an enum esk_exit. */
-#ifndef ESK_ESK_COMMANDS_PRODUCE_CSV_PRIVATE_H
-#define ESK_ESK_COMMANDS_PRODUCE_CSV_PRIVATE_H
+#pragma once
 
 #include "esk/commands/produce/produce_private.h"
 
@@ -21,5 +20,3 @@ void eski_csv_input_destroy(struct eski_csv_input *input); /* Accepts NULL. */
 int eski_csv_input_take(struct eski_csv_input *input, struct esk_slice piece);
 /* Takes the remaining rows at the end of the input. */
 int eski_csv_input_end(struct eski_csv_input *input);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The parts of `esk produce --csv` that give the cells of a file their meaning. Functions that
  * return int block, print their errors and return an enum esk_exit. */
-#ifndef ESK_ESK_COMMANDS_PRODUCE_CSV_TABLE_PRIVATE_H
-#define ESK_ESK_COMMANDS_PRODUCE_CSV_TABLE_PRIVATE_H
+#pragma once
 
 #include "esk/commands/produce/produce_private.h"
 #include "esk/csv/cells.h"
@@ -63,5 +62,3 @@ enum esk_err eski_csv_prescan_settle(struct eski_csv_prescan *prescan, struct es
  * early after Ctrl-C. May also return ESK_ERR_IO. */
 enum esk_err eski_csv_prescan_file(struct eski_csv_prescan *prescan, int fd,
                                    struct esk_error *error);
-
-#endif

@@ -2,8 +2,7 @@
 /* The state shared by `esk produce` and `esk topic import`: the input position, the pending
  * request, and what the broker has acknowledged. Functions here that return int return an enum
  * esk_exit. */
-#ifndef ESK_ESK_COMMANDS_PRODUCE_PRODUCE_PRIVATE_H
-#define ESK_ESK_COMMANDS_PRODUCE_PRODUCE_PRIVATE_H
+#pragma once
 
 #include "esk/cli/lines.h"
 #include "esk/commands/produce/request.h"
@@ -158,5 +157,3 @@ enum esk_err eski_refuse_document(const char *name, struct esk_slice start, bool
                                   struct esk_error *error);
 enum esk_err eski_refuse_array(const char *name, struct esk_slice start, bool is_whole,
                                struct esk_error *error);
-
-#endif

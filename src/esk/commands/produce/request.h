@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Collects the records of one HTTP produce request and builds its body. If any key or value is not
  * UTF-8, the whole request is encoded in base64. Does no I/O and has a single owner. */
-#ifndef ESK_ESK_COMMANDS_PRODUCE_REQUEST_H
-#define ESK_ESK_COMMANDS_PRODUCE_REQUEST_H
+#pragma once
 
 #include "esk/output/record.h"
 
@@ -58,5 +57,3 @@ void esk_produce_request_add(struct esk_produce_request *request,
 struct esk_slice esk_produce_request_body(struct esk_produce_request *request,
                                           const char *producer_id);
 void esk_produce_request_clear(struct esk_produce_request *request);
-
-#endif

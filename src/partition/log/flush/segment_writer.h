@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The state of a shard's segment writer (segment_writer.c): the partitions that are due for a tail
  * flush or a checkpoint. */
-#ifndef ESK_PARTITION_LOG_FLUSH_SEGMENT_WRITER_H
-#define ESK_PARTITION_LOG_FLUSH_SEGMENT_WRITER_H
+#pragma once
 
 #include "base/list.h"
 #include "partition/log/job.h"
@@ -32,5 +31,3 @@ struct eski_segment_writer {
     bool trim_due;      /* Tails were freed since memory was last returned to the system. */
     struct eski_job trim_job;
 };
-
-#endif

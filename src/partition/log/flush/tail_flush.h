@@ -2,8 +2,7 @@
 /* A tail flush is a job that writes a partition's applied state to files (tail_flush.c,
  * tail_flush_run.c). It holds the lock on the files (file_lock.h) from its creation until it is
  * finished. */
-#ifndef ESK_PARTITION_LOG_FLUSH_TAIL_FLUSH_H
-#define ESK_PARTITION_LOG_FLUSH_TAIL_FLUSH_H
+#pragma once
 
 #include "partition/log/state.h"
 
@@ -36,5 +35,3 @@ enum esk_err eski_tail_flush_finish(struct eski_tail_flush *flush, bool *checkpo
 void eski_tail_flush_destroy(struct eski_tail_flush *flush);
 /* Returns whether the partition has durable, applied entries after its newest checkpoint. */
 bool eski_partition_dirty(const struct esk_partition *partition);
-
-#endif

@@ -7,8 +7,7 @@
  * Life cycle: a flush is created in the shard's loop or by recovery (tail_flush.c), executed in a
  * worker, and finished in the thread that created it (tail_flush_run.c). A partition has one flush
  * at a time, and nothing else changes the flush's segments until it is finished. */
-#ifndef ESK_PARTITION_LOG_FLUSH_TAIL_FLUSH_PRIVATE_H
-#define ESK_PARTITION_LOG_FLUSH_TAIL_FLUSH_PRIVATE_H
+#pragma once
 
 #include "partition/log/log.h"
 
@@ -85,5 +84,3 @@ void eski_tail_flush_snapshot_machine(struct eski_tail_flush *flush);
 /* Appends the whole snapshot to `whole`. Any thread may call it. */
 void eski_tail_flush_fill_in(const struct eski_tail_flush *flush, struct esk_buffer *whole);
 void eski_tail_flush_release_snapshot(struct eski_tail_flush *flush);
-
-#endif

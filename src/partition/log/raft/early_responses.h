@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The state of write caching. partition/write_caching.h defines early batches. */
-#ifndef ESK_PARTITION_LOG_RAFT_EARLY_RESPONSES_H
-#define ESK_PARTITION_LOG_RAFT_EARLY_RESPONSES_H
+#pragma once
 
 #include "base/list.h"
 #include "platform/executor.h"
@@ -26,5 +25,3 @@ struct eski_early_responses {
     size_t wait_count;
     struct esk_timer timer; /* Runs while there are waits, and fails the overdue ones. */
 };
-
-#endif

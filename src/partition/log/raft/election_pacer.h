@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The state of election pacing, which partition/replication/election_pacing.c explains. */
-#ifndef ESK_PARTITION_LOG_RAFT_ELECTION_PACER_H
-#define ESK_PARTITION_LOG_RAFT_ELECTION_PACER_H
+#pragma once
 
 #include "base/list.h"
 
@@ -46,5 +45,3 @@ struct eski_election_pacer {
     /* Like `leaders`, but not updated when a replica gets its leader through an election. */
     struct eski_election_progress answers;
 };
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The in-memory form of a partition's entries until they are applied. */
-#ifndef ESK_PARTITION_LOG_RAFT_PENDING_ENTRY_H
-#define ESK_PARTITION_LOG_RAFT_PENDING_ENTRY_H
+#pragma once
 
 #include "base/memory.h"
 #include "journal/journal.h"
@@ -45,5 +44,3 @@ struct eski_pending_entry {
         uint64_t acknowledged_ns;
     } early;
 };
-
-#endif

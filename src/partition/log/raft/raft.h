@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Connects a partition to Raft: pending entries, persistent Raft state, and leadership. Functions
  * run in the shard's event loop or, before the start, in the recovery thread. */
-#ifndef ESK_PARTITION_LOG_RAFT_RAFT_H
-#define ESK_PARTITION_LOG_RAFT_RAFT_H
+#pragma once
 
 #include "partition/log/log.h"
 
@@ -156,5 +155,3 @@ void eski_backlog_restart(struct eski_replica *replica, uint64_t index);
 enum esk_err eski_admit_arrived(const struct eski_pending_entry *pending);
 /* Makes room for a leader's batch of `size` bytes. Returns false while that is in progress. */
 bool eski_admission_prepare(struct esk_log_shard *shard, uint64_t size);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The leadership and replication state of a partition and of its shard. A partition with a single
  * replica has no struct eski_replica. */
-#ifndef ESK_PARTITION_LOG_RAFT_REPLICA_H
-#define ESK_PARTITION_LOG_RAFT_REPLICA_H
+#pragma once
 
 #include "partition/log/raft/election_pacer.h"
 #include "partition/replicas.h"
@@ -229,5 +228,3 @@ struct eski_replication {
     void (*left)(void *context);
     void *left_context;
 };
-
-#endif

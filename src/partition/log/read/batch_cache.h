@@ -5,8 +5,7 @@
  * Invariants:
  * - A partition's cached batches are consecutive and equal to the last ones in its segment files.
  * - The cache uses only memory that the tails leave unused, so it never delays a producer. */
-#ifndef ESK_PARTITION_LOG_READ_BATCH_CACHE_H
-#define ESK_PARTITION_LOG_READ_BATCH_CACHE_H
+#pragma once
 
 #include "base/deadlines.h"
 #include "platform/executor.h"
@@ -52,5 +51,3 @@ void eski_tail_drop_flushed(struct esk_partition *partition, bool may_cache);
 void eski_batch_cache_trim(struct esk_log_shard *shard);
 /* Evicts all batches of the partition, as needed when its segment files are replaced. */
 void eski_batch_cache_clear(struct esk_partition *partition);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A shard's state for reads (read.c, read_file.c) and its list of open segment files. */
-#ifndef ESK_PARTITION_LOG_READ_READS_H
-#define ESK_PARTITION_LOG_READ_READS_H
+#pragma once
 
 #include "base/list.h"
 #include "partition/read.h"
@@ -28,5 +27,3 @@ struct eski_kept_indexes {
     uint64_t excerpt_bytes;
     uint64_t growing_bytes; /* The indexes of all other segments. */
 };
-
-#endif

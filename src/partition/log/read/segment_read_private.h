@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The internal interface of the read path. read.c decides where to read, read_file.c schedules the
  * file reads, and segment_read.c reads and verifies batches. */
-#ifndef ESK_PARTITION_LOG_READ_SEGMENT_READ_PRIVATE_H
-#define ESK_PARTITION_LOG_READ_SEGMENT_READ_PRIVATE_H
+#pragma once
 
 #include "model/batch_cursor.h"
 #include "partition/log/log.h"
@@ -122,5 +121,3 @@ bool eski_read_from_segment(struct esk_read *read);
 bool eski_read_copy(struct esk_read *read);
 /* Returns a cursor at the read's position in the segment. */
 struct esk_batch_cursor eski_segment_read_cursor(const struct eski_segment_read *io);
-
-#endif

@@ -6,8 +6,7 @@
  * replicated group cannot take it then, it moves to the group's queue, so that a stalled group
  * blocks no other. A group whose first submit needs more than the group's own progress waits in one
  * of the shard's two lists of groups. */
-#ifndef ESK_PARTITION_LOG_WRITE_ADMISSION_H
-#define ESK_PARTITION_LOG_WRITE_ADMISSION_H
+#pragma once
 
 #include "base/list.h"
 #include "partition/log/job.h"
@@ -91,5 +90,3 @@ struct eski_write_admission {
     uint64_t no_room_seen;
     uint64_t no_space_logged_ns; /* The earliest time for the next warning about a full disk. */
 };
-
-#endif

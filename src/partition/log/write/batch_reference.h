@@ -2,8 +2,7 @@
 /* Encodes the payload of ESK_ENTRY_BATCH_REFERENCE, which the journal stores in place of a batch
  * that is already in its segment. docs/internals/format-journal.md describes the bytes. The
  * functions are pure. */
-#ifndef ESK_PARTITION_LOG_WRITE_BATCH_REFERENCE_H
-#define ESK_PARTITION_LOG_WRITE_BATCH_REFERENCE_H
+#pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -28,5 +27,3 @@ struct esk_block *eski_batch_reference_encode(const struct eski_batch_reference 
 enum esk_err eski_batch_reference_decode(struct esk_slice payload,
                                          struct eski_batch_reference *reference,
                                          struct esk_error *error);
-
-#endif

@@ -2,8 +2,7 @@
 /* The direct writer (direct_writer.c) routes each pending entry either straight to the journal or
  * through a direct write to its segment. The bytes of one direct write are called a range.
  * Functions run in the shard's event loop. */
-#ifndef ESK_PARTITION_LOG_WRITE_DIRECT_WRITER_H
-#define ESK_PARTITION_LOG_WRITE_DIRECT_WRITER_H
+#pragma once
 
 #include "base/list.h"
 #include "partition/log/job.h"
@@ -100,5 +99,3 @@ uint8_t *eski_stage_take(struct esk_partition *partition);
 void eski_stage_return(struct eski_direct_writer *direct_writer, uint8_t *stage);
 /* Frees the unused staging buffers. */
 void eski_direct_writer_trim(struct eski_direct_writer *direct_writer);
-
-#endif

@@ -6,8 +6,7 @@
  * waiting. Each flow has a tag, which its own bytes advance. The waiting flow with the lowest tag
  * is served next, and a flow may pass the queue while its tag stays within an allowance of the
  * virtual time. The items of one flow keep their order. The queue belongs to one loop. */
-#ifndef ESK_PARTITION_LOG_WRITE_FLOW_QUEUE_H
-#define ESK_PARTITION_LOG_WRITE_FLOW_QUEUE_H
+#pragma once
 
 #include "base/deadlines.h"
 #include "base/list.h"
@@ -30,5 +29,3 @@ void eski_flow_wait(struct eski_flow_queue *queue, uint64_t flow_id, struct esk_
 struct esk_link *eski_flow_queue_first(struct eski_flow_queue *queue);
 /* Charges a flow for bytes that the resource had room for. */
 void eski_flow_charge(struct eski_flow_queue *queue, uint64_t flow_id, uint64_t bytes);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The internal interface of the write path, from admission to the journal. Functions run in the
  * shard's event loop. */
-#ifndef ESK_PARTITION_LOG_WRITE_WRITE_H
-#define ESK_PARTITION_LOG_WRITE_WRITE_H
+#pragma once
 
 #include "partition/log/state.h"
 
@@ -194,5 +193,3 @@ void eski_awaits_end(struct esk_partition *partition, enum esk_err err);
 /* Fails everything that waits for a producer lock or for an original, when the partition is
  * removed. */
 void eski_sequences_end(struct esk_partition *partition);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Includes and helpers that all route handlers share. */
-#ifndef ESK_SERVER_HTTP_CALLS_PRIVATE_H
-#define ESK_SERVER_HTTP_CALLS_PRIVATE_H
+#pragma once
 
 #include "broker/cluster/health/partition_condition.h"
 #include "server/http/calls/handlers_private.h"
@@ -72,5 +71,3 @@ void eski_topic_names_respond(struct esk_request *request);
 /* Looks up a topic. If it does not exist, responds with 404 and returns false. */
 bool eski_topic_find_or_refuse(struct esk_request *request, struct esk_slice name,
                                struct esk_topic_view *topic);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Authentication, authorization and CORS. */
-#ifndef ESK_SERVER_HTTP_ACCESS_PRIVATE_H
-#define ESK_SERVER_HTTP_ACCESS_PRIVATE_H
+#pragma once
 
 #include "server/http/protocol/server_private.h"
 
@@ -34,5 +33,3 @@ enum esk_err eski_access_authorize_run(struct esk_request *request, struct esk_e
 
 /* Returns whether the request's route needs a login while any node requires authentication. */
 bool eski_access_needs_login(const struct esk_request *request);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Origin and Host checks that protect against browsers where requests need no key. */
-#ifndef ESK_SERVER_HTTP_GUARD_PRIVATE_H
-#define ESK_SERVER_HTTP_GUARD_PRIVATE_H
+#pragma once
 
 #include "server/http/protocol/server_private.h"
 
@@ -22,5 +21,3 @@ bool eski_hosts_is_loopback(struct esk_slice file, struct esk_slice name);
 /* Returns ESK_ERR_FORBIDDEN, with request->error set, if a browser has sent the request for a page
  * of another site. A browser presents its client certificate for such a page too. */
 enum esk_err eski_guard_check_origin(struct esk_request *request, const struct esk_http_head *head);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Decompression of request bodies. */
-#ifndef ESK_SERVER_HTTP_UNPACK_PRIVATE_H
-#define ESK_SERVER_HTTP_UNPACK_PRIVATE_H
+#pragma once
 
 #include "server/http/protocol/server_private.h"
 
@@ -11,5 +10,3 @@ bool eski_decompress_begin(struct esk_request *request, const struct esk_http_he
  * `decompressed` in the loop. On failure, responds with an error instead. */
 void eski_decompress(struct esk_request *request, struct esk_slice body,
                      void (*decompressed)(struct esk_request *request, struct esk_slice body));
-
-#endif

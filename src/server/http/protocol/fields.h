@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads body fields and path and query parameters. The functions touch only the request, so any
  * thread may call them. */
-#ifndef ESK_SERVER_HTTP_PROTOCOL_FIELDS_H
-#define ESK_SERVER_HTTP_PROTOCOL_FIELDS_H
+#pragma once
 
 #include "server/http/protocol/request.h"
 
@@ -71,5 +70,3 @@ enum esk_err esk_request_group(struct esk_request *request, struct esk_error *er
 enum esk_err esk_request_keep(struct esk_request *request, struct esk_slice *text,
                               struct esk_error *error);
 enum esk_err esk_request_out_of_memory(struct esk_error *error);
-
-#endif

@@ -9,8 +9,7 @@
  *
  * A response is built whole with esk_respond*, or piece by piece by a `fill` function, so that one
  * loop iteration encodes at most about ESK_FILL_BYTES. */
-#ifndef ESK_SERVER_HTTP_PROTOCOL_REQUEST_H
-#define ESK_SERVER_HTTP_PROTOCOL_REQUEST_H
+#pragma once
 
 #include "base/assert.h"
 #include "broker/access/keys.h"
@@ -192,5 +191,3 @@ void esk_request_to_helper(struct esk_request *request, enum esk_work_class work
                            struct esk_mail *mail);
 /* Appends the metrics of the HTTP server, of the other protocol servers and of client telemetry. */
 void esk_request_write_metrics(struct esk_request *request, struct esk_buffer *text);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Memory reservations for large bodies and their parsers. */
-#ifndef ESK_SERVER_HTTP_ROOM_PRIVATE_H
-#define ESK_SERVER_HTTP_ROOM_PRIVATE_H
+#pragma once
 
 #include "server/http/protocol/server_private.h"
 
@@ -25,5 +24,3 @@ void eski_reservation_release(struct esk_request *request); /* Releases all rese
  * which may take window_ms. */
 uint32_t eski_pace_left_ms(struct esk_request_pace *pace, uint64_t now_ns, uint64_t received_bytes,
                            uint32_t window_ms);
-
-#endif

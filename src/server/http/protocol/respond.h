@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Functions that respond to a request. */
-#ifndef ESK_SERVER_HTTP_PROTOCOL_RESPOND_H
-#define ESK_SERVER_HTTP_PROTOCOL_RESPOND_H
+#pragma once
 
 #include "server/http/protocol/request.h"
 #include "wire/json/writer.h"
@@ -32,5 +31,3 @@ bool esk_route_is_registry(const struct esk_route *route);
 /* Returns whether the response may have only the fields that Confluent 7 sends. */
 bool esk_registry_limits_fields(const struct esk_request *request);
 void esk_registry_write_error(struct esk_json_writer *writer, int code, const char *text);
-
-#endif

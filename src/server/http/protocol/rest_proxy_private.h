@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Recognises requests that are meant for Confluent's REST Proxy, whose API Esker does not serve. */
-#ifndef ESK_SERVER_HTTP_PROTOCOL_REST_PROXY_PRIVATE_H
-#define ESK_SERVER_HTTP_PROTOCOL_REST_PROXY_PRIVATE_H
+#pragma once
 
 #include "base/bytes.h"
 
@@ -10,5 +9,3 @@ const char *eski_rest_proxy_replacement(struct esk_slice path);
 /* Returns Esker's encoding for the records under this Content-Type of a REST Proxy or of Strimzi's
  * bridge, or NULL if it is no such type or stands for text. */
 const char *eski_rest_proxy_encoding(struct esk_slice content_type);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* An HTTP/1.1 server on the connection layer, for a given route table. Call these functions from
  * the main thread. */
-#ifndef ESK_SERVER_HTTP_PROTOCOL_SERVER_H
-#define ESK_SERVER_HTTP_PROTOCOL_SERVER_H
+#pragma once
 
 #include "broker/broker.h"
 #include "server/connection/connection.h"
@@ -55,5 +54,3 @@ struct esk_protocol_server *esk_http_server_of(struct esk_http *http);
 
 /* Appends the metrics of all protocol servers. Any thread may call it while they serve. */
 void esk_http_write_metrics(struct esk_http *http, struct esk_buffer *text);
-
-#endif

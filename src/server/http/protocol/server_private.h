@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The state of the HTTP server and its shards, and the internal steps of a request. */
-#ifndef ESK_SERVER_HTTP_PROTOCOL_SERVER_PRIVATE_H
-#define ESK_SERVER_HTTP_PROTOCOL_SERVER_PRIVATE_H
+#pragma once
 
 #include "broker/access/refusals.h"
 #include "server/http/protocol/request.h"
@@ -112,5 +111,3 @@ uint64_t eski_body_bytes_max(const struct esk_request *request);
 
 /* Attributes the running callback to the request, in case it holds up the loop. */
 void eski_request_note(const struct esk_request *request);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Refuses what a route would ignore. Like a route's `read`, the functions touch only the request.
  */
-#ifndef ESK_SERVER_HTTP_PROTOCOL_STRICT_PRIVATE_H
-#define ESK_SERVER_HTTP_PROTOCOL_STRICT_PRIVATE_H
+#pragma once
 
 #include "server/http/protocol/request.h"
 
@@ -11,5 +10,3 @@ bool eski_route_is_strict(const struct esk_route *route);
 /* Checks the request's names, and runs the route's `read`. `body` is NULL if none was parsed. */
 enum esk_err eski_request_read(struct esk_request *request, const struct esk_json_value *body,
                                struct esk_error *error);
-
-#endif

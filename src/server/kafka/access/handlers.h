@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Handlers for SASL (KIP-43, KIP-152), ACLs (KIP-140), client quotas (KIP-546) and SCRAM
  * credentials (KIP-554). */
-#ifndef ESK_SERVER_KAFKA_ACCESS_HANDLERS_H
-#define ESK_SERVER_KAFKA_ACCESS_HANDLERS_H
+#pragma once
 
 #include "server/kafka/protocol/call.h"
 
@@ -19,5 +18,3 @@ void esk_kafka_create_delegation_token(struct esk_kafka_call *call);
 void esk_kafka_renew_delegation_token(struct esk_kafka_call *call);
 void esk_kafka_expire_delegation_token(struct esk_kafka_call *call);
 void esk_kafka_describe_delegation_token(struct esk_kafka_call *call);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The interface between sasl.c and the SASL mechanisms. A mechanism is a function that turns the
  * client's token into the broker's reply. */
-#ifndef ESK_SERVER_KAFKA_ACCESS_SASL_PRIVATE_H
-#define ESK_SERVER_KAFKA_ACCESS_SASL_PRIVATE_H
+#pragma once
 
 #include "server/kafka/protocol/call.h"
 
@@ -47,5 +46,3 @@ struct esk_slice eski_sasl_take_field(struct esk_slice *text, char separator);
 bool eski_sasl_take_prefix(struct esk_slice *text, const char *prefix);
 /* Decodes =2C and =3D in a name (RFC 5801, 4). The result is in the call's memory. */
 struct esk_slice eski_sasl_unescape(struct esk_kafka_call *call, struct esk_slice text);
-
-#endif

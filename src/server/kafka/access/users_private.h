@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Presents Esker's API keys as Kafka users, and runs the key edits that one quota or
  * credential request contains. */
-#ifndef ESK_SERVER_KAFKA_ACCESS_USERS_PRIVATE_H
-#define ESK_SERVER_KAFKA_ACCESS_USERS_PRIVATE_H
+#pragma once
 
 #include "broker/access/key_edit.h"
 #include "server/kafka/protocol/entries.h"
@@ -44,5 +43,3 @@ struct esk_key_edit *eski_edits_add(struct esk_kafka_call *call,
  * finished, or NULL. */
 void eski_edits_run(struct esk_kafka_call *call, const struct esk_kafka_entries *earlier,
                     const void *response);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Handlers for coordinator lookup, classic consumer groups and committed offsets. */
-#ifndef ESK_SERVER_KAFKA_GROUPS_HANDLERS_H
-#define ESK_SERVER_KAFKA_GROUPS_HANDLERS_H
+#pragma once
 
 #include "server/kafka/protocol/call.h"
 
@@ -20,5 +19,3 @@ void esk_kafka_offset_fetch(struct esk_kafka_call *call);
 void esk_kafka_describe_groups(struct esk_kafka_call *call);
 void esk_kafka_list_groups(struct esk_kafka_call *call);
 void esk_kafka_delete_groups(struct esk_kafka_call *call);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Conversions between the broker's group types and errors and Kafka's, shared by the handlers. */
-#ifndef ESK_SERVER_KAFKA_GROUPS_TRANSLATION_PRIVATE_H
-#define ESK_SERVER_KAFKA_GROUPS_TRANSLATION_PRIVATE_H
+#pragma once
 
 #include "base/list.h"
 #include "broker/groups/request.h"
@@ -44,5 +43,3 @@ extern const char *const eski_kafka_group_state_names[]; /* Indexed by enum esk_
 /* Returns the caller's rules for topics, encoded for ESK_ATTRIBUTE_READABLE, in the
  * call's arena. */
 struct esk_slice eski_kafka_readable(struct esk_kafka_call *call);
-
-#endif

@@ -2,8 +2,7 @@
 /* Shared code for the APIs that run one query on each of many partitions. A handler calls _begin,
  * then _add for each partition in request order, then _send. The callback receives the results in
  * the same order and builds the response. */
-#ifndef ESK_SERVER_KAFKA_OFFSETS_QUERIES_PRIVATE_H
-#define ESK_SERVER_KAFKA_OFFSETS_QUERIES_PRIVATE_H
+#pragma once
 
 #include "broker/offsets/queries.h"
 #include "server/kafka/offsets/handlers.h"
@@ -22,5 +21,3 @@ void eski_offset_queries_send(struct esk_kafka_call *call, eski_offset_queries_a
 /* Returns the Kafka error code for a query's result. */
 int16_t eski_offset_queries_code(struct esk_kafka_call *call,
                                  const struct esk_offset_query *result);
-
-#endif

@@ -3,8 +3,7 @@
  * response by the codec's tables, so a handler need not report them. Only Produce reports its own,
  * because it knows the refused records, and may send no response. All functions run in the call's
  * loop, before the call ends. */
-#ifndef ESK_SERVER_KAFKA_PROTOCOL_ACCOUNTING_H
-#define ESK_SERVER_KAFKA_PROTOCOL_ACCOUNTING_H
+#pragma once
 
 #include "server/kafka/protocol/call.h"
 
@@ -18,5 +17,3 @@ void esk_kafka_count_fetched(struct esk_kafka_call *call,
 void esk_kafka_count_refused_batches(struct esk_kafka_call *call,
                                      const struct esk_kafka_produce_response *response,
                                      uint32_t *const *record_counts);
-
-#endif

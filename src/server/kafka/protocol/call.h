@@ -5,8 +5,7 @@
  * client has disconnected. The call, its request, its arena and its session are valid until then,
  * and must not be used afterwards. As in Kafka, a connection's next request starts only after the
  * current call has ended, unless the handler calls esk_kafka_overlap. */
-#ifndef ESK_SERVER_KAFKA_PROTOCOL_CALL_H
-#define ESK_SERVER_KAFKA_PROTOCOL_CALL_H
+#pragma once
 
 #include "base/map.h"
 #include "broker/access/client_throttle.h"
@@ -180,5 +179,3 @@ void esk_kafka_hold_records(struct esk_kafka_call *call, struct esk_reservation 
 void esk_kafka_defer(struct esk_kafka_call *call, enum esk_work_class work_class,
                      void (*work)(struct esk_kafka_call *call),
                      void (*back)(struct esk_kafka_call *call));
-
-#endif

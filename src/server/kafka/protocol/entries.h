@@ -8,8 +8,7 @@
  * - the broker is stopping;
  * - an entry has waited in vain for a majority, since each further entry could wait as long;
  * - the call is expedited, because its client has left or its memory blocks other requests. */
-#ifndef ESK_SERVER_KAFKA_PROTOCOL_ENTRIES_H
-#define ESK_SERVER_KAFKA_PROTOCOL_ENTRIES_H
+#pragma once
 
 #include "server/kafka/protocol/call.h"
 
@@ -67,5 +66,3 @@ bool esk_kafka_entries_postpone(struct esk_kafka_entries *entries);
 /* The same, but only if a running entry has given the same `subject`, which is an id or a hash.
  * Call it after esk_kafka_entries_state. */
 bool esk_kafka_entries_postpone_repeat(struct esk_kafka_entries *entries, uint64_t subject);
-
-#endif

@@ -8,8 +8,7 @@
  * another broker, because this node is in reconnect backoff. So once a connection has depended on
  * the missing majority for a grace period, the node closes the connection after a response. A
  * client that finds no other node reconnects and continues to read. */
-#ifndef ESK_SERVER_KAFKA_PROTOCOL_ISOLATION_H
-#define ESK_SERVER_KAFKA_PROTOCOL_ISOLATION_H
+#pragma once
 
 #include "server/kafka/protocol/call.h"
 
@@ -17,5 +16,3 @@
  * response concerns, nor a majority of the catalogue's group. If so, the connection may be closed
  * after the response. */
 bool esk_kafka_check_isolation(struct esk_kafka_call *call, uint64_t group_id);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The brokers that are advertised to Kafka clients: all nodes with the listener that the client
  * used, except those whose process has ended or that have long been silent. */
-#ifndef ESK_SERVER_KAFKA_PROTOCOL_NODES_H
-#define ESK_SERVER_KAFKA_PROTOCOL_NODES_H
+#pragma once
 
 #include "broker/metadata/replica_set.h"
 #include "broker/report/clients/referrals.h"
@@ -59,5 +58,3 @@ bool esk_kafka_name_leader(const struct esk_kafka_call *call, uint64_t group_id,
 void esk_kafka_note_arrival(struct esk_kafka_call *call, int16_t api_key);
 void esk_kafka_note_referral(struct esk_kafka_call *call, const struct esk_kafka_node *node,
                              enum esk_referral_kind kind);
-
-#endif

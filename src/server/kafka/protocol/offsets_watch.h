@@ -9,8 +9,7 @@
  *
  * These functions do nothing for clients without the remedy. The caller must have authorized the
  * transactional id `id`, which is copied. */
-#ifndef ESK_SERVER_KAFKA_PROTOCOL_OFFSETS_WATCH_H
-#define ESK_SERVER_KAFKA_PROTOCOL_OFFSETS_WATCH_H
+#pragma once
 
 #include "server/kafka/protocol/call.h"
 
@@ -23,5 +22,3 @@ void esk_kafka_watch_offsets(struct esk_kafka_call *call, struct esk_slice id,
 void esk_kafka_note_new_producer(struct esk_kafka_call *call, struct esk_slice id);
 void esk_kafka_note_offsets_sent(struct esk_kafka_call *call, struct esk_slice id);
 void esk_kafka_note_transaction_end(struct esk_kafka_call *call, struct esk_slice id);
-
-#endif

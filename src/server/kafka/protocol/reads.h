@@ -7,8 +7,7 @@
  *   client retries them.
  * - The copies that a round holds. A round has no name twice, so it never holds more than the
  *   coordinators do. The rounds also become narrower once an entry has turned out to be large. */
-#ifndef ESK_SERVER_KAFKA_PROTOCOL_READS_H
-#define ESK_SERVER_KAFKA_PROTOCOL_READS_H
+#pragma once
 
 #include "server/kafka/protocol/call.h"
 
@@ -48,5 +47,3 @@ void esk_kafka_reads_run(struct esk_kafka_call *call, const struct esk_kafka_rea
 bool esk_kafka_read_lacks_room(const struct esk_kafka_read *read);
 /* Ends the read with the result of its operation. The call may end inside this function. */
 void esk_kafka_read_end(struct esk_kafka_read *read, enum esk_err err);
-
-#endif

@@ -12,8 +12,7 @@
  * room, because its next request then carries the records that arrived in the meantime. If its
  * batches are full, it replaces each answered request at once. Those requests can wait for each
  * other, and then share a write. */
-#ifndef ESK_SERVER_KAFKA_PROTOCOL_SEND_PATTERN_H
-#define ESK_SERVER_KAFKA_PROTOCOL_SEND_PATTERN_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -33,5 +32,3 @@ struct esk_send_pattern {
 bool esk_send_pattern_request(struct esk_send_pattern *pattern, uint64_t batch_count,
                               uint64_t bytes, uint64_t now_ns, uint64_t delay_ns);
 void esk_send_pattern_answer(struct esk_send_pattern *pattern, uint64_t now_ns);
-
-#endif

@@ -5,8 +5,7 @@
  *
  * The main thread calls esk_kafka_create, passes esk_kafka_server to esk_server_listen, and later
  * calls esk_server_stop and esk_kafka_destroy. */
-#ifndef ESK_SERVER_KAFKA_PROTOCOL_SERVER_H
-#define ESK_SERVER_KAFKA_PROTOCOL_SERVER_H
+#pragma once
 
 #include "observe/exposition.h"
 #include "server/connection/connection.h"
@@ -68,5 +67,3 @@ const struct esk_metrics *esk_kafka_metrics(const struct esk_kafka *kafka, uint3
 
 /* Handles ApiVersions (KIP-35) by reporting the API table. */
 void esk_kafka_api_versions(struct esk_kafka_call *call);
-
-#endif

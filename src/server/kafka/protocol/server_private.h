@@ -3,8 +3,7 @@
  * server.c (life cycle and connection events), frames.c (input to requests), dispatch.c (requests
  * to handlers), answer.c, request.c and client.c. Each shard, client and request belongs to one
  * loop. */
-#ifndef ESK_SERVER_KAFKA_PROTOCOL_SERVER_PRIVATE_H
-#define ESK_SERVER_KAFKA_PROTOCOL_SERVER_PRIVATE_H
+#pragma once
 
 #include "broker/access/refusals.h"
 #include "broker/core/memory.h"
@@ -242,5 +241,3 @@ void eski_kafka_count_throttle(struct esk_kafka_call *call, enum esk_quota quota
 void eski_kafka_audit_refusal(struct eski_kafka_request *request);
 /* Writes the audit line for a request of an audited API, unless its handler has written one. */
 void eski_kafka_audit_answer(struct eski_kafka_request *request, const void *response);
-
-#endif

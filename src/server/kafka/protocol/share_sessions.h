@@ -3,8 +3,7 @@
  * and the epoch of its next request. A client may acknowledge over a second connection, so all
  * shards share one table, guarded by a lock. When the connection that opened a session closes, the
  * session ends and its acquired records are released. */
-#ifndef ESK_SERVER_KAFKA_PROTOCOL_SHARE_SESSIONS_H
-#define ESK_SERVER_KAFKA_PROTOCOL_SHARE_SESSIONS_H
+#pragma once
 
 #include "server/kafka/protocol/call.h"
 
@@ -34,5 +33,3 @@ struct esk_share_step {
  * Returns NONE, SHARE_SESSION_NOT_FOUND, INVALID_SHARE_SESSION_EPOCH or
  * SHARE_SESSION_LIMIT_REACHED. */
 int16_t esk_share_session_step(struct esk_kafka_call *call, struct esk_share_step *step);
-
-#endif

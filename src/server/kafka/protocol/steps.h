@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Spreads the entries of a large request over several loop iterations, so that other clients are
  * served in between. A request of an ordinary size is handled at once. */
-#ifndef ESK_SERVER_KAFKA_PROTOCOL_STEPS_H
-#define ESK_SERVER_KAFKA_PROTOCOL_STEPS_H
+#pragma once
 
 #include "server/kafka/protocol/call.h"
 
@@ -16,5 +15,3 @@ void esk_kafka_each(struct esk_kafka_call *call, int32_t count, void *context,
  * response must be in the call's arena, and may point only to data that lives as long as the call.
  */
 void esk_kafka_answer_entries(struct esk_kafka_call *call, int32_t count, const void *response);
-
-#endif

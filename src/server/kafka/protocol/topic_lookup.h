@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Topic lookups for the APIs that also serve the offsets view, __consumer_offsets. They run in the
  * call's loop. */
-#ifndef ESK_SERVER_KAFKA_PROTOCOL_TOPIC_LOOKUP_H
-#define ESK_SERVER_KAFKA_PROTOCOL_TOPIC_LOOKUP_H
+#pragma once
 
 #include "broker/offsets/offsets_view.h"
 #include "broker/topics/topics.h"
@@ -26,5 +25,3 @@ enum esk_err esk_kafka_check_offsets_view(const struct esk_kafka_call *call,
 /* Works like esk_kafka_authorize_topic, and also applies the check above. */
 enum esk_err esk_kafka_authorize_topic_or_view(struct esk_kafka_call *call, struct esk_slice topic,
                                                struct esk_error *error);
-
-#endif

@@ -9,8 +9,7 @@
  * A producer sends a partition's batches on one connection, and begins a new connection with its
  * oldest unacknowledged batch. So the connection remembers the lowest sequence that it has not seen
  * written, whatever the cause. The functions run in the connection's loop. */
-#ifndef ESK_SERVER_KAFKA_RECORDS_BATCH_ORDER_PRIVATE_H
-#define ESK_SERVER_KAFKA_RECORDS_BATCH_ORDER_PRIVATE_H
+#pragma once
 
 #include "server/kafka/protocol/call.h"
 
@@ -28,5 +27,3 @@ bool eski_batch_order_arrive(struct esk_kafka_call *call, struct eski_batch_orde
 void eski_batch_order_written(struct esk_kafka_call *call, struct eski_batch_order batch);
 /* Closes the connection after the response if it has to remember too many refused batches. */
 void eski_batch_order_limit(struct esk_kafka_call *call);
-
-#endif

@@ -5,8 +5,7 @@
  * hardly changes their order. After the broker has capped a response, the connection therefore
  * remembers when each partition last got records, and serves those first that have waited longest.
  * Dividing each response instead would make the reads small, and would fail for large batches. */
-#ifndef ESK_SERVER_KAFKA_RECORDS_FETCH_ORDER_PRIVATE_H
-#define ESK_SERVER_KAFKA_RECORDS_FETCH_ORDER_PRIVATE_H
+#pragma once
 
 #include "broker/consume/fetch.h"
 #include "server/kafka/records/fetch_session_private.h"
@@ -17,5 +16,3 @@ bool eski_fetch_order_assign(struct esk_kafka_call *call, const struct eski_fetc
 /* Notes which partitions got records. The fetch's items are in the order of the entries' `row`. */
 void eski_fetch_order_note(struct esk_kafka_call *call, const struct eski_fetch_list *list,
                            const struct esk_fetch *fetch);
-
-#endif

@@ -2,8 +2,7 @@
 /* Determines the partitions of a Fetch: those in the request and, with a fetch session (KIP-227),
  * those from earlier requests. A connection has at most one session, which ends with the
  * connection. A client that reconnects gets FETCH_SESSION_ID_NOT_FOUND and starts a new session. */
-#ifndef ESK_SERVER_KAFKA_RECORDS_FETCH_SESSION_PRIVATE_H
-#define ESK_SERVER_KAFKA_RECORDS_FETCH_SESSION_PRIVATE_H
+#pragma once
 
 #include "base/map.h"
 #include "server/kafka/protocol/call.h"
@@ -48,5 +47,3 @@ struct eski_fetch_list {
 /* Fills `list`, which stays valid until the call ends. Returns NONE, or a fetch session error for
  * the whole request. */
 int16_t eski_fetch_list_of(struct esk_kafka_call *call, struct eski_fetch_list *list);
-
-#endif

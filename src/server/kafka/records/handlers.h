@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Handlers for Produce and Fetch. */
-#ifndef ESK_SERVER_KAFKA_RECORDS_HANDLERS_H
-#define ESK_SERVER_KAFKA_RECORDS_HANDLERS_H
+#pragma once
 
 #include "server/kafka/protocol/call.h"
 
 void esk_kafka_produce(struct esk_kafka_call *call);
 void esk_kafka_fetch(struct esk_kafka_call *call);
-
-#endif

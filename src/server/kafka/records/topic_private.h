@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Topic lookup and per-partition error codes, shared by Produce and Fetch. */
-#ifndef ESK_SERVER_KAFKA_RECORDS_TOPIC_PRIVATE_H
-#define ESK_SERVER_KAFKA_RECORDS_TOPIC_PRIVATE_H
+#pragma once
 
 #include "broker/topics/topics.h"
 #include "server/kafka/protocol/call.h"
@@ -14,5 +13,3 @@
 int16_t eski_kafka_open_topic(struct esk_kafka_call *call, struct esk_slice name,
                               const struct esk_kafka_uuid *id, struct esk_topic_view *view);
 int16_t eski_kafka_partition_code(struct esk_kafka_call *call, enum esk_err err);
-
-#endif

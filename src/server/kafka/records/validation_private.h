@@ -2,8 +2,7 @@
 /* Validates and corrects one partition's records from a Produce, as Kafka's LogValidator does, and
  * builds the batch to store. Runs in the loop, or on a helper thread while the loop does not use
  * the call. */
-#ifndef ESK_SERVER_KAFKA_RECORDS_VALIDATION_PRIVATE_H
-#define ESK_SERVER_KAFKA_RECORDS_VALIDATION_PRIVATE_H
+#pragma once
 
 #include "broker/registry/records.h"
 #include "model/key_routing.h"
@@ -40,5 +39,3 @@ struct eski_batch_validation {
  * reduced by the work done; NULL means no limit. Returns false, with no result, if the batch needs
  * more effort than is left, or another turn for its schema validation. */
 bool eski_batch_validate(struct eski_batch_validation *validation, size_t *effort);
-
-#endif

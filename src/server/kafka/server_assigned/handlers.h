@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Handlers for server-assigned groups: consumer groups (KIP-848) and streams groups (KIP-1071). */
-#ifndef ESK_SERVER_KAFKA_SERVER_ASSIGNED_HANDLERS_H
-#define ESK_SERVER_KAFKA_SERVER_ASSIGNED_HANDLERS_H
+#pragma once
 
 #include "server/kafka/protocol/call.h"
 
@@ -9,5 +8,3 @@ void esk_kafka_consumer_group_heartbeat(struct esk_kafka_call *call);
 void esk_kafka_consumer_group_describe(struct esk_kafka_call *call);
 void esk_kafka_streams_group_heartbeat(struct esk_kafka_call *call);
 void esk_kafka_streams_group_describe(struct esk_kafka_call *call);
-
-#endif

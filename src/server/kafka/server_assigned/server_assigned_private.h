@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Code shared by the consumer group and streams group handlers. Results are allocated in the call's
  * arena. */
-#ifndef ESK_SERVER_KAFKA_SERVER_ASSIGNED_SERVER_ASSIGNED_PRIVATE_H
-#define ESK_SERVER_KAFKA_SERVER_ASSIGNED_SERVER_ASSIGNED_PRIVATE_H
+#pragma once
 
 #include "broker/groups/server_assigned.h"
 #include "server/kafka/groups/translation_private.h"
@@ -90,5 +89,3 @@ struct eski_description_ops {
 };
 void eski_describe_each(struct esk_kafka_call *call, const struct eski_description_ops *ops,
                         const struct esk_slice *names, int32_t count);
-
-#endif

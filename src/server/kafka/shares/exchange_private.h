@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The part common to ShareFetch and ShareAcknowledge (KIP-932): advancing the share session, then
  * applying the acknowledgements. All state is in the call's arena. */
-#ifndef ESK_SERVER_KAFKA_SHARES_EXCHANGE_PRIVATE_H
-#define ESK_SERVER_KAFKA_SHARES_EXCHANGE_PRIVATE_H
+#pragma once
 
 #include "broker/groups/settings.h"
 #include "broker/queues/take.h"
@@ -97,5 +96,3 @@ static inline struct esk_slice eski_share_message(struct esk_kafka_call *call, e
                                                   const struct esk_error *error) {
     return err == ESK_OK ? esk_slice(NULL, 0) : esk_kafka_format(call, "%s", error->text);
 }
-
-#endif

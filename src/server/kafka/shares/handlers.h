@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Handlers for share groups (KIP-932). */
-#ifndef ESK_SERVER_KAFKA_SHARES_HANDLERS_H
-#define ESK_SERVER_KAFKA_SHARES_HANDLERS_H
+#pragma once
 
 #include "server/kafka/protocol/call.h"
 
@@ -12,5 +11,3 @@ void esk_kafka_share_acknowledge(struct esk_kafka_call *call);
 void esk_kafka_describe_share_group_offsets(struct esk_kafka_call *call);
 void esk_kafka_alter_share_group_offsets(struct esk_kafka_call *call);
 void esk_kafka_delete_share_group_offsets(struct esk_kafka_call *call);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Presents Esker's settings as Kafka configs. The enums use Kafka's wire values. Results are
  * allocated in the call's arena. */
-#ifndef ESK_SERVER_KAFKA_TOPICS_CONFIGS_PRIVATE_H
-#define ESK_SERVER_KAFKA_TOPICS_CONFIGS_PRIVATE_H
+#pragma once
 
 #include "broker/topics/defaults.h"
 #include "server/kafka/topics/topics_private.h"
@@ -107,5 +106,3 @@ void eski_broker_edits_begin(struct eski_topic_series *series, bool is_of_cluste
 struct eski_outcome eski_broker_edits_add(struct eski_topic_series *series, struct esk_slice name,
                                           int8_t edit, struct esk_slice text);
 void eski_broker_edits_submit(struct eski_topic_series *series, bool resets_others);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Handlers for the APIs about topics, configs, partition leadership and the cluster. */
-#ifndef ESK_SERVER_KAFKA_TOPICS_HANDLERS_H
-#define ESK_SERVER_KAFKA_TOPICS_HANDLERS_H
+#pragma once
 
 #include "server/kafka/protocol/call.h"
 
@@ -21,5 +20,3 @@ void esk_kafka_alter_replica_log_dirs(struct esk_kafka_call *call);
 void esk_kafka_elect_leaders(struct esk_kafka_call *call);
 void esk_kafka_alter_partition_reassignments(struct esk_kafka_call *call);
 void esk_kafka_list_partition_reassignments(struct esk_kafka_call *call);
-
-#endif

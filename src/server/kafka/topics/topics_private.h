@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Code shared by the handlers in this folder. All functions run in the call's loop, and results are
  * allocated in the call's arena. */
-#ifndef ESK_SERVER_KAFKA_TOPICS_TOPICS_PRIVATE_H
-#define ESK_SERVER_KAFKA_TOPICS_TOPICS_PRIVATE_H
+#pragma once
 
 #include "broker/metadata/catalogue_barrier.h"
 #include "broker/topics/partition_stats.h"
@@ -196,5 +195,3 @@ static inline uint32_t eski_default_partitions(const struct esk_kafka_call *call
     }
     return call->options->auto_create_partitions > 0 ? call->options->auto_create_partitions : 1;
 }
-
-#endif

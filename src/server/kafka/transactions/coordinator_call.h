@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sends commands to the coordinator of a transactional id, for the transaction handlers, Produce
  * and TxnOffsetCommit. */
-#ifndef ESK_SERVER_KAFKA_TRANSACTIONS_COORDINATOR_CALL_H
-#define ESK_SERVER_KAFKA_TRANSACTIONS_COORDINATOR_CALL_H
+#pragma once
 
 #include "broker/transactions/transactions.h"
 #include "server/kafka/protocol/call.h"
@@ -28,5 +27,3 @@ int16_t esk_kafka_transaction_code(struct esk_kafka_call *call, enum esk_err err
  * `knows_abortable` is true if the client supports TRANSACTION_ABORTABLE (KIP-890). `later` is the
  * error to return for a temporary failure, which the client retries. */
 int16_t esk_kafka_verification_code(int16_t code, bool knows_abortable, int16_t later);
-
-#endif

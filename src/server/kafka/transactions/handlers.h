@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Handlers for the transaction APIs (KIP-98). TxnOffsetCommit is in groups/commits.c. */
-#ifndef ESK_SERVER_KAFKA_TRANSACTIONS_HANDLERS_H
-#define ESK_SERVER_KAFKA_TRANSACTIONS_HANDLERS_H
+#pragma once
 
 #include "server/kafka/protocol/call.h"
 
@@ -13,5 +12,3 @@ void esk_kafka_end_txn(struct esk_kafka_call *call);
 void esk_kafka_describe_transactions(struct esk_kafka_call *call);
 void esk_kafka_list_transactions(struct esk_kafka_call *call);
 void esk_kafka_write_txn_markers(struct esk_kafka_call *call);
-
-#endif

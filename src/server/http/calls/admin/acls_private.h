@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The JSON form of an ACL, which the routes in acls.c and acl_check.c share. */
-#ifndef ESK_SERVER_HTTP_CALLS_ADMIN_ACLS_PRIVATE_H
-#define ESK_SERVER_HTTP_CALLS_ADMIN_ACLS_PRIVATE_H
+#pragma once
 
 #include "broker/access/acls.h"
 #include "server/http/calls/calls_private.h"
@@ -13,5 +12,3 @@ enum esk_err eski_acl_value_read(enum esk_acl_field field, struct esk_slice text
 void eski_acl_write(struct esk_json_writer *writer, const struct esk_acl *acl, uint64_t key_id);
 /* Writes the member "key_id", which is null for 0. */
 void eski_acl_write_key_id(struct esk_json_writer *writer, uint64_t key_id);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the routes of keys, users and quotas share. */
-#ifndef ESK_SERVER_HTTP_CALLS_ADMIN_KEYS_PRIVATE_H
-#define ESK_SERVER_HTTP_CALLS_ADMIN_KEYS_PRIVATE_H
+#pragma once
 
 #include "server/http/calls/calls_private.h"
 
@@ -19,5 +18,3 @@ void eski_write_warning(struct esk_json_writer *writer, const struct esk_request
 /* Responds with the change's error, with 202 and the nodes that lack the change, or with 200. */
 void eski_respond_to_change(struct esk_request *request, const struct esk_change *change,
                             enum esk_err err);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The state of a request to /admin/mirrors. */
-#ifndef ESK_SERVER_HTTP_CALLS_ADMIN_MIRRORS_PRIVATE_H
-#define ESK_SERVER_HTTP_CALLS_ADMIN_MIRRORS_PRIVATE_H
+#pragma once
 
 #include "broker/mirror/control/mirrors.h"
 #include "server/http/calls/calls_private.h"
@@ -15,5 +14,3 @@ static inline struct esk_mirror_operation *eski_mirror_operation(struct esk_requ
     struct eski_mirror_call *call = esk_request_call(request, sizeof(*call));
     return &call->operation;
 }
-
-#endif

@@ -3,8 +3,7 @@
  * the records of one take. It is identified by a random holder id, written as "l_" and 16
  * hexadecimal digits. If the take gave a lease_ms, "_" and that number follow, so that any node
  * knows for how long to renew the lease. */
-#ifndef ESK_SERVER_HTTP_CALLS_GROUPS_QUEUE_PRIVATE_H
-#define ESK_SERVER_HTTP_CALLS_GROUPS_QUEUE_PRIVATE_H
+#pragma once
 
 #include "broker/groups/settings.h"
 #include "broker/groups/views.h"
@@ -50,5 +49,3 @@ unsigned eski_body_reader_choice(struct eski_body_reader *reader, const char *na
 /* Looks up a topic that the caller may read. Otherwise responds with an error and returns false. */
 bool eski_queue_topic(struct esk_request *request, struct esk_slice name,
                       struct esk_topic_view *topic);
-
-#endif

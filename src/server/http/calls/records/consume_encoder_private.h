@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Encodes record batches as JSON, directly from the log's bytes, in pieces of bounded size. A
  * record of any size may be split anywhere between two pieces. An encoder is not thread-safe. */
-#ifndef ESK_SERVER_HTTP_CONSUME_ENCODER_PRIVATE_H
-#define ESK_SERVER_HTTP_CONSUME_ENCODER_PRIVATE_H
+#pragma once
 
 #include "base/map.h"
 #include "broker/consume/walk.h"
@@ -71,5 +70,3 @@ enum esk_err eski_consume_encode(struct eski_consume_encoder *encoder, size_t ro
                                  struct esk_buffer *out, struct esk_error *error);
 /* Returns whether the output so far may end inside a record. */
 bool eski_consume_encoder_is_within(const struct eski_consume_encoder *encoder);
-
-#endif

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Shows keys and values in Confluent's framing as JSON, for encoding=schema and decode=schema. The
  * loop collects the schemas of a read, and a helper thread decodes its records. */
-#ifndef ESK_SERVER_HTTP_CALLS_RECORDS_DECODING_PRIVATE_H
-#define ESK_SERVER_HTTP_CALLS_RECORDS_DECODING_PRIVATE_H
+#pragma once
 
 #include "broker/consume/walk.h"
 #include "broker/registry/records.h"
@@ -50,5 +49,3 @@ void eski_decoder_run(struct eski_decoder *decoder, struct esk_consume *consume)
  * At most preview_bytes of it are shown. Call it on a helper thread. */
 void eski_decoder_write(struct eski_decoder *decoder, struct esk_json_writer *writer,
                         struct esk_schema_part part, uint64_t preview_bytes);
-
-#endif

@@ -2,8 +2,7 @@
 /* A leader of release 0.10 confirms any record with a used sequence as a duplicate, and leaves the
  * comparison to the node that has the HTTP request. This is needed only below
  * ESK_LEVEL_ENCODED_RETRIES, and goes with that gate. */
-#ifndef ESK_SERVER_HTTP_CALLS_RECORDS_DUPLICATES_PRIVATE_H
-#define ESK_SERVER_HTTP_CALLS_RECORDS_DUPLICATES_PRIVATE_H
+#pragma once
 
 #include "server/http/calls/calls_private.h"
 
@@ -11,5 +10,3 @@
  * duplicate has another key or value than its original. It may run before this returns. */
 void eski_duplicates_verify(struct esk_request *request, struct esk_produce *produce,
                             void (*done)(struct esk_produce *produce, enum esk_err err));
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Encodes the JSON keys and values of a produce with their schemas, for "encoding":"schema". */
-#ifndef ESK_SERVER_HTTP_CALLS_RECORDS_ENCODING_PRIVATE_H
-#define ESK_SERVER_HTTP_CALLS_RECORDS_ENCODING_PRIVATE_H
+#pragma once
 
 #include "broker/registry/records.h"
 #include "server/http/calls/calls_private.h"
@@ -58,5 +57,3 @@ enum esk_err eski_consumed_field_read(struct esk_request *request,
 void eski_schema_encoding_run(struct esk_request *request, struct eski_schema_encoding *encoding,
                               struct esk_produce *produce,
                               void (*resume)(struct esk_request *request));
-
-#endif

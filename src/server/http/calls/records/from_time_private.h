@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads that start at a timestamp instead of an offset. */
-#ifndef ESK_SERVER_HTTP_CALLS_RECORDS_FROM_TIME_PRIVATE_H
-#define ESK_SERVER_HTTP_CALLS_RECORDS_FROM_TIME_PRIVATE_H
+#pragma once
 
 #include "server/http/calls/calls_private.h"
 
@@ -15,5 +14,3 @@ enum esk_err eski_from_time_read(const struct esk_query_parameter *offset,
  * request instead. */
 void eski_from_time_run(struct esk_request *request, struct esk_consume *consume,
                         int64_t timestamp_ms, void (*proceed)(struct esk_request *request));
-
-#endif

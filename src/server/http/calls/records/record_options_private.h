@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The fields of a produced record that are no part of its contents. Unless stated otherwise, the
  * functions run where the request's body is parsed. */
-#ifndef ESK_SERVER_HTTP_CALLS_RECORDS_RECORD_OPTIONS_PRIVATE_H
-#define ESK_SERVER_HTTP_CALLS_RECORDS_RECORD_OPTIONS_PRIVATE_H
+#pragma once
 
 #include "server/http/calls/calls_private.h"
 
@@ -34,5 +33,3 @@ enum esk_err eski_record_options_apply(struct eski_record_options *options,
  */
 enum esk_err eski_idempotency_header_apply(struct esk_request *request, struct esk_produce *produce,
                                            struct esk_error *error);
-
-#endif

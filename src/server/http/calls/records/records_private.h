@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The query parameters and record format shared by the routes that browse records. */
-#ifndef ESK_SERVER_HTTP_CALLS_RECORDS_RECORDS_PRIVATE_H
-#define ESK_SERVER_HTTP_CALLS_RECORDS_RECORDS_PRIVATE_H
+#pragma once
 
 #include "broker/browse/browse.h"
 #include "schema/field_filter.h"
@@ -75,5 +74,3 @@ enum esk_err eski_partition_tail_read(struct esk_request *request, struct esk_er
 void eski_partition_tail_run(struct esk_request *request);
 /* Appends the error event that ends a tail, with the message from request->error. */
 void eski_tail_write_error(struct esk_request *request, enum esk_err err, struct esk_buffer *out);
-
-#endif

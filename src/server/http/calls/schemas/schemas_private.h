@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Code shared by the schema registry's two APIs: Esker's own and Confluent's. */
-#ifndef ESK_SERVER_HTTP_SCHEMAS_PRIVATE_H
-#define ESK_SERVER_HTTP_SCHEMAS_PRIVATE_H
+#pragma once
 
 #include "broker/registry/schemas.h"
 #include "server/http/calls/calls_private.h"
@@ -132,5 +131,3 @@ bool eski_registry_query_shows(struct eski_registry_query *query);
 /* Moves the call's view, among the versions with its id, to the subject `wanted` or else to the
  * first subject. It skips the subjects that a DENY hides. */
 void eski_schema_choose_subject(struct esk_request *request, struct esk_slice wanted);
-
-#endif
